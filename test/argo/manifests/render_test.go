@@ -127,7 +127,7 @@ func TestDefinitionsAreByDefaultThoseOfTheReleasesInstall(t *testing.T) {
 	got, err := manifests.Render(o)
 	require.NoError(t, err)
 	o.CRDs = manifests.Minimal
-	if !strings.HasPrefix(chosen.Line, "3.") {
+	if !strings.HasPrefix(chosen.Version, "v3.") {
 		o.CRDs = manifests.Full
 	}
 	want, err := manifests.Render(o)

@@ -3,8 +3,7 @@
 // cluster has no way out, so every other name doesn't exist (see the Corefile
 // beside the manifests).
 //
-// It is a module of its own because its dependencies' versions differ from
-// those that Kubernetes is built and tested with.
+// It is a module of its own because every release of Kubernetes runs the same one.
 package main
 
 import (

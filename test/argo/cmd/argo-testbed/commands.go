@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,6 +31,24 @@ func (a *app) buildCommand() *cobra.Command {
 			}
 			_, err = fmt.Fprintln(c.OutOrStdout(), bins.Dir)
 			return err
+		},
+	}
+}
+
+func (a *app) sourceCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "source FOLDER",
+		Short: "Write the source that build compiles into a new folder",
+		Args:  cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			r, err := a.release(c.Context())
+			if err != nil {
+				return err
+			}
+			if err := os.Mkdir(args[0], 0o755); err != nil {
+				return fmt.Errorf("make a new folder: %w", err)
+			}
+			return r.WriteSource(c.Context(), args[0])
 		},
 	}
 }

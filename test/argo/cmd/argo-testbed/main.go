@@ -38,10 +38,10 @@ func command() *cobra.Command {
 	p := root.PersistentFlags()
 	p.StringVar(&a.cache, "cache", "", "folder for what is built (default ~/.cache/rollcall)")
 	p.StringVar(&a.asked, "argo", os.Getenv("ARGO"),
-		"release for a new cluster: "+strings.Join(release.Lines(), ", ")+"; one that has Argo Workflows keeps its own (default the first; variable ARGO)")
+		"release for a new cluster: "+strings.Join(release.Lines(), ", ")+"; one that has Argo Workflows keeps its own (default a lean build of the first; variable ARGO)")
 	p.StringVar(&a.kubectl.Kubeconfig, "kubeconfig", "", "kubeconfig of the cluster")
 	p.StringVar(&a.kubectl.Program, "kubectl", "kubectl", "kubectl program")
-	root.AddCommand(a.buildCommand(), a.imagesCommand(), a.pathsCommand(), a.renderCommand(), a.installCommand(), a.smokeCommand())
+	root.AddCommand(a.buildCommand(), a.imagesCommand(), a.pathsCommand(), a.sourceCommand(), a.renderCommand(), a.installCommand(), a.smokeCommand())
 	return root
 }
 

@@ -63,11 +63,11 @@ func Locate(cache string, bins release.Binaries) Set {
 // any other image.
 func Version(ref string) string {
 	_, tag, _ := strings.Cut(strings.TrimPrefix(ref, repository), ":")
-	version, _, _ := strings.Cut(tag, "-")
-	if !strings.HasPrefix(ref, repository) {
+	key := strings.LastIndexByte(tag, '-')
+	if !strings.HasPrefix(ref, repository) || key < 0 {
 		return ""
 	}
-	return version
+	return tag[:key]
 }
 
 // Make writes the archives that are not in the cache yet.

@@ -16,7 +16,7 @@ func (b Builder) cache() gobuild.Builder {
 }
 
 // name of the programs' folder in the cache, before the key.
-func (b Builder) name() string { return "argo-" + b.Release.Version }
+func (b Builder) name() string { return "argo-" + b.Release.Name() }
 
 // Build returns the programs, building them if the cache has none.
 func (b Builder) Build(ctx context.Context) (Binaries, error) {
@@ -30,16 +30,12 @@ func (b Builder) Build(ctx context.Context) (Binaries, error) {
 
 // compile makes a folder with the programs.
 func (b Builder) compile(ctx context.Context, out string) (err error) {
-	module, err := b.Release.Download(ctx)
-	if err != nil {
-		return err
-	}
 	src := out + ".source"
 	if err := errors.Join(os.RemoveAll(src), os.MkdirAll(src, 0o755), os.MkdirAll(out, 0o755)); err != nil {
 		return fmt.Errorf("make work folders: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(src)) }()
-	if err := b.Release.copySource(module, src); err != nil {
+	if err := b.Release.WriteSource(ctx, src); err != nil {
 		return err
 	}
 	if err := b.cache().Compile(ctx, b.Release.target(src), out); err != nil {

@@ -2,7 +2,7 @@
 // three programs a cluster needs: workflow-controller, argoexec and the argo
 // command line.
 //
-// It guarantees that only the pinned module content is built (its checksum is
+// It guarantees that the module's content is the pinned one (its checksum is
 // compared), that the result is static and reports the release's version, that a
 // finished build is found again by everything it depends on, and that two
 // callers at once build once. It does not guarantee the web UI: the module does
@@ -48,7 +48,7 @@ type Builder struct {
 
 // Binaries are the finished programs.
 type Binaries struct {
-	// Version of the release.
+	// Version is the release's Name.
 	Version string
 	// Key is the content address: it changes with the release, the Go release,
 	// the platform and the way of building, and with nothing else.
@@ -76,10 +76,15 @@ func (b Builder) Locate(ctx context.Context) (Binaries, error) {
 	if err != nil {
 		return Binaries{}, err
 	}
+	replacements, err := b.Release.replacements()
+	if err != nil {
+		return Binaries{}, err
+	}
 	h := sha256.New()
+	fmt.Fprintf(h, "%q\n", replacements) // in the order of the paths
 	fmt.Fprintf(h, "%s@%s %s\n%s\n%q\n%q\n", b.Release.Module, b.Release.Version, b.Release.Sum, goVersion, b.Release.target("").Arguments("OUT"), b.Release.additions)
 	key := hex.EncodeToString(h.Sum(nil))
-	return Binaries{Version: b.Release.Version, Key: key, Dir: b.cache().Path(b.name(), key)}, nil
+	return Binaries{Version: b.Release.Name(), Key: key, Dir: b.cache().Path(b.name(), key)}, nil
 }
 
 // Download fetches the module, or finds it in Go's module cache, checks it
@@ -108,7 +113,10 @@ func (r Release) Download(ctx context.Context) (string, error) {
 // target is the one "go build" that makes all programs, in a folder. The time zones that
 // CronWorkflows name are in the controller by an import of its own.
 func (r Release) target(folder string) gobuild.Target {
-	t := gobuild.Target{Name: "Argo Workflows " + r.Version, Dir: folder, Flags: []string{"-mod=readonly"}}
+	t := gobuild.Target{Name: "Argo Workflows " + r.Name(), Dir: folder, Flags: []string{"-mod=readonly"}}
+	if r.Line == leanLine {
+		t.Flags = append(t.Flags, "-modfile=lean.mod")
+	}
 	for _, v := range [][2]string{
 		{"version", r.Version}, {"gitTag", r.Version}, {"gitCommit", r.commit}, {"gitTreeState", "clean"}, {"buildDate", r.date},
 	} {

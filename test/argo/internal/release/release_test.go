@@ -27,7 +27,7 @@ func builder(t *testing.T) Builder {
 func TestFind(t *testing.T) {
 	t.Parallel()
 	for asked, want := range map[string]string{
-		"": "3.7", "3.7": "3.7", "3.6": "3.6", " v3.6.18": "3.6", "4": "4.1", "4.x": "4.1", "4.1": "4.1", "3": "3.7",
+		"": "lean", "Lean": "lean", "3.7": "3.7", "3.6": "3.6", " v3.6.18": "3.6", "4": "4.1", "4.x": "4.1", "4.1": "4.1", "3": "3.7",
 	} {
 		got, err := Find(asked)
 		require.NoError(t, err)
@@ -42,7 +42,7 @@ func TestFind(t *testing.T) {
 
 func TestReleaseOfAnInstalledVersion(t *testing.T) {
 	t.Parallel()
-	for version, want := range map[string]string{"v3.6.18": "3.6", "v3.6.2": "3.6", "v4.1.4": "4.1", "v4.10.0": "", "": "", "latest": ""} {
+	for version, want := range map[string]string{"v3.7.18-lean": "lean", "v3.7.18": "3.7", "v3.6.18": "3.6", "v3.6.2": "3.6", "v4.1.4": "4.1", "v4.10.0": "", "": "", "latest": ""} {
 		got, ok := Of(version)
 		require.Equal(t, want != "", ok, version)
 		require.Equal(t, want, got.Line, version)

@@ -45,11 +45,11 @@ var ErrUnknown = errors.New("unknown release of Argo Workflows")
 
 // Find returns the release that a person asks for: by its line ("3.6"), by the
 // number that the line begins with ("4", "4.x"), or by its whole version. Nothing
-// asks for the demo's.
+// asks for the demo's lean build.
 func Find(asked string) (Release, error) {
 	want := strings.TrimSuffix(strings.TrimPrefix(strings.ToLower(strings.TrimSpace(asked)), "v"), ".x")
-	if want == "" {
-		return releases[0], nil
+	if want == "" || want == leanLine {
+		return releases[0].lean(), nil
 	}
 	for _, r := range releases {
 		if strings.HasPrefix(r.Version+".", "v"+want+".") {
@@ -59,8 +59,11 @@ func Find(asked string) (Release, error) {
 	return Release{}, fmt.Errorf("%w: %q: use %s", ErrUnknown, asked, strings.Join(Lines(), ", "))
 }
 
-// Of returns the release of a version's line; the patches may differ.
+// Of returns the release with the line of a Name; the patches may differ.
 func Of(version string) (Release, bool) {
+	if strings.HasSuffix(version, "-"+leanLine) {
+		return releases[0].lean(), true
+	}
 	for _, r := range releases {
 		if strings.HasPrefix(version, "v"+r.Line+".") {
 			return r, true

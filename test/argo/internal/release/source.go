@@ -1,6 +1,7 @@
 package release
 
 import (
+	"context"
 	"fmt"
 	"io/fs"
 	"os"
@@ -25,6 +26,27 @@ func linuxSignals(folder string) addition {
 // webUI stands for the built web UI, which the command line embeds for "argo
 // server".
 var webUI = addition{Path: "ui/dist/app/index.html", Content: "<!doctype html><title>Argo Workflows</title><p>This build has no web UI.</p>\n"}
+
+// WriteSource writes what the programs are built of into a folder.
+func (r Release) WriteSource(ctx context.Context, folder string) error {
+	module, err := r.Download(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.copySource(module, folder); err != nil {
+		return err
+	}
+	replacements, err := r.replacements()
+	if err != nil {
+		return err
+	}
+	for path, content := range replacements {
+		if err := writeFile(filepath.Join(folder, path), content); err != nil {
+			return fmt.Errorf("replace %s: %w", path, err)
+		}
+	}
+	return nil
+}
 
 // copySource copies what compiles out of the module's folder and puts the
 // additions in. The Go tool refuses overlays in its module cache, therefore a

@@ -1,0 +1,2 @@
+// The server's gateway is left out.
+package workflow
