@@ -3,6 +3,7 @@
 package runs_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/utils/ptr"
 
@@ -55,12 +57,10 @@ func TestJobs(t *testing.T) {
 			pods, err = client.CoreV1().Pods(ns).List(t.Context(), metav1.ListOptions{LabelSelector: runs.JobPods(name)})
 			return err == nil && len(pods.Items) == 1
 		}, time.Minute, 50*time.Millisecond, "the Job's pod: %v", err)
-		pod := &pods.Items[0]
-		pod.Status.Phase = corev1.PodFailed
-		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "run", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{
-			ExitCode: 5, Message: `{"exitCode":5,"message":"too little power","step":"run"}`,
-		}}}}
-		_, err = client.CoreV1().Pods(ns).UpdateStatus(t.Context(), pod, metav1.UpdateOptions{})
+		// A patch, as the kubelet's: the scheduler writes the pod's status at the same time.
+		failed := fmt.Appendf(nil, `{"status":{"phase":"Failed","containerStatuses":[{"name":"run","state":{"terminated":{"exitCode":5,"message":%q}}}]}}`,
+			`{"exitCode":5,"message":"too little power","step":"run"}`)
+		_, err = client.CoreV1().Pods(ns).Patch(t.Context(), pods.Items[0].Name, types.MergePatchType, failed, metav1.PatchOptions{}, "status")
 		require.NoError(t, err)
 		o, err := jobs.Follow(t.Context(), name)
 		require.NoError(t, err)
@@ -71,6 +71,11 @@ func TestJobs(t *testing.T) {
 		quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "none"}, Spec: corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{corev1.ResourcePods: resource.MustParse("0")}}}
 		_, err := client.CoreV1().ResourceQuotas(ns).Create(t.Context(), quota, metav1.CreateOptions{})
 		require.NoError(t, err)
+		require.Eventually(t, func() bool { // a quota counts once its controller has seen it
+			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "trial"}, Spec: run.Spec}
+			_, err := client.CoreV1().Pods(ns).Create(t.Context(), pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+			return apierrors.IsForbidden(err)
+		}, time.Minute, 50*time.Millisecond)
 		r.Name = "scale-up-2"
 		name, err := jobs.Submit(t.Context(), r)
 		require.NoError(t, err)

@@ -80,12 +80,9 @@ func TestTheNumberOfPodsStaysWhateverIsApplied(t *testing.T) {
 		return err
 	}
 	put := func(replicas int) error {
-		now, err := sets.Get(t.Context(), "validator", metav1.GetOptions{})
-		require.NoError(t, err)
-		var next appsv1.StatefulSet
+		var next appsv1.StatefulSet // without a resourceVersion, which the controller's writes would outdate
 		require.NoError(t, json.Unmarshal(manifest(replicas), &next))
-		next.ResourceVersion = now.ResourceVersion
-		_, err = sets.Update(t.Context(), &next, metav1.UpdateOptions{FieldManager: "kubectl-replace"})
+		_, err := sets.Update(t.Context(), &next, metav1.UpdateOptions{FieldManager: "kubectl-replace"})
 		return err
 	}
 	require.NoError(t, apply("kustomize-controller", 4, true))
