@@ -284,17 +284,13 @@ func sampleMemory(t *testing.T) func() map[string]int {
 	go func() {
 		defer close(done)
 		for ctx.Err() == nil {
-			procs, _ := filepath.Glob("/proc/[0-9]*/cmdline")
-			for _, p := range procs {
-				line, _ := os.ReadFile(p)
-				name, _, _ := strings.Cut(string(line), "\x00")
-				name = filepath.Base(name)
+			for pid := range ownProcesses() {
+				name := programOf(pid)
 				if _, ok := steps.Find(name); !ok {
 					continue
 				}
-				status, _ := os.ReadFile(filepath.Join(filepath.Dir(p), "status"))
-				if m := peak.FindSubmatch(status); m != nil {
-					kib, _ := strconv.Atoi(string(m[1]))
+				if m := peak.FindStringSubmatch(procFile(pid, "status")); m != nil {
+					kib, _ := strconv.Atoi(m[1])
 					mu.Lock()
 					most[name] = max(most[name], kib)
 					mu.Unlock()

@@ -3,12 +3,9 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
 	"syscall"
 	"testing"
 	"time"
@@ -127,20 +124,6 @@ func failsFirst(t *testing.T, d *demo) string {
 	o := w.wait(t)
 	require.Equal(t, "Succeeded", o.phase, "%s; reports: %+v", o.message, o.reports)
 	return fmt.Sprintf("%d restarts; %s after %s", restarts, d.requireSigning(t, 6), o.took.Round(time.Second))
-}
-
-// nodesOf finds the processes of a validator's container on this machine.
-func nodesOf(pod string) (pids []int) {
-	all, _ := filepath.Glob("/proc/[0-9]*/environ") // the pattern is sound
-	for _, file := range all {
-		env, err := os.ReadFile(file)
-		if err != nil || !bytes.Contains(append([]byte{0}, env...), []byte("\x00POD_NAME="+pod+"\x00")) {
-			continue
-		}
-		pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file))) // digits only, by the pattern
-		pids = append(pids, pid)
-	}
-	return pids
 }
 
 // missingImage lets only new validators have an image that isn't there.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"testing"
 	"time"
 
@@ -84,11 +83,7 @@ func (d *demo) claims(t *testing.T) {
 // component acts on a part of the embedded cluster.
 func (d *demo) component(t *testing.T, action, name string) {
 	t.Helper()
-	cluster := os.Getenv("ROLLCALL_CLUSTER")
-	if cluster == "" {
-		cluster = "rollcall"
-	}
-	d.ok(t, "cluster", "--name", cluster, action, name)
+	d.ok(t, "cluster", "--name", clusterName(), action, name)
 }
 
 // killAPIServer kills it and waits until it is there again.

@@ -6,10 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -83,7 +80,8 @@ func (d *demo) silence(t *testing.T, ordinal int) int64 {
 	t.Helper()
 	const blocks = 40 // of silence; the chain jails after 60
 	from := d.chain().heightNow(t)
-	node := nodeProcesses(t, workload.PodName(statefulSet, ordinal))
+	node := nodesOf(workload.PodName(statefulSet, ordinal))
+	require.NotEmpty(t, node, "processes of validator %d", ordinal)
 	for _, pid := range node {
 		require.NoError(t, syscall.Kill(pid, syscall.SIGSTOP)) // or it would write its own state
 	}
@@ -103,22 +101,4 @@ func (d *demo) silence(t *testing.T, ordinal int) int64 {
 		return true, ""
 	})
 	return from
-}
-
-// nodeProcesses are those of a validator's pod on this machine.
-func nodeProcesses(t *testing.T, pod string) (pids []int) {
-	t.Helper()
-	procs, err := filepath.Glob("/proc/[0-9]*")
-	require.NoError(t, err)
-	for _, dir := range procs {
-		env, err := os.ReadFile(filepath.Join(dir, "environ"))
-		if err != nil || !strings.Contains("\x00"+string(env), "\x00POD_NAME="+pod+"\x00") {
-			continue // ended meanwhile, or another one's
-		}
-		pid, err := strconv.Atoi(filepath.Base(dir))
-		require.NoError(t, err)
-		pids = append(pids, pid)
-	}
-	require.NotEmpty(t, pids, "no process of %s", pod)
-	return pids
 }

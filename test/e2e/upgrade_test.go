@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -70,7 +69,7 @@ func (d *demo) release(t *testing.T, upgrades string) (image string) {
 	archive := filepath.Join(t.TempDir(), "image.tar")
 	image = "local.test/rollcall-demo-chain:" + strings.ReplaceAll(upgrades, " ", "-")
 	d.ok(t, "images/demo-chain/image.sh", "bin", "--env", "DEMO_CHAIN_UPGRADES="+upgrades, "--tag", image, "--output", archive)
-	d.ok(t, "bin/cluster", "--name", cmp.Or(os.Getenv("ROLLCALL_CLUSTER"), "rollcall"), "load", archive)
+	d.ok(t, "bin/cluster", "--name", clusterName(), "load", archive)
 	return image
 }
 
