@@ -24,6 +24,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
@@ -203,6 +204,21 @@ func TestKilledAfterEachWriteItGoesOn(t *testing.T) {
 	_, err = p.run(t.Context(), nil)
 	require.EqualError(t, err, "Secret "+p.ns+"/validator-2-keys is gone, and the genesis counts on its keys; restore it; a new key would be another validator's")
 	require.Equal(t, fault.Refused, fault.CodeOf(err))
+}
+
+// As after `kubectl replace`, Argo CD's Replace=true, or in a demo that is older than its Job.
+func TestValidatorsThatRunWithoutAMarkAreLeftAlone(t *testing.T) {
+	t.Parallel()
+	p := newPlace(t)
+	_, err := p.run(t.Context(), nil)
+	require.NoError(t, err)
+	before, err := p.admin().AppsV1().StatefulSets(p.ns).Patch(t.Context(), "validator", types.MergePatchType,
+		[]byte(`{"metadata":{"annotations":null},"spec":{"replicas":5}}`), metav1.PatchOptions{})
+	require.NoError(t, err)
+	said, err := p.run(t.Context(), nil)
+	require.NoError(t, err)
+	require.NotContains(t, said, "started")
+	require.Equal(t, before.Generation, p.set(t).Generation)
 }
 
 func TestForAChainThatExistsOnlyKeysAreMade(t *testing.T) {

@@ -83,12 +83,13 @@ func work(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	if err != nil {
 		return step.Result{}, err
 	}
-	if made == nil {
+	m.fresh = made == nil
+	if m.fresh {
 		if made, err = m.create(ctx); err != nil {
 			return step.Result{}, err
 		}
 	}
-	started, err := startAll(ctx, s.Clients, order, made, int(network.Target(s.Network, network.Facts{})))
+	started, err := m.startAll(ctx, order, made, int(network.Target(s.Network, network.Facts{})))
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -104,14 +105,14 @@ func work(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 
 // startAll has the wanted validators run, unless they were started before. Of those with a
 // StatefulSet of their own it starts the genesis' only: Rollcall makes those of the others.
-func startAll(ctx context.Context, c *kube.Clients, order workload.Order, made *genesis.Summary, wanted int) (started int, err error) {
+func (m maker) startAll(ctx context.Context, order workload.Order, made *genesis.Summary, wanted int) (started int, err error) {
 	if !order.Named() {
-		return start(ctx, c, order, 0, wanted)
+		return m.start(ctx, order, 0, wanted)
 	}
 	var all sync.WaitGroup
 	each, errs := make([]int, made.Validators), make([]error, made.Validators)
 	for v := range each {
-		all.Go(func() { each[v], errs[v] = start(ctx, c, order, v, 1) })
+		all.Go(func() { each[v], errs[v] = m.start(ctx, order, v, 1) })
 	}
 	all.Wait()
 	for _, n := range each {
@@ -123,8 +124,9 @@ func startAll(ctx context.Context, c *kube.Clients, order workload.Order, made *
 // start has a validator's StatefulSet run some pods, unless it was started before. The one
 // pod that waits for the genesis goes first: only without any does Kubernetes forget a
 // template that never ran, such as one with a wrong image.
-func start(ctx context.Context, c *kube.Clients, order workload.Order, ordinal, replicas int) (started int, err error) {
+func (m maker) start(ctx context.Context, order workload.Order, ordinal, replicas int) (started int, err error) {
 	const limit = time.Minute
+	c := m.s.Clients
 	err = await(ctx, limit, func(ctx context.Context) error {
 		set, err := order.Set(ctx, c, ordinal)
 		if err != nil {
@@ -135,6 +137,8 @@ func start(ctx context.Context, c *kube.Clients, order workload.Order, ordinal, 
 		switch {
 		case ordered > 0, known && set.Annotations[workload.TokenAnnotation] != "": // a run has stopped it
 			return nil
+		case is.ReadyReplicas > 0 && workload.Replicas(set) > 0, !m.fresh && workload.Replicas(set) > 1:
+			return nil // it runs, and a tool that replaces objects has taken the mark away
 		case !known || workload.Replicas(set) > 0:
 			err = scale(ctx, c, set, 0)
 		case is.ObservedGeneration < set.Generation || is.Replicas > 0 || is.CurrentRevision != is.UpdateRevision:

@@ -29,6 +29,7 @@ type maker struct {
 	s       *step.Session
 	c       Config
 	service string // headless, by which nodes find each other
+	fresh   bool   // there was no genesis when this run began, so no node has run
 }
 
 // existing returns what was made before; nil if there is no genesis yet.
