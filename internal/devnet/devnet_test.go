@@ -220,3 +220,21 @@ func TestAStatefulSetForEach(t *testing.T) {
 	require.Contains(t, rules[len(rules)-1].ResourceNames, "validator-5-node-0", "pods that it may restart")
 	require.Contains(t, all, "Role rollcall-own-workloads")
 }
+
+// Without the signing state, a key that comes from another network would begin at height 0.
+func TestAPodGetsAllThatItsNodeReadsOfItsSecret(t *testing.T) {
+	t.Parallel()
+	_, shared := file(t, options(t))
+	_, own := file(t, options(t, func(o *Options) { o.Each = true }))
+	for _, items := range [][]corev1.KeyToPath{
+		as[appsv1.StatefulSet](t, shared["StatefulSet validator"]).Spec.Template.Spec.Volumes[4].Projected.Sources[1].Secret.Items,
+		as[appsv1.StatefulSet](t, own["StatefulSet validator-0-node"]).Spec.Template.Spec.Volumes[4].Secret.Items,
+	} {
+		var entries []string
+		for _, item := range items {
+			require.Equal(t, item.Key, strings.TrimPrefix(item.Path, "validator-0/"))
+			entries = append(entries, item.Key)
+		}
+		require.ElementsMatch(t, []string{"priv_validator_key.json", "pub_validator_key.json", "priv_validator_state.json", "node_key.json"}, entries)
+	}
+}

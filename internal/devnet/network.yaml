@@ -181,7 +181,7 @@ spec:
         - {name: settings, configMap: {name: chain-settings}}
         - {name: genesis, configMap: {name: chain-genesis}}
         # Never the operator's key.
-        - !own {name: secrets, secret: {secretName: <keys>, optional: true, defaultMode: 0400, items: [{key: priv_validator_key.json, path: priv_validator_key.json}, {key: pub_validator_key.json, path: pub_validator_key.json}, {key: node_key.json, path: node_key.json}]}}
+        - !own {name: secrets, secret: {secretName: <keys>, optional: true, defaultMode: 0400, items: [{key: priv_validator_key.json, path: priv_validator_key.json}, {key: pub_validator_key.json, path: pub_validator_key.json}, {key: priv_validator_state.json, path: priv_validator_state.json}, {key: node_key.json, path: node_key.json}]}}
         - !shared
           name: secrets
           projected:
@@ -192,7 +192,7 @@ spec:
                   items:
                     - !each {path: validator-<ordinal>/pod, fieldRef: {fieldPath: metadata.name}}
               - !each
-                secret: {name: validator-<ordinal>-keys, optional: true, items: [{key: priv_validator_key.json, path: validator-<ordinal>/priv_validator_key.json}, {key: pub_validator_key.json, path: validator-<ordinal>/pub_validator_key.json}, {key: node_key.json, path: validator-<ordinal>/node_key.json}]}
+                secret: {name: validator-<ordinal>-keys, optional: true, items: [{key: priv_validator_key.json, path: validator-<ordinal>/priv_validator_key.json}, {key: pub_validator_key.json, path: validator-<ordinal>/pub_validator_key.json}, {key: priv_validator_state.json, path: validator-<ordinal>/priv_validator_state.json}, {key: node_key.json, path: validator-<ordinal>/node_key.json}]}
   volumeClaimTemplates:
     - metadata: {name: data, labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}}
       spec:

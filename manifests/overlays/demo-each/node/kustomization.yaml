@@ -34,7 +34,10 @@ patches:
                 projected: null
                 secret:
                   secretName: validator-0-keys
+                  optional: true
                   defaultMode: 0400
                   items:
                     - {key: priv_validator_key.json, path: priv_validator_key.json}
+                    - {key: pub_validator_key.json, path: pub_validator_key.json}
+                    - {key: priv_validator_state.json, path: priv_validator_state.json}
                     - {key: node_key.json, path: node_key.json}
