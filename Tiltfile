@@ -48,7 +48,7 @@ watch_file('workflows')
 once = ['ConfigMap', 'StatefulSet', 'ValidatorNetwork']
 applied = [o for o in overlay if o['kind'] not in once + ['Namespace']]
 
-# Once: definitions, keys and genesis, the chain, the record. `create` fails on
+# Once: definitions, the chain, the record. `create` fails on
 # what is there, which is how it stays.
 local_resource(
     'definitions',
@@ -68,12 +68,8 @@ install -m 0755 "$(go run ./test/localnet/cmd/demo-chain-binary)" bin/demo-chain
 images/demo-chain/image.sh bin --tag local.test/rollcall-demo-chain:dev --output out/demo-chain.tar
 %(load)s out/demo-chain.tar
 kubectl apply --server-side -f manifests/overlays/demo/namespace.yaml
-if ! kubectl -n %(ns)s get configmap chain-genesis >/dev/null 2>&1; then
-  go run ./test/localnet/cmd/network | kubectl apply --server-side -n %(ns)s -f - >/dev/null
-fi
 printf '%%s' "$ONCE" | kubectl create -f - || true
 kubectl -n %(ns)s get statefulset/validator validatornetwork/demo
-kubectl -n %(ns)s rollout status statefulset/validator --timeout=5m
 ''' % {'go': GO, 'load': LOAD, 'ns': NAMESPACE},
     env = {'ONCE': str(encode_yaml_stream([o for o in overlay if o['kind'] in once]))},
     deps = ['manifests/components/demo'],
@@ -93,15 +89,18 @@ workload_to_resource_function(lambda id: id.kind.lower() + '-' + id.name)
 for kind in ['cronjob', 'workflowtemplate']:
     for flow in ['scale-up', 'scale-down']:
         k8s_resource(kind + '-' + flow, resource_deps = ['chain'], pod_readiness = 'ignore', labels = ['rollcall'])
+genesis = ['job-' + o['metadata']['name'] for o in applied if o['kind'] == 'Job'][0]
+k8s_resource(genesis, resource_deps = ['chain'], labels = ['chain'])
 k8s_resource('cronjob-verify', resource_deps = ['chain'], pod_readiness = 'ignore', labels = ['rollcall'])
 
 # The chain's RPC and REST on this machine: curl localhost:26657/status
 local_resource(
     'rpc',
-    serve_cmd = 'kubectl -n %s port-forward service/validator-rpc 26657 1317' % NAMESPACE,
+    serve_cmd = 'kubectl -n %s rollout status statefulset/validator --timeout=5m && ' % NAMESPACE +
+                'kubectl -n %s port-forward service/validator-rpc 26657 1317' % NAMESPACE,
     readiness_probe = probe(http_get = http_get_action(port = 26657, path = '/health'), period_secs = 5),
     links = [link('http://localhost:26657/validators', 'validators'), link('http://localhost:1317/cosmos/staking/v1beta1/validators', 'stakes')],
-    resource_deps = ['chain'],
+    resource_deps = [genesis],
     labels = ['chain'],
 )
 

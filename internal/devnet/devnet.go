@@ -219,7 +219,7 @@ func (o *Options) values() (map[string]any, error) {
 		"validators": o.Validators, "accounts": o.Accounts, "minValidators": min(o.Validators, sturdy), "faultBudget": faults,
 		"stake": power(newcomer) + denom, "genesisStake": power(first) + denom, "funds": strings.Join(all, ","), "genesisFee": p.GenesisFee,
 		"image": o.Image, "rollcallImage": o.RollcallImage, "nodeImage": o.NodeImage,
-		"run": o.run(), "init": append([]string{"/rollcall/rollcall-node", "init", "--chain-id=" + o.ChainID, "--", p.Binary}, p.Init...),
+		"run": o.run(), "init": append([]string{o.starter(), "init", "--chain-id=" + o.ChainID, "--", p.Binary}, p.Init...),
 		"configTOML":  fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime),
 		"appTOML":     appTOML("0" + denom),
 		"genesisYAML": settings, "storage": "2Gi",
@@ -231,13 +231,18 @@ func (o *Options) values() (map[string]any, error) {
 	return values, nil
 }
 
+// starter is where a container of the chain's image has rollcall-node.
+func (o *Options) starter() string {
+	if o.NodeImage == "" {
+		return "/usr/bin/rollcall-node"
+	}
+	return "/rollcall/rollcall-node"
+}
+
 // run is the command of a node.
 func (o *Options) run() []string {
 	p := o.Profile
-	run := []string{"/rollcall/rollcall-node", "run"}
-	if o.NodeImage == "" {
-		run[0] = "/usr/bin/rollcall-node"
-	}
+	run := []string{o.starter(), "run"}
 	if words := strings.Join(p.Init, " "); words != "init" {
 		run = append(run, "--init="+words)
 	}

@@ -269,11 +269,12 @@ spec:
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
       initContainers: !new
-        - name: tools
+        - !install
+          name: tools
           image: <nodeImage>
           command: [/usr/bin/rollcall-node, install, /rollcall]
           terminationMessagePolicy: FallbackToLogsOnError
-          securityContext: &restricted {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources: {requests: {cpu: 10m, memory: 16Mi}, limits: {memory: 64Mi}}
           volumeMounts:
             - {name: rollcall, mountPath: /rollcall}
@@ -283,7 +284,7 @@ spec:
           env:
             - {name: HOME, value: /tmp}
           terminationMessagePolicy: FallbackToLogsOnError
-          securityContext: *restricted
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources: {requests: {cpu: 100m, memory: 128Mi}}
           volumeMounts:
             - {name: rollcall, mountPath: /rollcall, readOnly: true}

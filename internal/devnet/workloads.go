@@ -1,6 +1,7 @@
 package devnet
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -44,19 +45,25 @@ func (o *Options) workload(ordinal int) map[string]any {
 	return map[string]any{"workload": setOf(ordinal), "validator": name, "keys": name + "-keys"}
 }
 
-// Objects returns those of one kind in the network's part, without a namespace: for
+// Objects returns those of some kinds in the network's part, without a namespace: for
 // kustomizations, which give them one.
-func (o *Options) Objects(of string) ([]byte, error) {
+func (o *Options) Objects(kinds ...string) ([]byte, error) {
 	all, err := o.network()
 	if err != nil {
 		return nil, err
 	}
 	var some []*yaml.Node
 	for _, d := range all {
-		if kind(d) == of {
-			drop(field(d.Content[0], "metadata"), "namespace")
-			some = append(some, d)
+		if !slices.Contains(kinds, kind(d)) {
+			continue
 		}
+		drop(field(d.Content[0], "metadata"), "namespace")
+		if subjects := field(d.Content[0], "subjects"); subjects != nil {
+			for _, s := range subjects.Content {
+				drop(s, "namespace")
+			}
+		}
+		some = append(some, d)
 	}
 	return encode(some)
 }

@@ -10,6 +10,7 @@ NAME=${ROLLCALL_CLUSTER:-rollcall}    # name of the embedded cluster
 CONTEXT=${KUBE_CONTEXT:-}             # a cluster of your own instead
 CHAIN=${CHAIN:-cosmos}                # the kind of chain: cosmos, cometbft or exec
 WORKLOADS=${WORKLOADS:-one}           # one StatefulSet for all validators, or each its own
+IMAGES=${IMAGES:-}                    # a folder with the images, which aren't built then
 NS=rollcall-demo
 VERSION=$(git describe --tags --always --dirty 2>/dev/null || echo dev)
 
@@ -40,6 +41,8 @@ cluster, for example "kind load image-archive"), ROLLCALL_CLUSTER (name), CHAIN
 Cosmos SDK chain by its own command-line tool), KUBERNETES (1.37 or 1.30) and ARGO
 (3.7, 3.6 or 4.1): the releases for a new embedded cluster; one that exists keeps
 its own. WORKLOADS=each gives each validator a StatefulSet of its own, as charts do.
+IMAGES is a folder with the archives that build has made, here or on another machine:
+with KUBE_CONTEXT nothing is compiled then.
 HELP
 }
 
@@ -135,6 +138,13 @@ kind_of_chain() {
 
 up() {
 	kind_of_chain
+	local folder archives archive
+	folder=$(realpath -m "${IMAGES:-out}")
+	archives=("$folder/rollcall.tar" "$folder/demo-chain.tar")
+	[ "$CHAIN" != exec ] || archives+=("$folder/rollcall-exec.tar")
+	for archive in "${archives[@]}"; do
+		[ -z "$IMAGES" ] || [ -f "$archive" ] || die "IMAGES: there is no $archive; make build writes it into out/"
+	done
 	if [ -z "$CONTEXT" ]; then
 		tools
 		say "starting the embedded cluster (the first time builds Kubernetes: about 10 minutes on 2 cores)"
@@ -149,19 +159,17 @@ up() {
 		target
 		kubectl get crd workflows.argoproj.io >/dev/null || die "the cluster $CONTEXT has no Argo Workflows"
 	fi
-	build
-	load "$PWD/out/rollcall.tar" "$PWD/out/demo-chain.tar"
-	[ "$CHAIN" != exec ] || load "$PWD/out/rollcall-exec.tar"
+	[ -n "$IMAGES" ] || build
+	load "${archives[@]}"
 	say "applying the custom resources, the chain and Rollcall"
 	kubectl apply --server-side --force-conflicts -k manifests/crds
 	kubectl apply --server-side -f manifests/overlays/demo/namespace.yaml
 	# So that "argo submit" and "kubectl get vnet" need no -n.
 	kubectl config set-context --current --namespace=$NS >/dev/null
-	if ! kubectl -n $NS get configmap chain-genesis >/dev/null 2>&1; then
-		# Nodes find each other by the names of their pods.
-		go run ./test/localnet/cmd/network --app "$APP" |
-			if [ "$WORKLOADS" = one ]; then cat; else sed -E 's/(validator-[0-9]+)\.validator:/\1-node-0.validator:/g'; fi |
-			kubectl apply --server-side -n $NS -f - >/dev/null
+	NEW=
+	kubectl -n $NS get configmap chain-genesis >/dev/null 2>&1 || NEW=yes
+	if [ -n "$NEW" ] && [ "$CHAIN" != cosmos ]; then # no Job makes their genesis
+		go run ./test/localnet/cmd/network --app "$APP" | kubectl apply --server-side -n $NS -f - >/dev/null
 	fi
 	local runs replicas
 	runs=$(kubectl -n $NS get vnet demo -o 'jsonpath={.spec.chain.adapter}' 2>/dev/null || echo "$CHAIN")
@@ -178,6 +186,7 @@ up() {
 		# still in consensus.
 		kubectl kustomize "$OVERLAY" | sed "s/^  replicas: 4\$/  replicas: $replicas/" | kubectl apply --server-side --force-conflicts -f -
 	fi
+	await_genesis
 	say "waiting for the validators"
 	kubectl -n $NS rollout status statefulset/validator --timeout=5m
 	await_signatures
@@ -186,15 +195,25 @@ up() {
 # each starts the first validators, each by a StatefulSet of its own.
 each() {
 	local node
-	kubectl kustomize "$OVERLAY" | kubectl apply --server-side --force-conflicts -f -
 	for node in 0 1 2 3; do
 		kubectl kustomize "$OVERLAY/node" | sed "s/validator-0/validator-$node/g" | kubectl apply --server-side --force-conflicts -f - >/dev/null
 	done
+	kubectl kustomize "$OVERLAY" | kubectl apply --server-side --force-conflicts -f -
+	await_genesis
 	say "waiting for the validators"
 	for node in 0 1 2 3; do
 		kubectl -n $NS rollout status "statefulset/validator-$node-node" --timeout=5m
 	done
 	await_signatures
+}
+
+await_genesis() {
+	[ -n "$NEW" ] && [ "$CHAIN" = cosmos ] || return 0
+	local job=app.kubernetes.io/component=genesis
+	say "a Job makes the keys and the genesis"
+	kubectl -n $NS wait --for=condition=Complete --timeout=5m job -l $job && return
+	kubectl -n $NS logs -l $job --all-containers >&2 || true
+	die "there is no genesis: kubectl rollcall doctor tells why"
 }
 
 await_signatures() {

@@ -39,19 +39,23 @@ func render() (map[string]string, error) {
 	return files, errors.Join(err, demo(files))
 }
 
-// demo adds the demo's nodes: those of a devnet of its chain, whose image has rollcall-node.
+// demo adds the demo's nodes and their Job: those of a devnet of its chain, whose image has
+// rollcall-node.
 func demo(files map[string]string) error {
 	p, err := profile.Find("demo-chain")
 	if err != nil {
 		return err
 	}
-	o := devnet.Options{Profile: p, Name: "demo", Image: "rollcall-demo-chain", Validators: 4, Accounts: 16}
-	for kind, file := range map[string]string{"Service": "services", "PodDisruptionBudget": "poddisruptionbudget", "StatefulSet": "statefulset"} {
-		text, err := o.Objects(kind)
+	o := devnet.Options{Profile: p, Name: "demo", ChainID: "rollcall-demo-1", Image: "rollcall-demo-chain", RollcallImage: "rollcall", Validators: 4, Accounts: 16}
+	for file, kinds := range map[string][]string{
+		"demo/services": {"Service"}, "demo/poddisruptionbudget": {"PodDisruptionBudget"}, "demo/statefulset": {"StatefulSet"},
+		"demo-genesis/job": {"ServiceAccount", "Role", "RoleBinding", "Job"},
+	} {
+		text, err := o.Objects(kinds...)
 		if err != nil {
 			return err
 		}
-		files["manifests/components/demo/"+file+".yaml"] = "# Written by `make generate` from internal/devnet/network.yaml, as every devnet's.\n" + string(text)
+		files["manifests/components/"+file+".yaml"] = "# Written by `make generate` from internal/devnet/network.yaml, as every devnet's.\n" + string(text)
 	}
 	return nil
 }

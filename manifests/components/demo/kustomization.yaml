@@ -1,9 +1,7 @@
 # A proof-of-stake network of 4 validators to try Rollcall on. Its nodes are those that
 # `kubectl rollcall new devnet` writes for any chain.
 #
-# The keys and the genesis are not here: they are made anew for every network,
-#   go run ./test/localnet/cmd/network | kubectl apply --server-side -n NAMESPACE -f -
-# Server-side, because the plain apply copies Secrets into an annotation.
+# The keys and the genesis are not here: the component demo-genesis makes them.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -31,3 +31,8 @@ data:
     api.address = "tcp://0.0.0.0:1317"
     grpc.address = "0.0.0.0:9090"
     grpc-web.enable = false
+  # Counts only until the first block. Half of 120 blocks: a pod has a minute to restart.
+  genesis.yaml: |
+    staking: {params: {unbonding_time: 20s, max_validators: 20}}
+    slashing: {params: {signed_blocks_window: "120", downtime_jail_duration: 60s}}
+    gov: {params: {voting_period: 10s, expedited_voting_period: 5s}}

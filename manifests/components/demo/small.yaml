@@ -4,7 +4,7 @@ kind: StatefulSet
 metadata:
   name: validator
 spec:
-  # No Job starts the first ones here.
+  # Applied over a demo that has the field, a manifest without it would leave one pod.
   replicas: 4
   # Its image has one tag for all versions, so a pod with an old template can't come back.
   updateStrategy: {type: RollingUpdate, rollingUpdate: null}

@@ -7,6 +7,10 @@ namespace: rollcall-demo
 resources:
   - ../demo
 patches:
+  # The Job makes a genesis for the adapter cosmos only.
+  - target: {kind: Job}
+    patch: |
+      {$patch: delete, apiVersion: batch/v1, kind: Job, metadata: {name: genesis}}
   - target:
       kind: ValidatorNetwork
     patch: |

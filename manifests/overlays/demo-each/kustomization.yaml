@@ -8,12 +8,20 @@ resources:
   - ../../base
 components:
   - ../../components/backup
+  - ../../components/demo-genesis
   - ../../components/own-workloads
 images:
   - name: rollcall
     newName: local.test/rollcall
     newTag: dev
+  - name: rollcall-demo-chain
+    newName: local.test/rollcall-demo-chain
+    newTag: dev
 patches:
+  - target: {kind: Role, name: genesis}
+    patch: |
+      - {op: test, path: /rules/1/resources/0, value: statefulsets}
+      - {op: replace, path: /rules/1/resourceNames, value: [validator-0-node, validator-1-node, validator-2-node, validator-3-node]}
   # The pods that roll may restart.
   - target: {kind: Role, name: rollcall}
     patch: |

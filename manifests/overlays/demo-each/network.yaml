@@ -14,3 +14,4 @@ spec:
     template: validator-0-node
   keys: {secret: "{name}-keys"}
   stake: {amount: 100000000stake}
+  safety: {maxValidators: 8}

@@ -11,6 +11,10 @@ images:
     newName: local.test/rollcall-exec
     newTag: dev
 patches:
+  # The Job makes a genesis for the adapter cosmos only.
+  - target: {kind: Job}
+    patch: |
+      {$patch: delete, apiVersion: batch/v1, kind: Job, metadata: {name: genesis}}
   - path: network.yaml
   - target: {kind: WorkflowTemplate, name: scale-up}
     patch: |

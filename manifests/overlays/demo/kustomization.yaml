@@ -1,6 +1,5 @@
 # The demo: Rollcall, a chain of 4 validators, and the network's description, in
-# a namespace that enforces Pod Security "restricted". `make demo` applies it,
-# after it has made the chain's keys and genesis.
+# a namespace that enforces Pod Security "restricted". `make demo` applies it.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: rollcall-demo
@@ -11,6 +10,7 @@ resources:
 components:
   - ../../components/backup
   - ../../components/demo
+  - ../../components/demo-genesis
 images:
   - name: rollcall
     newName: local.test/rollcall

@@ -1,5 +1,5 @@
-// Command network makes the keys and the genesis of a new network for tests and for the demo,
-// whose chain is the default. It prints Kubernetes objects: a Secret validator-<i>-keys for
+// Command network makes the keys and the genesis of a new network for tests without a cluster,
+// and for the demos of other adapters than cosmos. It prints Kubernetes objects: a Secret validator-<i>-keys for
 // each validator, and the ConfigMap chain-genesis.
 //
 // Apply them with "kubectl apply --server-side", since the plain apply would copy the Secrets
