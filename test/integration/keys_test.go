@@ -261,9 +261,11 @@ func TestRemoteSigners(t *testing.T) {
 		require.Zero(t, g.sent.Load())
 	})
 
-	t.Run("the public half is enough to stake", func(t *testing.T) {
+	t.Run("the public half is enough to stake, killed after each step", func(t *testing.T) {
 		n.StartSigner(whole, 4, own[4], localnet.FreshState)
 		require.NoError(t, w.admin().CoreV1().Pods(w.ns).Delete(t.Context(), "validator-4", metav1.DeleteOptions{}))
+		w.killAfter(t, "up", up, opening...)
+		w.killAfter(t, "up", up, "scale", "wait-ready", "stake", "verify-consensus", "save-state")
 		e := w.must(t, "run", "up", up)
 		require.Contains(t, e.log, "remote signers have 1 of them")
 		require.EqualValues(t, 5, w.network(t).Status.Signing)
@@ -272,13 +274,14 @@ func TestRemoteSigners(t *testing.T) {
 
 	address, handover := n.Node(2).ConsensusAddress, map[string]string{"OPERATION": "handover", "NAMES": "validator-2"}
 	var signer *localnet.Signer
-	t.Run("from the Secret to a signer, killed in between", func(t *testing.T) {
+	t.Run("from the Secret to a signer, killed after each step and in between", func(t *testing.T) {
 		e := w.run(t, "run", "early", handover)
 		require.Equal(t, 2, e.code, e.log)
 		require.Contains(t, e.message.Message, "validator-2-keys still holds the consensus key of validator 2")
 
 		w.leavePublicHalf(t, 2)
 		before := w.pod(t, 2).UID
+		w.killAfter(t, "moves", handover, opening...)
 		first := w.start(t, "run", "moves", handover)
 		first.await(t, "restarting validator-2")
 		first.kill(t)
@@ -290,10 +293,11 @@ func TestRemoteSigners(t *testing.T) {
 		e = w.run(t, "run", "moves", impatient)
 		require.Equal(t, 6, e.code, e.log)
 		require.Contains(t, e.message.Message, "is the signer of validator 2 connected?")
-		third := w.start(t, "run", "moves", handover)
+		third := w.startDoomed(t, "moves", handover, "handover")
 		signer = n.StartSigner(whole, 2, own[2], third.floor(t))
-		done := third.wait(t)
-		require.Zero(t, done.code, done.log)
+		third.requireKilled(t)
+		w.killAfter(t, "moves", handover, "save-state")
+		w.must(t, "run", "moves", handover)
 		require.NotEqual(t, before, w.pod(t, 2).UID)
 		require.True(t, w.network(t).Status.Roster[2].RemoteSigner)
 		require.EqualValues(t, 5, w.network(t).Status.Signing)
@@ -301,7 +305,7 @@ func TestRemoteSigners(t *testing.T) {
 		require.GreaterOrEqual(t, requireNoDoubleSignature(t, n, address), 20)
 	})
 
-	t.Run("from one signer to another", func(t *testing.T) {
+	t.Run("from one signer to another, killed after each step", func(t *testing.T) {
 		e := w.run(t, "run", "unvouched", handover)
 		require.Equal(t, 5, e.code, e.log)
 		require.Contains(t, e.message.Message, "a remote signer has the key of validator 2")
@@ -311,13 +315,29 @@ func TestRemoteSigners(t *testing.T) {
 		require.Contains(t, e.message.Message, "though its old signer was gone")
 
 		signer.Stop()
-		p := w.start(t, "run", "moved", handover)
+		w.killAfter(t, "moved", handover, opening...)
+		p := w.startDoomed(t, "moved", handover, "handover")
 		n.StartSigner(whole, 2, own[2], p.floor(t))
-		done := p.wait(t)
-		require.Zero(t, done.code, done.log)
+		p.requireKilled(t)
+		w.killAfter(t, "moved", handover, "save-state")
+		w.must(t, "run", "moved", handover)
 		require.EqualValues(t, 5, w.network(t).Status.Signing)
 		requireNoDoubleSignature(t, n, address)
 	})
 	require.EqualValues(t, 1, g.sent.Load(), "one stake, and nothing else")
+
+	t.Run("the public half is enough to unstake, killed after each step", func(t *testing.T) {
+		awaitSignatures(t, n, 0, 1, 2, 3, 4)
+		down := map[string]string{"OPERATION": "scale-down", "VALIDATORS": "4"}
+		w.killAfter(t, "down", down, opening...)
+		w.killAfter(t, "down", down, "unstake", "verify-consensus", "scale", "wait-ready", "save-state")
+		w.must(t, "run", "down", down)
+		require.EqualValues(t, 2, g.sent.Load(), "one withdrawal")
+		powers, err := n.Power(t.Context(), 0, n.Height(0))
+		require.NoError(t, err)
+		require.NotContains(t, powers, n.Node(4).ConsensusAddress)
+		require.Equal(t, 4, w.replicas(t))
+		requireNoDoubleSignature(t, n, n.Node(4).ConsensusAddress)
+	})
 	w.requireNoKeyShows(t, n)
 }

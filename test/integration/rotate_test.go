@@ -4,6 +4,7 @@ package integration
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -27,7 +28,7 @@ func TestRotate(t *testing.T) {
 	require.NoError(t, err)
 	program, err := d.Binary(t.Context())
 	require.NoError(t, err)
-	o := localnet.Options{Daemon: &localnet.Daemon{Path: program, Prefix: d.Prefix, Denom: d.Denom, Modules: "../../test/daemons/demo-chain"}, MinGasPrices: "0.001" + d.Denom, SignedBlocksWindow: 2000}
+	o := localnet.Options{Daemon: &localnet.Daemon{Path: program, Prefix: d.Prefix, Denom: d.Denom, Modules: "../../test/daemons/demo-chain"}, MinGasPrices: "0.001" + d.Denom, SignedBlocksWindow: 2000, UnbondingTime: time.Hour}
 	w, n, g := onChain(t, o, func(spec map[string]any) {
 		spec["chain"].(map[string]any)["options"] = map[string]any{"bech32Prefix": d.Prefix, "denom": d.Denom}
 	})
@@ -49,11 +50,16 @@ func TestRotate(t *testing.T) {
 	require.Contains(t, e.message.Message, "kubectl rollcall rotate validator-2")
 	require.Zero(t, g.sent.Load())
 
+	w.killAfter(t, "rotates", rotate, opening...)
 	killed := w.start(t, "run", "rotates", rotate)
 	killed.await(t, "sending a transaction")
 	killed.kill(t)
 	require.Equal(t, before, w.pod(t, 2).UID)
+	w.killAfter(t, "rotates", rotate, "rotate", "roll")
+	restarted := w.pod(t, 2).UID
+	w.killAfter(t, "rotates", rotate, "save-state")
 	e = w.must(t, "run", "rotates", rotate)
+	require.Equal(t, restarted, w.pod(t, 2).UID, "one restart")
 	require.EqualValues(t, 1, g.sent.Load(), "one transaction: %s", e.log)
 	require.NotEqual(t, before, w.pod(t, 2).UID)
 	record := w.network(t).Status

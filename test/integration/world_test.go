@@ -63,6 +63,9 @@ func TestMain(m *testing.M) {
 			fmt.Fprintln(os.Stderr, "no such step:", name)
 			os.Exit(1)
 		}
+		if after := os.Getenv(step.Prefix + "_" + killVariable); after != "" {
+			os.Exit(runUntilKilled(s, after))
+		}
 		os.Exit(step.Main(s, os.Args[1:]))
 	}
 	os.Exit(kubetest.Main(m))
