@@ -41,9 +41,9 @@ func TestRoll(t *testing.T) {
 		d.settledChain(t, 5)
 		return o.took.String()
 	})
-	d.scene(t, "a new template comes to each", func(t *testing.T) string {
+	d.scene(t, "a new template comes to each, under load", func(t *testing.T) string {
 		d.patch(t, "statefulset/"+statefulSet, m{"spec": m{"template": m{"metadata": m{"annotations": m{"rolled": "yes"}}}}})
-		return d.roll(t, "", 5)
+		return d.underLoad(t, func() string { return d.roll(t, "", 5) })
 	})
 	d.scene(t, "the watcher finishes a roll whose workflow was killed", func(t *testing.T) string {
 		d.watched(t)

@@ -92,38 +92,18 @@ func (d *demo) untilItSays(t *testing.T, pattern string, args ...string) {
 // vote has four validators vote for an upgrade, by the chain's own command line.
 func (d *demo) vote(t *testing.T, name string, height int64) {
 	t.Helper()
-	const voters = 4
-	node, home := strings.Replace(d.rpcHere(t), "http:", "tcp:", 1), t.TempDir()
-	chainID := d.network(t, networkName).Spec.Chain.ChainID
+	voters := []int{0, 1, 2, 3}
+	w := d.wallet(t, voters...)
 	d.proposals++
 	proposal := strconv.Itoa(d.proposals)
-	run := func(input string, args ...string) error {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		c := exec.CommandContext(ctx, filepath.Join(d.root, "bin", "demo-chain"), append(args, "--home", home)...)
-		c.Stdin = strings.NewReader(input)
-		if out, err := c.CombinedOutput(); err != nil {
-			return fmt.Errorf("%s: %w: %s", strings.Join(args, " "), err, out)
-		}
-		return nil
-	}
-	send := func(i int, args ...string) {
-		require.NoError(t, run("", append(args, "--from", fmt.Sprint("voter", i), "--keyring-backend", "test", "--node", node,
-			"--chain-id", chainID, "--gas", "400000", "--yes")...))
-	}
-	for i := range voters {
-		s, err := d.kube.CoreV1().Secrets(namespace).Get(request(t), fmt.Sprintf("%s-%d-keys", statefulSet, i), metav1.GetOptions{})
-		require.NoError(t, err)
-		require.NoError(t, run(string(s.Data["operator.mnemonic"])+"\n", "keys", "add", fmt.Sprint("voter", i), "--recover", "--keyring-backend", "test"))
-	}
-	send(0, "tx", "upgrade", "software-upgrade", name, "--title", name, "--summary", name, "--deposit", "10000000stake",
-		"--upgrade-height", strconv.FormatInt(height, 10), "--no-validate")
-	eventually(t, time.Minute, "the proposal", func(context.Context) (bool, string) {
-		err := run("", "query", "gov", "proposal", proposal, "--node", node)
+	require.NoError(t, w.send(t.Context(), 0, "tx", "upgrade", "software-upgrade", name, "--title", name, "--summary", name, "--deposit", "10000000stake",
+		"--upgrade-height", strconv.FormatInt(height, 10), "--no-validate"))
+	eventually(t, time.Minute, "the proposal", func(ctx context.Context) (bool, string) {
+		err := w.run(ctx, "", "query", "gov", "proposal", proposal, "--node", w.node)
 		return err == nil, fmt.Sprint(err)
 	})
-	for i := range voters {
-		send(i, "tx", "gov", "vote", proposal, "yes")
+	for _, i := range voters {
+		require.NoError(t, w.send(t.Context(), i, "tx", "gov", "vote", proposal, "yes"))
 	}
 	eventually(t, time.Minute, "the vote's end", func(context.Context) (bool, string) {
 		out, _ := d.command(t, "kubectl", "rollcall", "-n", namespace, "upgrade", "--dry-run")
