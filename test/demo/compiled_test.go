@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/test/bench"
 )
 
 // mostPackages may be compiled for a first `make demo`, whose time goes with their number.
@@ -66,7 +68,7 @@ func TestTheFirstRunCompilesLittleTwice(t *testing.T) {
 		assert.Empty(t, differ, "%s has other versions than what is built before it: go get the newer one in both", part.name)
 		t.Logf("%5d %s", len(compiled)-before, part.name)
 	}
-	t.Logf("%5d in all", len(compiled))
+	bench.Report(t, bench.AtMost("packages that a first make demo compiles", bench.Count, float64(len(compiled)), mostPackages, "", ""))
 	require.LessOrEqual(t, len(compiled), mostPackages)
 }
 

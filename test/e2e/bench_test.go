@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,6 +45,7 @@ func TestBench(t *testing.T) {
 	d.benchImage(t)
 	d.benchGrowth(t) // first: new nodes replay the whole chain, on the processors that all of them share
 	d.benchRatios(t)
+	d.benchAnswers(t)
 	d.benchCosts(t)
 	d.benchArgo(t)
 	d.benchEvents(t)
@@ -153,9 +155,10 @@ func TestBenchNames(t *testing.T) {
 	}
 	again := func(workloads, first string) {
 		d.ok(t, "kubectl", "delete", "namespace", namespace)
-		d.ok(t, "env", "WORKLOADS="+workloads, "test/demo/demo.sh", "up")
+		d.ok(t, "env", "WORKLOADS="+workloads, "IMAGES=out", "test/demo/demo.sh", "up")
 		d.first = first
 	}
+	d.benchOwnCluster(t)
 	again("one", d.first) // both chains are young
 	one := upAndDown()
 	again("each", firstOfEach)
@@ -199,6 +202,7 @@ func (d *demo) benchRatios(t *testing.T) {
 	d.at(t, 4)
 	d.settledChain(t, 4)
 	var up, down durations
+	var byJob []time.Duration
 	for range *rounds {
 		d.later(t, silence)
 		up.byHand(d.byHand(t, 5))
@@ -209,7 +213,14 @@ func (d *demo) benchRatios(t *testing.T) {
 		up.run = append(up.run, d.byRun(t, 5))
 		d.settledChain(t, 5)
 		down.run = append(down.run, d.byRun(t, 4))
+
+		d.later(t, silence)
+		byJob = append(byJob, timeOf(func() { d.ok(t, "kubectl", pluginArgs("scale", "5", "--without-argo")...) }))
+		d.settledChain(t, 5)
+		d.at(t, 4)
 	}
+	bench.Report(t, bench.AtMost("scale-up from 4 to 5 by a Job over a hand that waits for the proof", bench.Time, median(byJob)/median(up.careful), 1.25, "times",
+		fmt.Sprintf("medians %.1f s and %.1f s; by Job: %s", median(byJob), median(up.careful), list(byJob))))
 	for _, m := range []struct {
 		name string
 		of   durations
@@ -444,8 +455,23 @@ func (d *demo) benchGrowth(t *testing.T) {
 		d.settledChain(t, 4)
 		d.later(t, silence)
 		from := d.chain().heightNow(t)
+		before := nodesProcessorTime()
 		took[to] = d.byRun(t, to).Seconds()
-		detail = append(detail, fmt.Sprintf("to %d in %.1f s from block %d", to, took[to], from))
+		detail = append(detail, fmt.Sprintf("to %d in %.1f s from block %d (nodes: %.0f s on %d processors)", to, took[to], from, (nodesProcessorTime()-before).Seconds(), runtime.NumCPU()))
 	}
 	bench.Report(t, bench.AtMost("scale-up from 4 to 12 over one from 4 to 5", bench.Time, took[12]/took[5], 2, "times", strings.Join(detail, ", ")))
+}
+
+// nodesProcessorTime is what the nodes that run have used so far.
+func nodesProcessorTime() (sum time.Duration) {
+	const user, system, tick = 13, 14, 10 * time.Millisecond // proc_pid_stat(5)
+	for pid := range ownProcesses() {
+		if fields := strings.Fields(procFile(pid, "stat")); programOf(pid) == "demo-chain" && len(fields) > system {
+			for _, text := range fields[user : system+1] {
+				ticks, _ := strconv.Atoi(text) // the kernel's digits
+				sum += time.Duration(ticks) * tick
+			}
+		}
+	}
+	return sum
 }
