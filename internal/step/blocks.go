@@ -14,42 +14,8 @@ const blockPoll = 200 * time.Millisecond
 // blockWait is for WaitOn with Blocks: how often to look when no block comes.
 const blockWait = 2 * time.Second
 
-// passedWithin is how long ago a node may have told a lower height for the chain to count as
-// one that makes blocks; on a slow chain, one of its block times.
-const passedWithin = 3 * time.Second
-
-// passed is the last height that the chain has left behind, as one node told it.
-type passed struct {
-	mu     sync.Mutex
-	height int64
-	told   time.Time // when it was still the node's highest
-	within time.Duration
-}
-
-func (p *passed) note(height int64, told time.Time, interval time.Duration) {
-	if p == nil {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.height, p.told, p.within = height, told, max(passedWithin, interval)
-}
-
-// lately returns a height that the chain has left behind a moment ago, or 0.
-func (p *passed) lately(now time.Time) int64 {
-	if p == nil {
-		return 0
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if now.Sub(p.told) > p.within {
-		return 0
-	}
-	return p.height
-}
-
 // Follow looks at the chain's blocks until ctx ends, for the steps that come next in
-// this process, if any do.
+// this process or pod, if any do.
 func (s *Session) Follow(ctx context.Context) {
 	if s.passed != nil {
 		s.Pulse(ctx)

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"os/user"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -58,7 +59,11 @@ func openFromEnvironment(step string, c Common, log *slog.Logger) (*Session, err
 	if err != nil {
 		return nil, err
 	}
-	return Connect(step, c, config, ns, log)
+	s, err := Connect(step, c, config, ns, log)
+	if err == nil && slices.Contains(turnOrder(), step) {
+		s.passed = passedIn(filepath.Join(turnsFolder(), ".passed"))
+	}
+	return s, err
 }
 
 // Connect opens a session in a cluster of the caller's choice.

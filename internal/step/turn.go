@@ -42,14 +42,18 @@ type turn struct {
 	name   string   // of that step
 }
 
+func turnOrder() []string { return strings.Fields(os.Getenv(Prefix + "_ORDER")) }
+
+func turnsFolder() string { return filepath.Join(os.Getenv(Prefix+"_OUT"), ".turns") }
+
 // takeTurn joins the steps that ROLLCALL_ORDER names, if it names this one.
 func takeTurn(name string) (*turn, error) {
-	order := strings.Fields(os.Getenv(Prefix + "_ORDER"))
+	order := turnOrder()
 	i := slices.Index(order, name)
 	if i < 0 {
 		return nil, nil
 	}
-	dir := filepath.Join(os.Getenv(Prefix+"_OUT"), ".turns")
+	dir := turnsFolder()
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("take turns with the pod's other steps: %w", err)
 	}
