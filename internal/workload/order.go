@@ -66,10 +66,14 @@ func (o Order) Name(ordinal int) string {
 
 // Title names a validator in a sentence.
 func (o Order) Title(ordinal int) string {
-	if o.Named() {
-		return "validator " + o.Name(ordinal)
+	if !o.Named() {
+		return fmt.Sprintf("validator %d", ordinal)
 	}
-	return fmt.Sprintf("validator %d", ordinal)
+	name := o.Name(ordinal)
+	if strings.HasPrefix(name, "validator") {
+		return name
+	}
+	return "validator " + name
 }
 
 // Ordinal is the inverse of Name.

@@ -19,6 +19,7 @@ func TestNamesStandForOrdinals(t *testing.T) {
 	require.True(t, each.Named())
 	require.Equal(t, "bob", each.Name(1))
 	require.Equal(t, "validator bob", each.Title(1))
+	require.Equal(t, "validator-b", order("{name}-node", "validator-b").Title(0), "no word twice")
 	require.Equal(t, "bob-pocketd", each.StatefulSet(1))
 	require.Equal(t, "bob-pocketd-0", each.Pod(1))
 	require.Equal(t, "http://bob-pocketd.net:26657 bob-pocketd-0 1 002", each.Expand("http://{name}-pocketd.{namespace}:26657 {pod} {ordinal} {id}", 1))
