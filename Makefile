@@ -177,7 +177,7 @@ bench: ## measure times, counts and sizes against their goals, in half an hour; 
 	$(call say,benchmarks)
 	@test/bench.sh -rounds $(ROUNDS)
 
-bench-cold: ## where the time of a first `make demo` goes, on a machine that has nothing of it: half an hour
+bench-cold: ## where the time of a first `make demo` goes, on a machine that has nothing of it: a quarter of an hour
 	@test/bench-cold.sh
 
 session: ## run README's quick start on the embedded cluster and record it in docs/session.txt
@@ -214,4 +214,4 @@ lint: docs-check ## gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lin
 
 say = @printf '\n==> %(%H:%M:%S)T %s\n' -1 "$(1)"
 
-.PHONY: help demo up down env build test prepare test-unit test-integration test-lock-timing test-api test-steps test-browser test-chain test-chains test-daemons test-devnet test-wasmd test-lock test-lock-sample test-e2e test-e2e-all test-state test-versions test-drift test-crash test-safety test-names test-roll test-keys test-pace test-fuzz bench session dist generate docs-check lint
+.PHONY: help demo up down env build test prepare test-unit test-integration test-lock-timing test-api test-steps test-browser test-chain test-chains test-daemons test-devnet test-wasmd test-lock test-lock-sample test-e2e test-e2e-all test-state test-versions test-drift test-crash test-safety test-names test-roll test-keys test-pace test-fuzz bench bench-cold session dist generate docs-check lint

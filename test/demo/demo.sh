@@ -39,8 +39,9 @@ have Argo Workflows), LOAD (command that loads an image archive into that
 cluster, for example "kind load image-archive"), ROLLCALL_CLUSTER (name), CHAIN
 (cosmos, the default: a Cosmos SDK chain; cometbft: CometBFT's kvstore; exec: the
 Cosmos SDK chain by its own command-line tool), KUBERNETES (1.37 or 1.30) and ARGO
-(3.7, 3.6 or 4.1): the releases for a new embedded cluster; one that exists keeps
-its own. WORKLOADS=each gives each validator a StatefulSet of its own, as charts do.
+(3.7, 3.6 or 4.1; a lean build of 3.7 by default): the releases for a new embedded
+cluster; one that exists keeps its own.
+WORKLOADS=each gives each validator a StatefulSet of its own, as charts do.
 IMAGES is a folder with the archives that build has made, here or on another machine:
 with KUBE_CONTEXT nothing is compiled then.
 HELP
@@ -63,11 +64,11 @@ tools() {
 prepare() {
 	tools
 	bin/cluster packages
-	say "Kubernetes (about 10 minutes on 2 cores, the first time)"
+	say "Kubernetes (about 8 minutes on 2 cores, the first time)"
 	bin/cluster build
-	say "Argo Workflows (about 8 minutes, the first time)"
+	say "Argo Workflows (some minutes, the first time)"
 	bin/argo-testbed build >/dev/null
-	say "the demo chain (about 4 minutes, the first time)"
+	say "the demo chain (about 3 minutes, the first time)"
 	go run ./test/localnet/cmd/demo-chain-binary
 }
 
@@ -147,10 +148,10 @@ up() {
 	done
 	if [ -z "$CONTEXT" ]; then
 		tools
-		say "starting the embedded cluster (the first time builds Kubernetes: about 10 minutes on 2 cores)"
+		say "starting the embedded cluster (the first time builds Kubernetes: about 8 minutes on 2 cores)"
 		cluster up
 		target
-		say "building and installing Argo Workflows (the first time: about 8 minutes)"
+		say "building and installing Argo Workflows (some minutes the first time)"
 		argo_testbed build >/dev/null
 		# shellcheck disable=SC2046 # one archive a word
 		cluster load $(argo_testbed images)
