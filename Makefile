@@ -140,9 +140,9 @@ test-crash: ## every step killed at its start and after its effect, by SIGKILL a
 
 test-safety: ## who may be staked, unstaked, started and stopped: rules, plans, and refusals with their numbers on a real chain
 	$(call say,safety: the rules)
-	@$(GO) test -count=1 -v ./internal/chain/quorum ./internal/plan ./internal/census ./internal/step ./internal/keys ./steps/...
+	@$(GO) test -count=1 -v ./internal/chain/... ./internal/plan ./internal/census ./internal/step ./internal/keys ./steps/...
 	$(call say,safety: on a real chain)
-	@$(GO) test -tags chain -count=1 -p 1 -parallel 3 -timeout 20m -v -run 'Refusals|Jail|Withdrawal|Slashed|Fail|KeyInUse' ./internal/chain/cosmos ./test/localnet
+	@$(GO) test -tags chain -count=1 -p 1 -parallel 3 -timeout 20m -v -run 'Refusals|Jail|Withdrawal|Slashed|Fail|KeyInUse|Settings' ./internal/chain/cosmos ./test/localnet
 	@$(GO) test -tags integration -count=1 -timeout 20m -v -run 'TestStepsOnARealChain|TestOnlyRollcall' ./test/integration ./test/manifests
 
 test-names: ## validators by name: a workload for each, remove and replace, on a real chain
