@@ -60,7 +60,7 @@ test-api:
 		./api/... ./internal/guard ./internal/network ./internal/runs ./internal/workload ./steps/makegenesis ./test/kubetest ./test/manifests ./tools/dist
 
 # Of the suites with a target of their own it has one, which the commit picks.
-OWN = TestRoll TestUpgrade TestRemoteSigners TestAKeyMovesToAnotherNetwork TestValidatorsByName
+OWN = TestRoll TestADisturbedRoll TestUpgrade TestRemoteSigners TestAKeyMovesToAnotherNetwork TestValidatorsByName
 picked = $(word $(shell echo $$((0x$$(git rev-parse --short=7 HEAD) % $(words $(OWN)) + 1))),$(OWN))
 blank := $(subst ,, )
 test-steps:
@@ -154,7 +154,7 @@ test-roll: ## restarts and upgrades with proof, on a real chain: killed in betwe
 	$(call say,restarts with proof)
 	@$(GO) test -tags integration -count=1 -timeout 20m -v -run '^Test(WhichTemplateARestartedPodGets|ANewImageComesToNoPodByItself)$$' ./internal/workload
 	@$(GO) test -tags chain -count=1 -timeout 10m -v -run '^TestUpgrade$$' ./test/localnet
-	@$(GO) test -tags integration -count=1 -timeout 30m -v -run '^Test(Roll|Upgrade)$$' ./test/integration
+	@$(GO) test -tags integration -count=1 -timeout 30m -v -run '^Test(Roll|ADisturbedRoll|Upgrade)$$' ./test/integration
 	$(call say,restarts and two node drains and an upgrade by a vote on the embedded cluster)
 	@test/e2e/run.sh -run '^Test(Guard|Roll|Upgrade)$$'
 

@@ -8,6 +8,7 @@ package owners
 import (
 	"slices"
 	"strings"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
@@ -64,6 +65,25 @@ func Writers(fields []metav1.ManagedFieldsEntry, path ...string) (out []Writer) 
 		}
 	}
 	return out
+}
+
+// LastWithin names the one who wrote last of those who own something within a field; empty
+// when nobody does. The API server's times are whole seconds.
+func LastWithin(fields []metav1.ManagedFieldsEntry, path ...string) (name string) {
+	var last time.Time
+	for _, e := range fields {
+		s, ok := fieldSet(e)
+		if !ok || e.Time == nil || e.Time.Time.Before(last) {
+			continue
+		}
+		for _, element := range fieldPath(path) {
+			s = s.WithPrefix(element)
+		}
+		if !s.Empty() {
+			name, last = e.Manager, e.Time.Time
+		}
+	}
+	return name
 }
 
 // Has reports whether a field is in an entry.

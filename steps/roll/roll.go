@@ -128,6 +128,12 @@ func (r *roller) next(ctx context.Context, tried bool) (batch []census.Validator
 			refusal = fault.New(fault.TimedOut, "%s: silent since others were restarted", quiet).Hint("look at its node's log: has it peers?")
 			return false, quiet + " to sign", nil
 		}
+		if r.Template == "" { // the plan of a plain restart names none
+			r.Template = c.Units.Templates(r.Ordinals)
+		}
+		if r.templateChanged(c) {
+			return false, "", r.refuseTemplate(ctx)
+		}
 		var waitFor string
 		batch, waitFor, refusal = plan.NextRestart(r.s.Network, c, left, atOnce)
 		if waitFor != "" {
@@ -299,7 +305,7 @@ func (r *roller) prove(ctx context.Context, batch []census.Validator, before []*
 		}
 		var waiting []string
 		for _, o := range subjects {
-			if replaced(before, c.Units.Each[o].Pod) && c.Units.Each[o].Old && fresh {
+			if replaced(before, c.Units.Each[o].Pod) && c.Units.Each[o].Old && fresh && !r.templateChanged(c) {
 				old = true
 				return true, "", nil
 			}

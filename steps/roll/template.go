@@ -1,0 +1,35 @@
+package roll
+
+import (
+	"cmp"
+	"context"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/owners"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// templateChanged reports whether the validators' template is another one than the roll was
+// planned with. An upgrade and a new key don't ask: there the pod has to go.
+func (r *roller) templateChanged(c *census.Census) bool {
+	return r.s.Common.Operation == step.Roll && c.Units.Templates(r.Ordinals) != r.Template
+}
+
+// refuseTemplate ends a roll that would bring a template which no plan has shown.
+func (r *roller) refuseTemplate(ctx context.Context) error {
+	sets := r.Ordinals
+	if !r.s.Order.Named() {
+		sets = sets[:1]
+	}
+	var fields []metav1.ManagedFieldsEntry
+	for _, o := range sets {
+		if set, err := r.s.Order.Set(ctx, r.s.Clients, o); err == nil { // only the name is lost
+			fields = append(fields, set.ManagedFields...)
+		}
+	}
+	return fault.New(fault.Refused, "the validators' template has changed during the roll, written last by %s: nobody else is restarted",
+		cmp.Or(owners.LastWithin(fields, "spec", "template"), "somebody")).Hint("if that template is wanted, run again")
+}
