@@ -98,7 +98,9 @@ argo_testbed() { bin/argo-testbed --kubeconfig "$KUBECONFIG" "$@"; }
 target() {
 	if [ -n "$CONTEXT" ]; then
 		mkdir -p out
-		kubectl config view --minify --flatten --context "$CONTEXT" >out/kubeconfig
+		# It holds credentials, and it may be the very file that kubectl reads.
+		(umask 077 && kubectl config view --minify --flatten --context "$CONTEXT" >out/kubeconfig.new)
+		mv out/kubeconfig.new out/kubeconfig
 		export KUBECONFIG=$PWD/out/kubeconfig
 		return
 	fi
