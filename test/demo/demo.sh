@@ -183,15 +183,15 @@ up() {
 	fi
 	replicas=$(number statefulset/validator .spec.replicas)
 	if keep_replicas "$replicas"; then
-		kubectl kustomize "$OVERLAY" | kubectl apply --server-side --force-conflicts -f -
+		kubectl kustomize "$OVERLAY" | apply_nodes validator
 	else
 		# Nothing keeps the number here: the manifest's 4 would stop validators that are
 		# still in consensus.
-		kubectl kustomize "$OVERLAY" | sed "s/^  replicas: 4\$/  replicas: $replicas/" | kubectl apply --server-side --force-conflicts -f -
+		kubectl kustomize "$OVERLAY" | sed "s/^  replicas: 4\$/  replicas: $replicas/" | apply_nodes validator
 	fi
 	await_genesis
 	say "waiting for the validators"
-	kubectl -n $NS rollout status statefulset/validator --timeout=5m
+	await_pods validator
 	await_signatures
 }
 
@@ -199,15 +199,41 @@ up() {
 each() {
 	local node
 	for node in 0 1 2 3; do
-		kubectl kustomize "$OVERLAY/node" | sed "s/validator-0/validator-$node/g" | kubectl apply --server-side --force-conflicts -f - >/dev/null
+		kubectl kustomize "$OVERLAY/node" | sed "s/validator-0/validator-$node/g" | apply_nodes "validator-$node-node" >/dev/null
 	done
 	kubectl kustomize "$OVERLAY" | kubectl apply --server-side --force-conflicts -f -
 	await_genesis
 	say "waiting for the validators"
 	for node in 0 1 2 3; do
-		kubectl -n $NS rollout status "statefulset/validator-$node-node" --timeout=5m
+		await_pods "validator-$node-node"
 	done
 	await_signatures
+}
+
+# apply_nodes SET: applies a manifest with that StatefulSet, and restarts none of its pods.
+# Kubernetes would replace them within seconds, and one that has lost all its peers by that is
+# jailed. OnDelete, since the image has one tag: an old template may not run with it.
+apply_nodes() {
+	local set=statefulset/$1 before
+	before=$(kubectl -n $NS get "$set" --ignore-not-found -o 'jsonpath={.spec.updateStrategy}')
+	if [ -z "$before" ]; then
+		kubectl apply --server-side --force-conflicts -f -
+		return
+	fi
+	kubectl -n $NS patch "$set" --type=merge -p '{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}' >/dev/null
+	sed 's/^    type: RollingUpdate$/    type: OnDelete/' | kubectl apply --server-side --force-conflicts -f -
+	kubectl -n $NS wait "$set" --for="jsonpath={.status.observedGeneration}=$(field "$set" .metadata.generation)" >/dev/null
+	if [ "$(field "$set" .status.updatedReplicas)" = "$(field "$set" .status.replicas)" ]; then
+		kubectl -n $NS patch "$set" --type=merge -p "{\"spec\":{\"updateStrategy\":$before}}" >/dev/null
+	else
+		say "the pods of $1 go on as they are: kubectl rollcall roll brings them this version's template" >&2
+	fi
+}
+
+# await_pods SET
+await_pods() {
+	local set=statefulset/$1
+	kubectl -n $NS wait "$set" --timeout=5m --for="jsonpath={.status.availableReplicas}=$(field "$set" .spec.replicas)" >/dev/null
 }
 
 await_genesis() {
@@ -252,8 +278,11 @@ all_sign() {
 	done
 }
 
+# field OBJECT PATH
+field() { kubectl -n $NS get "$1" -o jsonpath="{$2}"; }
+
 # number OBJECT PATH: a number of the demo as it is, or 4 for a new one.
-number() { kubectl -n $NS get "$1" -o jsonpath="{$2}" 2>/dev/null | grep . || echo 4; }
+number() { field "$@" 2>/dev/null | grep . || echo 4; }
 
 # follow WORKFLOW: shows what its steps say, in plain words.
 follow() {
