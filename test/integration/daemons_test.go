@@ -148,7 +148,7 @@ func scaleDaemon(t *testing.T, d daemons.Daemon, o localnet.Options, row *outcom
 		spec["stake"] = map[string]any{"amount": daemonStake(d)}
 	})
 	w.limit += 15 * o.BlockTime
-	n.WaitHeight(0, 5) // who signed the last three blocks is alive
+	awaitAllAlive(n)
 	power := func() map[string]int64 {
 		powers, err := n.Power(t.Context(), 0, n.Height(0))
 		require.NoError(t, err)

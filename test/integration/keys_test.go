@@ -181,13 +181,23 @@ func (p *process) kill(t *testing.T) {
 // is late now and then, and nothing is begun while that is so.
 func awaitSignatures(t *testing.T, n *localnet.Network, ordinals ...int) {
 	t.Helper()
-	const blocks = 10
+	awaitSigned(n, 10, ordinals...)
+}
+
+// awaitAllAlive waits until a plan counts none of a new chain's validators as silent: one whose
+// node was the last to start has missed the first blocks.
+func awaitAllAlive(n *localnet.Network) {
+	n.WaitHeight(0, 2)
+	awaitSigned(n, 3, 0, 1, 2, 3)
+}
+
+func awaitSigned(n *localnet.Network, blocks int64, ordinals ...int) {
 	n.Eventually("validators sign", func(ctx context.Context) error {
 		head, err := n.Status(ctx, ordinals[0])
 		if err != nil {
 			return err
 		}
-		for h := head.Height - blocks; h < head.Height; h++ {
+		for h := max(1, head.Height-blocks); h < head.Height; h++ {
 			signers, err := n.Signers(ctx, ordinals[0], h)
 			if err != nil {
 				return err

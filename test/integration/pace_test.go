@@ -45,6 +45,7 @@ func proveOne(t *testing.T, pace time.Duration) int {
 	t.Helper()
 	w, n, g := onChain(t, localnet.Options{BlockTime: pace}, nil)
 	w.limit = time.Minute + 40*pace
+	awaitAllAlive(n)
 	p := w.start(t, "run", "up", map[string]string{"VALIDATORS": "5"})
 	p.awaitPod(t, 4, true)
 	n.StartNode(4)
