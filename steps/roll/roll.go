@@ -86,8 +86,9 @@ type roller struct {
 	c Config
 	plan.Rolling
 	change workload.Change
-	gap    time.Duration // the longest between two blocks so far
-	times  map[int]int   // how often this run has restarted a validator
+	gap    time.Duration   // the longest between two blocks so far
+	times  map[int]int     // how often this run has restarted a validator
+	signed workload.Wanted // those that this run has seen sign
 	// silence is how long the batch that is restarted may be silent before the chain jails one
 	// of it; 0 when that isn't known, and in an upgrade, where all are.
 	silence time.Duration
@@ -116,6 +117,10 @@ func (r *roller) next(ctx context.Context, tried bool) (batch []census.Validator
 	err = r.s.WaitBlocks(ctx, "the next restart", r.c.SettleTimeout, time.Second, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
 		c, err := r.look(ctx)
 		if err != nil {
+			return false, "", err
+		}
+		r.noteSigning(c)
+		if err := r.refuseJailed(c); err != nil {
 			return false, "", err
 		}
 		left := r.Left(c).And(r.fellSilent(c))
@@ -197,32 +202,6 @@ func (r *roller) patience() waitready.Patience {
 // just time for one more outage, to put it back, before the chain jails one of it.
 func (r *roller) late(fresh bool, silent time.Duration) bool {
 	return fresh && r.silence > 0 && silent > max(plan.Outage, r.silence-plan.Outage)
-}
-
-// fellSilent are the validators that this run has restarted, and that have signed nothing of
-// late: their peers have other addresses since.
-func (r *roller) fellSilent(c *census.Census) (again workload.Wanted) {
-	const lately = 3
-	for _, v := range c.Validators {
-		n := len(c.Commits)
-		if r.times[v.Ordinal] == 0 || r.times[v.Ordinal] >= attempts || v.Member == nil || n < lately {
-			continue
-		}
-		if !slices.ContainsFunc(c.Commits[n-lately:], func(k chain.Commit) bool { return k.Signed(v.Identity.Address) }) {
-			again = append(again, v.Ordinal)
-		}
-	}
-	return again
-}
-
-// quiet names a wanted validator that is in the set and doesn't sign; empty when there is none.
-func (r *roller) quiet(c *census.Census) string {
-	for _, v := range c.Validators {
-		if r.s.Wanted.Has(v.Ordinal) && v.Member != nil && !c.Alive(v.Identity.Address) {
-			return c.Title(v.Ordinal)
-		}
-	}
-	return ""
 }
 
 // attempts is how often a validator is restarted at most, and how often its pod may come back

@@ -1,0 +1,66 @@
+package roll
+
+import (
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+// fellSilent are the validators that have signed nothing of late, and that this run has
+// restarted or cut off: their peers have other addresses since.
+func (r *roller) fellSilent(c *census.Census) (again workload.Wanted) {
+	const lately = 3
+	for _, v := range c.Validators {
+		n := len(c.Commits)
+		if r.times[v.Ordinal] == 0 && !r.cutOff(c, v) || r.times[v.Ordinal] >= attempts || v.Member == nil || n < lately {
+			continue
+		}
+		if !slices.ContainsFunc(c.Commits[n-lately:], func(k chain.Commit) bool { return k.Signed(v.Identity.Address) }) {
+			again = append(again, v.Ordinal)
+		}
+	}
+	return again
+}
+
+// cutOff reports whether a validator's node has no peer since others were restarted: CometBFT
+// looks their names up only at its start. One that would get a template unasked is left alone.
+func (r *roller) cutOff(c *census.Census, v census.Validator) bool {
+	if len(r.times) == 0 || r.Fresh && c.Units.Each[v.Ordinal].Old {
+		return false
+	}
+	return r.signed.Has(v.Ordinal) && v.Node != nil && v.Node.Peers == 0
+}
+
+// noteSigning remembers the wanted validators that sign.
+func (r *roller) noteSigning(c *census.Census) {
+	for _, v := range c.Validators {
+		if !r.signed.Has(v.Ordinal) && r.s.Wanted.Has(v.Ordinal) && v.Member != nil && c.Alive(v.Identity.Address) {
+			r.signed = r.signed.And(workload.Wanted{v.Ordinal})
+		}
+	}
+}
+
+// refuseJailed ends a roll during which the chain has jailed a validator that signed. That one
+// is out of the set, so nobody in it is silent, and all would seem well.
+func (r *roller) refuseJailed(c *census.Census) error {
+	for _, v := range c.Validators {
+		if r.signed.Has(v.Ordinal) && v.Record.Status == chain.Jailed {
+			return fault.New(fault.Refused, "the chain has jailed %s during the roll: nobody else is restarted", c.Title(v.Ordinal)).
+				Hint("look at its node's log: has it peers? Then unjail it, and run again")
+		}
+	}
+	return nil
+}
+
+// quiet names a wanted validator that is in the set and doesn't sign; empty when there is none.
+func (r *roller) quiet(c *census.Census) string {
+	for _, v := range c.Validators {
+		if r.s.Wanted.Has(v.Ordinal) && v.Member != nil && !c.Alive(v.Identity.Address) {
+			return c.Title(v.Ordinal)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,56 @@
+package roll
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+// bystander is a roll of validator 0, and validator 4, which signed before it and doesn't now.
+func bystander() (*roller, *census.Census) {
+	votes := map[string]chain.Vote{"E": chain.ForBlock}
+	c := &census.Census{
+		Units:      &workload.Units{Each: map[int]workload.Unit{}},
+		Commits:    []chain.Commit{{Votes: votes}, {Votes: votes}, {Votes: votes}},
+		Validators: []census.Validator{{Ordinal: 4, Identity: chain.Identity{Address: "E"}, Member: &chain.Member{}, Node: &chain.Node{}}},
+	}
+	r := &roller{s: &step.Session{Wanted: workload.Wanted{0, 4}}, Rolling: plan.Rolling{Fresh: true}, times: map[int]int{0: 1}}
+	r.noteSigning(c)
+	votes["E"] = chain.Absent
+	return r, c
+}
+
+func TestWhoIsCutOffByARollIsRestartedToo(t *testing.T) {
+	t.Parallel()
+	r, c := bystander()
+	require.Equal(t, workload.Wanted{4}, r.fellSilent(c))
+	for name, change := range map[string]func(*roller, *census.Census){
+		"it has peers":             func(_ *roller, c *census.Census) { c.Validators[0].Node.Peers = 1 },
+		"its node is away":         func(_ *roller, c *census.Census) { c.Validators[0].Node = nil },
+		"it would get a template":  func(_ *roller, c *census.Census) { c.Units.Each[4] = workload.Unit{Old: true} },
+		"nobody was restarted yet": func(r *roller, _ *census.Census) { r.times = nil },
+		"it was silent before":     func(r *roller, _ *census.Census) { r.signed = nil },
+	} {
+		r, c := bystander()
+		change(r, c)
+		require.Empty(t, r.fellSilent(c), name)
+	}
+}
+
+func TestARollThatCostsAValidatorIsNoSuccess(t *testing.T) {
+	t.Parallel()
+	r, c := bystander()
+	require.NoError(t, r.refuseJailed(c))
+	c.Validators[0].Member, c.Validators[0].Record.Status = nil, chain.Jailed
+	require.ErrorContains(t, r.refuseJailed(c), "the chain has jailed validator 4 during the roll")
+	require.Equal(t, fault.Refused, fault.CodeOf(r.refuseJailed(c)))
+	r.signed = nil
+	require.NoError(t, r.refuseJailed(c), "it was jailed before")
+}
