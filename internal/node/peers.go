@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,12 +14,14 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/sethvargo/go-retry"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/genesis"
 )
 
 const (
@@ -61,13 +64,27 @@ func (c *chain) readNodes(dir, ownID string) (err error) {
 	if c.peers, c.inGenesis, err = readPeers(filepath.Join(dir, "persistent_peers"), ownID); err == nil {
 		c.later, _, err = readPeers(filepath.Join(dir, "later_peers"), ownID)
 		if errors.Is(err, fs.ErrNotExist) { // the network is of an earlier version
-			err = nil
+			c.later, err = laterInSummary(dir, c.peers, ownID), nil
 		}
 	}
 	if err != nil {
 		return fault.New(fault.Config, "read peers: %w", err).Hint("is the ConfigMap chain-genesis mounted?")
 	}
 	return nil
+}
+
+// laterInSummary returns the nodes that aren't in the genesis by the list of all nodes, if there
+// is one. They are pods of the first ones' Service.
+func laterInSummary(dir string, first []string, ownID string) []string {
+	var all genesis.Summary
+	raw, err := os.ReadFile(filepath.Join(dir, "network.json"))
+	if err != nil || json.Unmarshal(raw, &all) != nil || len(first) == 0 {
+		return nil
+	}
+	_, service, _ := strings.Cut(hostsOf(first)[0], ".")
+	all.Nodes = slices.DeleteFunc(all.Nodes, func(n genesis.Node) bool { return n.NodeID == ownID })
+	_, later := all.Peers(func(n genesis.Node) string { return n.Name + "." + service })
+	return later
 }
 
 // readGenesis reads a genesis that may be packed, since a ConfigMap holds a megabyte.

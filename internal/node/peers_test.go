@@ -1,0 +1,24 @@
+package node
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Without them, a fifth validator is alone once the first four have restarted.
+func TestANetworkOfAnEarlierReleaseHasLaterPeersToo(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"persistent_peers": "a@validator-0.validator:26656\n",
+		"network.json":     `{"nodes":[{"name":"validator-0","genesis":true,"nodeID":"a"},{"name":"validator-1","nodeID":"b"},{"name":"validator-2","nodeID":"c"}]}`,
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	var c chain
+	require.NoError(t, c.readNodes(dir, "b"))
+	require.Equal(t, []string{"c@validator-2.validator:26656"}, c.later)
+}
