@@ -115,9 +115,9 @@ test-e2e: ## the demo, then 5 to 7 to 4 to 7 validators, bad input, lock, secret
 	$(call say,end to end on the embedded cluster)
 	@test/e2e/run.sh -run '$(or $(ONLY),TestCrash|TestDemo|TestDrift|TestManifests)'
 
-test-e2e-all: ## the same with every scene, and the embedded cluster's own tests
+test-e2e-all: ## the same with every scene but those of test-names, and the embedded cluster's own tests
 	$(call say,end to end on the embedded cluster: every scene)
-	@test/e2e/run.sh -whole
+	@test/e2e/run.sh -whole -test.skip '^TestNames$$' -test.timeout 5h
 	@$(GO) -C test/cluster test -tags e2e -count=1 -timeout 30m ./e2e
 
 test-state: ## the state: definitions, conflicts, kills, member clusters, upgrades, backup and restore
