@@ -464,7 +464,7 @@ func (d *demo) benchGrowth(t *testing.T) {
 
 // nodesProcessorTime is what the nodes that run have used so far.
 func nodesProcessorTime() (sum time.Duration) {
-	const user, system, tick = 13, 14, 10 * time.Millisecond // proc_pid_stat(5)
+	const user, system, tick = 13, 14, 10 * time.Millisecond // places and unit in the stat of a process
 	for pid := range ownProcesses() {
 		if fields := strings.Fields(procFile(pid, "stat")); programOf(pid) == "demo-chain" && len(fields) > system {
 			for _, text := range fields[user : system+1] {
