@@ -29,7 +29,7 @@ func (d *demo) benchAnswers(t *testing.T) {
 		report("kubectl rollcall "+c.command, c.goal, func() { d.ok(t, "kubectl", pluginArgs(strings.Fields(c.command)...)...) })
 	}
 	report("a run that is refused at once, from argo submit to the answer", 12, func() {
-		require.Equal(t, 5, d.run(t, "scale-down", 3, "network="+networkName).failure(t).ExitCode)
+		require.Equal(t, 2, d.run(t, "scale-down", 3, "network="+networkName).failure(t).ExitCode, "below the minimum")
 	})
 	report("the same number again", 11, func() { d.byRun(t, 4) })
 }
