@@ -106,7 +106,8 @@ spec:
       # has decided (exit codes 1 to 7), too little memory, and a deadline are final.
       retryStrategy: &retry
         limit: "2"
-        backoff: {duration: 5s, factor: 2}
+        # Argo waits before it asks the expression, so every refusal waits for the first pause.
+        backoff: {duration: 2s, factor: 7}
         retryPolicy: Always
         expression: "lastRetry.status == 'Error' || !(lastRetry.message matches '^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)')"
       volumes: &volumes
