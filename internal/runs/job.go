@@ -115,6 +115,10 @@ func (j Jobs) Follow(ctx context.Context, name string) (o Outcome, err error) {
 				return nil
 			}
 		}
+		if j.exitedWell(ctx, name) {
+			o = Outcome{Succeeded: true, UID: string(got.UID)}
+			return nil
+		}
 		if why := j.refused(ctx, got); why != "" {
 			j.Delete(ctx, name)
 			return fault.New(fault.Config, "the pod of job %s can't be made: %s; it is withdrawn, nothing was changed", name, why).
@@ -129,6 +133,21 @@ func (j Jobs) Follow(ctx context.Context, name string) (o Outcome, err error) {
 		o.Message = cmp.Or(j.lastWords(ctx, name), o.Message)
 	}
 	return o, err
+}
+
+// exitedWell reports whether all containers of one of a Job's pods have ended with 0. The Job
+// says so only some seconds later, when the kubelet has taken the pod apart.
+func (j Jobs) exitedWell(ctx context.Context, name string) bool {
+	l, err := j.Kube.CoreV1().Pods(j.Namespace).List(ctx, metav1.ListOptions{LabelSelector: JobPods(name)})
+	return err == nil && slices.ContainsFunc(l.Items, func(p corev1.Pod) bool {
+		well := 0
+		for _, s := range p.Status.ContainerStatuses {
+			if t := s.State.Terminated; t != nil && t.ExitCode == 0 {
+				well++
+			}
+		}
+		return well == len(p.Spec.Containers)
+	})
 }
 
 // refused returns why a Job has had no pod so far, such as a quota or an admission rule. Who

@@ -3,6 +3,7 @@
 package runs_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -51,20 +52,36 @@ func TestJobs(t *testing.T) {
 		{Name: "ROLLCALL_NETWORK", Value: "demo"}, {Name: "ROLLCALL_VALIDATORS", Value: "5"},
 	}, job.Spec.Template.Spec.Containers[0].Env)
 
-	t.Run("its end is told in the words of its last pod", func(t *testing.T) {
+	exit := func(t *testing.T, job string, phase corev1.PodPhase, code int, message string) {
+		t.Helper()
 		var pods *corev1.PodList
 		require.Eventually(t, func() bool {
-			pods, err = client.CoreV1().Pods(ns).List(t.Context(), metav1.ListOptions{LabelSelector: runs.JobPods(name)})
+			pods, err = client.CoreV1().Pods(ns).List(t.Context(), metav1.ListOptions{LabelSelector: runs.JobPods(job)})
 			return err == nil && len(pods.Items) == 1
-		}, time.Minute, 50*time.Millisecond, "the Job's pod: %v", err)
+		}, time.Minute, 50*time.Millisecond, "the Job's pod")
 		// A patch, as the kubelet's: the scheduler writes the pod's status at the same time.
-		failed := fmt.Appendf(nil, `{"status":{"phase":"Failed","containerStatuses":[{"name":"run","state":{"terminated":{"exitCode":5,"message":%q}}}]}}`,
-			`{"exitCode":5,"message":"too little power","step":"run"}`)
-		_, err = client.CoreV1().Pods(ns).Patch(t.Context(), pods.Items[0].Name, types.MergePatchType, failed, metav1.PatchOptions{}, "status")
+		status := fmt.Appendf(nil, `{"status":{"phase":%q,"containerStatuses":[{"name":"run","state":{"terminated":{"exitCode":%d,"message":%q}}}]}}`, phase, code, message)
+		_, err = client.CoreV1().Pods(ns).Patch(t.Context(), pods.Items[0].Name, types.MergePatchType, status, metav1.PatchOptions{}, "status")
 		require.NoError(t, err)
+	}
+
+	t.Run("its end is told in the words of its last pod", func(t *testing.T) {
+		exit(t, name, corev1.PodFailed, 5, `{"exitCode":5,"message":"too little power","step":"run"}`)
 		o, err := jobs.Follow(t.Context(), name)
 		require.NoError(t, err)
 		require.Equal(t, runs.Outcome{Message: "(exit code 5) too little power", UID: string(job.UID)}, o)
+	})
+
+	t.Run("a success is told before the pod is taken apart", func(t *testing.T) {
+		r.Name = "scale-up-quick"
+		name, err := jobs.Submit(t.Context(), r)
+		require.NoError(t, err)
+		exit(t, name, corev1.PodRunning, 0, "")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		o, err := jobs.Follow(ctx, name)
+		require.NoError(t, err)
+		require.True(t, o.Succeeded)
 	})
 
 	t.Run("one whose pod is refused is withdrawn", func(t *testing.T) {
