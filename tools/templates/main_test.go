@@ -12,7 +12,7 @@ func TestWhatIsGeneratedIsCurrent(t *testing.T) {
 	t.Parallel()
 	files, err := render()
 	require.NoError(t, err)
-	require.Len(t, files, len(operations)+1+3)
+	require.Len(t, files, len(operations)+1+4)
 	for path, want := range files {
 		is, err := os.ReadFile(filepath.Join("..", "..", path))
 		require.NoError(t, err)
