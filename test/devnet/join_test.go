@@ -21,8 +21,11 @@ import (
 // inCluster runs a command where pods' addresses are known.
 func inCluster(t *testing.T, command string, args ...string) string {
 	t.Helper()
-	path, err := exec.LookPath(command)
+	built, err := exec.LookPath(command)
 	require.NoError(t, err)
+	// The cluster has a /tmp of its own, which hides a checkout there; its own folder it sees.
+	path := filepath.Join(filepath.Dir(os.Getenv("KUBECONFIG")), command)
+	run(t, "cp", built, path)
 	return run(t, "cluster", append([]string{"--name", os.Getenv("ROLLCALL_CLUSTER"), "exec", "--", path}, args...)...)
 }
 
