@@ -206,13 +206,18 @@ var breakages = []breakage{
 // gets to end well.
 func (d *demo) killWorkflow(t *testing.T, w workflow) {
 	t.Helper()
-	for pid := range processes(w, "") {
-		_ = syscall.Kill(pid, syscall.SIGKILL) // or it has just ended
+	signal := func(s syscall.Signal) {
+		for pid := range processes(w, "") {
+			_ = syscall.Kill(pid, s) // or it has just ended
+		}
 	}
+	// The workflow goes before its processes do, or Argo would try it again in between.
+	signal(syscall.SIGSTOP)
+	d.kubectl(t, "delete", "workflow", w.name, "--wait=true")
+	signal(syscall.SIGKILL)
 	zero := int64(0)
 	require.NoError(t, d.kube.CoreV1().Pods(namespace).DeleteCollection(request(t), metav1.DeleteOptions{GracePeriodSeconds: &zero},
 		metav1.ListOptions{LabelSelector: "workflows.argoproj.io/workflow=" + w.name}))
-	d.kubectl(t, "delete", "workflow", w.name, "--wait=true")
 	eventually(t, time.Minute, "the end of its pods", func(ctx context.Context) (bool, string) {
 		l, err := d.kube.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: "workflows.argoproj.io/workflow=" + w.name})
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/test/leaks"
@@ -80,7 +81,11 @@ func (d *demo) haystack(t *testing.T) map[string]string {
 				if c.State.Waiting != nil {
 					continue
 				}
-				stack["log of "+p.Name+" "+c.Name] = d.log(t, ns, p.Name, c.Name)
+				log, err := d.kube.CoreV1().Pods(ns).GetLogs(p.Name, &corev1.PodLogOptions{Container: c.Name}).DoRaw(request(t))
+				if statusOf(err).Code != 404 { // the genesis Job takes its pod along after ten minutes
+					require.NoError(t, err, "log of %s, container %s", p.Name, c.Name)
+				}
+				stack["log of "+p.Name+" "+c.Name] = string(log)
 			}
 		}
 	}
