@@ -24,23 +24,32 @@ down() {
 trap down EXIT
 trap 'exit 130' INT TERM
 
-# left prints all that a cluster might leave on the machine.
+# left prints all that a cluster might leave on the machine, processes aside.
 left() {
 	echo "mounts:"; cut -d' ' -f3- /proc/self/mountinfo | sort
 	echo "interfaces:"; ip -brief link | cut -d' ' -f1 | sort
 	echo "rules:"; nft --stateless list ruleset; ip rule; ip route show table all
-	echo "processes:"
-	# shellcheck disable=SC2009 # pgrep takes no pattern that is longer than a name
-	ps -eo comm=,args= | grep -E '^[^ ]*(kube|etcd|containerd|runc|coredns|argo|workflow-contro|demo-chain|rollcall-node)' | sort || true
 	echo "control groups:"; find /sys/fs/cgroup -type d -name "rollcall-$ROLLCALL_CLUSTER-*" 2>/dev/null | sort || true
 	echo "paths:"
 	ls -d /var/lib/kubelet /var/lib/cni /var/lib/etcd /var/log/pods /run/netns /run/containerd \
 		"$HOME/.cache/rollcall/clusters/$ROLLCALL_CLUSTER" 2>/dev/null || true
 }
 
+# processes prints those that may be a cluster's. A zombie has ended: when the
+# machine's init takes it off the list isn't up to us.
+processes() {
+	ps -eo state=,pid=,comm= |
+		awk '$1 !~ /[ZX]/ && $3 ~ /kube|etcd|containerd|runc|coredns|argo|workflow-contro|demo-chain|rollcall-node/ { print $2, $3 }' | sort
+}
+
+# started prints the processes that weren't there before. One that was, such as a node of
+# the test before this one, may end when it likes.
+started() { processes | comm -13 "$before.processes" -; }
+
 test/demo/demo.sh prepare # installs packages too, which may bring folders along
 bin/cluster --name "$ROLLCALL_CLUSTER" down # what a run left that was killed with its machine
 left >"$before"
+processes >"$before.processes"
 if [ -n "${BESIDE:-}" ]; then
 	setsid nice bash -c "$BESIDE" & # a process group of its own, so that it can be ended as one
 	beside=$!
@@ -63,4 +72,10 @@ fi
 echo "==> what the cluster leaves behind"
 left >"$before.after"
 diff "$before" "$before.after" || { echo "this is left, or gone (see above)" >&2; exit 1; }
+# What ran beside the suite takes its nodes with it, and a killed process needs a moment.
+patience=$((SECONDS + 10))
+until [ -z "$(started)" ]; do
+	[ "$SECONDS" -lt "$patience" ] || { started; echo "these processes are left" >&2; exit 1; }
+	sleep 0.1
+done
 echo "nothing: mounts, interfaces, rules, processes, control groups and folders are as before"
