@@ -7,11 +7,6 @@
 package plan
 
 import (
-	"encoding/json"
-	"fmt"
-	"io"
-	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -72,40 +67,6 @@ type Plan struct {
 	Interval string `json:"blockInterval"`
 	// Takes says how long the changes of the set take on a slow chain.
 	Takes string `json:"takes,omitempty"`
-}
-
-// Request is what a run was told to restart, or to upgrade to.
-type Request struct {
-	Names  []string `json:"names,omitempty"`
-	Image  string   `json:"image,omitempty"`
-	Height int      `json:"height,omitempty"`
-}
-
-// Record is the plan of a roll or an upgrade before it is made, for whoever finishes it if its
-// run dies. Other operations need none, and a list too long for the record isn't kept.
-func (r Request) Record(operation string) string {
-	if !Resumes(operation) {
-		return ""
-	}
-	b, err := json.Marshal(Plan{Operation: operation, Asked: &r})
-	if err != nil || len(b) > MaxRecord {
-		return ""
-	}
-	return string(b)
-}
-
-// MaxRecord is the CRD's limit for a recorded plan, in bytes.
-const MaxRecord = 8192
-
-// Recorded returns the plan that an operation has recorded; an empty one without any.
-func Recorded(op *v1alpha1.Operation) (p Plan, err error) {
-	if op == nil || op.Plan == "" {
-		return p, nil
-	}
-	if err := json.Unmarshal([]byte(op.Plan), &p); err != nil {
-		return Plan{}, fmt.Errorf("read the recorded plan: %w", err)
-	}
-	return p, nil
 }
 
 // Empty reports whether there is nothing to do.
@@ -377,95 +338,3 @@ func total(powers []int64) (sum int64) {
 	}
 	return sum
 }
-
-// RefuseStake explains with numbers why power may not join now.
-func RefuseStake(p quorum.Power, power int64, ordinal int, c *census.Census) error {
-	largest := max(0, (3*p.Live-1)/2-p.Total)
-	return fault.New(fault.Refused,
-		"staking %s (power %d) could halt the chain: its %d live power must be more than two thirds of %d, but 3*%d = %d is not above 2*%d = %d; silent: %s; the largest power that may join now is %d",
-		c.Title(ordinal), power, p.Live, p.Total+power, p.Live, 3*p.Live, p.Total+power, 2*(p.Total+power), silent(c), largest).
-		Hint("bring the silent validators back first, or stake less")
-}
-
-// RefuseUnstake explains with numbers why a validator may not leave now.
-func RefuseUnstake(p quorum.Power, v census.Validator, budget int, stay []int64, c *census.Census) error {
-	return fault.New(fault.Refused,
-		"unstaking %s (power %d) could halt the chain: of %d power %d is live; without it and with %d of the %d remaining validators failing, more than two thirds of %d would not be left; silent: %s; the largest number that may leave now is 0",
-		c.Title(v.Ordinal), v.Power(), p.Total, p.Live, budget, len(stay), p.Total-v.Power(), silent(c)).
-		Hint("bring the silent validators back first, keep more validators, or lower spec.safety.faultBudget")
-}
-
-// silent names the members that didn't sign the last commits.
-func silent(c *census.Census) string {
-	var names []string
-	for _, v := range c.Validators {
-		if v.Member != nil && !c.Alive(v.Identity.Address) {
-			names = append(names, c.Title(v.Ordinal))
-		}
-	}
-	for _, m := range c.Others {
-		if !c.Alive(m.Address) {
-			names = append(names, m.Address)
-		}
-	}
-	if len(names) == 0 {
-		return "nobody"
-	}
-	return strings.Join(names, ", ")
-}
-
-// Write writes the plan as a table.
-func (p *Plan) Write(w io.Writer) error {
-	switch {
-	case p.Rolling != nil && p.Rolling.Upgrade != nil:
-		p.Rolling.Upgrade.write(w, p)
-	case p.Key != "":
-		fmt.Fprintf(w, "Plan: new consensus key %s for %s, at height %d (a block every %s)\n", p.Key, p.Changes[0].Pod, p.Height, p.Interval)
-	case p.Rolling != nil:
-		fmt.Fprintf(w, "Plan: roll %s, at height %d (a block every %s)\n", Count(len(p.Changes), "validator"), p.Height, p.Interval)
-	case p.Moving != nil:
-		fmt.Fprintf(w, "Plan: hand the key of a validator over, at height %d (a block every %s)\n", p.Height, p.Interval)
-	default:
-		fmt.Fprintf(w, "Plan: %s from %d to %d validators, at height %d (a block every %s)\n", p.Operation, p.Replicas, p.Wanted, p.Height, p.Interval)
-	}
-	if p.Empty() {
-		_, err := fmt.Fprintln(w, "Nothing to do.")
-		return err
-	}
-	if p.Takes != "" && p.Rolling == nil {
-		fmt.Fprintf(w, "The changes of the consensus set take at least %s.\n", p.Takes)
-	}
-	if len(p.Added) > 0 {
-		fmt.Fprintf(w, "Pods to start: %s\n", strings.Join(p.Added, ", "))
-	}
-	if len(p.Removed) > 0 {
-		fmt.Fprintf(w, "Pods to stop, after they left consensus: %s (keys and volumes stay)\n", strings.Join(p.Removed, ", "))
-	}
-	if len(p.Idle) > 0 {
-		fmt.Fprintf(w, "Pods that run on without a stake: %s (one StatefulSet can't leave them out)\n", strings.Join(p.Idle, ", "))
-	}
-	for _, what := range p.Missing {
-		fmt.Fprintf(w, "Waits for: %s\n", what)
-	}
-	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
-	if len(p.Changes) > 0 {
-		fmt.Fprintln(t, "VALIDATOR\tSTATE\tTRANSACTION\tPOWER\tADDRESS")
-	}
-	for _, c := range p.Changes {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\n", c.Pod, c.State, c.Transaction, c.Power, c.Address)
-	}
-	if len(p.Batches) > 0 {
-		fmt.Fprintln(t, "BATCH\tVALIDATORS\tMARGIN BEFORE\tDURING\tAFTER")
-	}
-	for i, b := range p.Batches {
-		who := strings.Trim(fmt.Sprint(b.Ordinals), "[]")
-		if len(b.Names) > 0 {
-			who = strings.Join(b.Names, " ")
-		}
-		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", i+1, who, margin(b.Before), margin(b.During), margin(b.After))
-	}
-	return t.Flush()
-}
-
-// margin shows the power that may still fail, of the total.
-func margin(p quorum.Power) string { return fmt.Sprintf("%d of %d", p.Margin(), p.Total) }

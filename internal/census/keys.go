@@ -1,0 +1,101 @@
+package census
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+// SecretName returns the name of a validator's Secret.
+func SecretName(n *v1alpha1.ValidatorNetwork, ordinal int) string {
+	return workload.OrderOf(n).Expand(n.Spec.Keys.Secret, ordinal)
+}
+
+// entries are the names of a validator's entries in its Secret.
+func entries(n *v1alpha1.ValidatorNetwork, ordinal int) keys.Entries {
+	order, k := workload.OrderOf(n), n.Spec.Keys
+	return keys.Entries{
+		Consensus: order.Expand(k.ConsensusEntry, ordinal), Public: order.Expand(k.PublicEntry, ordinal),
+		Operator: order.Expand(adapters.OperatorEntry(n.Spec), ordinal),
+	}
+}
+
+// LoadKeys reads a validator's keys from the data of its Secret, which may be one
+// for all of them.
+func LoadKeys(n *v1alpha1.ValidatorNetwork, data map[string][]byte, source string, ordinal int) (keys.Validator, error) {
+	return keys.Load(data, source, ordinal, entries(n, ordinal))
+}
+
+// Keys reads the key material of the ordinals, all problems in one error.
+func (t *Taker) Keys(ctx context.Context, ordinals []int) (map[int]keys.Validator, error) {
+	var mu sync.Mutex
+	out, errs := map[int]keys.Validator{}, map[int]error{}
+	each(ordinals, func(o int) {
+		k, err := t.key(ctx, o)
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			errs[o] = err
+			return
+		}
+		out[o] = k
+	})
+	if len(errs) > 0 {
+		var all []error
+		for _, o := range slices.Sorted(maps.Keys(errs)) {
+			all = append(all, errs[o])
+		}
+		return nil, errors.Join(all...)
+	}
+	return out, nil
+}
+
+func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
+	name, ns := SecretName(t.Network, ordinal), t.Clients.Namespace
+	s, err := t.Clients.Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return keys.Validator{}, fault.New(fault.Config, "load keys of %s: Secret %s/%s doesn't exist", t.Order.Title(ordinal), ns, name).
+			Hint("create it with the entries %s", entries(t.Network, ordinal))
+	}
+	if err != nil {
+		return keys.Validator{}, kube.Explain(err, "get", "secrets", ns, name)
+	}
+	return LoadKeys(t.Network, s.Data, "Secret "+ns+"/"+name, ordinal)
+}
+
+// identities returns the public identities of the ordinals: from the roster
+// where it has them, so that a step that only looks needs no right to Secrets.
+func (t *Taker) identities(ctx context.Context, ordinals []int) (map[int]chain.Identity, error) {
+	ids := map[int]chain.Identity{}
+	for _, r := range t.Network.Status.Roster {
+		if r.Address != "" && r.Operator != "" {
+			ids[int(r.Ordinal)] = chain.Identity{Operator: r.Operator, Address: r.Address}
+		}
+	}
+	missing := slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { _, ok := ids[o]; return ok })
+	ks, err := t.Keys(ctx, missing)
+	if err != nil {
+		return nil, err
+	}
+	for o, k := range ks {
+		id, err := t.Adapter.Identity(k)
+		if err != nil {
+			return nil, err
+		}
+		ids[o] = id
+	}
+	return ids, nil
+}

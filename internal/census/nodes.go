@@ -1,0 +1,150 @@
+package census
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+// passwordVariable holds what {password} of the nodes' RPC stands for, so that it needs
+// to be in no object but a Secret.
+const passwordVariable = "ROLLCALL_RPC_PASSWORD"
+
+// Endpoint returns the RPC of a validator. Without the variable, {password} stays, and
+// the endpoint is no URL.
+func Endpoint(n *v1alpha1.ValidatorNetwork, ordinal int) chain.Endpoint {
+	rpc := workload.OrderOf(n).Expand(n.Spec.Chain.RPC, ordinal)
+	if p := os.Getenv(passwordVariable); p != "" {
+		rpc = strings.ReplaceAll(rpc, ":"+chain.Password+"@", url.UserPassword("", p).String()+"@")
+	}
+	return chain.Endpoint(rpc)
+}
+
+// Nodes asks the nodes of the ordinals about themselves.
+func (t *Taker) Nodes(ctx context.Context, ordinals []int) (map[int]chain.Node, map[int]error) {
+	var mu sync.Mutex
+	nodes, errs := map[int]chain.Node{}, map[int]error{}
+	each(ordinals, func(o int) {
+		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+		defer cancel()
+		n, err := t.Adapter.Node(ctx, Endpoint(t.Network, o))
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			errs[o] = err
+			return
+		}
+		nodes[o] = n
+	})
+	return nodes, errs
+}
+
+// interview asks nodes about themselves, and returns how many answered. A node of
+// another chain is an error.
+func (t *Taker) interview(ctx context.Context, c *Census, ordinals []int) (answered int, err error) {
+	nodes, errs := t.Nodes(ctx, ordinals)
+	for _, o := range ordinals {
+		if fault.Is(errs[o], fault.Config) {
+			return 0, errs[o]
+		}
+		v := c.Get(o)
+		v.NodeErr = errs[o]
+		if n, ok := nodes[o]; ok {
+			v.Node = &n
+		}
+	}
+	return len(nodes), nil
+}
+
+func unreachable(c *Census) error {
+	errs := map[int]error{}
+	for _, v := range c.Validators {
+		if v.NodeErr != nil {
+			errs[v.Ordinal] = v.NodeErr
+		}
+	}
+	if len(errs) == 0 {
+		return fault.New(fault.Transient, "no validator's pod runs, so there is nobody to ask").Hint("check the StatefulSet")
+	}
+	// Garbage from every one of them: not the nodes' trouble, and no retry helps.
+	code := fault.Chain
+	for _, err := range errs {
+		if !fault.Is(err, fault.Chain) {
+			code = fault.Transient
+		}
+	}
+	var lines []string
+	for _, o := range slices.Sorted(maps.Keys(errs)) {
+		lines = append(lines, fmt.Sprintf("%s: %v", c.Title(o), errs[o]))
+	}
+	return fault.New(code, "no validator's RPC answered: %s", fault.Several(lines)).
+		Hint("check the pods and spec.chain.rpc of the ValidatorNetwork")
+}
+
+// Lone reports whether a validator's node is that of the chain's only member, and
+// returns that set.
+func (t *Taker) Lone(ctx context.Context, ordinal int, n *chain.Node) (chain.Set, bool) {
+	if n == nil || n.Peers > 0 || n.CatchingUp || n.Height == 0 {
+		return chain.Set{}, false
+	}
+	set, err := t.Adapter.Set(ctx, Endpoint(t.Network, ordinal), n.Height)
+	return set, err == nil && len(set.Members) == 1 && n.Runs(set.Members[0].Address)
+}
+
+// Synced reports whether a validator's node has caught up with the chain, and
+// if not, why. catching_up alone is no proof: heights are compared.
+func (c *Census) Synced(v *Validator) (bool, string) {
+	switch {
+	case v == nil || v.Pod == nil:
+		return false, "has no pod"
+	case v.NodeErr != nil:
+		return false, fmt.Sprintf("RPC doesn't answer: %v", v.NodeErr)
+	case v.Node == nil:
+		return false, "wasn't asked"
+	case !v.Node.Runs(v.Identity.Address):
+		return false, fmt.Sprintf("runs with consensus key %s, but its Secret holds %s", v.Node.Address, v.Identity.Address)
+	case v.Node.Height == 0:
+		return false, "has no block yet"
+	case v.Node.CatchingUp:
+		return false, fmt.Sprintf("is catching up, at height %d of %d", v.Node.Height, c.Height)
+	case v.Node.Peers == 0 && !c.lone(v):
+		return false, "has no peers"
+	case c.Height-v.Node.Height > maxLag:
+		return false, fmt.Sprintf("is %d blocks behind, at height %d of %d", c.Height-v.Node.Height, v.Node.Height, c.Height)
+	}
+	return true, ""
+}
+
+// lone reports whether a validator is the only member of the set: it needs no peers.
+func (c *Census) lone(v *Validator) bool {
+	return len(c.Set.Members) == 1 && c.Set.Members[0].Address == v.Identity.Address
+}
+
+// Observers returns the ordinals of synced nodes other than the subjects, the
+// most advanced first.
+func (c *Census) Observers(subjects ...int) []int {
+	var vs []*Validator
+	for i := range c.Validators {
+		v := &c.Validators[i]
+		if ok, _ := c.Synced(v); ok && !slices.Contains(subjects, v.Ordinal) {
+			vs = append(vs, v)
+		}
+	}
+	slices.SortStableFunc(vs, func(a, b *Validator) int { return cmp.Compare(b.Node.Height, a.Node.Height) })
+	var out []int
+	for _, v := range vs {
+		out = append(out, v.Ordinal)
+	}
+	return out
+}

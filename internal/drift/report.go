@@ -1,0 +1,96 @@
+package drift
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+)
+
+// Difference is one thing that isn't as it should be.
+type Difference struct {
+	Kind Kind
+	// Subject is what differs: a validator's pod, an address, or an object.
+	Subject string
+	// Found says what is there, and why as far as that is known.
+	Found string
+	// Answer says what is done about it.
+	Answer string
+}
+
+// Repair is the operation that brings the network to where it should be.
+type Repair struct {
+	Operation string // scale-up, scale-down, roll or upgrade
+	Wanted    int
+	// Changes is how many validators are started, stopped, staked or unstaked; by a roll,
+	// restarted.
+	Changes int
+	// Resume: only what is left of an operation whose run died.
+	Resume bool
+}
+
+func (r Repair) String() string {
+	if r.Resume {
+		return "rest of an unfinished " + r.Operation
+	}
+	if r.Operation == plan.Roll {
+		return "roll of " + plan.Count(r.Changes, "validator")
+	}
+	return fmt.Sprintf("%s to %d", r.Operation, r.Wanted)
+}
+
+// Report is the result of a comparison.
+type Report struct {
+	Height   int64
+	Interval time.Duration // between blocks
+	Power    quorum.Power
+	// Faults is how many of the strongest live validators may fail before the
+	// chain stops.
+	Faults      int
+	Target      int // number of validators that the network should have
+	Differences []Difference
+	// Repair is nil when there is nothing to repair or it may not be.
+	Repair *Repair
+	// Others is how many validators of others are in consensus, if that was told before:
+	// it is no drift then.
+	Others int
+	// Blocked says why there is no repair although one is needed; empty otherwise.
+	Blocked string
+}
+
+// Summary tells the report in one line.
+func (r Report) Summary() string {
+	var all []string
+	if len(r.Differences) == 0 {
+		all = append(all, fmt.Sprintf("no drift: %d validators are as wanted at height %d", r.Target, r.Height))
+	}
+	if r.Others > 0 {
+		all = append(all, ofOthers) // not how many: that changes, and would be news each time
+	}
+	for _, d := range r.Differences {
+		all = append(all, fmt.Sprintf("%s: %s %s", d.Kind, d.Subject, d.Found))
+	}
+	return strings.Join(all, "; ")
+}
+
+// Write writes the differences as a table.
+func (r Report) Write(w io.Writer) error {
+	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
+	fmt.Fprintln(t, "DRIFT\tSUBJECT\tFOUND\tANSWER")
+	for _, d := range r.Differences {
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", d.Kind, d.Subject, d.Found, d.Answer)
+	}
+	return t.Flush()
+}
+
+// Reason is the first difference's kind, for a condition.
+func (r Report) Reason() string {
+	if len(r.Differences) == 0 {
+		return "AsWanted"
+	}
+	return string(r.Differences[0].Kind)
+}

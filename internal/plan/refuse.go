@@ -1,0 +1,45 @@
+package plan
+
+import (
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// RefuseStake explains with numbers why power may not join now.
+func RefuseStake(p quorum.Power, power int64, ordinal int, c *census.Census) error {
+	largest := max(0, (3*p.Live-1)/2-p.Total)
+	return fault.New(fault.Refused,
+		"staking %s (power %d) could halt the chain: its %d live power must be more than two thirds of %d, but 3*%d = %d is not above 2*%d = %d; silent: %s; the largest power that may join now is %d",
+		c.Title(ordinal), power, p.Live, p.Total+power, p.Live, 3*p.Live, p.Total+power, 2*(p.Total+power), silent(c), largest).
+		Hint("bring the silent validators back first, or stake less")
+}
+
+// RefuseUnstake explains with numbers why a validator may not leave now.
+func RefuseUnstake(p quorum.Power, v census.Validator, budget int, stay []int64, c *census.Census) error {
+	return fault.New(fault.Refused,
+		"unstaking %s (power %d) could halt the chain: of %d power %d is live; without it and with %d of the %d remaining validators failing, more than two thirds of %d would not be left; silent: %s; the largest number that may leave now is 0",
+		c.Title(v.Ordinal), v.Power(), p.Total, p.Live, budget, len(stay), p.Total-v.Power(), silent(c)).
+		Hint("bring the silent validators back first, keep more validators, or lower spec.safety.faultBudget")
+}
+
+// silent names the members that didn't sign the last commits.
+func silent(c *census.Census) string {
+	var names []string
+	for _, v := range c.Validators {
+		if v.Member != nil && !c.Alive(v.Identity.Address) {
+			names = append(names, c.Title(v.Ordinal))
+		}
+	}
+	for _, m := range c.Others {
+		if !c.Alive(m.Address) {
+			names = append(names, m.Address)
+		}
+	}
+	if len(names) == 0 {
+		return "nobody"
+	}
+	return strings.Join(names, ", ")
+}

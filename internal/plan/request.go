@@ -1,0 +1,42 @@
+package plan
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+)
+
+// Request is what a run was told to restart, or to upgrade to.
+type Request struct {
+	Names  []string `json:"names,omitempty"`
+	Image  string   `json:"image,omitempty"`
+	Height int      `json:"height,omitempty"`
+}
+
+// Record is the plan of a roll or an upgrade before it is made, for whoever finishes it if its
+// run dies. Other operations need none, and a list too long for the record isn't kept.
+func (r Request) Record(operation string) string {
+	if !Resumes(operation) {
+		return ""
+	}
+	b, err := json.Marshal(Plan{Operation: operation, Asked: &r})
+	if err != nil || len(b) > MaxRecord {
+		return ""
+	}
+	return string(b)
+}
+
+// MaxRecord is the CRD's limit for a recorded plan, in bytes.
+const MaxRecord = 8192
+
+// Recorded returns the plan that an operation has recorded; an empty one without any.
+func Recorded(op *v1alpha1.Operation) (p Plan, err error) {
+	if op == nil || op.Plan == "" {
+		return p, nil
+	}
+	if err := json.Unmarshal([]byte(op.Plan), &p); err != nil {
+		return Plan{}, fmt.Errorf("read the recorded plan: %w", err)
+	}
+	return p, nil
+}

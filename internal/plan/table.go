@@ -1,0 +1,66 @@
+package plan
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+)
+
+// Write writes the plan as a table.
+func (p *Plan) Write(w io.Writer) error {
+	switch {
+	case p.Rolling != nil && p.Rolling.Upgrade != nil:
+		p.Rolling.Upgrade.write(w, p)
+	case p.Key != "":
+		fmt.Fprintf(w, "Plan: new consensus key %s for %s, at height %d (a block every %s)\n", p.Key, p.Changes[0].Pod, p.Height, p.Interval)
+	case p.Rolling != nil:
+		fmt.Fprintf(w, "Plan: roll %s, at height %d (a block every %s)\n", Count(len(p.Changes), "validator"), p.Height, p.Interval)
+	case p.Moving != nil:
+		fmt.Fprintf(w, "Plan: hand the key of a validator over, at height %d (a block every %s)\n", p.Height, p.Interval)
+	default:
+		fmt.Fprintf(w, "Plan: %s from %d to %d validators, at height %d (a block every %s)\n", p.Operation, p.Replicas, p.Wanted, p.Height, p.Interval)
+	}
+	if p.Empty() {
+		_, err := fmt.Fprintln(w, "Nothing to do.")
+		return err
+	}
+	if p.Takes != "" && p.Rolling == nil {
+		fmt.Fprintf(w, "The changes of the consensus set take at least %s.\n", p.Takes)
+	}
+	if len(p.Added) > 0 {
+		fmt.Fprintf(w, "Pods to start: %s\n", strings.Join(p.Added, ", "))
+	}
+	if len(p.Removed) > 0 {
+		fmt.Fprintf(w, "Pods to stop, after they left consensus: %s (keys and volumes stay)\n", strings.Join(p.Removed, ", "))
+	}
+	if len(p.Idle) > 0 {
+		fmt.Fprintf(w, "Pods that run on without a stake: %s (one StatefulSet can't leave them out)\n", strings.Join(p.Idle, ", "))
+	}
+	for _, what := range p.Missing {
+		fmt.Fprintf(w, "Waits for: %s\n", what)
+	}
+	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
+	if len(p.Changes) > 0 {
+		fmt.Fprintln(t, "VALIDATOR\tSTATE\tTRANSACTION\tPOWER\tADDRESS")
+	}
+	for _, c := range p.Changes {
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\n", c.Pod, c.State, c.Transaction, c.Power, c.Address)
+	}
+	if len(p.Batches) > 0 {
+		fmt.Fprintln(t, "BATCH\tVALIDATORS\tMARGIN BEFORE\tDURING\tAFTER")
+	}
+	for i, b := range p.Batches {
+		who := strings.Trim(fmt.Sprint(b.Ordinals), "[]")
+		if len(b.Names) > 0 {
+			who = strings.Join(b.Names, " ")
+		}
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", i+1, who, margin(b.Before), margin(b.During), margin(b.After))
+	}
+	return t.Flush()
+}
+
+// margin shows the power that may still fail, of the total.
+func margin(p quorum.Power) string { return fmt.Sprintf("%d of %d", p.Margin(), p.Total) }
