@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -32,32 +31,15 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(kubetest.Main(m)) }
 
-const crdDir = "../../manifests/crds"
-
-var applyOnce sync.Once
-
 // api is a namespace of a real API server that knows the custom resources.
-type api struct {
-	cp *kubetest.ControlPlane
-	ns string
-	c  dynamic.Interface
-}
-
-func newAPI(t *testing.T) api {
-	t.Helper()
-	cp := kubetest.Start(t)
-	applyOnce.Do(func() { cp.ApplyCRDs(t, crdDir) })
-	c, err := dynamic.NewForConfig(cp.Config())
-	require.NoError(t, err)
-	return api{cp, cp.NewNamespace(t, nil), c}
-}
+type api struct{ kubetest.Site }
 
 func (a api) networks() dynamic.ResourceInterface {
-	return a.c.Resource(v1alpha1.NetworkResource).Namespace(a.ns)
+	return a.Objects(v1alpha1.NetworkResource)
 }
 
 func (a api) locks() dynamic.ResourceInterface {
-	return a.c.Resource(v1alpha1.LockResource).Namespace(a.ns)
+	return a.Objects(v1alpha1.LockResource)
 }
 
 // network is a valid one; edits are made on its JSON.
@@ -101,7 +83,7 @@ func remove(path string) func(map[string]any) {
 
 func TestNetworkDefaults(t *testing.T) {
 	t.Parallel()
-	a := newAPI(t)
+	a := api{kubetest.NewSite(t)}
 	u, err := a.networks().Create(t.Context(), network("demo"), metav1.CreateOptions{})
 	require.NoError(t, err)
 	n := &v1alpha1.ValidatorNetwork{}
@@ -120,7 +102,7 @@ func TestNetworkDefaults(t *testing.T) {
 
 func TestInvalidNetworksAreRefusedWithAReason(t *testing.T) {
 	t.Parallel()
-	a := newAPI(t)
+	a := api{kubetest.NewSite(t)}
 	for name, c := range map[string]struct {
 		edit func(map[string]any)
 		want string
@@ -169,7 +151,7 @@ func TestInvalidNetworksAreRefusedWithAReason(t *testing.T) {
 
 func TestInvalidStatusesAreRefused(t *testing.T) {
 	t.Parallel()
-	a := newAPI(t)
+	a := api{kubetest.NewSite(t)}
 	_, err := a.networks().Create(t.Context(), network("demo"), metav1.CreateOptions{})
 	require.NoError(t, err)
 	entry := func(ordinal int64) map[string]any { return map[string]any{"ordinal": ordinal} }
@@ -208,7 +190,7 @@ func (a api) patch(t *testing.T, name string, patch map[string]any, sub ...strin
 
 func TestNetworkIsForOneChain(t *testing.T) {
 	t.Parallel()
-	a := newAPI(t)
+	a := api{kubetest.NewSite(t)}
 	_, err := a.networks().Create(t.Context(), network("demo"), metav1.CreateOptions{})
 	require.NoError(t, err)
 	err = a.patch(t, "demo", map[string]any{"spec": map[string]any{"chain": map[string]any{"chainID": "other-1"}}})
@@ -218,7 +200,7 @@ func TestNetworkIsForOneChain(t *testing.T) {
 
 func TestMemberClustersChangeOnlyWithTheirGeneration(t *testing.T) {
 	t.Parallel()
-	a := newAPI(t)
+	a := api{kubetest.NewSite(t)}
 	_, err := a.networks().Create(t.Context(), network("demo", set("spec.clusters", map[string]any{"names": []any{"a", "b", "c"}})), metav1.CreateOptions{})
 	require.NoError(t, err)
 	change := func(clusters map[string]any) error {
@@ -232,7 +214,7 @@ func TestMemberClustersChangeOnlyWithTheirGeneration(t *testing.T) {
 func TestOlderTokensAreFenced(t *testing.T) {
 	t.Parallel()
 	const fenced = "fenced: a run with a higher token has"
-	a := newAPI(t)
+	a := api{kubetest.NewSite(t)}
 	_, err := a.networks().Create(t.Context(), network("demo"), metav1.CreateOptions{})
 	require.NoError(t, err)
 	status := func(token int64, height int64) error {
@@ -261,7 +243,7 @@ func TestOlderTokensAreFenced(t *testing.T) {
 
 func TestSpecAndStatusAreWrittenApart(t *testing.T) {
 	t.Parallel()
-	a := newAPI(t)
+	a := api{kubetest.NewSite(t)}
 	u, err := a.networks().Create(t.Context(), network("demo", set("status.height", int64(5))), metav1.CreateOptions{})
 	require.NoError(t, err)
 	require.NotContains(t, u.Object, "status", "status comes through its own subresource only")
@@ -277,7 +259,7 @@ func TestSpecAndStatusAreWrittenApart(t *testing.T) {
 // looked at yet, too.
 func TestANetworkWithoutANumberIsScaled(t *testing.T) {
 	t.Parallel()
-	a := newAPI(t)
+	a := api{kubetest.NewSite(t)}
 	_, err := a.networks().Create(t.Context(), network("demo", remove("spec.validators")), metav1.CreateOptions{})
 	require.NoError(t, err)
 	require.NoError(t, a.patch(t, "demo", map[string]any{"spec": map[string]any{"replicas": 5}}, "scale"))
@@ -290,7 +272,7 @@ func TestANetworkWithoutANumberIsScaled(t *testing.T) {
 
 func TestScaleSubresource(t *testing.T) {
 	t.Parallel()
-	a := newAPI(t)
+	a := api{kubetest.NewSite(t)}
 	_, err := a.networks().Create(t.Context(), network("demo", set("spec.wanted", int64(4))), metav1.CreateOptions{})
 	require.NoError(t, err)
 	require.NoError(t, a.patch(t, "demo", map[string]any{"status": map[string]any{"validators": 4, "selector": "app=validator"}}, "status"))
@@ -319,7 +301,7 @@ func TestScaleSubresource(t *testing.T) {
 
 func TestLockTokenNeverGoesDown(t *testing.T) {
 	t.Parallel()
-	a := newAPI(t)
+	a := api{kubetest.NewSite(t)}
 	u, err := a.locks().Create(t.Context(), lock("demo", map[string]any{"token": int64(7), "holder": holder("a")}), metav1.CreateOptions{})
 	require.NoError(t, err)
 	ttl, _, err := unstructured.NestedInt64(u.Object, "spec", "ttlSeconds")
@@ -342,7 +324,7 @@ func TestLockTokenNeverGoesDown(t *testing.T) {
 
 func TestLockMembersChangeOnlyWithTheirGeneration(t *testing.T) {
 	t.Parallel()
-	a := newAPI(t)
+	a := api{kubetest.NewSite(t)}
 	_, err := a.locks().Create(t.Context(), lock("demo", map[string]any{"token": int64(1), "generation": int64(1), "members": []any{"a", "b"}}), metav1.CreateOptions{})
 	require.NoError(t, err)
 	update := func(spec map[string]any) error {
@@ -355,7 +337,7 @@ func TestLockMembersChangeOnlyWithTheirGeneration(t *testing.T) {
 
 func TestInvalidLocksAreRefusedWithAReason(t *testing.T) {
 	t.Parallel()
-	a := newAPI(t)
+	a := api{kubetest.NewSite(t)}
 	for name, c := range map[string]struct {
 		spec map[string]any
 		want string
@@ -390,7 +372,7 @@ func (a api) table(t *testing.T, gvr schema.GroupVersionResource) (columns []str
 	t.Helper()
 	c, err := rest.UnversionedRESTClientFor(a.restConfig())
 	require.NoError(t, err)
-	raw, err := c.Get().AbsPath("apis", gvr.Group, gvr.Version, "namespaces", a.ns, gvr.Resource).
+	raw, err := c.Get().AbsPath("apis", gvr.Group, gvr.Version, "namespaces", a.NS, gvr.Resource).
 		SetHeader("Accept", "application/json;as=Table;v=v1;g=meta.k8s.io").DoRaw(t.Context())
 	require.NoError(t, err)
 	var table metav1.Table
@@ -403,14 +385,14 @@ func (a api) table(t *testing.T, gvr schema.GroupVersionResource) (columns []str
 }
 
 func (a api) restConfig() *rest.Config {
-	c := a.cp.Config()
+	c := a.Config()
 	c.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
 	return c
 }
 
 func TestGetShowsTheRollCall(t *testing.T) {
 	t.Parallel()
-	a := newAPI(t)
+	a := api{kubetest.NewSite(t)}
 	_, err := a.networks().Create(t.Context(), network("demo"), metav1.CreateOptions{})
 	require.NoError(t, err)
 	require.NoError(t, a.patch(t, "demo", map[string]any{"status": map[string]any{

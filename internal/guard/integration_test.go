@@ -15,7 +15,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/yaml"
 
@@ -27,26 +26,20 @@ import (
 func TestMain(m *testing.M) { os.Exit(kubetest.Main(m)) }
 
 // site is a namespace where the watcher's account has the rights of the component drain-guard.
-type site struct {
-	ns    string
-	admin kubernetes.Interface
-	as    *rest.Config // the watcher
-}
+type site struct{ kubetest.Site }
 
 func newSite(t *testing.T) site {
 	t.Helper()
-	cp := kubetest.Start(t)
-	s := site{ns: cp.NewNamespace(t, nil), admin: kubernetes.NewForConfigOrDie(cp.Config()), as: cp.Config()}
-	s.as.Impersonate.UserName = "system:serviceaccount:" + s.ns + ":rollcall-watch"
+	s := site{kubetest.NewSite(t)}
 	raw, err := os.ReadFile("../../manifests/components/drain-guard/rbac.yaml")
 	require.NoError(t, err)
 	role := &rbacv1.Role{}
 	require.NoError(t, yaml.Unmarshal(raw, role)) // the first document
-	_, err = s.admin.RbacV1().Roles(s.ns).Create(t.Context(), role, metav1.CreateOptions{})
+	_, err = s.Admin().RbacV1().Roles(s.NS).Create(t.Context(), role, metav1.CreateOptions{})
 	require.NoError(t, err)
-	_, err = s.admin.RbacV1().RoleBindings(s.ns).Create(t.Context(), &rbacv1.RoleBinding{
+	_, err = s.Admin().RbacV1().RoleBindings(s.NS).Create(t.Context(), &rbacv1.RoleBinding{
 		ObjectMeta: metav1.ObjectMeta{Name: role.Name}, RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: role.Name},
-		Subjects: []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Name: "rollcall-watch", Namespace: s.ns}},
+		Subjects: []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Name: "rollcall-watch", Namespace: s.NS}},
 	}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	return s
@@ -55,7 +48,7 @@ func newSite(t *testing.T) site {
 // apply applies a budget as kubectl apply --server-side does, without force.
 func (s site) apply(t *testing.T, name, spec string) error {
 	t.Helper()
-	_, err := s.admin.PolicyV1().PodDisruptionBudgets(s.ns).Patch(t.Context(), name, types.ApplyPatchType,
+	_, err := s.Admin().PolicyV1().PodDisruptionBudgets(s.NS).Patch(t.Context(), name, types.ApplyPatchType,
 		[]byte(`{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: `+name+`}, spec: {selector: {matchLabels: {app: validator}}, `+spec+`}}`),
 		metav1.PatchOptions{FieldManager: "kubectl"})
 	return err
@@ -63,7 +56,7 @@ func (s site) apply(t *testing.T, name, spec string) error {
 
 func (s site) get(t *testing.T, name string) *policyv1.PodDisruptionBudget {
 	t.Helper()
-	b, err := s.admin.PolicyV1().PodDisruptionBudgets(s.ns).Get(t.Context(), name, metav1.GetOptions{})
+	b, err := s.Admin().PolicyV1().PodDisruptionBudgets(s.NS).Get(t.Context(), name, metav1.GetOptions{})
 	require.NoError(t, err)
 	return b
 }
@@ -71,7 +64,8 @@ func (s site) get(t *testing.T, name string) *policyv1.PodDisruptionBudget {
 // set lets the watcher look.
 func (s site) set(t *testing.T, why string, names ...string) (since time.Time, err error) {
 	t.Helper()
-	g := guard.Guard{Clients: kubetest.Clients(t, s.as, s.ns, "guard"), Budgets: names, Log: slog.New(slog.DiscardHandler), Now: time.Now}
+	asWatcher := func(c *rest.Config) { c.Impersonate.UserName = "system:serviceaccount:" + s.NS + ":rollcall-watch" }
+	g := guard.Guard{Clients: s.Clients(t, "guard", asWatcher), Budgets: names, Log: slog.New(slog.DiscardHandler), Now: time.Now}
 	return g.Set(t.Context(), func(covers labels.Selector) string {
 		require.True(t, covers.Matches(labels.Set{"app": "validator"}))
 		require.False(t, covers.Matches(labels.Set{"app": "other"}))
@@ -119,7 +113,7 @@ func TestABudgetThatCantBeGuardedIsNamed(t *testing.T) {
 	require.True(t, fault.Is(err, fault.Config))
 	require.ErrorContains(t, err, "add it to the Role rollcall-guard")
 
-	require.NoError(t, s.admin.PolicyV1().PodDisruptionBudgets(s.ns).Delete(t.Context(), "validator", metav1.DeleteOptions{}))
+	require.NoError(t, s.Admin().PolicyV1().PodDisruptionBudgets(s.NS).Delete(t.Context(), "validator", metav1.DeleteOptions{}))
 	_, err = s.set(t, "", "validator")
-	require.ErrorContains(t, err, "PodDisruptionBudget "+s.ns+"/validator doesn't exist; name the validators' own in ROLLCALL_GUARD")
+	require.ErrorContains(t, err, "PodDisruptionBudget "+s.NS+"/validator doesn't exist; name the validators' own in ROLLCALL_GUARD")
 }

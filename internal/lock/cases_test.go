@@ -20,7 +20,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -48,7 +47,7 @@ func TestUncontendedAcquireAndReleaseTakeFourRequestsIncludingTheNetworksToken(t
 	require.NoError(t, h.Release(t.Context()), "a second release is no error and no request")
 
 	require.Equal(t, []string{"GET demo", "GET kube-root-ca.crt", "PUT demo", "GET demo", "PUT demo"}, second.net.Requests())
-	audited := s.cp.Requests(t, since, func(e kubetest.AuditEvent) bool { return e.UserAgent == t.Name() && e.ObjectRef.Namespace == s.ns })
+	audited := s.Requests(t, since, func(e kubetest.AuditEvent) bool { return e.UserAgent == t.Name() && e.ObjectRef.Namespace == s.NS })
 	require.Len(t, audited, 4+5)
 
 	o := s.get(t)
@@ -202,7 +201,7 @@ func TestRenewalsSurviveConflicts(t *testing.T) {
 // touch changes the object in a way that means nothing to the lock.
 func (s site) touch(t *testing.T) {
 	patch := fmt.Sprintf(`{"metadata":{"annotations":{"touched":"%d"}}}`, time.Now().UnixNano())
-	_, err := dynamic.NewForConfigOrDie(s.config).Resource(v1alpha1.LockResource).Namespace(s.ns).
+	_, err := s.Objects(v1alpha1.LockResource).
 		Patch(context.Background(), "demo", "application/merge-patch+json", []byte(patch), metav1.PatchOptions{})
 	if err != nil {
 		t.Errorf("touch lock: %v", err)
@@ -233,12 +232,12 @@ func TestATerminatingNamespaceIsReportedOnceAndEndsTheRun(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	// A finalizer keeps the namespace in Terminating.
-	_, err := s.kube().CoreV1().ConfigMaps(s.ns).Create(t.Context(), &corev1.ConfigMap{
+	_, err := s.Admin().CoreV1().ConfigMaps(s.NS).Create(t.Context(), &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Name: "keep", Finalizers: []string{"rollcall.dev/test"}},
 	}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	defer func() {
-		_, err := s.kube().CoreV1().ConfigMaps(s.ns).Patch(context.Background(), "keep", "application/merge-patch+json",
+		_, err := s.Admin().CoreV1().ConfigMaps(s.NS).Patch(context.Background(), "keep", "application/merge-patch+json",
 			[]byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{})
 		require.NoError(t, err)
 	}()
@@ -246,12 +245,12 @@ func TestATerminatingNamespaceIsReportedOnceAndEndsTheRun(t *testing.T) {
 	h := first.acquire(t)
 	kept, stop := h.Keep(t.Context())
 	defer stop()
-	require.NoError(t, s.kube().CoreV1().Namespaces().Delete(t.Context(), s.ns, metav1.DeleteOptions{}))
+	require.NoError(t, s.Admin().CoreV1().Namespaces().Delete(t.Context(), s.NS, metav1.DeleteOptions{}))
 	requireCode(t, fault.LockLost, lostWithin(kept, t, 2*time.Minute), "deleted", "namespace")
 	stop()
 	asked := len(first.net.Requests())
 	_, err = s.run(t, "next").Acquire(t.Context(), time.Minute)
-	requireCode(t, fault.Config, err, "namespace "+s.ns+" is being deleted")
+	requireCode(t, fault.Config, err, "namespace "+s.NS+" is being deleted")
 	require.Len(t, first.net.Requests(), asked, "no renewal after the loss")
 	require.LessOrEqual(t, first.log.lines("level=WARN"), 1)
 }
@@ -282,12 +281,12 @@ func TestTheRefusalTellsEverythingAboutTheHolder(t *testing.T) {
 	s.run(t, "alice", func(o *lock.Options) { o.Holder.Run = ref }).acquire(t)
 	_, err := s.run(t, "bob").Acquire(t.Context(), 0)
 	requireCode(t, fault.LockBusy, err,
-		"lock demo in namespace "+s.ns+" is held by another run; nothing was changed",
+		"lock demo in namespace "+s.NS+" is held by another run; nothing was changed",
 		"ID:         demo-1", "Token:      1", "Holder:     alice", "Host:       host-of-alice", "Pod:        pod-of-alice",
 		"Run:        Workflow scale-up-abc (uid "+ref.UID+")", "Operation:  scale-up", "Step:       stake", "Reason:     more validators",
 		"Since:      20", "Renewed:    20", "Expires in: 3m0s unless renewed",
-		"To look:    kubectl -n "+s.ns+" get deploymentlock demo", "To wait:    ", "ROLLCALL_LOCK_WAIT",
-		"To break:   kubectl rollcall -n "+s.ns+" force-unlock demo-1 --reason")
+		"To look:    kubectl -n "+s.NS+" get deploymentlock demo", "To wait:    ", "ROLLCALL_LOCK_WAIT",
+		"To break:   kubectl rollcall -n "+s.NS+" force-unlock demo-1 --reason")
 	var busy *lock.BusyError
 	require.ErrorAs(t, err, &busy)
 	require.Equal(t, "alice", busy.Info.Holder.User)
@@ -461,7 +460,7 @@ func TestForceUnlockNeedsTheIDAndAReasonAndLeavesATrace(t *testing.T) {
 	require.Equal(t, "first", p.User)
 	require.Equal(t, "boss@host-of-boss (pod pod-of-boss): laptop was stolen", p.By)
 	require.NotNil(t, p.EndedAt)
-	events, err := s.kube().CoreV1().Events(s.ns).List(t.Context(), metav1.ListOptions{FieldSelector: "reason=ForceUnlocked"})
+	events, err := s.Admin().CoreV1().Events(s.NS).List(t.Context(), metav1.ListOptions{FieldSelector: "reason=ForceUnlocked"})
 	require.NoError(t, err)
 	require.Len(t, events.Items, 1)
 	require.Contains(t, events.Items[0].Message, "laptop was stolen")
@@ -542,7 +541,7 @@ func TestDeletingTheLockStopsTheRunAndTheTokenStillGoesUp(t *testing.T) {
 	require.EqualValues(t, 42, h.Token())
 	kept, stop := h.Keep(t.Context())
 	defer stop()
-	require.NoError(t, dynamic.NewForConfigOrDie(s.config).Resource(v1alpha1.LockResource).Namespace(s.ns).Delete(t.Context(), "demo", metav1.DeleteOptions{}))
+	require.NoError(t, s.Objects(v1alpha1.LockResource).Delete(t.Context(), "demo", metav1.DeleteOptions{}))
 	requireCode(t, fault.LockLost, lostWithin(kept, t, 15*time.Second), "demo-42", "deleted")
 	next := s.run(t, "next", func(o *lock.Options) { o.Floor = func(context.Context) (int64, error) { return 42, nil } }).acquire(t)
 	require.EqualValues(t, 43, next.Token())
@@ -571,7 +570,7 @@ func TestTheAPIServerRefusesATokenThatGoesDownAndANewHolderWithoutAHigherOne(t *
 
 func (s site) patch(t *testing.T, patch, says string) {
 	t.Helper()
-	_, err := dynamic.NewForConfigOrDie(s.config).Resource(v1alpha1.LockResource).Namespace(s.ns).
+	_, err := s.Objects(v1alpha1.LockResource).
 		Patch(t.Context(), "demo", "application/merge-patch+json", []byte(patch), metav1.PatchOptions{})
 	if says == "" {
 		require.NoError(t, err)
@@ -619,7 +618,7 @@ func TestAMissingRightIsNamedAndARunThatCantBeLookedUpIsSaidOnce(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	_, err := s.run(t, "first", s.as(t, "nobody")).Acquire(t.Context(), time.Minute)
-	requireCode(t, fault.Config, err, "get deploymentlocks", "grant the right", s.ns)
+	requireCode(t, fault.Config, err, "get deploymentlocks", "grant the right", s.NS)
 
 	ref := s.workflow(t, "gone")
 	s.run(t, ref.UID, short, func(o *lock.Options) { o.Holder.Run = ref }).acquire(t)
@@ -631,28 +630,26 @@ func TestAMissingRightIsNamedAndARunThatCantBeLookedUpIsSaidOnce(t *testing.T) {
 	require.NoError(t, err, "then the TTL tells")
 	require.EqualValues(t, 2, h.Token())
 	require.Equal(t, 1, next.log.lines("can't look up the run"), "%s", next.log)
-	require.Contains(t, next.log.String(), "grant the right to get workflows in namespace "+s.ns)
+	require.Contains(t, next.log.String(), "grant the right to get workflows in namespace "+s.NS)
 }
 
 // as makes the lock's clients those of a user with just these rights.
 func (s site) as(t *testing.T, user string, rules ...rbacv1.PolicyRule) func(*lock.Options) {
 	t.Helper()
-	user += "-" + s.ns
+	user += "-" + s.NS
 	if len(rules) > 0 {
-		_, err := s.kube().RbacV1().Roles(s.ns).Create(t.Context(), &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Name: user}, Rules: rules}, metav1.CreateOptions{})
+		_, err := s.Admin().RbacV1().Roles(s.NS).Create(t.Context(), &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Name: user}, Rules: rules}, metav1.CreateOptions{})
 		require.NoError(t, err)
-		_, err = s.kube().RbacV1().RoleBindings(s.ns).Create(t.Context(), &rbacv1.RoleBinding{
+		_, err = s.Admin().RbacV1().RoleBindings(s.NS).Create(t.Context(), &rbacv1.RoleBinding{
 			ObjectMeta: metav1.ObjectMeta{Name: user},
 			RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: user},
 			Subjects:   []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: "User", Name: user}},
 		}, metav1.CreateOptions{})
 		require.NoError(t, err)
 	}
-	c := rest.CopyConfig(s.config)
-	c.Impersonate.UserName = user
-	clients, _ := locktest.Client(t, c, s.ns)
+	clients := s.Clients(t, t.Name(), func(c *rest.Config) { c.Impersonate.UserName = user })
 	require.Eventually(t, func() bool { // the authorizer learns of new roles in its own time
-		_, err := clients.Dynamic.Resource(v1alpha1.LockResource).Namespace(s.ns).Get(t.Context(), "demo", metav1.GetOptions{})
+		_, err := clients.Dynamic.Resource(v1alpha1.LockResource).Namespace(s.NS).Get(t.Context(), "demo", metav1.GetOptions{})
 		return apierrors.IsForbidden(err) == (len(rules) == 0)
 	}, 30*time.Second, 50*time.Millisecond)
 	return func(o *lock.Options) { o.Clients = clients }
@@ -661,7 +658,7 @@ func (s site) as(t *testing.T, user string, rules ...rbacv1.PolicyRule) func(*lo
 func TestAMissingNamespaceIsTold(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	s.ns = "no-such-namespace"
+	s.NS = "no-such-namespace"
 	_, err := s.run(t, "first").Acquire(t.Context(), time.Minute)
 	requireCode(t, fault.Config, err, "no-such-namespace", "create namespace")
 }
@@ -669,7 +666,7 @@ func TestAMissingNamespaceIsTold(t *testing.T) {
 func TestARenewalOutlivesARestartOfTheAPIServerAndAMissingDefinitionIsTold(t *testing.T) {
 	t.Parallel()
 	cp := kubetest.Start(t, kubetest.Dedicated())
-	bare := site{cp: cp, config: cp.Config(), ns: cp.NewNamespace(t, nil)}
+	bare := site{kubetest.Site{ControlPlane: cp, NS: cp.NewNamespace(t, nil)}}
 	_, err := bare.run(t, "early").Acquire(t.Context(), time.Minute)
 	requireCode(t, fault.Config, err, "doesn't know DeploymentLocks", "manifests/crds")
 
@@ -678,10 +675,10 @@ func TestARenewalOutlivesARestartOfTheAPIServerAndAMissingDefinitionIsTold(t *te
 	h := first.acquire(t)
 	kept, stop := h.Keep(t.Context())
 	defer stop()
-	s.cp.KillServer(t)
+	s.KillServer(t)
 	require.NoError(t, h.Check(t.Context()), "a check waits for the server")
 	require.NoError(t, kept.Err())
-	s.cp.RestartServer(t)
+	s.RestartServer(t)
 	require.NoError(t, h.Check(t.Context()))
 	require.NoError(t, h.Release(t.Context()))
 }
@@ -695,7 +692,7 @@ func (s site) job(t *testing.T, name string, edit func(*batchv1.JobSpec)) v1alph
 		RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{Name: "c", Image: "none"}},
 	}}}
 	edit(&spec)
-	j, err := s.kube().BatchV1().Jobs(s.ns).Create(t.Context(), &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec}, metav1.CreateOptions{})
+	j, err := s.Admin().BatchV1().Jobs(s.NS).Create(t.Context(), &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	return v1alpha1.RunReference{APIVersion: "batch/v1", Kind: "Job", Name: name, UID: string(j.UID)}
 }
@@ -704,7 +701,7 @@ func jobDeleted(t *testing.T, s site, name string) (v1alpha1.RunReference, func(
 	ref := s.job(t, name, func(j *batchv1.JobSpec) { j.Suspend = ptr(true) })
 	return ref, func() {
 		policy := metav1.DeletePropagationBackground
-		require.NoError(t, s.kube().BatchV1().Jobs(s.ns).Delete(t.Context(), name, metav1.DeleteOptions{PropagationPolicy: &policy}))
+		require.NoError(t, s.Admin().BatchV1().Jobs(s.NS).Delete(t.Context(), name, metav1.DeleteOptions{PropagationPolicy: &policy}))
 	}
 }
 
@@ -713,7 +710,7 @@ func jobEnds(edit func(*batchv1.JobSpec)) func(*testing.T, site, string) (v1alph
 		ref := s.job(t, name, edit)
 		return ref, func() {
 			require.Eventually(t, func() bool {
-				j, err := s.kube().BatchV1().Jobs(s.ns).Get(t.Context(), name, metav1.GetOptions{})
+				j, err := s.Admin().BatchV1().Jobs(s.NS).Get(t.Context(), name, metav1.GetOptions{})
 				require.NoError(t, err)
 				for _, c := range j.Status.Conditions {
 					if (c.Type == batchv1.JobFailed || c.Type == batchv1.JobComplete) && c.Status == corev1.ConditionTrue {
@@ -731,7 +728,7 @@ func (s site) pod(t *testing.T, name string) v1alpha1.RunReference {
 	var p *corev1.Pod
 	require.Eventually(t, func() bool { // until the namespace has its service account
 		var err error
-		p, err = s.kube().CoreV1().Pods(s.ns).Create(t.Context(), &corev1.Pod{
+		p, err = s.Admin().CoreV1().Pods(s.NS).Create(t.Context(), &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Name: name},
 			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "none"}}},
 		}, metav1.CreateOptions{})
@@ -742,13 +739,13 @@ func (s site) pod(t *testing.T, name string) v1alpha1.RunReference {
 
 func podDeleted(t *testing.T, s site, name string) (v1alpha1.RunReference, func()) {
 	return s.pod(t, name), func() {
-		require.NoError(t, s.kube().CoreV1().Pods(s.ns).Delete(t.Context(), name, metav1.DeleteOptions{GracePeriodSeconds: ptr[int64](0)}))
+		require.NoError(t, s.Admin().CoreV1().Pods(s.NS).Delete(t.Context(), name, metav1.DeleteOptions{GracePeriodSeconds: ptr[int64](0)}))
 	}
 }
 
 func podFailed(t *testing.T, s site, name string) (v1alpha1.RunReference, func()) {
 	return s.pod(t, name), func() {
-		_, err := s.kube().CoreV1().Pods(s.ns).Patch(t.Context(), name, "application/merge-patch+json", []byte(`{"status":{"phase":"Failed"}}`), metav1.PatchOptions{}, "status")
+		_, err := s.Admin().CoreV1().Pods(s.NS).Patch(t.Context(), name, "application/merge-patch+json", []byte(`{"status":{"phase":"Failed"}}`), metav1.PatchOptions{}, "status")
 		require.NoError(t, err)
 	}
 }
@@ -757,7 +754,7 @@ var workflows = schema.GroupVersionResource{Group: "argoproj.io", Version: "v1al
 
 func (s site) workflow(t *testing.T, name string) v1alpha1.RunReference {
 	t.Helper()
-	o, err := dynamic.NewForConfigOrDie(s.config).Resource(workflows).Namespace(s.ns).Create(t.Context(), &unstructured.Unstructured{Object: map[string]any{
+	o, err := s.Objects(workflows).Create(t.Context(), &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "argoproj.io/v1alpha1", "kind": "Workflow", "metadata": map[string]any{"name": name},
 	}}, metav1.CreateOptions{})
 	require.NoError(t, err)
@@ -766,12 +763,12 @@ func (s site) workflow(t *testing.T, name string) v1alpha1.RunReference {
 
 func (s site) deleteWorkflow(t *testing.T, name string) {
 	t.Helper()
-	require.NoError(t, dynamic.NewForConfigOrDie(s.config).Resource(workflows).Namespace(s.ns).Delete(t.Context(), name, metav1.DeleteOptions{}))
+	require.NoError(t, s.Objects(workflows).Delete(t.Context(), name, metav1.DeleteOptions{}))
 }
 
 func (s site) workflowStatus(t *testing.T, name string, status map[string]any) {
 	t.Helper()
-	c := dynamic.NewForConfigOrDie(s.config).Resource(workflows).Namespace(s.ns)
+	c := s.Objects(workflows)
 	o, err := c.Get(t.Context(), name, metav1.GetOptions{})
 	require.NoError(t, err)
 	o.Object["status"] = status

@@ -15,7 +15,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/dynamic"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -54,7 +53,7 @@ func (f fleet) run(t *testing.T, uid string, edit ...func(*lock.Options)) (run, 
 	t.Helper()
 	n, members := nets{}, map[string]*kube.Clients{}
 	for name, s := range f {
-		members[name], n[name] = locktest.Client(t, s.config, s.ns)
+		members[name], n[name] = locktest.Client(t, s.Site)
 	}
 	r := f["a"].run(t, uid, append([]func(*lock.Options){func(o *lock.Options) { o.Clients, o.Members = nil, members }}, edit...)...)
 	return r, n
@@ -186,7 +185,7 @@ func TestAClusterThatWasAwayOrForgotTheLockIsBroughtBackIn(t *testing.T) {
 	net.set(nil, "a")
 	ours := func(c string) func() bool {
 		return func() bool {
-			u, err := dynamic.NewForConfigOrDie(f[c].config).Resource(v1alpha1.LockResource).Namespace(f[c].ns).Get(t.Context(), "demo", metav1.GetOptions{})
+			u, err := f[c].Objects(v1alpha1.LockResource).Get(t.Context(), "demo", metav1.GetOptions{})
 			if err != nil {
 				return false
 			}
@@ -195,7 +194,7 @@ func TestAClusterThatWasAwayOrForgotTheLockIsBroughtBackIn(t *testing.T) {
 		}
 	}
 	require.Eventually(t, ours("a"), time.Minute, 100*time.Millisecond)
-	require.NoError(t, dynamic.NewForConfigOrDie(f["b"].config).Resource(v1alpha1.LockResource).Namespace(f["b"].ns).Delete(t.Context(), "demo", metav1.DeleteOptions{}))
+	require.NoError(t, f["b"].Objects(v1alpha1.LockResource).Delete(t.Context(), "demo", metav1.DeleteOptions{}))
 	require.Eventually(t, ours("b"), time.Minute, 100*time.Millisecond)
 	require.NoError(t, context.Cause(kept))
 	require.NoError(t, h.Release(t.Context()))

@@ -16,9 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -47,13 +44,7 @@ func TestMain(m *testing.M) {
 }
 
 // site is a namespace of a real API server that knows the CRDs.
-type site struct {
-	cp     *kubetest.ControlPlane
-	config *rest.Config
-	ns     string
-}
-
-var applied sync.Map // of *kubetest.ControlPlane to *sync.Once
+type site struct{ kubetest.Site }
 
 func newSite(t *testing.T, opts ...kubetest.Option) site {
 	t.Helper()
@@ -62,25 +53,19 @@ func newSite(t *testing.T, opts ...kubetest.Option) site {
 
 func siteOf(t *testing.T, cp *kubetest.ControlPlane) site {
 	t.Helper()
-	once, _ := applied.LoadOrStore(cp, new(sync.Once))
-	once.(*sync.Once).Do(func() {
-		cp.ApplyCRDs(t, filepath.Join("..", "..", "manifests", "crds"))
-		cp.ApplyCRDs(t, filepath.Join("testdata", "crds"))
-	})
-	return site{cp: cp, config: cp.Config(), ns: cp.NewNamespace(t, nil)}
+	cp.ApplyCRDs(t, filepath.Join("testdata", "crds"))
+	return site{cp.NewSite(t)}
 }
 
 // get reads the lock object as an onlooker; nil when it doesn't exist.
 func (s site) get(t *testing.T) *v1alpha1.DeploymentLock {
 	t.Helper()
-	u, err := dynamic.NewForConfigOrDie(s.config).Resource(v1alpha1.LockResource).Namespace(s.ns).Get(t.Context(), "demo", metav1.GetOptions{})
+	u, err := s.Objects(v1alpha1.LockResource).Get(t.Context(), "demo", metav1.GetOptions{})
 	require.NoError(t, err)
 	o := new(v1alpha1.DeploymentLock)
 	require.NoError(t, runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, o))
 	return o
 }
-
-func (s site) kube() kubernetes.Interface { return kubernetes.NewForConfigOrDie(s.config) }
 
 // run is one run's view of the lock.
 type run struct {
@@ -91,7 +76,7 @@ type run struct {
 
 func (s site) run(t *testing.T, uid string, edit ...func(*lock.Options)) run {
 	t.Helper()
-	c, n := locktest.Client(t, s.config, s.ns)
+	c, n := locktest.Client(t, s.Site)
 	o := lock.Options{
 		Clients: c, Name: "demo",
 		Holder: v1alpha1.Holder{
@@ -171,7 +156,7 @@ func withFloor(s site) func(*lock.Options) {
 	return func(o *lock.Options) {
 		c := o.Clients
 		o.Floor = func(ctx context.Context) (int64, error) {
-			_, err := c.Kube.CoreV1().ConfigMaps(s.ns).Get(ctx, "kube-root-ca.crt", metav1.GetOptions{})
+			_, err := c.Kube.CoreV1().ConfigMaps(s.NS).Get(ctx, "kube-root-ca.crt", metav1.GetOptions{})
 			if err != nil && !strings.Contains(err.Error(), "not found") {
 				return 0, err
 			}

@@ -60,7 +60,7 @@ func (ss sites) store(t *testing.T, own string) (*network.Store, map[string]*loc
 	t.Helper()
 	nets, clients := map[string]*locktest.Network{}, map[string]*kube.Clients{}
 	for name, s := range ss {
-		clients[name], nets[name] = locktest.Client(t, s.cp.Config(), s.ns)
+		clients[name], nets[name] = locktest.Client(t, s.Site)
 	}
 	st := network.Open(clients[own], "demo")
 	l := &log{}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -32,27 +31,18 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(kubetest.Main(m)) }
 
-var crds = filepath.Join("..", "..", "manifests", "crds")
-
-var applyOnce sync.Once
-
 // site is a namespace with one ValidatorNetwork named demo.
-type site struct {
-	cp *kubetest.ControlPlane
-	ns string
-}
+type site struct{ kubetest.Site }
 
 func newSite(t *testing.T) site {
 	t.Helper()
-	cp := kubetest.Start(t)
-	applyOnce.Do(func() { cp.ApplyCRDs(t, crds) })
-	s := site{cp, cp.NewNamespace(t, nil)}
+	s := site{kubetest.NewSite(t)}
 	s.create(t, "demo")
 	return s
 }
 
 func (s site) objects() dynamic.ResourceInterface {
-	return dynamic.NewForConfigOrDie(s.cp.Config()).Resource(v1alpha1.NetworkResource).Namespace(s.ns)
+	return s.Objects(v1alpha1.NetworkResource)
 }
 
 func (s site) create(t *testing.T, name string) {
@@ -71,7 +61,7 @@ func (s site) create(t *testing.T, name string) {
 // store is one writer's; agent tells its requests apart in the audit log.
 func (s site) store(t *testing.T, agent string, edit ...func(*rest.Config)) *network.Store {
 	t.Helper()
-	st, err := network.Find(t.Context(), kubetest.Clients(t, s.cp.Config(), s.ns, agent, edit...), "demo")
+	st, err := network.Find(t.Context(), s.Clients(t, agent, edit...), "demo")
 	require.NoError(t, err)
 	return st
 }
@@ -86,7 +76,7 @@ func (s site) get(t *testing.T) *v1alpha1.ValidatorNetwork {
 func TestFindTheOnlyNetworkOfANamespace(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	c := kubetest.Clients(t, s.cp.Config(), s.ns, "finder")
+	c := s.Clients(t, "finder")
 	st, err := network.Find(t.Context(), c, "")
 	require.NoError(t, err)
 	require.Equal(t, "demo", st.Name())
@@ -96,7 +86,7 @@ func TestFindTheOnlyNetworkOfANamespace(t *testing.T) {
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.ErrorContains(t, err, "has several ValidatorNetworks: demo, other; set ROLLCALL_NETWORK")
 
-	c.Namespace = s.cp.NewNamespace(t, nil)
+	c.Namespace = s.NewNamespace(t, nil)
 	_, err = network.Find(t.Context(), c, "")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.ErrorContains(t, err, "there is no ValidatorNetwork in namespace "+c.Namespace)
@@ -114,7 +104,7 @@ func TestTwoWritersUnderConflictBothLand(t *testing.T) {
 	var wg sync.WaitGroup
 	errs := make(chan error, writers*writes)
 	for w := range writers {
-		st := s.store(t, fmt.Sprintf("writer-%d-%s", w, s.ns))
+		st := s.store(t, fmt.Sprintf("writer-%d-%s", w, s.NS))
 		wg.Go(func() {
 			for i := range writes {
 				_, err := st.UpdateStatus(t.Context(), 7, func(n *v1alpha1.ValidatorNetwork) bool {
@@ -273,7 +263,7 @@ func fleet(n *v1alpha1.ValidatorNetwork) {
 func TestAThousandValidatorsStaySmallAndCheap(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	agent := "saver-" + s.ns
+	agent := "saver-" + s.NS
 	st := s.store(t, agent)
 	since := time.Now()
 	_, err := st.UpdateStatus(t.Context(), 1, func(n *v1alpha1.ValidatorNetwork) bool { fleet(n); return true })
@@ -284,7 +274,7 @@ func TestAThousandValidatorsStaySmallAndCheap(t *testing.T) {
 	require.NoError(t, err)
 
 	var verbs []string
-	for _, r := range s.cp.Requests(t, since, func(e kubetest.AuditEvent) bool { return e.UserAgent == agent }) {
+	for _, r := range s.Requests(t, since, func(e kubetest.AuditEvent) bool { return e.UserAgent == agent }) {
 		verbs = append(verbs, r.Verb)
 	}
 	require.Equal(t, []string{"get", "patch", "get", "patch", "get"}, verbs, "two requests a save, one when there is nothing to save")
@@ -312,7 +302,7 @@ func TestEventsAreValidAndAboutTheNetwork(t *testing.T) {
 	n.Status.LastOperation = nil
 	require.NoError(t, st.Event(t.Context(), n, network.Normal, "Verified", "verify-consensus", "no run"))
 
-	l, err := kubetest.Clients(t, s.cp.Config(), s.ns, "onlooker").Kube.EventsV1().Events(s.ns).List(t.Context(), metav1.ListOptions{})
+	l, err := s.Clients(t, "onlooker").Kube.EventsV1().Events(s.NS).List(t.Context(), metav1.ListOptions{})
 	require.NoError(t, err)
 	byReason := map[string]eventsv1.Event{}
 	for _, e := range l.Items {
@@ -333,8 +323,7 @@ func TestEventsAreValidAndAboutTheNetwork(t *testing.T) {
 // otherVersion is a site whose API server knows a string field more per path.
 func otherVersion(t *testing.T, fields map[string]string) site {
 	t.Helper()
-	cp := kubetest.Start(t, kubetest.Dedicated())
-	cp.ApplyCRDs(t, crds)
+	s := site{kubetest.NewSite(t, kubetest.Dedicated())}
 	var patch []map[string]any
 	for path, field := range fields {
 		patch = append(patch, map[string]any{"op": "add", "value": map[string]any{"type": "string"},
@@ -342,11 +331,10 @@ func otherVersion(t *testing.T, fields map[string]string) site {
 	}
 	b, err := json.Marshal(patch)
 	require.NoError(t, err)
-	_, err = dynamic.NewForConfigOrDie(cp.Config()).
+	_, err = dynamic.NewForConfigOrDie(s.Config()).
 		Resource(schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}).
 		Patch(t.Context(), "validatornetworks.rollcall.dev", types.JSONPatchType, b, metav1.PatchOptions{})
 	require.NoError(t, err)
-	s := site{cp, cp.NewNamespace(t, nil)}
 	s.create(t, "demo")
 	return s
 }
@@ -450,11 +438,11 @@ func TestAMissingRightIsNamed(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	st := s.store(t, "nobody", func(c *rest.Config) {
-		c.Impersonate = rest.ImpersonationConfig{UserName: "system:serviceaccount:" + s.ns + ":nobody"}
+		c.Impersonate = rest.ImpersonationConfig{UserName: "system:serviceaccount:" + s.NS + ":nobody"}
 	})
 	_, err := st.Get(t.Context())
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.True(t, apierrors.IsForbidden(err))
-	require.ErrorContains(t, err, "get validatornetworks.rollcall.dev "+s.ns+"/demo")
-	require.ErrorContains(t, err, "grant the right to get validatornetworks.rollcall.dev in namespace "+s.ns)
+	require.ErrorContains(t, err, "get validatornetworks.rollcall.dev "+s.NS+"/demo")
+	require.ErrorContains(t, err, "grant the right to get validatornetworks.rollcall.dev in namespace "+s.NS)
 }

@@ -23,7 +23,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/network"
-	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
 // team is people who keep one network in Git, and apply it with one tool.
@@ -43,13 +42,13 @@ func newTeam(t *testing.T, s site, name string) *team {
 
 func (s site) storeOf(t *testing.T, name string) *network.Store {
 	t.Helper()
-	return network.Open(kubetest.Clients(t, s.cp.Config(), s.ns, "rollcall"), name)
+	return network.Open(s.Clients(t, "rollcall"), name)
 }
 
 func (g *team) manifest(t *testing.T, number int) []byte {
 	t.Helper()
 	m := manifest(number)
-	m["metadata"] = map[string]any{"name": g.name, "namespace": g.ns}
+	m["metadata"] = map[string]any{"name": g.name, "namespace": g.NS}
 	m["spec"].(map[string]any)["chain"].(map[string]any)["rpc"] = "http://{pod}"
 	m["spec"].(map[string]any)["stake"] = map[string]any{"amount": "1stake"}
 	b, err := json.Marshal(m)
@@ -67,8 +66,8 @@ func (g *team) kubectl(t *testing.T, manifest []byte, args ...string) {
 		require.NoError(t, os.WriteFile(file, manifest, 0o600))
 		args = append(args, "-f", file)
 	}
-	cmd := exec.CommandContext(ctx, filepath.Join(filepath.Dir(g.cp.Kubeconfig()), "bin", "kubectl"),
-		append([]string{"--kubeconfig", g.cp.Kubeconfig(), "-n", g.ns}, args...)...)
+	cmd := exec.CommandContext(ctx, filepath.Join(filepath.Dir(g.Kubeconfig()), "bin", "kubectl"),
+		append([]string{"--kubeconfig", g.Kubeconfig(), "-n", g.NS}, args...)...)
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "kubectl %v: %s", args, out)
 }
@@ -242,7 +241,7 @@ func TestToolsOnARealAPIServer(t *testing.T) {
 		t.Run("7", func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			cmd := exec.CommandContext(ctx, filepath.Join(filepath.Dir(g.cp.Kubeconfig()), "bin", "kubectl"), "--kubeconfig", g.cp.Kubeconfig(), "-n", g.ns, "edit", "vnet/edited")
+			cmd := exec.CommandContext(ctx, filepath.Join(filepath.Dir(g.Kubeconfig()), "bin", "kubectl"), "--kubeconfig", g.Kubeconfig(), "-n", g.NS, "edit", "vnet/edited")
 			cmd.Env = append(os.Environ(), "EDITOR="+editor)
 			out, err := cmd.CombinedOutput()
 			require.NoError(t, err, "%s", out)

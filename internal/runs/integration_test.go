@@ -27,19 +27,17 @@ func TestMain(m *testing.M) { os.Exit(kubetest.Main(m)) }
 
 // site is an API server that knows Argo's resources; nobody runs the workflows.
 type site struct {
-	cp   *kubetest.ControlPlane
-	ns   string
+	kubetest.Site
 	argo versioned.Interface
 	*runs.Client
 }
 
 func newSite(t *testing.T, opts ...kubetest.Option) *site {
 	t.Helper()
-	s := &site{cp: kubetest.Start(t, opts...)}
-	s.ns = s.cp.NewNamespace(t, nil)
-	s.argo = versioned.NewForConfigOrDie(s.cp.Config())
+	s := &site{Site: kubetest.NewSite(t, opts...)}
+	s.argo = versioned.NewForConfigOrDie(s.Config())
 	var err error
-	s.Client, err = runs.Connect(s.cp.Config(), s.ns)
+	s.Client, err = runs.Connect(s.Config(), s.NS)
 	require.NoError(t, err)
 	return s
 }
@@ -47,7 +45,7 @@ func newSite(t *testing.T, opts ...kubetest.Option) *site {
 // define makes Argo's two resources known, without their schemas.
 func (s *site) define(t *testing.T) {
 	t.Helper()
-	crds := dynamic.NewForConfigOrDie(s.cp.Config()).Resource(schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"})
+	crds := dynamic.NewForConfigOrDie(s.Config()).Resource(schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"})
 	for kind, plural := range map[string]string{"Workflow": "workflows", "WorkflowTemplate": "workflowtemplates"} {
 		_, err := crds.Create(t.Context(), &unstructured.Unstructured{Object: map[string]any{
 			"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": map[string]any{"name": plural + ".argoproj.io"},
@@ -61,17 +59,17 @@ func (s *site) define(t *testing.T) {
 	}
 	template := &wfv1.WorkflowTemplate{ObjectMeta: metav1.ObjectMeta{Name: "repair"}}
 	require.Eventually(t, func() bool {
-		_, err := s.argo.ArgoprojV1alpha1().WorkflowTemplates(s.ns).Create(t.Context(), template, metav1.CreateOptions{})
+		_, err := s.argo.ArgoprojV1alpha1().WorkflowTemplates(s.NS).Create(t.Context(), template, metav1.CreateOptions{})
 		return err == nil
 	}, time.Minute, 50*time.Millisecond, "the resources are served")
 }
 
 func (s *site) end(t *testing.T, name string, phase wfv1.WorkflowPhase, message string) {
 	t.Helper()
-	w, err := s.argo.ArgoprojV1alpha1().Workflows(s.ns).Get(t.Context(), name, metav1.GetOptions{})
+	w, err := s.argo.ArgoprojV1alpha1().Workflows(s.NS).Get(t.Context(), name, metav1.GetOptions{})
 	require.NoError(t, err)
 	w.Status.Phase, w.Status.Message, w.Status.FinishedAt = phase, message, metav1.Now()
-	_, err = s.argo.ArgoprojV1alpha1().Workflows(s.ns).Update(t.Context(), w, metav1.UpdateOptions{})
+	_, err = s.argo.ArgoprojV1alpha1().Workflows(s.NS).Update(t.Context(), w, metav1.UpdateOptions{})
 	require.NoError(t, err)
 }
 
@@ -108,7 +106,7 @@ func TestRuns(t *testing.T) {
 			}
 		}
 		require.Equal(t, 1, count)
-		w, err := s.argo.ArgoprojV1alpha1().Workflows(s.ns).Get(t.Context(), "repair-demo-7", metav1.GetOptions{})
+		w, err := s.argo.ArgoprojV1alpha1().Workflows(s.NS).Get(t.Context(), "repair-demo-7", metav1.GetOptions{})
 		require.NoError(t, err)
 		require.Equal(t, "repair", w.Spec.WorkflowTemplateRef.Name)
 		require.Equal(t, "demo", w.Labels[runs.NetworkLabel])
@@ -128,7 +126,7 @@ func TestRuns(t *testing.T) {
 			done <- answer{o, err}
 		}()
 		<-seen // it follows
-		s.cp.RestartServer(t)
+		s.RestartServer(t)
 		s.end(t, "repair-demo-7", wfv1.WorkflowFailed, "run: Error (exit code 3): busy")
 		got := <-done
 		require.NoError(t, got.err)
@@ -148,7 +146,7 @@ func TestRuns(t *testing.T) {
 	})
 
 	t.Run("one that was deleted is told", func(t *testing.T) {
-		require.NoError(t, s.argo.ArgoprojV1alpha1().Workflows(s.ns).Delete(t.Context(), "repair-demo-7-2", metav1.DeleteOptions{}))
+		require.NoError(t, s.argo.ArgoprojV1alpha1().Workflows(s.NS).Delete(t.Context(), "repair-demo-7-2", metav1.DeleteOptions{}))
 		_, err := s.Follow(t.Context(), "repair-demo-7-2", nil)
 		require.ErrorContains(t, err, "somebody deleted it")
 		require.Equal(t, fault.Transient, fault.CodeOf(err))
@@ -160,11 +158,11 @@ func TestRuns(t *testing.T) {
 		require.NoError(t, err)
 		err = s.Taken(t.Context(), name, 0)
 		require.True(t, runs.Untaken(err), "%v", err)
-		require.ErrorContains(t, err, "no controller takes workflow "+s.ns+"/plan-1")
+		require.ErrorContains(t, err, "no controller takes workflow "+s.NS+"/plan-1")
 		gone, err := s.Withdraw(t.Context(), name)
 		require.NoError(t, err)
 		require.True(t, gone)
-		_, err = s.argo.ArgoprojV1alpha1().Workflows(s.ns).Get(t.Context(), name, metav1.GetOptions{})
+		_, err = s.argo.ArgoprojV1alpha1().Workflows(s.NS).Get(t.Context(), name, metav1.GetOptions{})
 		require.True(t, apierrors.IsNotFound(err), "%v", err)
 	})
 
@@ -173,23 +171,23 @@ func TestRuns(t *testing.T) {
 		submit := func(name string) string {
 			_, _, err := s.Submit(t.Context(), runs.Request{Name: name, Template: "repair", Network: strings.Repeat("n", 100)})
 			require.NoError(t, err)
-			w, err := s.argo.ArgoprojV1alpha1().Workflows(s.ns).Get(t.Context(), name, metav1.GetOptions{})
+			w, err := s.argo.ArgoprojV1alpha1().Workflows(s.NS).Get(t.Context(), name, metav1.GetOptions{})
 			require.NoError(t, err)
 			return w.Labels[instance]
 		}
 		require.Empty(t, submit("first"))
 		taken := &wfv1.Workflow{ObjectMeta: metav1.ObjectMeta{Name: "by-hand", Labels: map[string]string{instance: "team-a", phase: "Running"}}, Status: wfv1.WorkflowStatus{Phase: wfv1.WorkflowRunning}}
-		_, err := s.argo.ArgoprojV1alpha1().Workflows(s.ns).Create(t.Context(), taken, metav1.CreateOptions{})
+		_, err := s.argo.ArgoprojV1alpha1().Workflows(s.NS).Create(t.Context(), taken, metav1.CreateOptions{})
 		require.NoError(t, err)
 		require.Equal(t, "team-a", submit("second"))
 		require.NoError(t, s.Taken(t.Context(), "by-hand", 0))
 		gone, err := s.Withdraw(t.Context(), "by-hand")
 		require.NoError(t, err)
 		require.False(t, gone, "it is at work")
-		template, err := s.argo.ArgoprojV1alpha1().WorkflowTemplates(s.ns).Get(t.Context(), "repair", metav1.GetOptions{})
+		template, err := s.argo.ArgoprojV1alpha1().WorkflowTemplates(s.NS).Get(t.Context(), "repair", metav1.GetOptions{})
 		require.NoError(t, err)
 		template.Labels = map[string]string{instance: "team-b"}
-		_, err = s.argo.ArgoprojV1alpha1().WorkflowTemplates(s.ns).Update(t.Context(), template, metav1.UpdateOptions{})
+		_, err = s.argo.ArgoprojV1alpha1().WorkflowTemplates(s.NS).Update(t.Context(), template, metav1.UpdateOptions{})
 		require.NoError(t, err)
 		require.Equal(t, "team-b", submit("third"))
 	})

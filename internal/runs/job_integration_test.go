@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -27,7 +26,7 @@ import (
 func TestJobs(t *testing.T) {
 	cp := kubetest.Start(t)
 	ns := cp.NewNamespace(t, nil)
-	client := kubernetes.NewForConfigOrDie(cp.Config())
+	client := cp.Admin()
 	jobs := runs.Jobs{Kube: client, Namespace: ns}
 	r := runs.Request{Name: "scale-up-1", Template: "scale-up", Network: "demo", Parameters: map[string]string{"validators": "5", "lockWait": "0s"}}
 

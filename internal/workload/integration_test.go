@@ -18,7 +18,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -30,32 +29,21 @@ import (
 func TestMain(m *testing.M) { os.Exit(kubetest.Main(m)) }
 
 // site is a namespace with a StatefulSet named validator of two replicas.
-type site struct {
-	cp *kubetest.ControlPlane
-	ns string
-}
+type site struct{ kubetest.Site }
 
 func newSite(t *testing.T) site {
 	t.Helper()
-	s := emptySite(t)
+	s := site{kubetest.NewSite(t)}
 	s.createStatefulSet(t, "validator", appsv1.ParallelPodManagement)
 	s.settled(t, 2)
 	return s
 }
 
-func emptySite(t *testing.T) site {
-	t.Helper()
-	cp := kubetest.Start(t)
-	return site{cp, cp.NewNamespace(t, nil)}
-}
-
-func (s site) admin() kubernetes.Interface { return kubernetes.NewForConfigOrDie(s.cp.Config()) }
-
 func (s site) createStatefulSet(t *testing.T, name string, policy appsv1.PodManagementPolicyType) {
 	t.Helper()
 	labels := map[string]string{"app": "validator"}
 	two := int32(2)
-	_, err := s.admin().AppsV1().StatefulSets(s.ns).Create(t.Context(), &appsv1.StatefulSet{
+	_, err := s.Admin().AppsV1().StatefulSets(s.NS).Create(t.Context(), &appsv1.StatefulSet{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec: appsv1.StatefulSetSpec{
 			Replicas: &two, Selector: &metav1.LabelSelector{MatchLabels: labels}, PodManagementPolicy: policy,
@@ -72,12 +60,12 @@ func (s site) workload(t *testing.T, agent string, edit ...func(*rest.Config)) *
 	t.Helper()
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet = "validator"
-	return workload.NewSingle(kubetest.Clients(t, s.cp.Config(), s.ns, agent, edit...), workload.OrderOf(n))
+	return workload.NewSingle(s.Clients(t, agent, edit...), workload.OrderOf(n))
 }
 
 func (s site) get(t *testing.T) *appsv1.StatefulSet {
 	t.Helper()
-	set, err := s.admin().AppsV1().StatefulSets(s.ns).Get(t.Context(), "validator", metav1.GetOptions{})
+	set, err := s.Admin().AppsV1().StatefulSets(s.NS).Get(t.Context(), "validator", metav1.GetOptions{})
 	require.NoError(t, err)
 	return set
 }
@@ -116,7 +104,7 @@ func (o *onPatch) wrap(c *rest.Config) {
 func TestScaleCarriesTheToken(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	agent := "scaler-" + s.ns
+	agent := "scaler-" + s.NS
 	w := s.workload(t, agent)
 	since := time.Now()
 	changed, err := w.Scale(t.Context(), 3, 7, allowed)
@@ -131,7 +119,7 @@ func TestScaleCarriesTheToken(t *testing.T) {
 	require.False(t, changed)
 	require.Equal(t, set.ResourceVersion, s.get(t).ResourceVersion, "nothing to change, nothing written")
 	var verbs []string
-	for _, r := range s.cp.Requests(t, since, func(e kubetest.AuditEvent) bool { return e.UserAgent == agent }) {
+	for _, r := range s.Requests(t, since, func(e kubetest.AuditEvent) bool { return e.UserAgent == agent }) {
 		verbs = append(verbs, r.Verb)
 	}
 	// A patch that meets the controller's own write is tried again on what it left.
@@ -175,7 +163,7 @@ func TestScaleRetriesAfterAConflict(t *testing.T) {
 	s := newSite(t)
 	checks := 0
 	w := s.workload(t, "x", (&onPatch{do: sync.OnceFunc(func() {
-		_, err := s.admin().AppsV1().StatefulSets(s.ns).Patch(context.WithoutCancel(t.Context()), "validator", types.MergePatchType,
+		_, err := s.Admin().AppsV1().StatefulSets(s.NS).Patch(context.WithoutCancel(t.Context()), "validator", types.MergePatchType,
 			[]byte(`{"metadata":{"annotations":{"someone":"else"}}}`), metav1.PatchOptions{})
 		require.NoError(t, err)
 	})}).wrap)
@@ -205,7 +193,7 @@ func TestScaleIsFencedByANewerRunBetweenReadAndWrite(t *testing.T) {
 func TestPodsAreTheStatefulSetsOwn(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	_, err := s.admin().CoreV1().Pods(s.ns).Create(t.Context(), &corev1.Pod{
+	_, err := s.Admin().CoreV1().Pods(s.NS).Create(t.Context(), &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: "validator-9", Labels: map[string]string{"app": "validator"}},
 		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "node", Image: "none"}}},
 	}, metav1.CreateOptions{})
@@ -227,24 +215,24 @@ func TestAMissingStatefulSetIsNamed(t *testing.T) {
 	s := newSite(t)
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet = "elsewhere"
-	_, err := workload.NewSingle(kubetest.Clients(t, s.cp.Config(), s.ns, "finder"), workload.OrderOf(n)).Get(t.Context())
+	_, err := workload.NewSingle(s.Clients(t, "finder"), workload.OrderOf(n)).Get(t.Context())
 	require.Equal(t, fault.Config, fault.CodeOf(err))
-	require.ErrorContains(t, err, "StatefulSet "+s.ns+"/elsewhere doesn't exist; set spec.workload.statefulSet")
+	require.ErrorContains(t, err, "StatefulSet "+s.NS+"/elsewhere doesn't exist; set spec.workload.statefulSet")
 }
 
 func TestWhatKeepsAPodsVolumesIsInItsEvents(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "validator-4", Namespace: s.ns, UID: "4"}}
+	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "validator-4", Namespace: s.NS, UID: "4"}}
 	note := func(name string, uid types.UID, kind, reason, message string, at time.Time) {
-		_, err := s.admin().CoreV1().Events(s.ns).Create(t.Context(), &corev1.Event{
+		_, err := s.Admin().CoreV1().Events(s.NS).Create(t.Context(), &corev1.Event{
 			ObjectMeta:     metav1.ObjectMeta{Name: name},
-			InvolvedObject: corev1.ObjectReference{Kind: "Pod", Namespace: s.ns, Name: p.Name, UID: uid},
+			InvolvedObject: corev1.ObjectReference{Kind: "Pod", Namespace: s.NS, Name: p.Name, UID: uid},
 			Type:           kind, Reason: reason, Message: message, LastTimestamp: metav1.NewTime(at),
 		}, metav1.CreateOptions{})
 		require.NoError(t, err)
 	}
-	c, now := kubetest.Clients(t, s.cp.Config(), s.ns, "preparing"), time.Now()
+	c, now := s.Clients(t, "preparing"), time.Now()
 	require.Empty(t, workload.Preparing(t.Context(), c, p))
 	note("a", "4", corev1.EventTypeWarning, "FailedAttachVolume", "Multi-Attach error for volume", now.Add(-time.Minute))
 	note("b", "4", corev1.EventTypeNormal, "Scheduled", "assigned", now)
@@ -260,7 +248,7 @@ func TestANewImageComesToNoPodByItself(t *testing.T) {
 	w := s.workload(t, "imager")
 	c := workload.Change{Token: 7, Check: allowed}
 	require.NoError(t, w.Park(t.Context(), nil, c))
-	_, err := s.admin().AppsV1().StatefulSets(s.ns).Patch(t.Context(), "validator", types.StrategicMergePatchType, []byte(`{"spec":{"template":{"spec":{
+	_, err := s.Admin().AppsV1().StatefulSets(s.NS).Patch(t.Context(), "validator", types.StrategicMergePatchType, []byte(`{"spec":{"template":{"spec":{
 		"initContainers":[{"name":"first","image":"none"}],
 		"containers":[{"name":"node","env":[{"name":"A","value":"1"}]},{"name":"beside","image":"other"}]}}}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
@@ -309,7 +297,7 @@ func (s site) kubelet(t *testing.T) {
 	var done sync.WaitGroup
 	ctx, stop := context.WithCancel(context.Background())
 	t.Cleanup(func() { stop(); done.Wait() })
-	pods := s.admin().CoreV1().Pods(s.ns)
+	pods := s.Admin().CoreV1().Pods(s.NS)
 	done.Go(func() {
 		for ctx.Err() == nil {
 			if all, err := pods.List(ctx, metav1.ListOptions{}); err == nil {
@@ -327,7 +315,7 @@ func (s site) kubelet(t *testing.T) {
 // template changes the template, and waits until the controller has seen it.
 func (s site) template(t *testing.T, version string) {
 	t.Helper()
-	_, err := s.admin().AppsV1().StatefulSets(s.ns).Patch(t.Context(), "validator", types.MergePatchType,
+	_, err := s.Admin().AppsV1().StatefulSets(s.NS).Patch(t.Context(), "validator", types.MergePatchType,
 		[]byte(`{"spec":{"template":{"metadata":{"annotations":{"version":"`+version+`"}}}}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 	require.Eventually(t, func() bool { set := s.get(t); return set.Status.ObservedGeneration == set.Generation }, time.Minute, 50*time.Millisecond)
@@ -338,7 +326,7 @@ func (s site) versions(t *testing.T) (all [2]string) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		for i := range all {
-			p, err := s.admin().CoreV1().Pods(s.ns).Get(t.Context(), workload.PodName("validator", i), metav1.GetOptions{})
+			p, err := s.Admin().CoreV1().Pods(s.NS).Get(t.Context(), workload.PodName("validator", i), metav1.GetOptions{})
 			if err != nil || p.DeletionTimestamp != nil || !workload.Ready(p) {
 				return false
 			}
@@ -355,13 +343,13 @@ func TestWhichTemplateARestartedPodGets(t *testing.T) {
 	for _, policy := range []appsv1.PodManagementPolicyType{appsv1.ParallelPodManagement, appsv1.OrderedReadyPodManagement} {
 		t.Run(string(policy), func(t *testing.T) {
 			t.Parallel()
-			s := emptySite(t)
+			s := site{kubetest.NewSite(t)}
 			s.kubelet(t)
 			s.createStatefulSet(t, "validator", policy)
 			s.settled(t, 2)
 			w, c := s.workload(t, "roller"), workload.Change{Token: 7, Check: allowed}
 			restart := func(w *workload.Single, ordinal int, fresh bool, c workload.Change) error {
-				p, err := s.admin().CoreV1().Pods(s.ns).Get(t.Context(), workload.PodName("validator", ordinal), metav1.GetOptions{})
+				p, err := s.Admin().CoreV1().Pods(s.NS).Get(t.Context(), workload.PodName("validator", ordinal), metav1.GetOptions{})
 				require.NoError(t, err)
 				return w.Restart(t.Context(), []*corev1.Pod{p}, fresh, c)
 			}

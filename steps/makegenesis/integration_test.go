@@ -26,8 +26,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/yaml"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
 	"github.com/rollcall-dev/rollcall/internal/chain/profile"
@@ -41,27 +39,22 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(kubetest.Main(m)) }
 
-var definitions sync.Once
-
 // defaults is a genesis as a chain's program writes it, with the modules that are needed.
 const defaults = `{"chain_id": "pocket-devnet-1", "app_state": {"auth": {"accounts": []}, "bank": {"balances": [], "supply": []}, "genutil": {"gen_txs": []},
 	"slashing": {"params": {"downtime_jail_duration": "600s"}}, "staking": {"params": {"bond_denom": "stake", "unbonding_time": "1814400s", "min_commission_rate": "0.0"}}}}`
 
 // place is a namespace with the network's part of the file, but for its Job: the test is that.
 type place struct {
-	cp *kubetest.ControlPlane
-	ns string
+	kubetest.Site
 	makegenesis.Config
 }
 
 func newPlace(t *testing.T, change ...func(*devnet.Options)) place {
 	t.Helper()
-	cp := kubetest.Start(t)
-	definitions.Do(func() { cp.ApplyCRDs(t, filepath.Join("..", "..", "manifests", "crds")) })
-	p := place{cp: cp, ns: cp.NewNamespace(t, nil)}
+	p := place{Site: kubetest.NewSite(t)}
 	chain, err := profile.Find("pocket")
 	require.NoError(t, err)
-	o := devnet.Options{Profile: chain, Image: "x", RollcallImage: "x", NodeImage: "x", Name: p.ns, Validators: 4, Accounts: 5, BlockTime: time.Second}
+	o := devnet.Options{Profile: chain, Image: "x", RollcallImage: "x", NodeImage: "x", Name: p.NS, Validators: 4, Accounts: 5, BlockTime: time.Second}
 	for _, c := range change {
 		c(&o)
 	}
@@ -80,7 +73,7 @@ func newPlace(t *testing.T, change ...func(*devnet.Options)) place {
 			continue
 		}
 		resource, _ := meta.UnsafeGuessKindToResource(u.GroupVersionKind())
-		_, err = dynamic.NewForConfigOrDie(cp.Config()).Resource(resource).Namespace(p.ns).Create(t.Context(), u, metav1.CreateOptions{})
+		_, err = p.Objects(resource).Create(t.Context(), u, metav1.CreateOptions{})
 		require.NoError(t, err, u.GetKind())
 	}
 	p.Folder, p.Settings = t.TempDir(), t.TempDir()
@@ -90,16 +83,14 @@ func newPlace(t *testing.T, change ...func(*devnet.Options)) place {
 	return p
 }
 
-func (p place) admin() kubernetes.Interface { return kubernetes.NewForConfigOrDie(p.cp.Config()) }
-
 // run the step with the rights of its Job. edit changes its way to the API server.
 func (p place) run(ctx context.Context, edit func(*rest.Config)) (string, error) {
-	c := p.cp.Config()
-	c.Impersonate = rest.ImpersonationConfig{UserName: "system:serviceaccount:" + p.ns + ":genesis"}
+	c := p.Site.Config()
+	c.Impersonate = rest.ImpersonationConfig{UserName: "system:serviceaccount:" + p.NS + ":genesis"}
 	if edit != nil {
 		edit(c)
 	}
-	s, err := step.Connect("make-genesis", step.Common{Namespace: p.ns}, c, p.ns, slog.New(slog.DiscardHandler))
+	s, err := step.Connect("make-genesis", step.Common{Namespace: p.NS}, c, p.NS, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return "", err
 	}
@@ -109,7 +100,7 @@ func (p place) run(ctx context.Context, edit func(*rest.Config)) (string, error)
 
 func (p place) secrets(t *testing.T) map[string]corev1.Secret {
 	t.Helper()
-	l, err := p.admin().CoreV1().Secrets(p.ns).List(t.Context(), metav1.ListOptions{})
+	l, err := p.Admin().CoreV1().Secrets(p.NS).List(t.Context(), metav1.ListOptions{})
 	require.NoError(t, err)
 	all := map[string]corev1.Secret{}
 	for _, s := range l.Items {
@@ -122,7 +113,7 @@ func (p place) set(t *testing.T) *appsv1.StatefulSet { return p.named(t, "valida
 
 func (p place) named(t *testing.T, set string) *appsv1.StatefulSet {
 	t.Helper()
-	s, err := p.admin().AppsV1().StatefulSets(p.ns).Get(t.Context(), set, metav1.GetOptions{})
+	s, err := p.Admin().AppsV1().StatefulSets(p.NS).Get(t.Context(), set, metav1.GetOptions{})
 	require.NoError(t, err)
 	return s
 }
@@ -176,7 +167,7 @@ func TestKilledAfterEachWriteItGoesOn(t *testing.T) {
 	require.EqualValues(t, 4, *set.Spec.Replicas)
 	require.Equal(t, "4", set.Annotations["rollcall.dev/replicas"])
 
-	made, err := p.admin().CoreV1().ConfigMaps(p.ns).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
+	made, err := p.Admin().CoreV1().ConfigMaps(p.NS).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
 	require.NoError(t, err)
 	var doc struct {
 		State struct {
@@ -200,9 +191,9 @@ func TestKilledAfterEachWriteItGoesOn(t *testing.T) {
 	require.Equal(t, "chain pocket-devnet-1 has 5 accounts, and 4 validators in its genesis", said, "nobody is started twice")
 	require.Equal(t, set.Generation, p.set(t).Generation, "its controller still writes the status")
 
-	require.NoError(t, p.admin().CoreV1().Secrets(p.ns).Delete(t.Context(), "validator-2-keys", metav1.DeleteOptions{}))
+	require.NoError(t, p.Admin().CoreV1().Secrets(p.NS).Delete(t.Context(), "validator-2-keys", metav1.DeleteOptions{}))
 	_, err = p.run(t.Context(), nil)
-	require.EqualError(t, err, "Secret "+p.ns+"/validator-2-keys is gone, and the genesis counts on its keys; restore it; a new key would be another validator's")
+	require.EqualError(t, err, "Secret "+p.NS+"/validator-2-keys is gone, and the genesis counts on its keys; restore it; a new key would be another validator's")
 	require.Equal(t, fault.Refused, fault.CodeOf(err))
 }
 
@@ -212,7 +203,7 @@ func TestValidatorsThatRunWithoutAMarkAreLeftAlone(t *testing.T) {
 	p := newPlace(t)
 	_, err := p.run(t.Context(), nil)
 	require.NoError(t, err)
-	before, err := p.admin().AppsV1().StatefulSets(p.ns).Patch(t.Context(), "validator", types.MergePatchType,
+	before, err := p.Admin().AppsV1().StatefulSets(p.NS).Patch(t.Context(), "validator", types.MergePatchType,
 		[]byte(`{"metadata":{"annotations":null},"spec":{"replicas":5}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 	said, err := p.run(t.Context(), nil)
@@ -230,7 +221,7 @@ func TestForAChainThatExistsOnlyKeysAreMade(t *testing.T) {
 	require.Equal(t, "5 validators have keys for chain pocket-devnet-1; ConfigMap chain-genesis lists their accounts, which need funds before a stake; 4 are started", said)
 	require.Len(t, p.secrets(t), 5)
 	require.EqualValues(t, 4, *p.set(t).Spec.Replicas)
-	made, err := p.admin().CoreV1().ConfigMaps(p.ns).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
+	made, err := p.Admin().CoreV1().ConfigMaps(p.NS).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
 	require.NoError(t, err)
 	require.NotContains(t, made.Data, "genesis.json")
 	require.Regexp(t, `^(validator-[0-4] pokt1[0-9a-z]+\n){5}$`, made.Data["accounts"])
@@ -242,7 +233,7 @@ func TestEachWithAStatefulSetIsStarted(t *testing.T) {
 	said, err := p.run(t.Context(), nil)
 	require.NoError(t, err)
 	require.Equal(t, "chain pocket-devnet-1 has 5 accounts, and 4 validators in its genesis; 4 are started", said)
-	made, err := p.admin().CoreV1().ConfigMaps(p.ns).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
+	made, err := p.Admin().CoreV1().ConfigMaps(p.NS).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Regexp(t, `^([0-9a-f]{40}@validator-[0-3]-node-0\.validator:26656,?){4}\n$`, made.Data["persistent_peers"])
 	for v := range 4 {
@@ -253,7 +244,7 @@ func TestEachWithAStatefulSetIsStarted(t *testing.T) {
 
 	// Rollcall makes the fifth one's workload, and stops the fourth one's. The Job of a file
 	// that is applied again leaves it so.
-	s, err := step.Connect("scale", step.Common{Namespace: p.ns}, p.cp.Config(), p.ns, slog.New(slog.DiscardHandler))
+	s, err := step.Connect("scale", step.Common{Namespace: p.NS}, p.Site.Config(), p.NS, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	require.NoError(t, s.Find(t.Context()))
 	n, err := s.Store.Get(t.Context())
@@ -287,14 +278,14 @@ func TestANamespaceThatAnotherNetworkHas(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t)
 	other := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "chain-genesis"}, Data: map[string]string{"network.json": `{"chainID":"osmosis-devnet-1"}`}}
-	other, err := p.admin().CoreV1().ConfigMaps(p.ns).Create(t.Context(), other, metav1.CreateOptions{})
+	other, err := p.Admin().CoreV1().ConfigMaps(p.NS).Create(t.Context(), other, metav1.CreateOptions{})
 	require.NoError(t, err)
 	_, err = p.run(t.Context(), nil)
-	require.EqualError(t, err, "namespace "+p.ns+" has the genesis of chain osmosis-devnet-1, the network wants pocket-devnet-1; choose another --name: a namespace has one network")
+	require.EqualError(t, err, "namespace "+p.NS+" has the genesis of chain osmosis-devnet-1, the network wants pocket-devnet-1; choose another --name: a namespace has one network")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 
 	other.Data = map[string]string{"genesis.json": "{}"}
-	_, err = p.admin().CoreV1().ConfigMaps(p.ns).Update(t.Context(), other, metav1.UpdateOptions{})
+	_, err = p.Admin().CoreV1().ConfigMaps(p.NS).Update(t.Context(), other, metav1.UpdateOptions{})
 	require.NoError(t, err)
 	_, err = p.run(t.Context(), nil)
 	require.ErrorContains(t, err, "it isn't one that Rollcall has made: choose another namespace")
@@ -322,6 +313,6 @@ func TestWhatNoGenesisCanBeMadeOf(t *testing.T) {
 		require.ErrorContains(t, err, want)
 		require.Equal(t, fault.Config, fault.CodeOf(err))
 	}
-	_, err := p.admin().CoreV1().ConfigMaps(p.ns).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
+	_, err := p.Admin().CoreV1().ConfigMaps(p.NS).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
 	require.Error(t, err, "nothing is made of it")
 }

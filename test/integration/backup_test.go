@@ -57,7 +57,7 @@ func (v *vault) restore(t *testing.T, file, uid string, env map[string]string) e
 func (v *vault) lose(t *testing.T) {
 	t.Helper()
 	require.NoError(t, v.networks().Delete(t.Context(), "demo", metav1.DeleteOptions{}))
-	require.NoError(t, v.resource(v1alpha1.LockResource).Delete(t.Context(), "demo", metav1.DeleteOptions{}))
+	require.NoError(t, v.Objects(v1alpha1.LockResource).Delete(t.Context(), "demo", metav1.DeleteOptions{}))
 }
 
 func save(t *testing.T, text string) string {
@@ -91,7 +91,7 @@ func TestABackupBringsTheStateBackIntoAnEmptyNamespace(t *testing.T) {
 	require.Equal(t, v1alpha1.OperationSucceeded, after.Status.LastOperation.Phase)
 	require.Equal(t, "first", after.Status.History[0].Run.UID, "what was done before is told")
 	v.requireFreeLock(t)
-	l, err := v.resource(v1alpha1.LockResource).Get(t.Context(), "demo", metav1.GetOptions{})
+	l, err := v.Objects(v1alpha1.LockResource).Get(t.Context(), "demo", metav1.GetOptions{})
 	require.NoError(t, err)
 	previous, _, err := unstructured.NestedSlice(l.Object, "status", "previous")
 	require.NoError(t, err)
@@ -129,7 +129,7 @@ func TestABackupGoesOverWhatIsThereButNotOverARunningOperation(t *testing.T) {
 	require.EqualValues(t, 1, *n.Spec.Safety.FaultBudget)
 	require.Equal(t, "busy", n.Status.History[0].Run.UID, "what came after the backup did happen")
 
-	_, err = v.admin().CoreV1().ConfigMaps(v.ns).Patch(t.Context(), "demo-backup", types.MergePatchType, []byte(`{"metadata":{"labels":null}}`), metav1.PatchOptions{})
+	_, err = v.Admin().CoreV1().ConfigMaps(v.NS).Patch(t.Context(), "demo-backup", types.MergePatchType, []byte(`{"metadata":{"labels":null}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 	e = v.run(t, "backup-state", "backup", map[string]string{"BACKUP_TO": from})
 	require.Equal(t, 2, e.code, e.log)
@@ -146,7 +146,7 @@ func TestKeysComeBackOnlyWhereTheyAreMissing(t *testing.T) {
 	text := v.backup(t, map[string]string{"BACKUP_RECIPIENTS": id.Recipient().String()})
 	require.Contains(t, text, "BEGIN AGE ENCRYPTED FILE")
 	file := save(t, text)
-	api := v.admin().CoreV1().Secrets(v.ns)
+	api := v.Admin().CoreV1().Secrets(v.NS)
 	old, err := api.Get(t.Context(), "validator-1-keys", metav1.GetOptions{})
 	require.NoError(t, err)
 	require.NoError(t, api.Delete(t.Context(), "validator-1-keys", metav1.DeleteOptions{}))
@@ -166,7 +166,7 @@ func TestKeysComeBackOnlyWhereTheyAreMissing(t *testing.T) {
 	require.NoError(t, err)
 	e = v.restore(t, file, "other", map[string]string{"IDENTITY_FILE": identity})
 	require.Equal(t, 5, e.code, e.log)
-	require.Contains(t, e.message.Message, "validator-1-keys in namespace "+v.ns+" differ from the backup's; a key is never overwritten")
+	require.Contains(t, e.message.Message, "validator-1-keys in namespace "+v.NS+" differ from the backup's; a key is never overwritten")
 	now, err := api.Get(t.Context(), "validator-1-keys", metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Equal(t, back.Data, now.Data)
@@ -213,7 +213,7 @@ func TestARestoreThatIsKilledIsCompletedByTheNext(t *testing.T) {
 	// without a status, the network with one.
 	for i, reached := range []func(context.Context) bool{
 		func(ctx context.Context) bool {
-			_, err := v.resource(v1alpha1.LockResource).Get(ctx, "demo", metav1.GetOptions{})
+			_, err := v.Objects(v1alpha1.LockResource).Get(ctx, "demo", metav1.GetOptions{})
 			return err == nil
 		},
 		func(ctx context.Context) bool {

@@ -28,7 +28,6 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/lock"
 	"github.com/rollcall-dev/rollcall/test/bench"
-	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
 // TestBench measures one after the other: nothing may share the processors.
@@ -102,7 +101,7 @@ func benchLock(t *testing.T) {
 	w := newWorld(t, setup{})
 	contender := func(uid string, ref v1alpha1.RunReference, log *slog.Logger) *lock.Lock {
 		ref.UID = uid
-		l, err := lock.New(lock.Options{Clients: kubetest.Clients(t, w.cp.Config(), w.ns, "bench"), Name: "bench", Holder: v1alpha1.Holder{User: uid, Run: ref}, Logger: log})
+		l, err := lock.New(lock.Options{Clients: w.Clients(t, "bench"), Name: "bench", Holder: v1alpha1.Holder{User: uid, Run: ref}, Logger: log})
 		require.NoError(t, err)
 		return l
 	}
@@ -110,7 +109,7 @@ func benchLock(t *testing.T) {
 		var took []time.Duration
 		for i := range 5 {
 			suspend := true
-			j, err := w.admin().BatchV1().Jobs(w.ns).Create(t.Context(), &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("holder-%d", i)}, Spec: batchv1.JobSpec{
+			j, err := w.Admin().BatchV1().Jobs(w.NS).Create(t.Context(), &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("holder-%d", i)}, Spec: batchv1.JobSpec{
 				Suspend: &suspend, Template: corev1.PodTemplateSpec{Spec: corev1.PodSpec{RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{Name: "c", Image: "none"}}}},
 			}}, metav1.CreateOptions{})
 			require.NoError(t, err)
@@ -129,7 +128,7 @@ func benchLock(t *testing.T) {
 			<-said
 			background := metav1.DeletePropagationBackground
 			begun := time.Now()
-			require.NoError(t, w.admin().BatchV1().Jobs(w.ns).Delete(t.Context(), j.Name, metav1.DeleteOptions{PropagationPolicy: &background}))
+			require.NoError(t, w.Admin().BatchV1().Jobs(w.NS).Delete(t.Context(), j.Name, metav1.DeleteOptions{PropagationPolicy: &background}))
 			require.NoError(t, <-got)
 			took = append(took, time.Since(begun))
 		}
@@ -238,7 +237,7 @@ func (w *world) enroll(t *testing.T, c *crowd) {
 func (w *world) declareAllReady(t *testing.T, n int) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		l, err := w.admin().CoreV1().Pods(w.ns).List(t.Context(), metav1.ListOptions{ResourceVersion: "0"})
+		l, err := w.Admin().CoreV1().Pods(w.NS).List(t.Context(), metav1.ListOptions{ResourceVersion: "0"})
 		return err == nil && len(l.Items) == n
 	}, 5*time.Minute, time.Second, "%d pods", n)
 	var wg sync.WaitGroup

@@ -108,7 +108,7 @@ func boardMemory(t *testing.T, n int) float64 {
 	w, c, account := boardOfCrowd(t, n)
 	config, err := clientcmd.BuildConfigFromFlags("", account)
 	require.NoError(t, err)
-	s, err := step.Connect("board", step.Common{Namespace: w.ns}, config, w.ns, step.NewLogger(io.Discard))
+	s, err := step.Connect("board", step.Common{Namespace: w.NS}, config, w.NS, step.NewLogger(io.Discard))
 	require.NoError(t, err)
 	require.NoError(t, s.Find(t.Context()))
 	var before, after runtime.MemStats

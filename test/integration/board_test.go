@@ -23,7 +23,7 @@ func (w *world) declareUnready(t *testing.T, ordinal int) {
 	t.Helper()
 	patch := `{"status":{"conditions":[{"type":"Ready","status":"False"}],"containerStatuses":[{"name":"node","image":"i","imageID":"i","ready":false,"restartCount":3,` +
 		`"state":{"waiting":{"reason":"CrashLoopBackOff","message":"back-off 10s restarting failed container"}}}]}}`
-	_, err := w.admin().CoreV1().Pods(w.ns).Patch(t.Context(), fmt.Sprintf("validator-%d", ordinal), types.StrategicMergePatchType, []byte(patch), metav1.PatchOptions{}, "status")
+	_, err := w.Admin().CoreV1().Pods(w.NS).Patch(t.Context(), fmt.Sprintf("validator-%d", ordinal), types.StrategicMergePatchType, []byte(patch), metav1.PatchOptions{}, "status")
 	require.NoError(t, err)
 }
 

@@ -228,7 +228,7 @@ func TestStepsOnARealChain(t *testing.T) {
 		w.holdPod(t, 4, true)
 		p := w.start(t, "run", "halting", map[string]string{"OPERATION": "scale-down", "VALIDATORS": "4"})
 		require.Eventually(t, func() bool {
-			pod, err := w.admin().CoreV1().Pods(w.ns).Get(t.Context(), "validator-4", metav1.GetOptions{})
+			pod, err := w.Admin().CoreV1().Pods(w.NS).Get(t.Context(), "validator-4", metav1.GetOptions{})
 			return err == nil && pod.DeletionTimestamp != nil
 		}, stepLimit, timeStep)
 		for _, o := range []int{2, 3, 4} {
@@ -288,8 +288,8 @@ func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	env := map[string]string{"RUN_NAME": "reconcile"} // of no kind: a Job that isn't there would count as over
 	reconcile := func(uid string) ending { return w.startAs(t, account, "reconcile", uid, env).wait(t) }
 	written := func(since time.Time) []kubetest.AuditEvent {
-		user := "system:serviceaccount:" + w.ns + ":rollcall-reconcile"
-		return w.cp.Requests(t, since, func(e kubetest.AuditEvent) bool {
+		user := "system:serviceaccount:" + w.NS + ":rollcall-reconcile"
+		return w.Requests(t, since, func(e kubetest.AuditEvent) bool {
 			return e.User.Username == user && e.Verb != "get" && e.Verb != "list" && e.Verb != "watch"
 		})
 	}
@@ -302,7 +302,7 @@ func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	require.Empty(t, written(since), "nothing to do, nothing written")
 
 	// Another run at work is no failure, and no reason to write.
-	pod, err := w.admin().CoreV1().Pods(w.ns).Get(t.Context(), "validator-0", metav1.GetOptions{})
+	pod, err := w.Admin().CoreV1().Pods(w.NS).Get(t.Context(), "validator-0", metav1.GetOptions{})
 	require.NoError(t, err)
 	somebody := string(pod.UID)
 	w.must(t, "acquire-lock", somebody, map[string]string{"VALIDATORS": "4", "RUN_KIND": "Pod", "RUN_NAME": pod.Name})
@@ -369,7 +369,7 @@ func haltedChain(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	}
 	w.scaleByHand(t, 2)
 	require.Eventually(t, func() bool {
-		_, err := w.admin().CoreV1().Pods(w.ns).Get(t.Context(), "validator-2", metav1.GetOptions{})
+		_, err := w.Admin().CoreV1().Pods(w.NS).Get(t.Context(), "validator-2", metav1.GetOptions{})
 		return apierrors.IsNotFound(err)
 	}, time.Minute, timeStep)
 
@@ -393,7 +393,7 @@ func (w *world) holdPod(t *testing.T, ordinal int, hold bool) {
 	if hold {
 		finalizers = `["rollcall.dev/test"]`
 	}
-	_, err := w.admin().CoreV1().Pods(w.ns).Patch(t.Context(), fmt.Sprintf("validator-%d", ordinal), types.MergePatchType,
+	_, err := w.Admin().CoreV1().Pods(w.NS).Patch(t.Context(), fmt.Sprintf("validator-%d", ordinal), types.MergePatchType,
 		[]byte(`{"metadata":{"finalizers":`+finalizers+`}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 }
@@ -401,7 +401,7 @@ func (w *world) holdPod(t *testing.T, ordinal int, hold bool) {
 // awaitPod waits until a validator's pod exists, or is gone, while the step runs.
 func (p *process) awaitPod(t *testing.T, ordinal int, exists bool) {
 	t.Helper()
-	name, pods := "validator-"+strconv.Itoa(ordinal), p.w.admin().CoreV1().Pods(p.w.ns)
+	name, pods := "validator-"+strconv.Itoa(ordinal), p.w.Admin().CoreV1().Pods(p.w.NS)
 	for {
 		_, err := pods.Get(t.Context(), name, metav1.GetOptions{})
 		if err == nil || apierrors.IsNotFound(err) {

@@ -52,7 +52,7 @@ func (w *world) leavePublicHalf(t *testing.T, ordinal int) {
 // changeSecret changes a validator's Secret as a person does, and returns what it holds then.
 func (w *world) changeSecret(t *testing.T, ordinal int, change func(data map[string][]byte)) map[string][]byte {
 	t.Helper()
-	secrets := w.admin().CoreV1().Secrets(w.ns)
+	secrets := w.Admin().CoreV1().Secrets(w.NS)
 	s, err := secrets.Get(t.Context(), fmt.Sprintf("validator-%d-keys", ordinal), metav1.GetOptions{})
 	require.NoError(t, err)
 	change(s.Data)
@@ -85,7 +85,7 @@ func runPodAs(t *testing.T, w *world, n *localnet.Network, validator, ordinal in
 	ctx, stop := context.WithCancel(context.Background())
 	var loop sync.WaitGroup
 	t.Cleanup(func() { stop(); loop.Wait() })
-	pods, name := w.admin().CoreV1().Pods(w.ns), fmt.Sprintf("validator-%d", validator)
+	pods, name := w.Admin().CoreV1().Pods(w.NS), fmt.Sprintf("validator-%d", validator)
 	// A pod is there until its process has ended, as kubelets have it.
 	hold := func(finalizers string) error {
 		_, err := pods.Patch(ctx, name, types.MergePatchType, []byte(`{"metadata":{"finalizers":`+finalizers+`}}`), metav1.PatchOptions{})
@@ -101,7 +101,7 @@ func runPodAs(t *testing.T, w *world, n *localnet.Network, validator, ordinal in
 		}
 	}
 	begin := func() error {
-		s, err := w.admin().CoreV1().Secrets(w.ns).Get(ctx, name+"-keys", metav1.GetOptions{})
+		s, err := w.Admin().CoreV1().Secrets(w.NS).Get(ctx, name+"-keys", metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
@@ -273,7 +273,7 @@ func TestRemoteSigners(t *testing.T) {
 
 	t.Run("the public half is enough to stake, killed after each step", func(t *testing.T) {
 		n.StartSigner(whole, 4, own[4], localnet.FreshState)
-		require.NoError(t, w.admin().CoreV1().Pods(w.ns).Delete(t.Context(), "validator-4", metav1.DeleteOptions{}))
+		require.NoError(t, w.Admin().CoreV1().Pods(w.NS).Delete(t.Context(), "validator-4", metav1.DeleteOptions{}))
 		w.killAfter(t, "up", up, opening...)
 		w.killAfter(t, "up", up, "scale", "wait-ready", "stake", "verify-consensus", "save-state")
 		e := w.must(t, "run", "up", up)

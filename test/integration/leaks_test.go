@@ -46,7 +46,7 @@ func (w *world) leftBehind(t *testing.T, n *localnet.Network) map[string]string 
 	t.Helper()
 	all := map[string]string{}
 	for _, kind := range kinds {
-		l, err := w.resource(kind).List(t.Context(), metav1.ListOptions{})
+		l, err := w.Objects(kind).List(t.Context(), metav1.ListOptions{})
 		require.NoError(t, err, kind.Resource)
 		raw, err := json.Marshal(l)
 		require.NoError(t, err)
@@ -76,7 +76,7 @@ func (w *world) requireNoKeyShows(t *testing.T, n *localnet.Network) {
 	for i, data := range w.held {
 		maps.Copy(forms, leaks.Forms(fmt.Sprintf("Secret %d", i), data))
 	}
-	objects := w.admin().CoreV1().ConfigMaps(w.ns)
+	objects := w.Admin().CoreV1().ConfigMaps(w.NS)
 	_, err := objects.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "planted"}, BinaryData: map[string][]byte{"key": w.held[0][keyEntry]}}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	require.Contains(t, leaks.Find(w.leftBehind(t, n), "", forms), "Secret 0 "+keyEntry+" as a Secret has it in configmaps")

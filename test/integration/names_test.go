@@ -30,7 +30,7 @@ var people = []string{"alice", "bob", "carol", "dave", "erin", "frank", "grace"}
 func (w *world) createNode(t *testing.T, name string) {
 	t.Helper()
 	one, labels := int32(1), map[string]string{"app": name}
-	_, err := w.admin().AppsV1().StatefulSets(w.ns).Create(t.Context(), &appsv1.StatefulSet{
+	_, err := w.Admin().AppsV1().StatefulSets(w.NS).Create(t.Context(), &appsv1.StatefulSet{
 		ObjectMeta: metav1.ObjectMeta{Name: name + "-node"},
 		Spec: appsv1.StatefulSetSpec{
 			Replicas: &one, Selector: &metav1.LabelSelector{MatchLabels: labels},
@@ -62,7 +62,7 @@ func (w *world) readSecrets(t *testing.T, names []string) {
 	}
 	rule, err := json.Marshal([]any{allow("secrets", "get", secrets), allow("pods", "delete", pods)})
 	require.NoError(t, err)
-	_, err = w.admin().RbacV1().Roles(w.ns).Patch(t.Context(), "rollcall", types.JSONPatchType, rule, metav1.PatchOptions{})
+	_, err = w.Admin().RbacV1().Roles(w.NS).Patch(t.Context(), "rollcall", types.JSONPatchType, rule, metav1.PatchOptions{})
 	require.NoError(t, err)
 }
 
@@ -123,7 +123,7 @@ func TestValidatorsByName(t *testing.T) {
 		w.scaleNode(t, "dave", 2)
 		e := w.run(t, "run", "two", map[string]string{"VALIDATORS": "4"})
 		require.Equal(t, 5, e.code, e.log)
-		require.Contains(t, e.message.Message, "StatefulSet "+w.ns+"/dave-node has 2 replicas: two processes with one key double-sign; scale dave-node to 1")
+		require.Contains(t, e.message.Message, "StatefulSet "+w.NS+"/dave-node has 2 replicas: two processes with one key double-sign; scale dave-node to 1")
 		w.scaleNode(t, "dave", 1)
 		require.Zero(t, g.sent.Load())
 	})
@@ -165,7 +165,7 @@ func TestValidatorsByName(t *testing.T) {
 	})
 
 	t.Run("what runs is no wish", func(t *testing.T) {
-		require.NoError(t, w.admin().AppsV1().StatefulSets(w.ns).Delete(t.Context(), "bob-node", metav1.DeleteOptions{}))
+		require.NoError(t, w.Admin().AppsV1().StatefulSets(w.NS).Delete(t.Context(), "bob-node", metav1.DeleteOptions{}))
 		e := w.reconciler(t)(nil)
 		require.Zero(t, e.code, e.log)
 		require.Contains(t, e.message.Message, "no drift: 4 validators are as wanted")
@@ -198,7 +198,7 @@ func TestValidatorsByName(t *testing.T) {
 		e := p.wait(t)
 		require.Zero(t, e.code, e.log)
 		require.True(t, signs(6))
-		s, err := w.admin().AppsV1().StatefulSets(w.ns).Get(t.Context(), "grace-node", metav1.GetOptions{})
+		s, err := w.Admin().AppsV1().StatefulSets(w.NS).Get(t.Context(), "grace-node", metav1.GetOptions{})
 		require.NoError(t, err)
 		require.Equal(t, "grace", s.Spec.Template.Labels[workload.ValidatorLabel])
 		require.Equal(t, "grace-keys", s.Spec.Template.Spec.Volumes[0].Secret.SecretName)
@@ -212,13 +212,13 @@ func TestValidatorsByName(t *testing.T) {
 
 func (w *world) scaleNode(t *testing.T, name string, replicas int) {
 	t.Helper()
-	_, err := w.admin().AppsV1().StatefulSets(w.ns).Patch(t.Context(), name+"-node", types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, replicas), metav1.PatchOptions{})
+	_, err := w.Admin().AppsV1().StatefulSets(w.NS).Patch(t.Context(), name+"-node", types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, replicas), metav1.PatchOptions{})
 	require.NoError(t, err)
 }
 
 func (w *world) nodeReplicas(t *testing.T, name string) int32 {
 	t.Helper()
-	s, err := w.admin().AppsV1().StatefulSets(w.ns).Get(t.Context(), name+"-node", metav1.GetOptions{})
+	s, err := w.Admin().AppsV1().StatefulSets(w.NS).Get(t.Context(), name+"-node", metav1.GetOptions{})
 	require.NoError(t, err)
 	return *s.Spec.Replicas
 }

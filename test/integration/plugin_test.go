@@ -38,7 +38,7 @@ func plugin(t *testing.T) string {
 // that ends it.
 func (w *world) serveBoard(t *testing.T, program, kubeconfig string, port string) (address string, end func()) {
 	t.Helper()
-	c := exec.CommandContext(t.Context(), program, "board", "-n", w.ns, "--open=false", "--port", port)
+	c := exec.CommandContext(t.Context(), program, "board", "-n", w.NS, "--open=false", "--port", port)
 	c.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig)
 	c.Stderr = os.Stderr
 	out, err := c.StdoutPipe()
@@ -63,7 +63,7 @@ var toPod = regexp.MustCompile(`^/api/v1/namespaces/[^/]+/pods/http:validator-\d
 // everything else to the real one. Without a kubelet there is no pod to reach.
 func (w *world) front(t *testing.T, account, nodes string) string {
 	t.Helper()
-	config := rest.AnonymousClientConfig(w.cp.Config())
+	config := rest.AnonymousClientConfig(w.Config())
 	server, err := url.Parse(config.Host)
 	require.NoError(t, err)
 	others := httputil.NewSingleHostReverseProxy(server)

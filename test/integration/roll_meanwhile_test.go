@@ -45,7 +45,7 @@ func TestADisturbedRoll(t *testing.T) {
 	for _, roll := range []string{"a restart", "a new template"} { // the first leaves one that waits
 		t.Run("kubectl rollout restart ends the roll of "+roll, func(t *testing.T) {
 			e := meanwhile(t, roll, func() {
-				_, err := w.admin().AppsV1().StatefulSets(w.ns).Patch(t.Context(), "validator", types.MergePatchType,
+				_, err := w.Admin().AppsV1().StatefulSets(w.NS).Patch(t.Context(), "validator", types.MergePatchType,
 					fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":%q}}}}}`, roll),
 					metav1.PatchOptions{FieldManager: "kubectl-rollout"})
 				require.NoError(t, err)

@@ -39,7 +39,7 @@ func nodesOfPods(t *testing.T, w *world, n *localnet.Network, validators int) (m
 		all.Go(func() {
 			for ctx.Err() == nil {
 				time.Sleep(50 * time.Millisecond)
-				p, err := w.admin().CoreV1().Pods(w.ns).Get(ctx, w.podName(i), metav1.GetOptions{})
+				p, err := w.Admin().CoreV1().Pods(w.NS).Get(ctx, w.podName(i), metav1.GetOptions{})
 				if err != nil || p.UID == known {
 					continue
 				}
@@ -71,7 +71,7 @@ func nodesOfPods(t *testing.T, w *world, n *localnet.Network, validators int) (m
 
 // patchStatus says what a kubelet would; a pod that is gone already needs none.
 func (w *world) patchStatus(ctx context.Context, p *corev1.Pod, status string) {
-	_, _ = w.admin().CoreV1().Pods(w.ns).Patch(ctx, p.Name, types.StrategicMergePatchType, []byte(`{"status":`+status+`}`), metav1.PatchOptions{}, "status")
+	_, _ = w.Admin().CoreV1().Pods(w.NS).Patch(ctx, p.Name, types.StrategicMergePatchType, []byte(`{"status":`+status+`}`), metav1.PatchOptions{}, "status")
 }
 
 // missingImage is one that no registry has.
@@ -92,7 +92,7 @@ func (w *world) pod(t *testing.T, ordinal int) (p *corev1.Pod) {
 	t.Helper()
 	require.Eventually(t, func() (there bool) {
 		var err error
-		p, err = w.admin().CoreV1().Pods(w.ns).Get(t.Context(), w.podName(ordinal), metav1.GetOptions{})
+		p, err = w.Admin().CoreV1().Pods(w.NS).Get(t.Context(), w.podName(ordinal), metav1.GetOptions{})
 		return err == nil
 	}, time.Minute, 50*time.Millisecond, "pod %s", w.podName(ordinal))
 	return p
@@ -101,11 +101,11 @@ func (w *world) pod(t *testing.T, ordinal int) (p *corev1.Pod) {
 // annotate changes the template of the validators' pods.
 func (w *world) annotate(t *testing.T, key, value string) {
 	t.Helper()
-	_, err := w.admin().AppsV1().StatefulSets(w.ns).Patch(t.Context(), "validator", types.MergePatchType,
+	_, err := w.Admin().AppsV1().StatefulSets(w.NS).Patch(t.Context(), "validator", types.MergePatchType,
 		fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{%q:%q}}}}}`, key, value), metav1.PatchOptions{})
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
-		s, err := w.admin().AppsV1().StatefulSets(w.ns).Get(t.Context(), "validator", metav1.GetOptions{})
+		s, err := w.Admin().AppsV1().StatefulSets(w.NS).Get(t.Context(), "validator", metav1.GetOptions{})
 		return err == nil && s.Status.ObservedGeneration == s.Generation
 	}, time.Minute, 50*time.Millisecond)
 }
@@ -286,7 +286,7 @@ func TestRoll(t *testing.T) {
 
 	t.Run("node drains wait while a run is at work", func(t *testing.T) {
 		w.apply(t, filepath.Join(root, "manifests", "components", "drain-guard", "rbac.yaml"))
-		budgets := w.admin().PolicyV1().PodDisruptionBudgets(w.ns)
+		budgets := w.Admin().PolicyV1().PodDisruptionBudgets(w.NS)
 		own, err := budgets.Create(t.Context(), &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "validator"}, Spec: policyv1.PodDisruptionBudgetSpec{
 			MinAvailable: ptr.To(intstr.FromInt32(3)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "validator"}},
 		}}, metav1.CreateOptions{})
@@ -312,14 +312,14 @@ func TestRoll(t *testing.T) {
 
 		e = look(map[string]string{"GUARD": "validator,unknown"})
 		require.Equal(t, 2, e.code, e.log)
-		require.Contains(t, e.message.Message, "PodDisruptionBudget "+w.ns+"/unknown")
+		require.Contains(t, e.message.Message, "PodDisruptionBudget "+w.NS+"/unknown")
 	})
 }
 
 // reconciler returns a way to run reconcile with its own account.
 func (w *world) reconciler(t *testing.T) func(env map[string]string) ending {
 	t.Helper()
-	if _, err := w.admin().CoreV1().ServiceAccounts(w.ns).Get(t.Context(), "rollcall-reconcile", metav1.GetOptions{}); err != nil {
+	if _, err := w.Admin().CoreV1().ServiceAccounts(w.NS).Get(t.Context(), "rollcall-reconcile", metav1.GetOptions{}); err != nil {
 		w.apply(t, filepath.Join(root, "manifests", "components", "cronjob", "rbac.yaml"))
 	}
 	account, looks := w.login(t, "rollcall-reconcile"), 0

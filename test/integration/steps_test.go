@@ -93,7 +93,7 @@ func TestAWatcherThatCantWorkEndsInsteadOfLeading(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, setup{})
 	w.apply(t, filepath.Join(root, "manifests", "components", "watcher", "rbac.yaml"))
-	require.NoError(t, w.admin().AppsV1().StatefulSets(w.ns).Delete(t.Context(), "validator", metav1.DeleteOptions{}))
+	require.NoError(t, w.Admin().AppsV1().StatefulSets(w.NS).Delete(t.Context(), "validator", metav1.DeleteOptions{}))
 	e := w.startAs(t, w.login(t, "rollcall-watch"), "watch", "a", map[string]string{"LEASE": "rollcall-watch", "LISTEN": "127.0.0.1:0"}).wait(t)
 	require.Equal(t, 2, e.code, e.log)
 	require.Contains(t, e.message.Message, "StatefulSet")
@@ -130,7 +130,7 @@ func TestBadParametersChangeNothing(t *testing.T) {
 		"an empty parameter": {map[string]string{"VALIDATORS": ""}, "ROLLCALL_VALIDATORS: must be a whole number"},
 		"above the limit":    {map[string]string{"VALIDATORS": "17"}, "17 validators are above the limit of 16; ask for fewer, or raise spec.safety.maxValidators"},
 		"below the minimum":  {map[string]string{"VALIDATORS": "3"}, "3 validators are below the safety minimum of 4"},
-		"no such network":    {map[string]string{"VALIDATORS": "5", "NETWORK": "nowhere"}, "ValidatorNetwork " + w.ns + "/nowhere doesn't exist; check ROLLCALL_NETWORK"},
+		"no such network":    {map[string]string{"VALIDATORS": "5", "NETWORK": "nowhere"}, "ValidatorNetwork " + w.NS + "/nowhere doesn't exist; check ROLLCALL_NETWORK"},
 		"a wrong operation":  {map[string]string{"OPERATION": "explode"}, "ROLLCALL_OPERATION: must be scale-up, scale-down, remove, replace, roll, upgrade, handover or rotate"},
 		"no run":             {map[string]string{"VALIDATORS": "5", "RUN_UID": ""}, "ROLLCALL_RUN_UID: is required"},
 	} {
@@ -199,7 +199,7 @@ func TestLoadKeysSaysWhatIsWrong(t *testing.T) {
 			e := w.run(t, "load-keys", "a", map[string]string{"VALIDATORS": "5"})
 			require.Equal(t, c.code, e.code, e.log)
 			for _, part := range c.parts {
-				require.Contains(t, e.message.Message, strings.ReplaceAll(part, "NS", w.ns))
+				require.Contains(t, e.message.Message, strings.ReplaceAll(part, "NS", w.NS))
 			}
 			require.NotContains(t, e.log+e.message.Message, "hunter2")
 			n := w.network(t)
@@ -238,7 +238,7 @@ func TestRunFreesTheLockWhenAStepFails(t *testing.T) {
 	require.EqualValues(t, 4, n.Spec.Validators)
 	require.Equal(t, 4, w.replicas(t))
 
-	l, err := w.admin().EventsV1().Events(w.ns).List(t.Context(), metav1.ListOptions{})
+	l, err := w.Admin().EventsV1().Events(w.NS).List(t.Context(), metav1.ListOptions{})
 	require.NoError(t, err)
 	var told []string
 	for _, ev := range l.Items {

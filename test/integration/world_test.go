@@ -28,11 +28,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
@@ -71,16 +69,12 @@ func TestMain(m *testing.M) {
 	os.Exit(kubetest.Main(m))
 }
 
-var (
-	applyOnce sync.Once
-	root      = filepath.Join("..", "..")
-)
+var root = filepath.Join("..", "..")
 
 // world is a namespace with a ValidatorNetwork named demo, a StatefulSet, keys,
 // and a service account with the rights that Rollcall ships with.
 type world struct {
-	cp         *kubetest.ControlPlane
-	ns         string
+	kubetest.Site
 	kubeconfig string
 	names      []string      // of the validators that have a workload each
 	secrets    []string      // must never show
@@ -103,9 +97,7 @@ type setup struct {
 
 func newWorld(t *testing.T, s setup) *world {
 	t.Helper()
-	cp := kubetest.Start(t)
-	applyOnce.Do(func() { cp.ApplyCRDs(t, filepath.Join(root, "manifests", "crds")) })
-	w := &world{cp: cp, ns: cp.NewNamespace(t, nil), limit: stepLimit, names: s.names}
+	w := &world{Site: kubetest.NewSite(t), limit: stepLimit, names: s.names}
 	w.apply(t, filepath.Join(root, "manifests", "base", "rbac.yaml"))
 	w.kubeconfig = w.login(t, "rollcall")
 	if s.rpc == "" {
@@ -155,13 +147,7 @@ func newWorld(t *testing.T, s setup) *world {
 	return w
 }
 
-func (w *world) admin() kubernetes.Interface { return kubernetes.NewForConfigOrDie(w.cp.Config()) }
-
-func (w *world) resource(gvr schema.GroupVersionResource) dynamic.ResourceInterface {
-	return dynamic.NewForConfigOrDie(w.cp.Config()).Resource(gvr).Namespace(w.ns)
-}
-
-func (w *world) networks() dynamic.ResourceInterface { return w.resource(v1alpha1.NetworkResource) }
+func (w *world) networks() dynamic.ResourceInterface { return w.Objects(v1alpha1.NetworkResource) }
 
 // apply creates the objects of a manifest in the namespace.
 func (w *world) apply(t *testing.T, path string) {
@@ -185,11 +171,11 @@ func (w *world) apply(t *testing.T, path string) {
 			subjects, _, err := unstructured.NestedSlice(o.Object, "subjects")
 			require.NoError(t, err)
 			for _, s := range subjects {
-				s.(map[string]any)["namespace"] = w.ns
+				s.(map[string]any)["namespace"] = w.NS
 			}
 			require.NoError(t, unstructured.SetNestedSlice(o.Object, subjects, "subjects"))
 		}
-		_, err = w.resource(o.GroupVersionKind().GroupVersion().WithResource(resources[o.GetKind()])).Create(t.Context(), &o, metav1.CreateOptions{})
+		_, err = w.Objects(o.GroupVersionKind().GroupVersion().WithResource(resources[o.GetKind()])).Create(t.Context(), &o, metav1.CreateOptions{})
 		require.NoError(t, err)
 	}
 }
@@ -197,14 +183,14 @@ func (w *world) apply(t *testing.T, path string) {
 // login returns a kubeconfig of a service account.
 func (w *world) login(t *testing.T, account string) string {
 	t.Helper()
-	token, err := w.admin().CoreV1().ServiceAccounts(w.ns).CreateToken(t.Context(), account, &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
+	token, err := w.Admin().CoreV1().ServiceAccounts(w.NS).CreateToken(t.Context(), account, &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
 	require.NoError(t, err)
-	c := w.cp.Config()
+	c := w.Config()
 	w.secrets = append(w.secrets, token.Status.Token)
 	config := clientcmdapi.NewConfig()
 	config.Clusters["c"] = &clientcmdapi.Cluster{Server: c.Host, CertificateAuthorityData: c.CAData, CertificateAuthority: c.CAFile, TLSServerName: c.ServerName}
 	config.AuthInfos["u"] = &clientcmdapi.AuthInfo{Token: token.Status.Token}
-	config.Contexts["x"] = &clientcmdapi.Context{Cluster: "c", AuthInfo: "u", Namespace: w.ns}
+	config.Contexts["x"] = &clientcmdapi.Context{Cluster: "c", AuthInfo: "u", Namespace: w.NS}
 	config.CurrentContext = "x"
 	path := filepath.Join(t.TempDir(), "kubeconfig")
 	require.NoError(t, clientcmd.WriteToFile(*config, path))
@@ -213,7 +199,7 @@ func (w *world) login(t *testing.T, account string) string {
 
 func (w *world) createSecret(t *testing.T, name string, data map[string][]byte) {
 	t.Helper()
-	_, err := w.admin().CoreV1().Secrets(w.ns).Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}, metav1.CreateOptions{})
+	_, err := w.Admin().CoreV1().Secrets(w.NS).Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	w.held = append(w.held, data)
 	if m := string(data["operator.mnemonic"]); m != "" {
@@ -233,7 +219,7 @@ func (w *world) createStatefulSet(t *testing.T, replicas int32, pod corev1.PodSp
 	t.Helper()
 	labels := map[string]string{"app": "validator"}
 	pod.SchedulerName = "nobody"
-	_, err := w.admin().AppsV1().StatefulSets(w.ns).Create(t.Context(), &appsv1.StatefulSet{
+	_, err := w.Admin().AppsV1().StatefulSets(w.NS).Create(t.Context(), &appsv1.StatefulSet{
 		ObjectMeta: metav1.ObjectMeta{Name: "validator"},
 		Spec: appsv1.StatefulSetSpec{
 			Replicas: &replicas, Selector: &metav1.LabelSelector{MatchLabels: labels}, PodManagementPolicy: appsv1.ParallelPodManagement,
@@ -398,7 +384,7 @@ func (w *world) patchNetwork(t *testing.T, patch string) {
 // and whether there ever was a lock.
 func (w *world) lockHolder(t *testing.T) (uid string, exists bool) {
 	t.Helper()
-	l, err := w.resource(v1alpha1.LockResource).List(t.Context(), metav1.ListOptions{})
+	l, err := w.Objects(v1alpha1.LockResource).List(t.Context(), metav1.ListOptions{})
 	require.NoError(t, err)
 	if len(l.Items) == 0 {
 		return "", false
@@ -418,7 +404,7 @@ func (w *world) requireFreeLock(t *testing.T) {
 
 func (w *world) replicas(t *testing.T) int {
 	t.Helper()
-	s, err := w.admin().AppsV1().StatefulSets(w.ns).Get(t.Context(), "validator", metav1.GetOptions{})
+	s, err := w.Admin().AppsV1().StatefulSets(w.NS).Get(t.Context(), "validator", metav1.GetOptions{})
 	require.NoError(t, err)
 	return int(*s.Spec.Replicas)
 }
@@ -426,15 +412,15 @@ func (w *world) replicas(t *testing.T) int {
 // scaleByHand sets the replicas as a person does.
 func (w *world) scaleByHand(t *testing.T, replicas int) {
 	t.Helper()
-	_, err := w.admin().AppsV1().StatefulSets(w.ns).Patch(t.Context(), "validator", types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, replicas), metav1.PatchOptions{})
+	_, err := w.Admin().AppsV1().StatefulSets(w.NS).Patch(t.Context(), "validator", types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, replicas), metav1.PatchOptions{})
 	require.NoError(t, err)
 }
 
 // requests of the steps' processes since a time.
 func (w *world) requests(t *testing.T, since time.Time, keep func(kubetest.AuditEvent) bool) []kubetest.AuditEvent {
 	t.Helper()
-	user := "system:serviceaccount:" + w.ns + ":rollcall"
-	return w.cp.Requests(t, since, func(e kubetest.AuditEvent) bool { return e.User.Username == user && (keep == nil || keep(e)) })
+	user := "system:serviceaccount:" + w.NS + ":rollcall"
+	return w.Requests(t, since, func(e kubetest.AuditEvent) bool { return e.User.Username == user && (keep == nil || keep(e)) })
 }
 
 // declareReady waits for a pod and says what its kubelet would.
@@ -448,7 +434,7 @@ func (w *world) podReady(t *testing.T, name string) {
 	patch := []byte(`{"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}}`)
 	var last error
 	require.Eventually(t, func() bool {
-		_, last = w.admin().CoreV1().Pods(w.ns).Patch(t.Context(), name, types.StrategicMergePatchType, patch, metav1.PatchOptions{}, "status")
+		_, last = w.Admin().CoreV1().Pods(w.NS).Patch(t.Context(), name, types.StrategicMergePatchType, patch, metav1.PatchOptions{}, "status")
 		return last == nil
 	}, time.Minute, 100*time.Millisecond, "pod %s: %v", name, last)
 }

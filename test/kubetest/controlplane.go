@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -24,8 +25,6 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
-
-	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
 const (
@@ -76,9 +75,14 @@ var crds = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "
 
 // ApplyCRDs applies every CustomResourceDefinition in the *.yaml files of a
 // folder, and returns when their resources are served. Other kinds in there
-// are an error.
+// are an error. Of the tests that share a control plane only the first applies a folder.
 func (cp *ControlPlane) ApplyCRDs(t testing.TB, dir string) {
 	t.Helper()
+	cp.applying.Lock()
+	defer cp.applying.Unlock()
+	if slices.Contains(cp.applied, dir) {
+		return
+	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.yaml"))
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), requestLimit)
@@ -103,6 +107,7 @@ func (cp *ControlPlane) ApplyCRDs(t testing.TB, dir string) {
 	for _, n := range names {
 		require.NoError(t, cp.awaitServed(ctx, client, n))
 	}
+	cp.applied = append(cp.applied, dir)
 }
 
 // awaitServed waits until a definition is established and its resource can be
@@ -265,18 +270,4 @@ func poll(ctx context.Context, cond func(context.Context) error) error {
 		return last
 	}
 	return nil
-}
-
-// Clients makes Rollcall's clients of a configuration, which stays as it is. agent
-// tells their requests apart in the audit log; edit is done before use.
-func Clients(t testing.TB, config *rest.Config, namespace, agent string, edit ...func(*rest.Config)) *kube.Clients {
-	t.Helper()
-	own := rest.CopyConfig(config)
-	own.UserAgent = agent
-	for _, e := range edit {
-		e(own)
-	}
-	c, err := kube.New(own, namespace)
-	require.NoError(t, err)
-	return c
 }

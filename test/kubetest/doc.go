@@ -6,9 +6,8 @@
 //	func TestMain(m *testing.M) { os.Exit(kubetest.Main(m)) }
 //
 //	func TestSomething(t *testing.T) {
-//		cp := kubetest.Start(t)
-//		ns := cp.NewNamespace(t)
-//		client := kubernetes.NewForConfigOrDie(cp.Config())
+//		s := kubetest.NewSite(t)
+//		pods := s.Admin().CoreV1().Pods(s.NS)
 //		...
 //	}
 //

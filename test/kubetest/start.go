@@ -36,6 +36,9 @@ type ControlPlane struct {
 	tool   *tool
 	config *rest.Config
 
+	applying sync.Mutex
+	applied  []string // folders of definitions
+
 	cmd    *exec.Cmd
 	stdin  io.Closer
 	stderr *lockedBuffer

@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,9 +26,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -58,9 +54,8 @@ const (
 
 // cluster is one member.
 type cluster struct {
-	name   string
-	config *rest.Config
-	ns     string
+	name string
+	kubetest.Site
 }
 
 // world is where a history happens.
@@ -89,12 +84,11 @@ type applied struct{ order, token int64 }
 func newWorld(t *testing.T, control ...*kubetest.ControlPlane) *world {
 	w := &world{t: t, seed: seedOf(t), pause: 60, effects: map[string][]applied{}, counts: map[string]int{}}
 	for i, cp := range control {
-		cp.ApplyCRDs(t, filepath.Join("..", "..", "manifests", "crds"))
 		name := ""
 		if len(control) > 1 {
 			name = string(rune('a' + i))
 		}
-		w.clusters = append(w.clusters, cluster{name: name, config: cp.Config(), ns: cp.NewNamespace(t, nil)})
+		w.clusters = append(w.clusters, cluster{name: name, Site: cp.NewSite(t)})
 	}
 	t.Logf("LOCK_SEED=%d", w.seed)
 	return w
@@ -248,8 +242,7 @@ func (w *world) draw(info porcupine.LinearizationInfo) string {
 // prepare makes what the lock protects, and for the broken lock, itself.
 func (w *world) prepare(name string) {
 	c := w.clusters[0]
-	d := dynamic.NewForConfigOrDie(c.config)
-	_, err := d.Resource(v1alpha1.NetworkResource).Namespace(c.ns).Create(w.t.Context(), &unstructured.Unstructured{Object: map[string]any{
+	_, err := c.Objects(v1alpha1.NetworkResource).Create(w.t.Context(), &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": v1alpha1.GroupVersion.String(), "kind": v1alpha1.NetworkKind.Kind, "metadata": map[string]any{"name": name},
 		"spec": map[string]any{
 			"validators": int64(4), "chain": map[string]any{"chainID": "test", "rpc": "http://localhost:1"},
@@ -257,10 +250,10 @@ func (w *world) prepare(name string) {
 		},
 	}}, metav1.CreateOptions{})
 	require.NoError(w.t, err)
-	_, err = kubernetes.NewForConfigOrDie(c.config).CoreV1().ConfigMaps(c.ns).Create(w.t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
+	_, err = c.Admin().CoreV1().ConfigMaps(c.NS).Create(w.t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
 	require.NoError(w.t, err)
 	if w.wall {
-		_, err = d.Resource(v1alpha1.LockResource).Namespace(c.ns).Create(w.t.Context(), &unstructured.Unstructured{Object: map[string]any{
+		_, err = c.Objects(v1alpha1.LockResource).Create(w.t.Context(), &unstructured.Unstructured{Object: map[string]any{
 			"apiVersion": v1alpha1.GroupVersion.String(), "kind": v1alpha1.LockKind.Kind, "metadata": map[string]any{"name": name},
 			"spec": map[string]any{"token": int64(0)},
 		}}, metav1.CreateOptions{})
@@ -271,8 +264,8 @@ func (w *world) prepare(name string) {
 // network effects are fenced by the ValidatorNetwork's CEL rule, as the
 // product's are; others by nothing.
 type network struct {
-	d        dynamic.Interface
-	ns, name string
+	kubetest.Site
+	name     string
 	unfenced bool
 }
 
@@ -280,10 +273,10 @@ func (n network) apply(ctx context.Context, token int64) (int64, error) {
 	var o *unstructured.Unstructured
 	var err error
 	if n.unfenced {
-		o, err = n.d.Resource(corev1.SchemeGroupVersion.WithResource("configmaps")).Namespace(n.ns).
+		o, err = n.Objects(corev1.SchemeGroupVersion.WithResource("configmaps")).
 			Patch(ctx, n.name, types.MergePatchType, fmt.Appendf(nil, `{"data":{"token":"%d","at":"%d"}}`, token, time.Now().UnixNano()), metav1.PatchOptions{})
 	} else {
-		o, err = n.d.Resource(v1alpha1.NetworkResource).Namespace(n.ns).
+		o, err = n.Objects(v1alpha1.NetworkResource).
 			Patch(ctx, n.name, types.MergePatchType, fmt.Appendf(nil, `{"status":{"token":%d,"height":%d}}`, token, time.Now().UnixNano()), metav1.PatchOptions{}, "status")
 	}
 	switch {
@@ -353,7 +346,7 @@ func (c *client) run(uid string, ref v1alpha1.RunReference) (locker, *lock.Lock)
 	c.mu.Unlock()
 	members := map[string]*kube.Clients{}
 	for _, cl := range c.w.clusters {
-		k, n := locktest.Client(c.w.t, cl.config, cl.ns)
+		k, n := locktest.Client(c.w.t, cl.Site)
 		if !c.w.wall {
 			n.Set(c.rule)
 		}
@@ -363,7 +356,7 @@ func (c *client) run(uid string, ref v1alpha1.RunReference) (locker, *lock.Lock)
 	wall := func() time.Time { return time.Now().Add(offset) }
 	if c.w.wall {
 		cl := c.w.clusters[0]
-		return &wallClock{objects: members[cl.name].Dynamic.Resource(v1alpha1.LockResource).Namespace(cl.ns), name: c.lock, run: uid, ttl: ttl, wall: wall}, nil
+		return &wallClock{objects: members[cl.name].Dynamic.Resource(v1alpha1.LockResource).Namespace(cl.NS), name: c.lock, run: uid, ttl: ttl, wall: wall}, nil
 	}
 	if ref.UID == "" {
 		ref.UID = uid
@@ -429,7 +422,7 @@ func (c *client) hold(ctx context.Context, l locker, h holding) {
 		work, stop = h.Keep(ctx)
 		defer stop()
 	}
-	target := network{d: dynamic.NewForConfigOrDie(c.w.clusters[0].config), ns: c.w.clusters[0].ns, name: c.lock, unfenced: c.w.unfenced}
+	target := network{Site: c.w.clusters[0].Site, name: c.lock, unfenced: c.w.unfenced}
 	for range 8 + c.rand.IntN(60) {
 		switch c.rand.IntN(4) {
 		case 0, 1:
@@ -520,7 +513,7 @@ func (c *client) object(uid string) (v1alpha1.RunReference, func(token int64)) {
 		return v1alpha1.RunReference{}, func(int64) { c.w.count("abandoned") }
 	}
 	cl := c.w.clusters[c.rand.IntN(len(c.w.clusters))]
-	jobs := kubernetes.NewForConfigOrDie(cl.config).BatchV1().Jobs(cl.ns)
+	jobs := cl.Admin().BatchV1().Jobs(cl.NS)
 	suspend, name := true, "run-"+uid
 	j, err := jobs.Create(c.w.t.Context(), &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: batchv1.JobSpec{Suspend: &suspend,
 		Template: corev1.PodTemplateSpec{Spec: corev1.PodSpec{RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{Name: "c", Image: "none"}}}}}}, metav1.CreateOptions{})
@@ -541,7 +534,7 @@ func (c *client) disturb() {
 	for !c.w.done() {
 		c.pause(time.Duration(c.rand.Int64N(int64(2 * ttl))))
 		cl := c.w.clusters[c.rand.IntN(len(c.w.clusters))]
-		_, err := dynamic.NewForConfigOrDie(cl.config).Resource(v1alpha1.LockResource).Namespace(cl.ns).Patch(c.w.t.Context(), c.lock, types.MergePatchType,
+		_, err := cl.Objects(v1alpha1.LockResource).Patch(c.w.t.Context(), c.lock, types.MergePatchType,
 			fmt.Appendf(nil, `{"metadata":{"annotations":{"touched":"%d"}}}`, c.rand.Uint64()), metav1.PatchOptions{})
 		if err == nil {
 			c.w.count("touched")

@@ -19,7 +19,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
 	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -56,7 +55,7 @@ func TestTheNumberOfPodsStaysWhateverIsApplied(t *testing.T) {
 	t.Parallel()
 	cp := kubetest.Start(t, kubetest.Dedicated()) // the policy is for the whole cluster
 	ns := cp.NewNamespace(t, nil)
-	admin := kubernetes.NewForConfigOrDie(cp.Config())
+	admin := cp.Admin()
 	keepReplicas(t, cp)
 	labels := map[string]string{"rollcall.dev/network": "demo"}
 	sets := admin.AppsV1().StatefulSets(ns)
@@ -98,7 +97,7 @@ func TestTheNumberOfPodsStaysWhateverIsApplied(t *testing.T) {
 
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet = "validator"
-	w := workload.NewSingle(kubetest.Clients(t, cp.Config(), ns, "rollcall"), workload.OrderOf(n))
+	w := workload.NewSingle(kubetest.Site{ControlPlane: cp, NS: ns}.Clients(t, "rollcall"), workload.OrderOf(n))
 	order := func(replicas int, token int64) {
 		t.Helper()
 		_, err := w.Scale(t.Context(), replicas, token, func(context.Context) error { return nil })

@@ -56,7 +56,7 @@ func TestEveryOverlayIsAcceptedAndRestricted(t *testing.T) {
 				what := fmt.Sprintf("%s %s", o.GetKind(), o.GetName())
 				for _, template := range podTemplates(t, o) {
 					pods++
-					requirePod(t, kubernetes.NewForConfigOrDie(cp.Config()), ns, what, template)
+					requirePod(t, cp.Admin(), ns, what, template)
 				}
 				if o.GroupVersionKind().Group == "argoproj.io" {
 					continue

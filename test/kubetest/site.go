@@ -1,0 +1,59 @@
+package kubetest
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
+	"github.com/rollcall-dev/rollcall/internal/kube"
+)
+
+// Site is where one test works: a namespace of its own on a control plane.
+type Site struct {
+	*ControlPlane
+	NS string
+}
+
+// NewSite starts a control plane as Start does, and returns a site on it.
+func NewSite(t testing.TB, opts ...Option) Site {
+	t.Helper()
+	return Start(t, opts...).NewSite(t)
+}
+
+// NewSite returns a new namespace in which Rollcall's custom resources are served.
+func (cp *ControlPlane) NewSite(t testing.TB) Site {
+	t.Helper()
+	source, err := findSource()
+	require.NoError(t, err)
+	cp.ApplyCRDs(t, filepath.Join(source, "..", "..", "manifests", "crds"))
+	return Site{cp, cp.NewNamespace(t, nil)}
+}
+
+// Admin is a client that may do everything.
+func (cp *ControlPlane) Admin() kubernetes.Interface {
+	return kubernetes.NewForConfigOrDie(cp.Config())
+}
+
+// Objects are those of a resource in the site's namespace.
+func (s Site) Objects(resource schema.GroupVersionResource) dynamic.ResourceInterface {
+	return dynamic.NewForConfigOrDie(s.Config()).Resource(resource).Namespace(s.NS)
+}
+
+// Clients makes Rollcall's clients. agent tells their requests apart in the audit log;
+// edit changes their way to the API server.
+func (s Site) Clients(t testing.TB, agent string, edit ...func(*rest.Config)) *kube.Clients {
+	t.Helper()
+	config := s.Config()
+	config.UserAgent = agent
+	for _, e := range edit {
+		e(config)
+	}
+	c, err := kube.New(config, s.NS)
+	require.NoError(t, err)
+	return c
+}
