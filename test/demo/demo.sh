@@ -43,7 +43,7 @@ Cosmos SDK chain by its own command-line tool), KUBERNETES (1.37 or 1.30) and AR
 cluster; one that exists keeps its own.
 WORKLOADS=each gives each validator a StatefulSet of its own, as charts do.
 IMAGES is a folder with the archives that build has made, here or on another machine:
-with KUBE_CONTEXT nothing is compiled then.
+with KUBE_CONTEXT only the plugin is compiled then, unless it is in bin/.
 HELP
 }
 
@@ -284,49 +284,23 @@ field() { kubectl -n $NS get "$1" -o jsonpath="{$2}"; }
 # number OBJECT PATH: a number of the demo as it is, or 4 for a new one.
 number() { field "$@" 2>/dev/null | grep . || echo 4; }
 
-# follow WORKFLOW: shows what its steps say, in plain words.
-follow() {
-	local pods="workflows.argoproj.io/workflow=$1" pod step tries
-	for ((tries = 0; tries < 300; tries++)); do # kubectl 1.30 can't wait for a pod to be there
-		pod=$(kubectl -n $NS get pod -l "$pods" -o name | head -n 1)
-		[ -z "$pod" ] || break
-		sleep 0.2
-	done
-	[ -n "$pod" ] || return 0
-	for step in $(kubectl -n $NS get "$pod" -o 'jsonpath={.spec.containers[*].name}'); do
-		[ "$step" != wait ] || continue # Argo's own
-		for ((tries = 0; tries < 300; tries++)); do
-			# It can't be followed before its container has started.
-			kubectl -n $NS logs -f "$pod" -c "$step" 2>/dev/null && break
-			sleep 0.2
-		done | sed -unE 's/^\{.*"msg":"(([^"\\]|\\.)*)".*"for":"(([^"\\]|\\.)*)".*/    '"$step"': \1 (\3)/p; t
-			s/^\{.*"level":"[A-Z]*","msg":"(([^"\\]|\\.)*)".*/    '"$step"': \1/p'
-	done
-}
-
-# roll prints who is in consensus, from a Job that runs one step.
-roll() {
-	kubectl -n $NS delete job roll-call --ignore-not-found >/dev/null
-	kubectl -n $NS create job roll-call --from=cronjob/verify >/dev/null
-	kubectl -n $NS wait --for=condition=Complete --timeout=4m job/roll-call >/dev/null ||
-		{ kubectl -n $NS logs job/roll-call >&2; die "the roll call failed"; }
-	kubectl -n $NS logs job/roll-call | grep -v '^{'
+# plugin ARGUMENTS: shows a command of the plugin, and runs it.
+plugin() {
+	say "kubectl rollcall $*"
+	bin/kubectl-rollcall -n $NS "$@"
 }
 
 run() {
 	target
-	local wanted workflow
+	[ -x bin/kubectl-rollcall ] || program kubectl-rollcall . ./cmd/kubectl-rollcall
+	local wanted
 	wanted=$(number statefulset/validator .spec.replicas)
 	[ "$WORKLOADS" = one ] || wanted=$(number vnet/demo .status.wanted)
 	[ "$wanted" -ge 5 ] || wanted=5
-	say "argo submit workflows/scale-up.yaml -p validators=$wanted"
-	workflow=$(argo submit -n $NS -o name workflows/scale-up.yaml -p validators="$wanted" -p user="${SUDO_USER:-${USER:-demo}}" -p reason="make demo")
-	follow "$workflow"
-	argo wait -n $NS "$workflow" || { argo get -n $NS "$workflow" >&2; die "the scale-up failed"; }
+	plugin scale "$wanted" --reason demo
 	say "the network's record"
 	kubectl -n $NS get vnet
-	say "roll call: signatures in the last 10 blocks"
-	roll
+	plugin verify
 }
 
 down() {
