@@ -344,9 +344,6 @@ func otherVersion(t *testing.T, fields map[string]string) site {
 func (s site) seed(t *testing.T, patch, field string) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		if _, err := s.objects().Patch(t.Context(), "demo", types.MergePatchType, []byte(patch), metav1.PatchOptions{}); err != nil {
-			return false
-		}
 		u, err := s.objects().Patch(t.Context(), "demo", types.MergePatchType, []byte(patch), metav1.PatchOptions{}, "status")
 		if err != nil {
 			return false
@@ -354,6 +351,9 @@ func (s site) seed(t *testing.T, patch, field string) {
 		got, _, _ := unstructured.NestedString(u.Object, "status", field)
 		return got != ""
 	}, 30*time.Second, 100*time.Millisecond)
+	// Only now the spec, or the old schema might drop its field.
+	_, err := s.objects().Patch(t.Context(), "demo", types.MergePatchType, []byte(patch), metav1.PatchOptions{})
+	require.NoError(t, err)
 }
 
 // An older Rollcall stored the network in another form; here two
