@@ -234,6 +234,8 @@ func TestWhatKeepsAPodsVolumesIsInItsEvents(t *testing.T) {
 	}
 	c, now := s.Clients(t, "preparing"), time.Now()
 	require.Empty(t, workload.Preparing(t.Context(), c, p))
+	note("past", "4", corev1.EventTypeWarning, "FailedScheduling", `persistentvolumeclaim "data-validator-4" not found`, now.Add(-time.Hour))
+	require.Empty(t, workload.Preparing(t.Context(), c, p), "it has a node now")
 	note("a", "4", corev1.EventTypeWarning, "FailedAttachVolume", "Multi-Attach error for volume", now.Add(-time.Minute))
 	note("b", "4", corev1.EventTypeNormal, "Scheduled", "assigned", now)
 	note("c", "another", corev1.EventTypeWarning, "FailedMount", "of the pod before it", now)

@@ -125,9 +125,11 @@ func Creating(p *corev1.Pod) bool {
 // Preparing tells what keeps a pod that is Creating: the kubelet and the attacher say
 // that in events only. Without the right to list events nothing is told.
 func Preparing(ctx context.Context, c *kube.Clients, p *corev1.Pod) Diagnosis {
-	l, err := c.Kube.EventsV1().Events(c.Namespace).List(ctx, metav1.ListOptions{
-		FieldSelector: fields.Set{"regarding.uid": string(p.UID), "type": corev1.EventTypeWarning}.String(), Limit: maxWarnings,
-	})
+	warnings := fields.AndSelectors(
+		fields.Set{"regarding.uid": string(p.UID), "type": corev1.EventTypeWarning}.AsSelector(),
+		fields.OneTermNotEqualSelector("reason", "FailedScheduling"), // that is over once it has a node
+	)
+	l, err := c.Kube.EventsV1().Events(c.Namespace).List(ctx, metav1.ListOptions{FieldSelector: warnings.String(), Limit: maxWarnings})
 	if err != nil || len(l.Items) == 0 {
 		return Diagnosis{}
 	}
