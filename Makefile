@@ -173,7 +173,7 @@ test-pace: ## a scale-up on a real chain that makes a block in PACE (1m), withou
 	@PACE=$(PACE) $(GO) test -tags integration -count=1 -timeout 60m -v -run '^TestPace$$' ./test/integration
 
 ROUNDS ?= 5
-bench: ## measure times, counts and sizes against their goals, in half an hour; ROUNDS=1 for a quick look
+bench: ## measure times, counts and sizes against their goals; 40 minutes with ROUNDS=1
 	$(call say,benchmarks)
 	@test/bench.sh -rounds $(ROUNDS)
 
