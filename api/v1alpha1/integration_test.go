@@ -3,7 +3,6 @@
 package v1alpha1_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -11,7 +10,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
@@ -415,15 +413,12 @@ func TestGetShowsTheRollCall(t *testing.T) {
 func TestCRDsAreUpToDateWithTheTypes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
 	root, err := filepath.Abs("../..")
 	require.NoError(t, err)
 	crds, object := filepath.Join(dir, "crds"), filepath.Join(dir, "object")
-	generate := exec.CommandContext(ctx, "go", "tool", "-modfile="+filepath.Join("tools", "controller-gen", "go.mod"), "controller-gen",
+	generate := exec.CommandContext(t.Context(), "go", "tool", "-modfile="+filepath.Join("tools", "controller-gen", "go.mod"), "controller-gen",
 		"crd", "object", "paths=./api/...", "output:crd:dir="+crds, "output:object:dir="+object)
 	generate.Dir = root
-	generate.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=")
 	out, err := generate.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	for generated, kept := range map[string]string{
