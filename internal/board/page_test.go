@@ -105,7 +105,7 @@ func serve(t *testing.T, f *Facts) string {
 // would notice at once.
 func TestThePageShowsEachMood(t *testing.T) {
 	root := filepath.Join("..", "..")
-	v := viewer.Start(t, root)
+	v := viewer.Start(t)
 	for name, f := range scenes() {
 		t.Run(name, func(t *testing.T) {
 			address := serve(t, f)
@@ -129,7 +129,7 @@ func TestThePageShowsEachMood(t *testing.T) {
 
 // TestHowFastThePageIs measures what a browser needs, for make bench.
 func TestHowFastThePageIs(t *testing.T) {
-	v := viewer.Start(t, filepath.Join("..", ".."))
+	v := viewer.Start(t)
 	v.Open(serve(t, scenes()["150"]), 1600, false)
 	v.Until(10, `!document.getElementById("more").hidden && performance.getEntriesByName("first-paint").length`)
 	var paint, rows float64

@@ -1,9 +1,6 @@
 package devnet
 
 import (
-	"bytes"
-	"errors"
-	"io"
 	"strings"
 	"testing"
 	"time"
@@ -15,11 +12,11 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain/profile"
+	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
 func options(t *testing.T, change ...func(*Options)) *Options {
@@ -38,14 +35,7 @@ func options(t *testing.T, change ...func(*Options)) *Options {
 func objects(t *testing.T, text []byte) map[string]*unstructured.Unstructured {
 	t.Helper()
 	all := map[string]*unstructured.Unstructured{}
-	d := utilyaml.NewYAMLOrJSONDecoder(bytes.NewReader(text), 4096)
-	for {
-		u := &unstructured.Unstructured{}
-		err := d.Decode(&u.Object)
-		if errors.Is(err, io.EOF) {
-			return all
-		}
-		require.NoError(t, err)
+	for _, u := range kubetest.Decode(t, text) {
 		if scheme.Scheme.Recognizes(u.GroupVersionKind()) {
 			typed, err := scheme.Scheme.New(u.GroupVersionKind())
 			require.NoError(t, err)
@@ -53,6 +43,7 @@ func objects(t *testing.T, text []byte) map[string]*unstructured.Unstructured {
 		}
 		all[u.GetKind()+" "+u.GetName()] = u
 	}
+	return all
 }
 
 func as[T any](t *testing.T, u *unstructured.Unstructured) (typed T) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -21,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
+	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -63,8 +65,8 @@ func TestALockWhoseRunIsOverIsTakenAtOnce(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(t *testing.T, s site, name string) (ref v1alpha1.RunReference, over func()){
 		"Job deleted":       jobDeleted,
-		"Job failed":        jobEnds(func(j *batchv1.JobSpec) { j.ActiveDeadlineSeconds = ptr[int64](1) }),
-		"Job complete":      jobEnds(func(j *batchv1.JobSpec) { j.Completions = ptr[int32](0) }),
+		"Job failed":        jobEnds(func(j *batchv1.JobSpec) { j.ActiveDeadlineSeconds = ptr.To[int64](1) }),
+		"Job complete":      jobEnds(func(j *batchv1.JobSpec) { j.Completions = ptr.To[int32](0) }),
 		"Pod deleted":       podDeleted,
 		"Pod failed":        podFailed,
 		"Workflow deleted":  workflowDeleted,
@@ -321,20 +323,11 @@ func TestAWaiterGetsTheLockAsSoonAsItIsFree(t *testing.T) {
 		_, err := next.Acquire(t.Context(), time.Minute)
 		got <- err
 	}()
-	require.Eventually(t, func() bool { return contains(next.net.Requests(), "WATCH deploymentlocks") }, 5*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return slices.Contains(next.net.Requests(), "WATCH deploymentlocks") }, 5*time.Second, 10*time.Millisecond)
 	require.NoError(t, h.Release(t.Context()))
 	released := time.Now()
 	require.NoError(t, <-got)
 	require.Less(t, time.Since(released), 3*time.Second, "without the watch it takes longer")
-}
-
-func contains(s []string, e string) bool {
-	for _, x := range s {
-		if x == e {
-			return true
-		}
-	}
-	return false
 }
 
 func TestAWaiterNeedsNoWatch(t *testing.T) {
@@ -348,7 +341,7 @@ func TestAWaiterNeedsNoWatch(t *testing.T) {
 		_, err := next.Acquire(t.Context(), time.Minute)
 		got <- err
 	}()
-	require.Eventually(t, func() bool { return contains(next.net.Requests(), "WATCH deploymentlocks") }, 5*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return slices.Contains(next.net.Requests(), "WATCH deploymentlocks") }, 5*time.Second, 10*time.Millisecond)
 	require.NoError(t, h.Release(t.Context()))
 	require.NoError(t, <-got)
 }
@@ -683,8 +676,6 @@ func TestARenewalOutlivesARestartOfTheAPIServerAndAMissingDefinitionIsTold(t *te
 	require.NoError(t, h.Release(t.Context()))
 }
 
-func ptr[T any](v T) *T { return &v }
-
 // job makes a Job whose pods never start: there is no node.
 func (s site) job(t *testing.T, name string, edit func(*batchv1.JobSpec)) v1alpha1.RunReference {
 	t.Helper()
@@ -698,7 +689,7 @@ func (s site) job(t *testing.T, name string, edit func(*batchv1.JobSpec)) v1alph
 }
 
 func jobDeleted(t *testing.T, s site, name string) (v1alpha1.RunReference, func()) {
-	ref := s.job(t, name, func(j *batchv1.JobSpec) { j.Suspend = ptr(true) })
+	ref := s.job(t, name, func(j *batchv1.JobSpec) { j.Suspend = ptr.To(true) })
 	return ref, func() {
 		policy := metav1.DeletePropagationBackground
 		require.NoError(t, s.Admin().BatchV1().Jobs(s.NS).Delete(t.Context(), name, metav1.DeleteOptions{PropagationPolicy: &policy}))
@@ -739,7 +730,7 @@ func (s site) pod(t *testing.T, name string) v1alpha1.RunReference {
 
 func podDeleted(t *testing.T, s site, name string) (v1alpha1.RunReference, func()) {
 	return s.pod(t, name), func() {
-		require.NoError(t, s.Admin().CoreV1().Pods(s.NS).Delete(t.Context(), name, metav1.DeleteOptions{GracePeriodSeconds: ptr[int64](0)}))
+		require.NoError(t, s.Admin().CoreV1().Pods(s.NS).Delete(t.Context(), name, metav1.DeleteOptions{GracePeriodSeconds: ptr.To[int64](0)}))
 	}
 }
 

@@ -9,19 +9,18 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/lock"
 	"github.com/rollcall-dev/rollcall/internal/lock/locktest"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 // ttl is as short as a busy machine allows: a request may take an eighth of it.
@@ -57,14 +56,10 @@ func siteOf(t *testing.T, cp *kubetest.ControlPlane) site {
 	return site{cp.NewSite(t)}
 }
 
-// get reads the lock object as an onlooker; nil when it doesn't exist.
+// get reads the lock object as an onlooker.
 func (s site) get(t *testing.T) *v1alpha1.DeploymentLock {
 	t.Helper()
-	u, err := s.Objects(v1alpha1.LockResource).Get(t.Context(), "demo", metav1.GetOptions{})
-	require.NoError(t, err)
-	o := new(v1alpha1.DeploymentLock)
-	require.NoError(t, runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, o))
-	return o
+	return kubetest.Get[v1alpha1.DeploymentLock](t, s.Objects(v1alpha1.LockResource), "demo")
 }
 
 // run is one run's view of the lock.
@@ -101,22 +96,7 @@ func (r run) acquire(t *testing.T) *lock.Held {
 	return h
 }
 
-type logBuffer struct {
-	mu sync.Mutex
-	b  strings.Builder
-}
-
-func (l *logBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *logBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
-}
+type logBuffer struct{ observe.Output }
 
 // lines that contain s.
 func (l *logBuffer) lines(s string) int {

@@ -3,13 +3,11 @@
 package network_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
 	"net/http"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -23,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/lock/locktest"
 	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 // sites are member clusters by name: namespaces of one API server, with a
@@ -42,28 +41,15 @@ func newSites(t *testing.T, names ...string) sites {
 	return ss
 }
 
-// log of a store, safe for its goroutines.
-type log struct {
-	mu sync.Mutex
-	bytes.Buffer
-}
-
-func (l *log) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.Buffer.Write(p)
-}
-func (l *log) String() string { l.mu.Lock(); defer l.mu.Unlock(); return l.Buffer.String() }
-
 // store of a run in the cluster own.
-func (ss sites) store(t *testing.T, own string) (*network.Store, map[string]*locktest.Network, *log) {
+func (ss sites) store(t *testing.T, own string) (*network.Store, map[string]*locktest.Network, *observe.Output) {
 	t.Helper()
 	nets, clients := map[string]*locktest.Network{}, map[string]*kube.Clients{}
 	for name, s := range ss {
 		clients[name], nets[name] = locktest.Client(t, s.Site)
 	}
 	st := network.Open(clients[own], "demo")
-	l := &log{}
+	l := &observe.Output{}
 	st.Across(own, func() (map[string]*kube.Clients, error) { return clients, nil }, slog.New(slog.NewTextHandler(l, nil)))
 	return st, nets, l
 }

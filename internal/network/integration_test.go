@@ -47,15 +47,11 @@ func (s site) objects() dynamic.ResourceInterface {
 
 func (s site) create(t *testing.T, name string) {
 	t.Helper()
-	_, err := s.objects().Create(t.Context(), &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "rollcall.dev/v1alpha1", "kind": "ValidatorNetwork", "metadata": map[string]any{"name": name},
-		"spec": map[string]any{
-			"validators": int64(4), "stake": map[string]any{"amount": "1stake"},
-			"chain":  map[string]any{"chainID": "test-1", "rpc": "http://{pod}"},
-			"safety": map[string]any{"maxValidators": int64(1000)},
-		},
-	}}, metav1.CreateOptions{})
-	require.NoError(t, err)
+	s.CreateNetwork(t, name, map[string]any{
+		"validators": int64(4), "stake": map[string]any{"amount": "1stake"},
+		"chain":  map[string]any{"chainID": "test-1", "rpc": "http://{pod}"},
+		"safety": map[string]any{"maxValidators": int64(1000)},
+	})
 }
 
 // store is one writer's; agent tells its requests apart in the audit log.

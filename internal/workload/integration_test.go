@@ -41,19 +41,7 @@ func newSite(t *testing.T) site {
 
 func (s site) createStatefulSet(t *testing.T, name string, policy appsv1.PodManagementPolicyType) {
 	t.Helper()
-	labels := map[string]string{"app": "validator"}
-	two := int32(2)
-	_, err := s.Admin().AppsV1().StatefulSets(s.NS).Create(t.Context(), &appsv1.StatefulSet{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
-		Spec: appsv1.StatefulSetSpec{
-			Replicas: &two, Selector: &metav1.LabelSelector{MatchLabels: labels}, PodManagementPolicy: policy,
-			Template: corev1.PodTemplateSpec{
-				ObjectMeta: metav1.ObjectMeta{Labels: labels},
-				Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "node", Image: "none"}}},
-			},
-		},
-	}, metav1.CreateOptions{})
-	require.NoError(t, err)
+	s.CreateStatefulSet(t, name, 2, map[string]string{"app": "validator"}, func(set *appsv1.StatefulSetSpec) { set.PodManagementPolicy = policy })
 }
 
 func (s site) workload(t *testing.T, agent string, edit ...func(*rest.Config)) *workload.Single {
@@ -63,20 +51,13 @@ func (s site) workload(t *testing.T, agent string, edit ...func(*rest.Config)) *
 	return workload.NewSingle(s.Clients(t, agent, edit...), workload.OrderOf(n))
 }
 
-func (s site) get(t *testing.T) *appsv1.StatefulSet {
-	t.Helper()
-	set, err := s.Admin().AppsV1().StatefulSets(s.NS).Get(t.Context(), "validator", metav1.GetOptions{})
-	require.NoError(t, err)
-	return set
-}
-
 // settled waits until the StatefulSet's controller has seen to n replicas, and writes
 // nothing more by itself.
 func (s site) settled(t *testing.T, n int32) *appsv1.StatefulSet {
 	t.Helper()
 	var set *appsv1.StatefulSet
 	require.Eventually(t, func() bool {
-		set = s.get(t)
+		set = s.StatefulSet(t, "validator")
 		return set.Status.ObservedGeneration == set.Generation && set.Status.UpdatedReplicas == n
 	}, time.Minute, 50*time.Millisecond, "%d replicas", n)
 	return set
@@ -117,7 +98,7 @@ func TestScaleCarriesTheToken(t *testing.T) {
 	changed, err = w.Scale(t.Context(), 3, 8, func(context.Context) error { return errors.New("must not be asked") })
 	require.NoError(t, err)
 	require.False(t, changed)
-	require.Equal(t, set.ResourceVersion, s.get(t).ResourceVersion, "nothing to change, nothing written")
+	require.Equal(t, set.ResourceVersion, s.StatefulSet(t, "validator").ResourceVersion, "nothing to change, nothing written")
 	var verbs []string
 	for _, r := range s.Requests(t, since, func(e kubetest.AuditEvent) bool { return e.UserAgent == agent }) {
 		verbs = append(verbs, r.Verb)
@@ -137,7 +118,7 @@ func TestScaleByAnOlderTokenIsRefused(t *testing.T) {
 		require.Equal(t, fault.LockLost, fault.CodeOf(err), "%v", err)
 		require.ErrorContains(t, err, "a run with token 8 has changed it since, this run has 7")
 	}
-	require.Equal(t, 3, workload.Replicas(s.get(t)))
+	require.Equal(t, 3, workload.Replicas(s.StatefulSet(t, "validator")))
 }
 
 func TestScaleAsksForTheLockRightBeforeTheWrite(t *testing.T) {
@@ -150,7 +131,7 @@ func TestScaleAsksForTheLockRightBeforeTheWrite(t *testing.T) {
 	require.ErrorIs(t, err, lost)
 	require.False(t, changed)
 	require.Empty(t, order, "nothing is written without the lock")
-	require.Equal(t, 2, workload.Replicas(s.get(t)))
+	require.Equal(t, 2, workload.Replicas(s.StatefulSet(t, "validator")))
 
 	changed, err = w.Scale(t.Context(), 3, 7, func(context.Context) error { order = append(order, "check"); return nil })
 	require.NoError(t, err)
@@ -172,7 +153,7 @@ func TestScaleRetriesAfterAConflict(t *testing.T) {
 	require.True(t, changed)
 	// The StatefulSet's own controller may get between once more.
 	require.GreaterOrEqual(t, checks, 2, "the lock is proven for every try")
-	set := s.get(t)
+	set := s.StatefulSet(t, "validator")
 	require.Equal(t, "else", set.Annotations["someone"])
 	require.Equal(t, "7", set.Annotations[workload.TokenAnnotation])
 }
@@ -187,7 +168,7 @@ func TestScaleIsFencedByANewerRunBetweenReadAndWrite(t *testing.T) {
 	})}).wrap)
 	_, err := w.Scale(t.Context(), 3, 7, allowed)
 	require.Equal(t, fault.LockLost, fault.CodeOf(err), "%v", err)
-	require.Equal(t, 5, workload.Replicas(s.get(t)))
+	require.Equal(t, 5, workload.Replicas(s.StatefulSet(t, "validator")))
 }
 
 func TestPodsAreTheStatefulSetsOwn(t *testing.T) {
@@ -255,7 +236,7 @@ func TestANewImageComesToNoPodByItself(t *testing.T) {
 		"containers":[{"name":"node","env":[{"name":"A","value":"1"}]},{"name":"beside","image":"other"}]}}}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 	pods := func() (uids []types.UID) {
-		all, err := w.Pods(t.Context(), s.get(t))
+		all, err := w.Pods(t.Context(), s.StatefulSet(t, "validator"))
 		require.NoError(t, err)
 		require.Len(t, all, 2)
 		return append(uids, all[0].UID, all[1].UID)
@@ -266,7 +247,7 @@ func TestANewImageComesToNoPodByItself(t *testing.T) {
 	image, err := w.Image(t.Context(), 0)
 	require.NoError(t, err)
 	require.Equal(t, "chain:2", image)
-	pod := s.get(t).Spec.Template.Spec
+	pod := s.StatefulSet(t, "validator").Spec.Template.Spec
 	require.Equal(t, "chain:2", pod.InitContainers[0].Image, "the same program prepares the volume")
 	require.Equal(t, "other", pod.Containers[1].Image)
 	require.Equal(t, []corev1.EnvVar{{Name: "A", Value: "1"}}, pod.Containers[0].Env)
@@ -320,7 +301,10 @@ func (s site) template(t *testing.T, version string) {
 	_, err := s.Admin().AppsV1().StatefulSets(s.NS).Patch(t.Context(), "validator", types.MergePatchType,
 		[]byte(`{"spec":{"template":{"metadata":{"annotations":{"version":"`+version+`"}}}}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { set := s.get(t); return set.Status.ObservedGeneration == set.Generation }, time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool {
+		set := s.StatefulSet(t, "validator")
+		return set.Status.ObservedGeneration == set.Generation
+	}, time.Minute, 50*time.Millisecond)
 }
 
 // versions are those of the pods' templates, once both are there and ready.
@@ -377,7 +361,10 @@ func TestWhichTemplateARestartedPodGets(t *testing.T) {
 			require.NoError(t, restart(w, 0, true, c))
 			require.NoError(t, restart(w, 1, true, c))
 			require.Equal(t, [2]string{"2", "2"}, s.versions(t))
-			require.Eventually(t, func() bool { set := s.get(t); return set.Status.CurrentRevision == set.Status.UpdateRevision }, time.Minute, 50*time.Millisecond)
+			require.Eventually(t, func() bool {
+				set := s.StatefulSet(t, "validator")
+				return set.Status.CurrentRevision == set.Status.UpdateRevision
+			}, time.Minute, 50*time.Millisecond)
 			require.NoError(t, restart(w, 1, false, c))
 			require.Equal(t, [2]string{"2", "2"}, s.versions(t), "once all have the new one, the old one is forgotten")
 		})

@@ -3,12 +3,10 @@
 package makegenesis_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"os"
@@ -21,11 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/rest"
 
 	"github.com/rollcall-dev/rollcall/internal/chain/profile"
@@ -61,20 +56,10 @@ func newPlace(t *testing.T, change ...func(*devnet.Options)) place {
 	require.NoError(t, o.Complete())
 	text, err := o.Network()
 	require.NoError(t, err)
-	d := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(text), 4096)
-	for {
-		u := &unstructured.Unstructured{}
-		err := d.Decode(&u.Object)
-		if errors.Is(err, io.EOF) {
-			break
+	for _, u := range kubetest.Decode(t, text) {
+		if u.GetKind() != "Namespace" && u.GetKind() != "Job" {
+			p.Create(t, u)
 		}
-		require.NoError(t, err)
-		if u.GetKind() == "Namespace" || u.GetKind() == "Job" {
-			continue
-		}
-		resource, _ := meta.UnsafeGuessKindToResource(u.GroupVersionKind())
-		_, err = p.Objects(resource).Create(t.Context(), u, metav1.CreateOptions{})
-		require.NoError(t, err, u.GetKind())
 	}
 	p.Folder, p.Settings = t.TempDir(), t.TempDir()
 	p.Funds, p.Stake = "100000000000upokt", "100000000upokt"
@@ -109,14 +94,7 @@ func (p place) secrets(t *testing.T) map[string]corev1.Secret {
 	return all
 }
 
-func (p place) set(t *testing.T) *appsv1.StatefulSet { return p.named(t, "validator") }
-
-func (p place) named(t *testing.T, set string) *appsv1.StatefulSet {
-	t.Helper()
-	s, err := p.Admin().AppsV1().StatefulSets(p.NS).Get(t.Context(), set, metav1.GetOptions{})
-	require.NoError(t, err)
-	return s
-}
+func (p place) set(t *testing.T) *appsv1.StatefulSet { return p.StatefulSet(t, "validator") }
 
 // mortal ends a process after its next write, as a kill does: the write has happened, and
 // nothing follows.
@@ -237,7 +215,7 @@ func TestEachWithAStatefulSetIsStarted(t *testing.T) {
 	require.NoError(t, err)
 	require.Regexp(t, `^([0-9a-f]{40}@validator-[0-3]-node-0\.validator:26656,?){4}\n$`, made.Data["persistent_peers"])
 	for v := range 4 {
-		set := p.named(t, fmt.Sprintf("validator-%d-node", v))
+		set := p.StatefulSet(t, fmt.Sprintf("validator-%d-node", v))
 		require.EqualValues(t, 1, *set.Spec.Replicas)
 		require.Equal(t, "1", set.Annotations["rollcall.dev/replicas"])
 	}
@@ -251,11 +229,11 @@ func TestEachWithAStatefulSetIsStarted(t *testing.T) {
 	require.NoError(t, err)
 	_, err = workload.New(s.Clients, n).Run(t.Context(), workload.Wanted{0, 1, 2, 4}, workload.Change{Token: 1, Check: func(context.Context) error { return nil }})
 	require.NoError(t, err)
-	require.Equal(t, "validator-4-keys", p.named(t, "validator-4-node").Spec.Template.Spec.Volumes[4].Secret.SecretName)
+	require.Equal(t, "validator-4-keys", p.StatefulSet(t, "validator-4-node").Spec.Template.Spec.Volumes[4].Secret.SecretName)
 	said, err = p.run(t.Context(), nil)
 	require.NoError(t, err)
 	require.Equal(t, "chain pocket-devnet-1 has 5 accounts, and 4 validators in its genesis", said)
-	require.Zero(t, *p.named(t, "validator-3-node").Spec.Replicas)
+	require.Zero(t, *p.StatefulSet(t, "validator-3-node").Spec.Replicas)
 }
 
 func TestTwoAtOnceMakeOneNetwork(t *testing.T) {

@@ -12,9 +12,7 @@ import (
 	"debug/buildinfo"
 	"errors"
 	"fmt"
-	"os"
 	"path"
-	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"time"
@@ -72,39 +70,17 @@ func Find(name string) (Daemon, error) {
 // Binary returns the path of the daemon's program. The first build takes some
 // minutes; later it comes from the cache.
 func (d Daemon) Binary(ctx context.Context) (string, error) {
-	folder, err := folder()
-	if err != nil {
-		return "", err
-	}
-	target := gobuild.Target{Name: "daemon-" + d.Name, Dir: filepath.Join(folder, d.Name), Package: d.Package, Cgo: d.Cgo}
+	target := gobuild.Target{Name: "daemon-" + d.Name, Dir: "test/daemons/" + d.Name, Package: d.Package, Cgo: d.Cgo}
 	if d.Tags != "" {
 		target.Flags = []string{"-tags=" + d.Tags}
 	}
 	if d.Package == "" {
 		// The demo chain's sources, with the module files and the one source of the folder here.
 		here := "../../test/daemons/" + d.Name
-		target.Dir, target.Package, target.Sources = filepath.Join(folder, "..", "..", "images", d.Name), ".", []string{here}
+		target.Dir, target.Package, target.Sources = "images/"+d.Name, ".", []string{here}
 		target.Flags = []string{"-modfile=" + here + "/go.mod", "-overlay=" + here + "/overlay.json"}
 	}
 	return gobuild.Build(ctx, target)
-}
-
-// folder finds this folder from the working directory, which for a test is the
-// folder of its package.
-func folder() (string, error) {
-	start, err := os.Getwd()
-	if err != nil {
-		return "", fmt.Errorf("find daemons: %w", err)
-	}
-	for dir := start; ; dir = filepath.Dir(dir) {
-		path := filepath.Join(dir, "test", "daemons")
-		if _, err := os.Stat(filepath.Join(path, All[0].Name, "go.mod")); err == nil {
-			return path, nil
-		}
-		if dir == filepath.Dir(dir) {
-			return "", fmt.Errorf("find daemons: no test/daemons above %s; run from the checkout", start)
-		}
-	}
 }
 
 // version of a module in a program; of a fork with the name of who has made it.

@@ -4,7 +4,8 @@ package devnet
 
 import (
 	"bytes"
-	"encoding/json"
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,6 +17,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/rollcall-dev/rollcall/test/chainview"
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 // limit is the longest that anything here may take, on a machine that is busy.
@@ -51,11 +57,7 @@ func define(t *testing.T) {
 // devnet takes a new network from 4 validators to 5 and back. first is set to how long the
 // first block took that all 4 signed.
 func devnet(t *testing.T, s site, first *string) {
-	t.Cleanup(func() {
-		if t.Failed() {
-			s.tell(t)
-		}
-	})
+	defer s.tellIfFailed(t)
 	// Somebody takes a wrong image first. The file is applied again with the right one.
 	s.apply(t, s.file(t, "local.test/rollcall-node:dev"))
 	s.awaitDoctor(t, "isn't in this image")
@@ -87,11 +89,7 @@ func devnet(t *testing.T, s site, first *string) {
 func TestAWorkloadForEach(t *testing.T) {
 	define(t)
 	s := site{chain: chains(t)[0], name: "each", each: true}
-	t.Cleanup(func() {
-		if t.Failed() {
-			s.tell(t)
-		}
-	})
+	defer s.tellIfFailed(t)
 	file := s.file(t, "local.test/"+s.chain+":dev", "--each")
 	s.apply(t, file)
 	s.awaitSigned(t, 4)
@@ -115,11 +113,7 @@ func TestAWorkloadForEach(t *testing.T) {
 func TestTwoGetCompanyAfterASlipInTheSettings(t *testing.T) {
 	define(t)
 	s := site{chain: chains(t)[0], name: "pair"}
-	t.Cleanup(func() {
-		if t.Failed() {
-			s.tell(t)
-		}
-	})
+	defer s.tellIfFailed(t)
 	file := s.file(t, "local.test/"+s.chain+":dev", "--validators=2")
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
@@ -166,9 +160,12 @@ func (s site) file(t *testing.T, image string, more ...string) (path string) {
 
 func (s site) awaitDoctor(t *testing.T, words string) {
 	t.Helper()
-	eventually(t, "doctor to say "+words, func() (bool, string) {
+	observe.Until(t, limit, time.Second, "doctor to say "+words, func(context.Context) error {
 		said, err := exec.CommandContext(t.Context(), "kubectl-rollcall", "-n", s.name, "doctor").Output()
-		return err != nil && strings.Contains(string(said), words), string(said)
+		if err == nil || !strings.Contains(string(said), words) {
+			return errors.New(string(said))
+		}
+		return nil
 	})
 }
 
@@ -188,14 +185,8 @@ func (s site) pods(t *testing.T) []string {
 func (s site) scale(t *testing.T, validators int) {
 	t.Helper()
 	// A plan counts who has missed one of the last blocks as silent, as one that has just started.
-	eventually(t, "three blocks in a row that all signed", func() (bool, string) {
-		height := s.height()
-		for h := max(height-3, 1); h < height; h++ {
-			if signed, all, err := s.signatures(h); err != nil || signed < all {
-				return false, fmt.Sprintf("%d of %d at height %d: %v", signed, all, h, err)
-			}
-		}
-		return height > 3, fmt.Sprintf("height %d", height)
+	observe.Until(t, limit, time.Second, "three blocks in a row that all signed", func(ctx context.Context) error {
+		return s.node(t).Lately(ctx, 3, func(c chainview.Commit) bool { return len(c.Signers) == c.Members })
 	})
 	began := time.Now()
 	out := run(t, "kubectl-rollcall", "-n", s.name, "scale", strconv.Itoa(validators))
@@ -207,91 +198,39 @@ func (s site) scale(t *testing.T, validators int) {
 // was to.
 func (s site) awaitSigned(t *testing.T, validators int) {
 	t.Helper()
-	from := s.height()
-	eventually(t, fmt.Sprintf("a block with %d signatures", validators), func() (bool, string) {
-		height := s.height()
-		if height <= max(from, 1) {
-			return false, fmt.Sprintf("height %d", height)
-		}
-		signed, all, err := s.signatures(height - 1)
-		if err != nil {
-			return false, err.Error()
-		}
-		return signed == validators && all == validators, fmt.Sprintf("%d of %d at height %d", signed, all, height-1)
+	from, _ := s.node(t).Height(t.Context()) // 0 while no node runs
+	s.awaitBlockAbove(t, from)
+	observe.Until(t, limit, time.Second, fmt.Sprintf("a block with %d signatures", validators), func(ctx context.Context) error {
+		return s.node(t).Lately(ctx, 1, func(c chainview.Commit) bool { return len(c.Signers) == validators && c.Members == validators })
 	})
 }
 
-// signatures are how many validators have signed a block, of all that were to.
-func (s site) signatures(height int64) (signed, all int, err error) {
-	var answer struct {
-		Result struct {
-			Header struct {
-				Commit struct {
-					Signatures []struct {
-						Flag int `json:"block_id_flag"`
-					} `json:"signatures"`
-				} `json:"commit"`
-			} `json:"signed_header"`
-		} `json:"result"`
-	}
-	err = s.ask(fmt.Sprintf("commit?height=%d", height), &answer)
-	const forBlock = 2
-	for _, v := range answer.Result.Header.Commit.Signatures {
-		if v.Flag == forBlock {
-			signed++
-		}
-	}
-	return signed, len(answer.Result.Header.Commit.Signatures), err
-}
-
-// height of the chain; 0 while nobody tells.
-func (s site) height() int64 {
-	var answer struct {
-		Result struct {
-			Sync struct {
-				Height int64 `json:"latest_block_height,string"`
-			} `json:"sync_info"`
-		} `json:"result"`
-	}
-	if err := s.ask("status", &answer); err != nil {
-		return 0
-	}
-	return answer.Result.Sync.Height
-}
-
-// ask the first validator's node, through the API server.
-func (s site) ask(question string, into any) error {
+// node is the first validator's, through the API server.
+func (s site) node(t *testing.T) chainview.Node {
+	t.Helper()
+	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
+	require.NoError(t, err)
 	pod := "validator-0"
 	if s.each {
 		pod = "validator-0-node-0"
 	}
-	path := fmt.Sprintf("/api/v1/namespaces/%s/pods/%s:26657/proxy/%s", s.name, pod, question)
-	out, err := exec.Command("kubectl", "get", "--raw", path).Output() //nolint:noctx // kubectl has its own limit
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(out, into)
+	return chainview.InPod(kubernetes.NewForConfigOrDie(config).CoreV1().Pods(s.name), pod)
 }
 
-// eventually waits for a condition, and says what was seen last if it doesn't come.
-func eventually(t *testing.T, what string, is func() (bool, string)) {
+// awaitBlockAbove a height.
+func (s site) awaitBlockAbove(t *testing.T, height int64) {
 	t.Helper()
-	seen := ""
-	for deadline := time.Now().Add(limit); time.Now().Before(deadline); time.Sleep(time.Second) {
-		ok, now := is()
-		if ok {
-			return
-		}
-		if now != seen {
-			t.Logf("waiting for %s: %s", what, now)
-			seen = now
-		}
-	}
-	require.FailNow(t, "no "+what, seen)
+	observe.Until(t, limit, time.Second, fmt.Sprint("a block above ", height), func(ctx context.Context) error {
+		_, err := s.node(t).Commit(ctx, height+1)
+		return err
+	})
 }
 
-// tell what there is, for whoever has to find out why it failed.
-func (s site) tell(t *testing.T) {
+// tellIfFailed tells what there is, for whoever has to find out why.
+func (s site) tellIfFailed(t *testing.T) {
+	if !t.Failed() {
+		return
+	}
 	for _, args := range [][]string{
 		{"get", "pods,jobs,vnet,statefulset", "-o", "wide"}, {"get", "events", "--sort-by=.lastTimestamp"}, {"logs", "-l", "app.kubernetes.io/component=genesis", "--all-containers", "--tail=20"},
 		{"logs", "validator-0", "--all-containers", "--tail=40"}, {"logs", "-l", "batch.kubernetes.io/job-name", "--all-containers", "--tail=40"},

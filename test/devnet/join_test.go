@@ -34,12 +34,8 @@ func inCluster(t *testing.T, command string, args ...string) string {
 func TestJoin(t *testing.T) {
 	host := site{chain: chains(t)[0], name: "host"}
 	guest := site{chain: host.chain, name: "guest"}
-	t.Cleanup(func() {
-		if t.Failed() {
-			host.tell(t)
-			guest.tell(t)
-		}
-	})
+	defer host.tellIfFailed(t)
+	defer guest.tellIfFailed(t)
 	define(t)
 	file := host.file(t, "local.test/"+host.chain+":dev")
 	text, err := os.ReadFile(file)
@@ -62,7 +58,7 @@ func TestJoin(t *testing.T) {
 		ip := host.kubectl(t, "get", "pod", fmt.Sprintf("validator-%d", i), "-o", "jsonpath={.status.podIP}")
 		nodes = append(nodes, "http://"+ip+":26657")
 	}
-	eventually(t, "a snapshot", func() (bool, string) { height := host.height(); return height > 15, fmt.Sprintf("height %d", height) })
+	host.awaitBlockAbove(t, 15) // there is a snapshot then
 
 	file = filepath.Join(t.TempDir(), "node.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(inCluster(t, "kubectl-rollcall", "new", "node", "--chain", host.chain, "--name", guest.name,
@@ -80,10 +76,8 @@ func TestJoin(t *testing.T) {
 	require.NoError(t, os.WriteFile(keys, secret, 0o600))
 	guest.kubectl(t, "create", "-f", keys)
 	guest.apply(t, file)
-	eventually(t, "the new node to be ready", func() (bool, string) {
-		ready := guest.kubectl(t, "get", "statefulset", "validator", "-o", "jsonpath={.status.readyReplicas}/{.spec.replicas}")
-		return ready == "1/1", ready
-	})
+	guest.kubectl(t, "wait", "statefulset/validator", "--for=jsonpath={.status.readyReplicas}=1", "--timeout="+limit.String())
+	require.Equal(t, "1", guest.kubectl(t, "get", "statefulset/validator", "-o", "jsonpath={.spec.replicas}"))
 	accounts := guest.kubectl(t, "get", "configmap", "chain-genesis", "-o", "jsonpath={.data.accounts}")
 	require.Len(t, strings.Split(strings.TrimSpace(accounts), "\n"), 4, accounts)
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/workload"
 	"github.com/rollcall-dev/rollcall/test/bench"
+	"github.com/rollcall-dev/rollcall/test/chainview"
 )
 
 // benchRolls compares a roll of 4 with a hand that has Kubernetes restart one after another,
@@ -51,7 +52,7 @@ func (d *demo) benchRolls(t *testing.T) {
 }
 
 // medianPause is the time between two blocks, in seconds.
-func medianPause(blocks []block) float64 {
+func medianPause(blocks []chainview.Block) float64 {
 	var all []time.Duration
 	for i := 1; i < len(blocks); i++ {
 		all = append(all, blocks[i].Time.Sub(blocks[i-1].Time))
@@ -103,7 +104,7 @@ func (d *demo) podNow(t *testing.T, ordinal int) types.UID {
 // many blocks in a row since.
 func (d *demo) signsAgain(t *testing.T, ordinal, n int, before types.UID, proof int) {
 	t.Helper()
-	address, witness := d.address(t, ordinal), chain{d, workload.PodName(statefulSet, (ordinal+1)%n)}
+	address, witness := d.address(t, ordinal), d.chainAt(workload.PodName(statefulSet, (ordinal+1)%n))
 	var next int64 // height to look at
 	signed := 0
 	eventuallyEvery(t, 100*time.Millisecond, runLimit, "signatures of "+workload.PodName(statefulSet, ordinal), func(ctx context.Context) (bool, string) {
@@ -111,7 +112,7 @@ func (d *demo) signsAgain(t *testing.T, ordinal, n int, before types.UID, proof 
 		if err != nil || p.UID == before || !workload.Ready(p) {
 			return false, fmt.Sprint("no new pod that is ready: ", err)
 		}
-		head, err := witness.height(ctx)
+		head, err := witness.Height(ctx)
 		if err != nil {
 			return false, err.Error()
 		}
@@ -150,7 +151,7 @@ func (d *demo) benchUpgrades(t *testing.T) {
 	image, height = d.plannedRelease(t, "v2 v3")
 	d.patch(t, "statefulset/"+statefulSet, m{"spec": m{"updateStrategy": m{"type": "OnDelete", "rollingUpdate": nil}}})
 	eventuallyEvery(t, 100*time.Millisecond, runLimit, "the upgrade's height", func(ctx context.Context) (bool, string) {
-		h, err := d.chain().height(ctx)
+		h, err := d.chain().Height(ctx)
 		return err == nil && h == height, fmt.Sprintf("height %d (%v)", h, err)
 	})
 	d.kubectl(t, "set", "image", "statefulset/"+statefulSet, d.set(t).Spec.Template.Spec.Containers[0].Name+"="+image)
@@ -174,7 +175,7 @@ func (d *demo) plannedRelease(t *testing.T, upgrades string) (image string, heig
 func (d *demo) stood(t *testing.T, height int64) time.Duration {
 	t.Helper()
 	eventually(t, runLimit, "blocks after the upgrade", func(ctx context.Context) (bool, string) {
-		h, err := d.chain().height(ctx)
+		h, err := d.chain().Height(ctx)
 		return err == nil && h > height+10, fmt.Sprintf("height %d (%v)", h, err)
 	})
 	d.settledChain(t, 4)

@@ -172,7 +172,7 @@ func (d *demo) later(t *testing.T, blocks int64) {
 	t.Helper()
 	from := d.chain().heightNow(t)
 	eventuallyEvery(t, 100*time.Millisecond, runLimit, "blocks", func(ctx context.Context) (bool, string) {
-		h, err := d.chain().height(ctx)
+		h, err := d.chain().Height(ctx)
 		return err == nil && h >= from+blocks, fmt.Sprintf("block %d of %d (%v)", h, from+blocks, err)
 	})
 }

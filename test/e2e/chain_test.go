@@ -4,80 +4,32 @@ package e2e
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"sort"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/decred/dcrd/bech32"
 	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/test/chainview"
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
-// chain asks the demo's chain directly, without a line of Rollcall's own code:
-// through the API server's proxy to a genesis validator's pod.
-type chain struct {
-	d   *demo
-	pod string
-}
+// chain is the demo's chain as one node tells it. What takes a test fails it without an answer.
+type chain struct{ chainview.Node }
 
-func (d *demo) chain() chain { return chain{d, d.first} }
+func (d *demo) chain() chain { return d.chainAt(d.first) }
 
-// number is a number that CometBFT writes as text.
-type number int64
-
-func (n *number) UnmarshalJSON(b []byte) error {
-	s, err := strconv.Unquote(string(b))
-	if err != nil {
-		s = string(b)
-	}
-	v, err := strconv.ParseInt(s, 10, 64)
-	*n = number(v)
-	return err
-}
-
-func (c chain) get(ctx context.Context, port, path string, params map[string]string, into any) error {
-	ctx, cancel := context.WithTimeout(ctx, requestLimit)
-	defer cancel()
-	b, err := c.d.kube.CoreV1().Pods(namespace).ProxyGet("http", c.pod, port, path, params).DoRaw(ctx)
-	if err != nil {
-		return fmt.Errorf("ask %s for %s: %w: %.200s", c.pod, path, err, b)
-	}
-	return json.Unmarshal(b, into)
-}
-
-func (c chain) rpc(ctx context.Context, path string, params map[string]string, into any) error {
-	var r struct {
-		Result json.RawMessage
-		Error  json.RawMessage
-	}
-	if err := c.get(ctx, "26657", path, params, &r); err != nil {
-		return err
-	}
-	if r.Error != nil {
-		return fmt.Errorf("ask %s for %s: %s", c.pod, path, r.Error)
-	}
-	return json.Unmarshal(r.Result, into)
-}
-
-func (c chain) height(ctx context.Context) (int64, error) {
-	var s struct {
-		Info struct {
-			Height number `json:"latest_block_height"`
-		} `json:"sync_info"`
-	}
-	err := c.rpc(ctx, "status", nil, &s)
-	return int64(s.Info.Height), err
+func (d *demo) chainAt(pod string) chain {
+	return chain{chainview.InPod(d.kube.CoreV1().Pods(namespace), pod)}
 }
 
 func (c chain) heightNow(t *testing.T) int64 {
 	t.Helper()
-	h, err := c.height(request(t))
+	h, err := c.Height(request(t))
 	require.NoError(t, err)
 	return h
 }
@@ -85,128 +37,58 @@ func (c chain) heightNow(t *testing.T) int64 {
 // validators returns the powers in the consensus set at a height by address.
 func (c chain) validators(t *testing.T, height int64) map[string]int64 {
 	t.Helper()
-	var s struct {
-		Validators []struct {
-			Address string
-			Power   number `json:"voting_power"`
-		}
-	}
-	require.NoError(t, c.rpc(request(t), "validators", map[string]string{"height": strconv.FormatInt(height, 10), "per_page": "100"}, &s))
-	out := map[string]int64{}
-	for _, v := range s.Validators {
-		out[v.Address] = int64(v.Power)
-	}
-	return out
+	powers, err := c.Power(request(t), height)
+	require.NoError(t, err)
+	return powers
 }
 
 // signers returns who signed the block at a height.
 func (c chain) signers(t *testing.T, height int64) []string {
 	t.Helper()
-	var s struct {
-		Header struct {
-			Commit struct {
-				Signatures []struct {
-					Flag    int    `json:"block_id_flag"`
-					Address string `json:"validator_address"`
-				}
-			}
-		} `json:"signed_header"`
-	}
-	require.NoError(t, c.rpc(request(t), "commit", map[string]string{"height": strconv.FormatInt(height, 10)}, &s))
-	var out []string
-	for _, v := range s.Header.Commit.Signatures {
-		if v.Flag == 2 { // for the block; 1 is absent, 3 is for nil
-			out = append(out, v.Address)
-		}
-	}
-	return out
+	commit, err := c.Commit(request(t), height)
+	require.NoError(t, err)
+	return commit.Signers
 }
 
 // settledChain waits until n validators have signed the last ten blocks, so that
 // nobody counts as silent.
 func (d *demo) settledChain(t *testing.T, n int) {
 	t.Helper()
-	eventually(t, runLimit, "signatures of all", func(ctx context.Context) (bool, string) {
-		head, err := d.chain().height(ctx)
-		if err != nil {
-			return false, err.Error()
-		}
-		if head <= 10 {
-			return false, fmt.Sprintf("the chain is at block %d", head)
-		}
-		for h := head - 10; h < head; h++ {
-			if signed := len(d.chain().signers(t, h)); signed != n {
-				return false, fmt.Sprintf("%d of %d signed block %d", signed, n, h)
-			}
-		}
-		return true, ""
-	})
+	observe.Until(t, runLimit, lookEvery, "signatures of all", func(ctx context.Context) error { return d.chain().signedBy(ctx, n, 10) })
+}
+
+// signedBy returns an error unless n validators have signed each of the last blocks.
+func (c chain) signedBy(ctx context.Context, n int, blocks int64) error {
+	return c.Lately(ctx, blocks, func(k chainview.Commit) bool { return len(k.Signers) == n })
 }
 
 // waiting counts the transactions in the blocks after a height, and those that
 // wait for a block.
 func (c chain) waiting(ctx context.Context, after int64) (int64, error) {
 	var pool struct {
-		N number `json:"n_txs"`
+		N int64 `json:"n_txs,string"`
 	}
-	if err := c.rpc(ctx, "num_unconfirmed_txs", nil, &pool); err != nil {
+	if err := c.RPC(ctx, "num_unconfirmed_txs", nil, &pool); err != nil {
 		return 0, err
 	}
-	head, err := c.height(ctx)
+	head, err := c.Height(ctx)
 	if err != nil {
 		return 0, err
 	}
-	blocks, err := c.blocksOf(ctx, after+1, head)
-	n := int64(pool.N)
+	blocks, err := c.Blocks(ctx, after+1, head)
+	n := pool.N
 	for _, b := range blocks {
 		n += b.Txs
 	}
 	return n, err
 }
 
-// block is the head of one block.
-type block struct {
-	Height   int64
-	Time     time.Time
-	Txs      int64
-	Evidence bool // of a validator that signed twice
-}
-
 // blocks returns the blocks of the heights from to to, oldest first.
-func (c chain) blocks(t *testing.T, from, to int64) []block {
+func (c chain) blocks(t *testing.T, from, to int64) []chainview.Block {
 	t.Helper()
-	out, err := c.blocksOf(request(t), from, to)
+	out, err := c.Blocks(request(t), from, to)
 	require.NoError(t, err)
 	return out
-}
-
-func (c chain) blocksOf(ctx context.Context, from, to int64) (out []block, err error) {
-	const page = 20 // CometBFT's own limit
-	// The root of an empty list, by the rules of CometBFT's Merkle tree.
-	empty := fmt.Sprintf("%X", sha256.Sum256(nil))
-	for low := from; low <= to; low += page {
-		var s struct {
-			Metas []struct {
-				Header struct {
-					Height   number
-					Time     time.Time
-					Evidence string `json:"evidence_hash"`
-				}
-				Txs number `json:"num_txs"`
-			} `json:"block_metas"`
-		}
-		high := min(low+page-1, to)
-		if err := c.rpc(ctx, "blockchain", map[string]string{"minHeight": strconv.FormatInt(low, 10), "maxHeight": strconv.FormatInt(high, 10)}, &s); err != nil {
-			return nil, err
-		}
-		if len(s.Metas) != int(high-low+1) {
-			return nil, fmt.Errorf("%d blocks from %d to %d", len(s.Metas), low, high)
-		}
-		for _, m := range slices.Backward(s.Metas) { // newest first
-			out = append(out, block{int64(m.Header.Height), m.Header.Time, int64(m.Txs), m.Header.Evidence != empty})
-		}
-	}
-	return out, nil
 }
 
 // txs counts the transactions in the blocks after a height, up to now.
@@ -228,7 +110,7 @@ func (c chain) sequence(t *testing.T, operator string) string {
 	var s struct {
 		Account struct{ Sequence string }
 	}
-	require.NoError(t, c.get(request(t), "1317", "cosmos/auth/v1beta1/accounts/"+account, nil, &s))
+	require.NoError(t, c.REST(request(t), "cosmos/auth/v1beta1/accounts/"+account, &s))
 	return s.Account.Sequence
 }
 
@@ -270,7 +152,7 @@ func (d *demo) watchHeights(t *testing.T) *pulse {
 		tick := time.NewTicker(pulseEvery)
 		defer tick.Stop()
 		for ctx.Err() == nil {
-			h, err := d.chain().height(ctx)
+			h, err := d.chain().Height(ctx)
 			p.note(ctx, h, err)
 			select {
 			case <-ctx.Done():
@@ -301,7 +183,7 @@ func (p *pulse) stop() *pulse {
 }
 
 // longestPause is the longest time between two blocks by their own headers.
-func longestPause(blocks []block) (pause time.Duration) {
+func longestPause(blocks []chainview.Block) (pause time.Duration) {
 	for i := 1; i < len(blocks); i++ {
 		pause = max(pause, blocks[i].Time.Sub(blocks[i-1].Time))
 	}
@@ -311,7 +193,7 @@ func longestPause(blocks []block) (pause time.Duration) {
 // heightAt is the last of the blocks that was there at a moment: a block's
 // header bears the time at which the one before it was decided, so the chain may
 // be one block further, never less far.
-func heightAt(blocks []block, at time.Time) (int64, error) {
+func heightAt(blocks []chainview.Block, at time.Time) (int64, error) {
 	for _, b := range slices.Backward(blocks) {
 		if !b.Time.After(at) {
 			return b.Height, nil

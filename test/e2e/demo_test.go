@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sethvargo/go-retry"
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -25,6 +24,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 // The demo's names, from manifests/overlays/demo.
@@ -38,6 +38,7 @@ const (
 	requestLimit = 30 * time.Second // of one API request, on a busy machine
 	commandLimit = 6 * time.Minute  // of one command that waits for a run
 	runLimit     = 6 * time.Minute  // of one run, from submit to end
+	lookEvery    = 200 * time.Millisecond
 )
 
 var workflowResource = schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: "workflows"}
@@ -117,24 +118,17 @@ func (d *demo) kubectl(t *testing.T, args ...string) string {
 // missing; the last word is in the failure.
 func eventually(t *testing.T, limit time.Duration, what string, cond func(ctx context.Context) (done bool, missing string)) {
 	t.Helper()
-	eventuallyEvery(t, 200*time.Millisecond, limit, what, cond)
+	eventuallyEvery(t, lookEvery, limit, what, cond)
 }
 
 func eventuallyEvery(t *testing.T, every, limit time.Duration, what string, cond func(ctx context.Context) (done bool, missing string)) {
 	t.Helper()
-	var last string
-	b := retry.WithMaxDuration(limit, retry.NewConstant(every))
-	err := retry.Do(context.WithoutCancel(t.Context()), b, func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, requestLimit)
-		defer cancel()
-		done, missing := cond(ctx)
-		if done {
-			return nil
+	observe.Until(t, limit, every, what, func(ctx context.Context) error {
+		if done, missing := cond(ctx); !done {
+			return errors.New(missing)
 		}
-		last = missing
-		return retry.RetryableError(errors.New(missing))
+		return nil
 	})
-	require.NoError(t, err, "%s: not within %s: %s", what, limit, last)
 }
 
 func request(t *testing.T) context.Context {

@@ -525,13 +525,13 @@ func (d *demo) raceAHand(t *testing.T) string {
 // synced waits until a node has caught up, as fast as it can be asked.
 func (d *demo) synced(t *testing.T, ordinal int) {
 	t.Helper()
-	node := chain{d, fmt.Sprintf("%s-%d", statefulSet, ordinal)}
+	node := d.chainAt(fmt.Sprintf("%s-%d", statefulSet, ordinal))
 	eventuallyEvery(t, 100*time.Millisecond, convergeLimit, "sync", func(ctx context.Context) (bool, string) {
-		head, err := d.chain().height(ctx)
+		head, err := d.chain().Height(ctx)
 		if err != nil {
 			return false, err.Error()
 		}
-		h, err := node.height(ctx)
+		h, err := node.Height(ctx)
 		return err == nil && h > 0 && head-h <= 2, fmt.Sprintf("at %d of %d (%v)", h, head, err)
 	})
 }
@@ -542,7 +542,7 @@ func (d *demo) firstSignature(t *testing.T, ordinal int) time.Time {
 	t.Helper()
 	address, from := d.address(t, ordinal), d.chain().heightNow(t)
 	eventuallyEvery(t, 100*time.Millisecond, convergeLimit, "the first signature", func(ctx context.Context) (bool, string) {
-		head, err := d.chain().height(ctx)
+		head, err := d.chain().Height(ctx)
 		if err != nil {
 			return false, err.Error()
 		}

@@ -99,7 +99,7 @@ func (d *demo) requireSign(t *testing.T, n int) *v1alpha1.ValidatorNetwork {
 // helm runs a command of Helm, which is built from its module.
 func (d *demo) helm(t *testing.T, args ...string) (output string, code int) {
 	t.Helper()
-	path, err := gobuild.Build(t.Context(), gobuild.Target{Name: "helm", Dir: filepath.Join(d.root, "test", "helm"), Package: "helm.sh/helm/v4/cmd/helm"})
+	path, err := gobuild.Build(t.Context(), gobuild.Target{Name: "helm", Dir: "test/helm", Package: "helm.sh/helm/v4/cmd/helm"})
 	require.NoError(t, err)
 	return d.command(t, path, append([]string{"--namespace", namespace}, args...)...)
 }

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"slices"
@@ -15,6 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 func sortPods(pods []corev1.Pod) {
@@ -31,13 +32,13 @@ func sortPods(pods []corev1.Pod) {
 // end. It also notes when each pod was asked to go.
 type logKeeper struct {
 	mu      sync.Mutex
-	logs    map[string]*bytes.Buffer // by pod, its UID and container
-	stopped map[string]time.Time     // by pod name: the last deletion request
+	logs    map[string]*observe.Output // by pod, its UID and container
+	stopped map[string]time.Time       // by pod name: the last deletion request
 }
 
 func keepLogs(t *testing.T, d *demo) *logKeeper {
 	t.Helper()
-	k := &logKeeper{logs: map[string]*bytes.Buffer{}, stopped: map[string]time.Time{}}
+	k := &logKeeper{logs: map[string]*observe.Output{}, stopped: map[string]time.Time{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -79,7 +80,7 @@ func (k *logKeeper) see(ctx context.Context, d *demo, wg *sync.WaitGroup, p core
 		if k.logs[id] != nil || c.State.Waiting != nil {
 			continue
 		}
-		buffer := &bytes.Buffer{}
+		buffer := &observe.Output{}
 		k.logs[id] = buffer
 		wg.Go(func() {
 			r, err := d.kube.CoreV1().Pods(namespace).GetLogs(p.Name, &corev1.PodLogOptions{Container: c.Name, Follow: true}).Stream(ctx)
@@ -87,20 +88,9 @@ func (k *logKeeper) see(ctx context.Context, d *demo, wg *sync.WaitGroup, p core
 				return // gone already; the self-check of the search counts what was kept
 			}
 			defer r.Close()
-			_, _ = io.Copy(writer{k, buffer}, r)
+			_, _ = io.Copy(buffer, r)
 		})
 	}
-}
-
-type writer struct {
-	k *logKeeper
-	b *bytes.Buffer
-}
-
-func (w writer) Write(p []byte) (int, error) {
-	w.k.mu.Lock()
-	defer w.k.mu.Unlock()
-	return w.b.Write(p)
 }
 
 // all returns what was kept so far.

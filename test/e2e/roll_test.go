@@ -93,7 +93,7 @@ func (d *demo) silence(t *testing.T, ordinal int) int64 {
 	}
 	address := d.address(t, ordinal)
 	eventually(t, runLimit, "silence", func(ctx context.Context) (bool, string) {
-		head, err := d.chain().height(ctx)
+		head, err := d.chain().Height(ctx)
 		if err != nil || head < from+4 {
 			return false, fmt.Sprintf("height %d (%v)", head, err)
 		}

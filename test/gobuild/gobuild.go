@@ -59,7 +59,13 @@ func CacheDir() (string, error) {
 
 // Build returns the path of a program in the user's cache folder, built if need be: that
 // takes minutes with a cold Go build cache, seconds otherwise, and is told on standard error.
+// The target's Dir is relative to the checkout.
 func Build(ctx context.Context, t Target) (string, error) {
+	root, err := Checkout()
+	if err != nil {
+		return "", err
+	}
+	t.Dir = filepath.Join(root, t.Dir)
 	cache, err := CacheDir()
 	if err != nil {
 		return "", err

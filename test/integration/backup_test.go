@@ -29,7 +29,7 @@ type vault struct {
 func newVault(t *testing.T) *vault {
 	t.Helper()
 	w := newWorld(t, setup{})
-	w.apply(t, filepath.Join(root, "manifests", "components", "backup", "rbac.yaml"))
+	w.grant(t, "components/backup")
 	v := &vault{world: w, restorer: w.login(t, "rollcall-restore")}
 	// Some history to lose: a roster, a wish, an ended and a dead operation.
 	w.must(t, "acquire-lock", "first", map[string]string{"VALIDATORS": "4"})
@@ -192,7 +192,7 @@ func TestABackupThatDoesntFitChangesNothing(t *testing.T) {
 		require.Contains(t, e.message.Message, c.want, name)
 	}
 	other := newWorld(t, setup{chainID: "other-1"})
-	other.apply(t, filepath.Join(root, "manifests", "components", "backup", "rbac.yaml"))
+	other.grant(t, "components/backup")
 	o := &vault{world: other, restorer: other.login(t, "rollcall-restore")}
 	e := o.restore(t, save(t, text), "restore", nil)
 	require.Equal(t, 5, e.code, e.log)

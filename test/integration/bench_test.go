@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,12 +21,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
-	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/lock"
 	"github.com/rollcall-dev/rollcall/test/bench"
+	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
 // TestBench measures one after the other: nothing may share the processors.
@@ -207,10 +205,7 @@ func benchThousand(t *testing.T) {
 // demoPod is the pod of the demo's validators, which has the size of a real one.
 func demoPod(t *testing.T) *corev1.PodSpec {
 	t.Helper()
-	raw, err := os.ReadFile(filepath.Join(root, "manifests", "components", "demo", "statefulset.yaml"))
-	require.NoError(t, err)
-	var s appsv1.StatefulSet
-	require.NoError(t, yaml.Unmarshal(raw, &s))
+	s := kubetest.As[appsv1.StatefulSet](t, kubetest.ReadManifest(t, root, "manifests/components/demo/statefulset.yaml")[0])
 	pod := s.Spec.Template.Spec
 	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
 	return &pod
@@ -225,11 +220,7 @@ func (w *world) enroll(t *testing.T, c *crowd) {
 			Ordinal: int32(i), Address: m.address, Operator: m.operator, State: "Bonded", Signing: true, Power: crowdPower, JoinedHeight: 1,
 		})
 	}
-	o, err := runtime.DefaultUnstructuredConverter.ToUnstructured(n)
-	require.NoError(t, err)
-	u := &unstructured.Unstructured{Object: o}
-	u.SetGroupVersionKind(v1alpha1.NetworkKind)
-	_, err = w.networks().UpdateStatus(t.Context(), u, metav1.UpdateOptions{})
+	_, err := w.networks().UpdateStatus(t.Context(), kubetest.As[unstructured.Unstructured](t, n), metav1.UpdateOptions{})
 	require.NoError(t, err)
 }
 

@@ -62,7 +62,7 @@ func TestBoard(t *testing.T) {
 	w, n, g := onChain(t, localnet.Options{BlockTime: time.Second}, nil)
 	program, account := plugin(t), w.front(t, "rollcall", g.URL)
 	address, end := w.serveBoard(t, program, account, "0")
-	v := &visit{viewer.Start(t, root), t, address}
+	v := &visit{viewer.Start(t), t, address}
 
 	v.Open(address, 1600, false)
 	v.awaits(20, "No validator is recorded yet")
@@ -93,12 +93,7 @@ func TestBoard(t *testing.T) {
 	v.Until(20, fmt.Sprintf(`[...document.querySelectorAll("#rows tr")].some(r => r.textContent.includes("validator-3") &&
 		Math.max(...((r.querySelector(".heard").textContent.split("missed")[1] ?? "").match(/\d+/g) ?? [0])) > %d)`, before))
 	seen, missed := n.Height(0), before+1
-	for {
-		signers, err := n.Signers(t.Context(), 0, missed)
-		require.NoError(t, err)
-		if !signers[n.Node(3).ConsensusAddress] {
-			break
-		}
+	for n.Signed(t, n.Node(3).ConsensusAddress, missed) {
 		missed++
 	}
 	require.LessOrEqual(t, seen, missed+3, "block %d is the first that validator-3 didn't sign", missed)

@@ -11,7 +11,6 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -205,12 +204,8 @@ func TestStepsOnARealChain(t *testing.T) {
 		var stored plan.Plan
 		require.NoError(t, json.Unmarshal([]byte(net.Status.LastOperation.Plan), &stored))
 		require.Equal(t, [][]int{{4}}, [][]int{stored.Batches[0].Ordinals})
-		powers, err := n.Power(t.Context(), 0, net.Status.Roster[4].JoinedHeight)
-		require.NoError(t, err)
-		require.EqualValues(t, 100, powers[n.Node(4).ConsensusAddress], "it joined when the record says")
-		powers, err = n.Power(t.Context(), 0, net.Status.Roster[4].JoinedHeight-1)
-		require.NoError(t, err)
-		require.NotContains(t, powers, n.Node(4).ConsensusAddress)
+		require.EqualValues(t, 100, n.Power(t, net.Status.Roster[4].JoinedHeight)[n.Node(4).ConsensusAddress], "it joined when the record says")
+		require.NotContains(t, n.Power(t, net.Status.Roster[4].JoinedHeight-1), n.Node(4).ConsensusAddress)
 	})
 
 	t.Run("run again changes nothing", func(t *testing.T) {
@@ -252,9 +247,7 @@ func TestStepsOnARealChain(t *testing.T) {
 		p.awaitPod(t, 4, false)
 		// The pod is gone: the key must be out of the set by now.
 		height := n.Height(0)
-		powers, err := n.Power(t.Context(), 0, height)
-		require.NoError(t, err)
-		require.NotContains(t, powers, n.Node(4).ConsensusAddress)
+		require.NotContains(t, n.Power(t, height), n.Node(4).ConsensusAddress)
 		n.StopNode(4, syscall.SIGTERM)
 		e := p.wait(t)
 		require.Zero(t, e.code, e.log)
@@ -266,12 +259,8 @@ func TestStepsOnARealChain(t *testing.T) {
 		require.Equal(t, 4, w.replicas(t))
 		entry := net.Status.Roster[4]
 		require.Contains(t, []v1alpha1.BondState{"Unstaking", "Unstaked"}, entry.State)
-		powers, err = n.Power(t.Context(), 0, entry.LeftHeight-1)
-		require.NoError(t, err)
-		require.Contains(t, powers, n.Node(4).ConsensusAddress)
-		powers, err = n.Power(t.Context(), 0, entry.LeftHeight)
-		require.NoError(t, err)
-		require.NotContains(t, powers, n.Node(4).ConsensusAddress, "it left when the record says")
+		require.Contains(t, n.Power(t, entry.LeftHeight-1), n.Node(4).ConsensusAddress)
+		require.NotContains(t, n.Power(t, entry.LeftHeight), n.Node(4).ConsensusAddress, "it left when the record says")
 		require.Contains(t, e.log, "silent: validator 2 (Bonded)")
 		n.StartNode(2)
 		n.WaitSynced(2)
@@ -283,7 +272,7 @@ func TestStepsOnARealChain(t *testing.T) {
 
 // driftWithoutArgo lets reconcile run the repair's steps itself.
 func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
-	w.apply(t, filepath.Join(root, "manifests", "components", "cronjob", "rbac.yaml"))
+	w.grant(t, "components/cronjob")
 	account := w.login(t, "rollcall-reconcile")
 	env := map[string]string{"RUN_NAME": "reconcile"} // of no kind: a Job that isn't there would count as over
 	reconcile := func(uid string) ending { return w.startAs(t, account, "reconcile", uid, env).wait(t) }
@@ -354,9 +343,7 @@ func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	require.Contains(t, e.stdout, "validator-4")
 	require.Equal(t, "repaired", e.message.Outputs["outcome"])
 	require.Equal(t, sent+2, g.sent.Load())
-	powers, err := n.Power(t.Context(), 0, n.Height(0))
-	require.NoError(t, err)
-	require.NotContains(t, powers, n.Node(4).ConsensusAddress)
+	require.NotContains(t, n.Power(t, n.Height(0)), n.Node(4).ConsensusAddress)
 	require.EqualValues(t, 4, w.network(t).Spec.Validators)
 	w.requireFreeLock(t)
 }

@@ -149,11 +149,6 @@ func scaleDaemon(t *testing.T, d daemons.Daemon, o localnet.Options, row *outcom
 	})
 	w.limit += 15 * o.BlockTime
 	awaitAllAlive(n)
-	power := func() map[string]int64 {
-		powers, err := n.Power(t.Context(), 0, n.Height(0))
-		require.NoError(t, err)
-		return powers
-	}
 
 	began := time.Now()
 	row.up = failedScale
@@ -164,7 +159,7 @@ func scaleDaemon(t *testing.T, d daemons.Daemon, o localnet.Options, row *outcom
 	e := p.wait(t)
 	require.Zero(t, e.code, e.log)
 	require.EqualValues(t, 1, g.sent.Load(), "one transaction")
-	require.Contains(t, power(), n.Node(4).ConsensusAddress)
+	require.Contains(t, n.Power(t, n.Height(0)), n.Node(4).ConsensusAddress)
 	require.EqualValues(t, 5, w.network(t).Status.Signing)
 	row.up = time.Since(began).Round(time.Second).String()
 
@@ -172,7 +167,7 @@ func scaleDaemon(t *testing.T, d daemons.Daemon, o localnet.Options, row *outcom
 	row.down = failedScale
 	p = w.start(t, "run", "down", map[string]string{"OPERATION": "scale-down", "VALIDATORS": "4"})
 	p.awaitPod(t, 4, false)
-	require.NotContains(t, power(), n.Node(4).ConsensusAddress, "out of the set before its pod goes")
+	require.NotContains(t, n.Power(t, n.Height(0)), n.Node(4).ConsensusAddress, "out of the set before its pod goes")
 	n.StopNode(4, syscall.SIGTERM)
 	e = p.wait(t)
 	require.Zero(t, e.code, e.log)

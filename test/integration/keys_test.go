@@ -7,11 +7,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -141,7 +139,7 @@ func runPodAs(t *testing.T, w *world, n *localnet.Network, validator, ordinal in
 				ready = false
 				n.StartNode(ordinal)
 			}
-			if own, err := n.Status(ctx, ordinal); !ready && err == nil && own.Height > 0 && !own.CatchingUp {
+			if own, err := n.View(ordinal).Status(ctx); !ready && err == nil && own.Height > 0 && !own.CatchingUp {
 				_, err = pods.Patch(ctx, name, types.StrategicMergePatchType, []byte(`{"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}}`), metav1.PatchOptions{}, "status")
 				ready = err == nil
 			}
@@ -181,35 +179,13 @@ func (p *process) kill(t *testing.T) {
 // is late now and then, and nothing is begun while that is so.
 func awaitSignatures(t *testing.T, n *localnet.Network, ordinals ...int) {
 	t.Helper()
-	awaitSigned(n, 10, ordinals...)
+	n.WaitSigned(10, ordinals...)
 }
 
 // awaitAllAlive waits until a plan counts none of a new chain's validators as silent: one whose
 // node was the last to start has missed the first blocks.
 func awaitAllAlive(n *localnet.Network) {
-	n.WaitHeight(0, 2)
-	awaitSigned(n, 3, 0, 1, 2, 3)
-}
-
-func awaitSigned(n *localnet.Network, blocks int64, ordinals ...int) {
-	n.Eventually("validators sign", func(ctx context.Context) error {
-		head, err := n.Status(ctx, ordinals[0])
-		if err != nil {
-			return err
-		}
-		for h := max(1, head.Height-blocks); h < head.Height; h++ {
-			signers, err := n.Signers(ctx, ordinals[0], h)
-			if err != nil {
-				return err
-			}
-			for _, i := range ordinals {
-				if !signers[n.Node(i).ConsensusAddress] {
-					return fmt.Errorf("validator %d didn't sign block %d", i, h)
-				}
-			}
-		}
-		return nil
-	})
+	n.WaitSigned(3, 0, 1, 2, 3)
 }
 
 // requireNoDoubleSignature reads every block of the chain for evidence of two votes by one
@@ -217,19 +193,12 @@ func awaitSigned(n *localnet.Network, blocks int64, ordinals ...int) {
 func requireNoDoubleSignature(t *testing.T, n *localnet.Network, address string) (silence int) {
 	t.Helper()
 	run, joined := 0, false
-	for h := int64(1); h < n.Height(0); h++ {
-		var res struct {
-			Block struct {
-				Evidence struct {
-					Evidence []json.RawMessage `json:"evidence"`
-				} `json:"evidence"`
-			} `json:"block"`
-		}
-		require.NoError(t, n.Call(t.Context(), 0, "block", url.Values{"height": {strconv.FormatInt(h, 10)}}, &res))
-		require.Empty(t, res.Block.Evidence.Evidence, "block %d", h)
-		signers, err := n.Signers(t.Context(), 0, h)
-		require.NoError(t, err)
-		if run++; signers[address] {
+	blocks, err := n.View(0).Blocks(t.Context(), 1, n.Height(0)-1)
+	require.NoError(t, err)
+	for _, b := range blocks {
+		require.False(t, b.Evidence, "block %d", b.Height)
+		run++
+		if n.Signed(t, address, b.Height) {
 			run, joined = 0, true
 		}
 		if joined {
@@ -343,9 +312,7 @@ func TestRemoteSigners(t *testing.T) {
 		w.killAfter(t, "down", down, "unstake", "verify-consensus", "scale", "wait-ready", "save-state")
 		w.must(t, "run", "down", down)
 		require.EqualValues(t, 2, g.sent.Load(), "one withdrawal")
-		powers, err := n.Power(t.Context(), 0, n.Height(0))
-		require.NoError(t, err)
-		require.NotContains(t, powers, n.Node(4).ConsensusAddress)
+		require.NotContains(t, n.Power(t, n.Height(0)), n.Node(4).ConsensusAddress)
 		require.Equal(t, 4, w.replicas(t))
 		requireNoDoubleSignature(t, n, n.Node(4).ConsensusAddress)
 	})

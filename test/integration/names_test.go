@@ -5,7 +5,6 @@ package integration
 import (
 	"encoding/json"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -29,22 +28,14 @@ var people = []string{"alice", "bob", "carol", "dave", "erin", "frank", "grace"}
 // createNode makes a validator's workload, as a chart would.
 func (w *world) createNode(t *testing.T, name string) {
 	t.Helper()
-	one, labels := int32(1), map[string]string{"app": name}
-	_, err := w.Admin().AppsV1().StatefulSets(w.NS).Create(t.Context(), &appsv1.StatefulSet{
-		ObjectMeta: metav1.ObjectMeta{Name: name + "-node"},
-		Spec: appsv1.StatefulSetSpec{
-			Replicas: &one, Selector: &metav1.LabelSelector{MatchLabels: labels},
-			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{
-				SchedulerName: "nobody", Containers: []corev1.Container{{Name: "node", Image: "none"}},
-				Volumes: []corev1.Volume{{Name: "keys", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name + "-keys"}}}},
-			}},
-			VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}, Spec: corev1.PersistentVolumeClaimSpec{
-				AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-				Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
-			}}},
-		},
-	}, metav1.CreateOptions{})
-	require.NoError(t, err)
+	w.CreateStatefulSet(t, name+"-node", 1, map[string]string{"app": name}, func(set *appsv1.StatefulSetSpec) {
+		set.Template.Spec.SchedulerName = "nobody"
+		set.Template.Spec.Volumes = []corev1.Volume{{Name: "keys", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name + "-keys"}}}}
+		set.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}, Spec: corev1.PersistentVolumeClaimSpec{
+			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+			Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
+		}}}
+	})
 }
 
 // readSecrets lets Rollcall read the keys of validators with names, and restart them, as
@@ -83,9 +74,7 @@ func smallestSet(t *testing.T, n *localnet.Network, from, to int64) int {
 	t.Helper()
 	smallest := n.Size()
 	for h := from; h <= to; h++ {
-		powers, err := n.Power(t.Context(), 0, h)
-		require.NoError(t, err)
-		smallest = min(smallest, len(powers))
+		smallest = min(smallest, len(n.Power(t, h)))
 	}
 	return smallest
 }
@@ -101,9 +90,7 @@ func TestValidatorsByName(t *testing.T) {
 	}})
 	n.WaitHeight(0, 12)
 	signs := func(o int) bool {
-		powers, err := n.Power(t.Context(), 0, n.Height(0))
-		require.NoError(t, err)
-		return powers[n.Node(o).ConsensusAddress] > 0
+		return n.Power(t, n.Height(0))[n.Node(o).ConsensusAddress] > 0
 	}
 
 	t.Run("what can't be is refused, and nothing is sent", func(t *testing.T) {
@@ -158,7 +145,7 @@ func TestValidatorsByName(t *testing.T) {
 		require.Equal(t, []string{"bob"}, net.Spec.Retired)
 		require.EqualValues(t, 4, net.Spec.Wanted)
 		require.EqualValues(t, 4, net.Status.Signing)
-		require.EqualValues(t, 1, w.nodeReplicas(t, "bob"), "its owner's business")
+		require.EqualValues(t, 1, *w.StatefulSet(t, "bob-node").Spec.Replicas, "its owner's business")
 		again := w.must(t, "run", "remove again", map[string]string{"OPERATION": "remove", "NAMES": "bob"})
 		require.EqualValues(t, 4, w.network(t).Spec.Wanted, again.log)
 		require.EqualValues(t, 2, g.sent.Load())
@@ -190,7 +177,7 @@ func TestValidatorsByName(t *testing.T) {
 	})
 
 	t.Run("with a template Rollcall makes, starts and stops the workloads", func(t *testing.T) {
-		w.apply(t, filepath.Join(root, "manifests", "components", "own-workloads", "rbac.yaml"))
+		w.grant(t, "components/own-workloads")
 		w.patchNetwork(t, `{"spec":{"workload":{"template":"alice-node","names":["alice","bob","carol","dave","erin","frank","grace"]}}}`)
 		p := w.start(t, "run", "copy", map[string]string{"VALIDATORS": "5"})
 		w.podReady(t, "grace-node-0")
@@ -198,15 +185,14 @@ func TestValidatorsByName(t *testing.T) {
 		e := p.wait(t)
 		require.Zero(t, e.code, e.log)
 		require.True(t, signs(6))
-		s, err := w.Admin().AppsV1().StatefulSets(w.NS).Get(t.Context(), "grace-node", metav1.GetOptions{})
-		require.NoError(t, err)
+		s := w.StatefulSet(t, "grace-node")
 		require.Equal(t, "grace", s.Spec.Template.Labels[workload.ValidatorLabel])
 		require.Equal(t, "grace-keys", s.Spec.Template.Spec.Volumes[0].Secret.SecretName)
-		require.EqualValues(t, 1, w.nodeReplicas(t, "carol"), "a scale-up stops no pod")
+		require.EqualValues(t, 1, *w.StatefulSet(t, "carol-node").Spec.Replicas, "a scale-up stops no pod")
 		w.must(t, "run", "down", map[string]string{"OPERATION": "scale-down", "VALIDATORS": "4"})
 		require.False(t, signs(6))
-		require.Zero(t, w.nodeReplicas(t, "grace"))
-		require.Zero(t, w.nodeReplicas(t, "carol"), "who was taken out before is stopped, too")
+		require.Zero(t, *w.StatefulSet(t, "grace-node").Spec.Replicas)
+		require.Zero(t, *w.StatefulSet(t, "carol-node").Spec.Replicas, "who was taken out before is stopped, too")
 	})
 }
 
@@ -214,11 +200,4 @@ func (w *world) scaleNode(t *testing.T, name string, replicas int) {
 	t.Helper()
 	_, err := w.Admin().AppsV1().StatefulSets(w.NS).Patch(t.Context(), name+"-node", types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, replicas), metav1.PatchOptions{})
 	require.NoError(t, err)
-}
-
-func (w *world) nodeReplicas(t *testing.T, name string) int32 {
-	t.Helper()
-	s, err := w.Admin().AppsV1().StatefulSets(w.NS).Get(t.Context(), name+"-node", metav1.GetOptions{})
-	require.NoError(t, err)
-	return *s.Spec.Replicas
 }

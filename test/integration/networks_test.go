@@ -4,7 +4,6 @@ package integration
 
 import (
 	"fmt"
-	"path/filepath"
 	"strconv"
 	"testing"
 
@@ -126,16 +125,14 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 		west.setEntry(t, 2, keyEntry, nil)
 
 		west.must(t, "run", "up", map[string]string{"VALIDATORS": "4"})
-		west.apply(t, filepath.Join(root, "manifests", "components", "cronjob", "rbac.yaml"))
+		west.grant(t, "components/cronjob")
 		e = west.startAs(t, west.login(t, "rollcall-reconcile"), "reconcile", "drift", map[string]string{"RUN_NAME": "reconcile"}).wait(t)
 		require.Zero(t, e.code, e.log)
 		require.Contains(t, e.message.Message, "no drift: 4 validators are as wanted")
 		west.must(t, "run", "removed", map[string]string{"OPERATION": "remove", "NAMES": "validator-2"})
 		require.EqualValues(t, "Elsewhere", state(west, 2))
 		require.Zero(t, g.sent.Load(), "nobody was staked, unstaked or unjailed")
-		powers, err := n.Power(t.Context(), 0, n.Height(0))
-		require.NoError(t, err)
-		require.Contains(t, powers, address)
+		require.Contains(t, n.Power(t, n.Height(0)), address)
 		height, err := strconv.ParseInt(floor, 10, 64)
 		require.NoError(t, err)
 		require.Greater(t, n.Height(0), height)

@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
@@ -23,14 +22,15 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/rollcall-dev/rollcall/test/gobuild"
 )
 
 // plugin builds kubectl rollcall.
 func plugin(t *testing.T) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "kubectl-rollcall")
-	out, err := exec.CommandContext(t.Context(), "go", "build", "-C", root, "-o", path, "./cmd/kubectl-rollcall").CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	path, err := gobuild.Build(t.Context(), gobuild.Own("cmd/kubectl-rollcall"))
+	require.NoError(t, err)
 	return path
 }
 

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -285,7 +284,7 @@ func TestRoll(t *testing.T) {
 	})
 
 	t.Run("node drains wait while a run is at work", func(t *testing.T) {
-		w.apply(t, filepath.Join(root, "manifests", "components", "drain-guard", "rbac.yaml"))
+		w.grant(t, "components/drain-guard")
 		budgets := w.Admin().PolicyV1().PodDisruptionBudgets(w.NS)
 		own, err := budgets.Create(t.Context(), &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "validator"}, Spec: policyv1.PodDisruptionBudgetSpec{
 			MinAvailable: ptr.To(intstr.FromInt32(3)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "validator"}},
@@ -320,7 +319,7 @@ func TestRoll(t *testing.T) {
 func (w *world) reconciler(t *testing.T) func(env map[string]string) ending {
 	t.Helper()
 	if _, err := w.Admin().CoreV1().ServiceAccounts(w.NS).Get(t.Context(), "rollcall-reconcile", metav1.GetOptions{}); err != nil {
-		w.apply(t, filepath.Join(root, "manifests", "components", "cronjob", "rbac.yaml"))
+		w.grant(t, "components/cronjob")
 	}
 	account, looks := w.login(t, "rollcall-reconcile"), 0
 	return func(env map[string]string) ending {

@@ -5,7 +5,6 @@ package integration
 import (
 	"encoding/json"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -92,7 +91,7 @@ func TestARunThatIsTriedAgainIsNoOtherRun(t *testing.T) {
 func TestAWatcherThatCantWorkEndsInsteadOfLeading(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, setup{})
-	w.apply(t, filepath.Join(root, "manifests", "components", "watcher", "rbac.yaml"))
+	w.grant(t, "components/watcher")
 	require.NoError(t, w.Admin().AppsV1().StatefulSets(w.NS).Delete(t.Context(), "validator", metav1.DeleteOptions{}))
 	e := w.startAs(t, w.login(t, "rollcall-watch"), "watch", "a", map[string]string{"LEASE": "rollcall-watch", "LISTEN": "127.0.0.1:0"}).wait(t)
 	require.Equal(t, 2, e.code, e.log)

@@ -3,20 +3,17 @@
 package integration
 
 import (
-	"bytes"
 	"context"
 	"crypto/ed25519"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -27,9 +24,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
@@ -39,6 +34,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 // stepVariable makes the test binary the step that it names.
@@ -98,7 +94,7 @@ type setup struct {
 func newWorld(t *testing.T, s setup) *world {
 	t.Helper()
 	w := &world{Site: kubetest.NewSite(t), limit: stepLimit, names: s.names}
-	w.apply(t, filepath.Join(root, "manifests", "base", "rbac.yaml"))
+	w.grant(t, "base")
 	w.kubeconfig = w.login(t, "rollcall")
 	if s.rpc == "" {
 		s.rpc = "http://127.0.0.1:1/{ordinal}" // nobody listens there
@@ -129,13 +125,7 @@ func newWorld(t *testing.T, s setup) *world {
 	if s.network != nil {
 		s.network(spec)
 	}
-	_, err := w.networks().Create(t.Context(), &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "rollcall.dev/v1alpha1", "kind": "ValidatorNetwork", "metadata": map[string]any{"name": "demo"}, "spec": spec,
-	}}, metav1.CreateOptions{})
-	require.NoError(t, err)
-	if s.pod == nil {
-		s.pod = &corev1.PodSpec{Containers: []corev1.Container{{Name: "node", Image: "none"}}}
-	}
+	w.CreateNetwork(t, "demo", spec)
 	if s.names != nil {
 		w.readSecrets(t, s.names)
 		for _, name := range s.names[:s.replicas] {
@@ -143,40 +133,26 @@ func newWorld(t *testing.T, s setup) *world {
 		}
 		return w
 	}
-	w.createStatefulSet(t, s.replicas, *s.pod)
+	w.CreateStatefulSet(t, "validator", s.replicas, map[string]string{"app": "validator"}, func(set *appsv1.StatefulSetSpec) {
+		if s.pod != nil {
+			set.Template.Spec = *s.pod
+		}
+		set.PodManagementPolicy, set.Template.Spec.SchedulerName = appsv1.ParallelPodManagement, "nobody" // and no kubelet
+	})
 	return w
 }
 
 func (w *world) networks() dynamic.ResourceInterface { return w.Objects(v1alpha1.NetworkResource) }
 
-// apply creates the objects of a manifest in the namespace.
-func (w *world) apply(t *testing.T, path string) {
+// grant creates the accounts and rights of a folder of manifests.
+func (w *world) grant(t *testing.T, folder string) {
 	t.Helper()
-	raw, err := os.ReadFile(path)
-	require.NoError(t, err)
-	resources := map[string]string{"ServiceAccount": "serviceaccounts", "Role": "roles", "RoleBinding": "rolebindings"}
-	d := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(raw), 4096)
-	for {
-		var o unstructured.Unstructured
-		err := d.Decode(&o.Object)
-		if errors.Is(err, io.EOF) {
-			return
+	for _, o := range kubetest.ReadManifest(t, root, "manifests", folder, "rbac.yaml") {
+		subjects, _ := o.Object["subjects"].([]any)
+		for _, s := range subjects {
+			s.(map[string]any)["namespace"] = w.NS // kustomize would set it
 		}
-		require.NoError(t, err)
-		if len(o.Object) == 0 {
-			continue
-		}
-		require.Contains(t, resources, o.GetKind(), path)
-		if o.GetKind() == "RoleBinding" { // kustomize would set it
-			subjects, _, err := unstructured.NestedSlice(o.Object, "subjects")
-			require.NoError(t, err)
-			for _, s := range subjects {
-				s.(map[string]any)["namespace"] = w.NS
-			}
-			require.NoError(t, unstructured.SetNestedSlice(o.Object, subjects, "subjects"))
-		}
-		_, err = w.Objects(o.GroupVersionKind().GroupVersion().WithResource(resources[o.GetKind()])).Create(t.Context(), &o, metav1.CreateOptions{})
-		require.NoError(t, err)
+		w.Create(t, o)
 	}
 }
 
@@ -212,24 +188,6 @@ func (w *world) createSecret(t *testing.T, name string, data map[string][]byte) 
 	if json.Unmarshal(data["priv_validator_key.json"], &file) == nil && file.Private.Value != "" {
 		w.secrets = append(w.secrets, file.Private.Value[:32])
 	}
-}
-
-// createStatefulSet makes pods that no scheduler and no kubelet cares about.
-func (w *world) createStatefulSet(t *testing.T, replicas int32, pod corev1.PodSpec) {
-	t.Helper()
-	labels := map[string]string{"app": "validator"}
-	pod.SchedulerName = "nobody"
-	_, err := w.Admin().AppsV1().StatefulSets(w.NS).Create(t.Context(), &appsv1.StatefulSet{
-		ObjectMeta: metav1.ObjectMeta{Name: "validator"},
-		Spec: appsv1.StatefulSetSpec{
-			Replicas: &replicas, Selector: &metav1.LabelSelector{MatchLabels: labels}, PodManagementPolicy: appsv1.ParallelPodManagement,
-			Template: corev1.PodTemplateSpec{
-				ObjectMeta: metav1.ObjectMeta{Labels: labels},
-				Spec:       pod,
-			},
-		},
-	}, metav1.CreateOptions{})
-	require.NoError(t, err)
 }
 
 // newKeys makes up a validator's Secret.
@@ -269,27 +227,9 @@ type process struct {
 	done chan struct{}
 	end  error // once done
 	dir  string
-	out  said
-	err  said
+	out  observe.Output
+	err  observe.Output
 	left map[string]string // files that it has written, once done
-}
-
-// said is what a process has written, readable while it runs.
-type said struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (s *said) Write(b []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.Write(b)
-}
-
-func (s *said) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.String()
 }
 
 // start starts a step of the run with the UID.
@@ -367,11 +307,7 @@ func (w *world) must(t *testing.T, name, uid string, env map[string]string) endi
 
 func (w *world) network(t *testing.T) *v1alpha1.ValidatorNetwork {
 	t.Helper()
-	u, err := w.networks().Get(t.Context(), "demo", metav1.GetOptions{})
-	require.NoError(t, err)
-	n := &v1alpha1.ValidatorNetwork{}
-	require.NoError(t, runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, n))
-	return n
+	return kubetest.Get[v1alpha1.ValidatorNetwork](t, w.networks(), "demo")
 }
 
 func (w *world) patchNetwork(t *testing.T, patch string) {
@@ -404,9 +340,7 @@ func (w *world) requireFreeLock(t *testing.T) {
 
 func (w *world) replicas(t *testing.T) int {
 	t.Helper()
-	s, err := w.Admin().AppsV1().StatefulSets(w.NS).Get(t.Context(), "validator", metav1.GetOptions{})
-	require.NoError(t, err)
-	return int(*s.Spec.Replicas)
+	return int(*w.StatefulSet(t, "validator").Spec.Replicas)
 }
 
 // scaleByHand sets the replicas as a person does.

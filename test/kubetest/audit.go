@@ -1,7 +1,6 @@
 package kubetest
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -13,7 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"k8s.io/client-go/kubernetes"
+
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 // AuditEvent is a request that the API server answered: the part of
@@ -67,10 +67,7 @@ const flushLimit = 10 * time.Second
 // tell yours by rest.Config's UserAgent, by user, or by namespace.
 func (cp *ControlPlane) Requests(t testing.TB, since time.Time, keep func(AuditEvent) bool) []AuditEvent {
 	t.Helper()
-	require.NoError(t, cp.flushAudit(), "wait for the audit log (is the API server running?)")
-	raw, err := os.ReadFile(cp.AuditLog())
-	require.NoError(t, err, "read audit log")
-	events, err := ParseAudit(raw)
+	events, err := ParseAudit(cp.flushedAudit(t))
 	require.NoError(t, err)
 	var kept []AuditEvent
 	for _, e := range events {
@@ -86,18 +83,11 @@ func (cp *ControlPlane) Requests(t testing.TB, since time.Time, keep func(AuditE
 // ParseAudit reads an audit log's lines, one event per request. A line that is
 // still being written, the last, is left out.
 func ParseAudit(raw []byte) ([]AuditEvent, error) {
-	if end := bytes.LastIndexByte(raw, '\n'); end >= 0 {
-		raw = raw[:end]
-	} else {
-		raw = nil
-	}
 	var events []AuditEvent
 	seen := map[string]bool{}
-	s := bufio.NewScanner(bytes.NewReader(raw))
-	s.Buffer(nil, len(raw)+1)
-	for s.Scan() {
+	for line := range bytes.Lines(raw[:bytes.LastIndexByte(raw, '\n')+1]) {
 		var e AuditEvent
-		if err := json.Unmarshal(s.Bytes(), &e); err != nil {
+		if err := json.Unmarshal(line, &e); err != nil {
 			return nil, fmt.Errorf("parse audit log: %w", err)
 		}
 		if seen[e.AuditID] { // a later stage of a long request
@@ -109,29 +99,20 @@ func ParseAudit(raw []byte) ([]AuditEvent, error) {
 	return events, nil
 }
 
-// flushAudit makes a request of its own and waits until the log has it: the
-// server logs a request after it has answered it.
-func (cp *ControlPlane) flushAudit() error {
-	ctx, cancel := context.WithTimeout(context.Background(), flushLimit)
-	defer cancel()
+// flushedAudit makes a request of its own, and returns the log once it has that: the server logs
+// a request after it has answered it.
+func (cp *ControlPlane) flushedAudit(t testing.TB) (raw []byte) {
+	t.Helper()
 	mark := fmt.Sprintf("kubetest-mark=%016x", rand.Uint64())
-	config := cp.Config()
-	config.UserAgent = "kubetest"
-	client, err := kubernetes.NewForConfig(config)
-	if err != nil {
-		return err
-	}
-	if err := client.RESTClient().Get().RequestURI("/version?" + mark).Do(ctx).Error(); err != nil {
-		return fmt.Errorf("ask API server: %w", err)
-	}
-	return poll(ctx, func(context.Context) error {
-		raw, err := os.ReadFile(cp.AuditLog())
-		if err != nil {
+	client := Site{ControlPlane: cp}.Clients(t, "kubetest").Kube.Discovery().RESTClient()
+	observe.Until(t, flushLimit, pollEvery, "the audit log", func(ctx context.Context) (err error) {
+		if err := client.Get().RequestURI("/version?" + mark).Do(ctx).Error(); err != nil {
 			return err
 		}
-		if !bytes.Contains(raw, []byte(mark)) {
-			return errors.New("the audit log lags behind")
+		if raw, err = os.ReadFile(cp.AuditLog()); err == nil && !bytes.Contains(raw, []byte(mark)) {
+			return errors.New("it lags behind")
 		}
-		return nil
+		return err
 	})
+	return raw
 }

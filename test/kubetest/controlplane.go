@@ -3,9 +3,7 @@ package kubetest
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,16 +13,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sethvargo/go-retry"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 const (
@@ -53,7 +50,7 @@ func (cp *ControlPlane) AuditLog() string { return filepath.Join(cp.state, "audi
 // for none), which is deleted when the test ends.
 func (cp *ControlPlane) NewNamespace(t testing.TB, labels map[string]string) string {
 	t.Helper()
-	client := kubernetes.NewForConfigOrDie(cp.Config())
+	client := cp.Admin()
 	ctx, cancel := context.WithTimeout(context.Background(), requestLimit)
 	defer cancel()
 	ns, err := client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{
@@ -88,91 +85,35 @@ func (cp *ControlPlane) ApplyCRDs(t testing.TB, dir string) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestLimit)
 	defer cancel()
 	client := dynamic.NewForConfigOrDie(cp.Config()).Resource(crds)
-	var names []string
+	var defined []*unstructured.Unstructured
 	for _, f := range files {
-		objects, err := readObjects(f)
-		require.NoError(t, err, "read %s", f)
-		for i := range objects {
-			o := &objects[i]
+		for _, o := range ReadManifest(t, f) {
 			if o.GetKind() == "Kustomization" {
 				continue
 			}
 			require.Equal(t, "CustomResourceDefinition", o.GetKind(), "kind in %s", f)
 			_, err := client.Apply(ctx, o.GetName(), o, metav1.ApplyOptions{FieldManager: "kubetest", Force: true})
 			require.NoError(t, err, "apply %s", f)
-			names = append(names, o.GetName())
+			defined = append(defined, o)
 		}
 	}
-	require.NotEmpty(t, names, "CustomResourceDefinitions in %s", dir)
-	for _, n := range names {
-		require.NoError(t, cp.awaitServed(ctx, client, n))
+	require.NotEmpty(t, defined, "CustomResourceDefinitions in %s", dir)
+	for _, crd := range defined {
+		cp.awaitServed(t, crd)
 	}
 	cp.applied = append(cp.applied, dir)
 }
 
-// awaitServed waits until a definition is established and its resource can be
-// listed; between the two lies a moment in which it is not found.
-func (cp *ControlPlane) awaitServed(ctx context.Context, client dynamic.ResourceInterface, name string) error {
-	err := poll(ctx, func(ctx context.Context) error {
-		o, err := client.Get(ctx, name, metav1.GetOptions{})
-		if err != nil {
-			return err
-		}
-		gvr, err := servedResource(o)
-		if err != nil {
-			return err
-		}
-		_, err = dynamic.NewForConfigOrDie(cp.Config()).Resource(gvr).List(ctx, metav1.ListOptions{Limit: 1})
+// awaitServed waits until a definition's resource can be listed in its first version, which is a
+// moment after the definition is established.
+func (cp *ControlPlane) awaitServed(t testing.TB, crd *unstructured.Unstructured) {
+	t.Helper()
+	spec := As[struct{ Versions []struct{ Name string } }](t, crd.Object["spec"])
+	objects := Site{ControlPlane: cp}.Objects(schema.ParseGroupResource(crd.GetName()).WithVersion(spec.Versions[0].Name))
+	observe.Until(t, requestLimit, pollEvery, crd.GetName(), func(ctx context.Context) error {
+		_, err := objects.List(ctx, metav1.ListOptions{Limit: 1})
 		return err
 	})
-	if err != nil {
-		return fmt.Errorf("wait for %s to be served: %w", name, err)
-	}
-	return nil
-}
-
-// servedResource is the definition's resource in its first served version.
-func servedResource(crd *unstructured.Unstructured) (schema.GroupVersionResource, error) {
-	group, _, err := unstructured.NestedString(crd.Object, "spec", "group")
-	if err != nil {
-		return schema.GroupVersionResource{}, err
-	}
-	plural, _, err := unstructured.NestedString(crd.Object, "spec", "names", "plural")
-	if err != nil {
-		return schema.GroupVersionResource{}, err
-	}
-	versions, _, err := unstructured.NestedSlice(crd.Object, "spec", "versions")
-	if err != nil {
-		return schema.GroupVersionResource{}, err
-	}
-	for _, v := range versions {
-		if m, ok := v.(map[string]any); ok && m["served"] == true {
-			return schema.GroupVersionResource{Group: group, Version: fmt.Sprint(m["name"]), Resource: plural}, nil
-		}
-	}
-	return schema.GroupVersionResource{}, errors.New("no served version")
-}
-
-func readObjects(path string) ([]unstructured.Unstructured, error) {
-	raw, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	var all []unstructured.Unstructured
-	d := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(raw), 4096)
-	for {
-		var o unstructured.Unstructured
-		err := d.Decode(&o.Object)
-		if errors.Is(err, io.EOF) {
-			return all, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		if len(o.Object) > 0 { // an empty document
-			all = append(all, o)
-		}
-	}
 }
 
 // StopServer stops the API server's process (SIGTERM); connections are refused
@@ -204,10 +145,8 @@ func (cp *ControlPlane) PauseServer(t testing.TB) {
 	cp.act(t, "freeze", apiServer)
 	t.Cleanup(func() { cp.act(t, "thaw", apiServer) })
 	// The signal is sent, but each thread stops in its own time.
-	ctx, cancel := context.WithTimeout(t.Context(), actionLimit)
-	defer cancel()
 	pid := cp.ServerPID(t)
-	require.NoError(t, poll(ctx, func(context.Context) error { return stopped(pid) }))
+	observe.Until(t, actionLimit, pollEvery, "a frozen server", func(context.Context) error { return stopped(pid) })
 }
 
 // stopped returns an error while a thread of the process still runs.
@@ -251,23 +190,4 @@ func (cp *ControlPlane) act(t testing.TB, args ...string) string {
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	require.NoError(t, cmd.Run(), "cluster %s: %s", strings.Join(args, " "), &stderr)
 	return stdout.String()
-}
-
-// poll looks at a condition until it holds or ctx ends, and returns its last
-// error.
-func poll(ctx context.Context, cond func(context.Context) error) error {
-	var last error
-	err := retry.Do(ctx, retry.NewConstant(pollEvery), func(ctx context.Context) error {
-		if err := cond(ctx); err != nil {
-			if last == nil || ctx.Err() == nil {
-				last = err
-			}
-			return retry.RetryableError(err)
-		}
-		return nil
-	})
-	if err != nil {
-		return last
-	}
-	return nil
 }

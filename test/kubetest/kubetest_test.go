@@ -13,6 +13,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 func TestMain(m *testing.M) { os.Exit(Main(m)) }
@@ -89,8 +91,7 @@ func TestServerOfADedicatedControlPlaneCanBePausedAndRestarted(t *testing.T) {
 	client, err := kubernetes.NewForConfig(config)
 	require.NoError(t, err)
 	maps := client.CoreV1().ConfigMaps("default")
-	patient, err := kubernetes.NewForConfig(cp.Config())
-	require.NoError(t, err)
+	patient := cp.Admin()
 	_, err = patient.CoreV1().ConfigMaps("default").Create(t.Context(), configMap("kept"), metav1.CreateOptions{})
 	require.NoError(t, err)
 
@@ -98,10 +99,10 @@ func TestServerOfADedicatedControlPlaneCanBePausedAndRestarted(t *testing.T) {
 	_, err = maps.Get(t.Context(), "kept", metav1.GetOptions{})
 	require.Error(t, err, "a frozen server doesn't answer")
 	cp.ResumeServer(t)
-	require.NoError(t, poll(t.Context(), func(ctx context.Context) error {
+	observe.Until(t, requestLimit, pollEvery, "an answer", func(ctx context.Context) error {
 		_, err := maps.Get(ctx, "kept", metav1.GetOptions{})
 		return err
-	}))
+	})
 
 	before := cp.ServerPID(t)
 	cp.StopServer(t)

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/test/gobuild"
 )
 
 // Site is where one test works: a namespace of its own on a control plane.
@@ -28,9 +29,9 @@ func NewSite(t testing.TB, opts ...Option) Site {
 // NewSite returns a new namespace in which Rollcall's custom resources are served.
 func (cp *ControlPlane) NewSite(t testing.TB) Site {
 	t.Helper()
-	source, err := findSource()
+	root, err := gobuild.Checkout()
 	require.NoError(t, err)
-	cp.ApplyCRDs(t, filepath.Join(source, "..", "..", "manifests", "crds"))
+	cp.ApplyCRDs(t, filepath.Join(root, "manifests", "crds"))
 	return Site{cp, cp.NewNamespace(t, nil)}
 }
 

@@ -2,7 +2,6 @@ package kubetest
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/rollcall-dev/rollcall/test/gobuild"
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 const (
@@ -41,7 +43,7 @@ type ControlPlane struct {
 
 	cmd    *exec.Cmd
 	stdin  io.Closer
-	stderr *lockedBuffer
+	stderr *observe.Output
 	exited chan struct{}
 }
 
@@ -117,7 +119,7 @@ func start() (*ControlPlane, error) {
 		// Not made here: the tool makes and removes it.
 		state:  filepath.Join(os.TempDir(), fmt.Sprintf("rollcall-kubetest-%d-%08x", os.Getpid(), rand.Uint32())),
 		tool:   tool,
-		stderr: &lockedBuffer{},
+		stderr: &observe.Output{},
 		exited: make(chan struct{}),
 	}
 	cp.cmd = tool.command("up", "--control-plane", "--foreground", "--name=kubetest", "--state="+cp.state)
@@ -161,15 +163,13 @@ func (cp *ControlPlane) awaitReady(stdout io.Reader) error {
 		_ = cp.cmd.Wait() // the tool says on standard error what went wrong
 		close(cp.exited)
 	}()
-	limit := time.NewTimer(startLimit)
-	defer limit.Stop()
 	select {
 	case err := <-ready:
 		if err != nil {
 			return fmt.Errorf("bring up control plane: %w\n%s", err, cp.stderr)
 		}
 		return nil
-	case <-limit.C:
+	case <-time.After(startLimit):
 		return fmt.Errorf("bring up control plane: not ready within %s\n%s", startLimit, cp.stderr)
 	}
 }
@@ -177,12 +177,10 @@ func (cp *ControlPlane) awaitReady(stdout io.Reader) error {
 // end closes the pipe and waits for the tool to have removed everything.
 func (cp *ControlPlane) end() error {
 	_ = cp.stdin.Close() // already closed if the tool has ended
-	limit := time.NewTimer(stopLimit)
-	defer limit.Stop()
 	select {
 	case <-cp.exited:
 		return nil
-	case <-limit.C:
+	case <-time.After(stopLimit):
 		if err := cp.cmd.Process.Kill(); err != nil {
 			return fmt.Errorf("kill %s: %w", cp.tool.path, err)
 		}
@@ -201,87 +199,26 @@ func (t *tool) command(args ...string) *exec.Cmd {
 // "cluster" command; without it, the command is built from test/cluster.
 const ToolVariable = "ROLLCALL_CLUSTER_TOOL"
 
+var toolTarget = gobuild.Target{Name: "cluster-kubetest", Dir: "test/cluster", Package: "./cmd/cluster", Sources: []string{"../gobuild", "../../images/build"}}
+
 var findTool = sync.OnceValues(func() (*tool, error) {
-	source, err := findSource()
+	root, err := gobuild.Checkout()
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), buildLimit)
 	defer cancel()
-	t := &tool{path: os.Getenv(ToolVariable), source: source}
+	t := &tool{path: os.Getenv(ToolVariable), source: filepath.Join(root, toolTarget.Dir)}
 	if t.path == "" {
-		if t.path, err = buildTool(ctx, source); err != nil {
+		if t.path, err = gobuild.Build(ctx, toolTarget); err != nil {
 			return nil, err
 		}
 	}
 	// Kubernetes itself, so that startLimit is about the start only.
-	build := exec.CommandContext(ctx, t.path, "--source="+source, "build", "--control-plane")
+	build := exec.CommandContext(ctx, t.path, "--source="+t.source, "build", "--control-plane")
 	build.Stderr = os.Stderr
 	if err := build.Run(); err != nil {
 		return nil, fmt.Errorf("build Kubernetes: %w", err)
 	}
 	return t, nil
 })
-
-// findSource looks for test/cluster upwards from the working folder, which in
-// a test is the package's.
-func findSource() (string, error) {
-	dir, err := os.Getwd()
-	if err != nil {
-		return "", fmt.Errorf("find working folder: %w", err)
-	}
-	for {
-		candidate := filepath.Join(dir, "test", "cluster")
-		if _, err := os.Stat(filepath.Join(candidate, "cmd", "cluster")); err == nil {
-			return candidate, nil
-		}
-		parent := filepath.Dir(dir)
-		if parent == dir {
-			return "", errors.New("find test/cluster: not in any folder above the test's")
-		}
-		dir = parent
-	}
-}
-
-// buildTool builds the command into the cache folder. Two test binaries may do
-// so at once: each renames its own result into place.
-func buildTool(ctx context.Context, source string) (string, error) {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", fmt.Errorf("find cache folder: %w", err)
-	}
-	bin := filepath.Join(cache, "rollcall", "bin")
-	if err := os.MkdirAll(bin, 0o755); err != nil {
-		return "", fmt.Errorf("make cache folder: %w", err)
-	}
-	path := filepath.Join(bin, "cluster-kubetest")
-	tmp := fmt.Sprintf("%s.%d.tmp", path, os.Getpid())
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false", "-ldflags=-s -w", "-o", tmp, "./cmd/cluster")
-	cmd.Dir = source
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=", "GOGC=400")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build the cluster command: %w\n%s", err, out)
-	}
-	if err := os.Rename(tmp, path); err != nil {
-		return "", fmt.Errorf("put the cluster command into the cache: %w", err)
-	}
-	return path, nil
-}
-
-// lockedBuffer is a buffer that may be read while a process writes to it.
-type lockedBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *lockedBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *lockedBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
-}

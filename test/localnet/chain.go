@@ -2,47 +2,23 @@ package localnet
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
-	"strconv"
-	"time"
+	"slices"
+	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/test/chainview"
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
-const requestTimeout = 5 * time.Second
-
-// Status is the part of a node's status that tests need.
-type Status struct {
-	Height      int64
-	CatchingUp  bool
-	VotingPower int64
-}
-
-// Status asks node i for its status.
-func (n *Network) Status(ctx context.Context, i int) (Status, error) {
-	var res struct {
-		SyncInfo struct {
-			Height     int64 `json:"latest_block_height,string"`
-			CatchingUp bool  `json:"catching_up"`
-		} `json:"sync_info"`
-		Validator struct {
-			Power int64 `json:"voting_power,string"`
-		} `json:"validator_info"`
-	}
-	if err := n.Call(ctx, i, "status", nil, &res); err != nil {
-		return Status{}, err
-	}
-	return Status{Height: res.SyncInfo.Height, CatchingUp: res.SyncInfo.CatchingUp, VotingPower: res.Validator.Power}, nil
-}
+// View is the chain as node i has it.
+func (n *Network) View(i int) chainview.Node { return chainview.At(n.facts[i].IP) }
 
 // Height is the latest block of node i.
 func (n *Network) Height(i int) int64 {
 	n.t.Helper()
-	status, err := n.Status(n.t.Context(), i)
+	status, err := n.View(i).Status(n.t.Context())
 	require.NoError(n.t, err, "node %d", i)
 	return status.Height
 }
@@ -52,7 +28,7 @@ func (n *Network) WaitHeight(i int, h int64) int64 {
 	n.t.Helper()
 	var height int64
 	n.Eventually(fmt.Sprintf("node %d reaches height %d", i, h), func(ctx context.Context) error {
-		status, err := n.Status(ctx, i)
+		status, err := n.View(i).Status(ctx)
 		if err != nil {
 			return err
 		}
@@ -75,11 +51,11 @@ func (n *Network) WaitSynced(i int) {
 		other = 1
 	}
 	n.Eventually(fmt.Sprintf("node %d is in sync with node %d", i, other), func(ctx context.Context) error {
-		head, err := n.Status(ctx, other)
+		head, err := n.View(other).Status(ctx)
 		if err != nil {
 			return err
 		}
-		own, err := n.Status(ctx, i)
+		own, err := n.View(i).Status(ctx)
 		if err != nil {
 			return err
 		}
@@ -95,96 +71,32 @@ func (n *Network) WaitSynced(i int) {
 // What names the wished-for state; the failure shows the last error.
 func (n *Network) Eventually(what string, check func(context.Context) error) {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), n.limit)
-	defer cancel()
-	for {
-		last := check(ctx)
-		if last == nil {
-			return
-		}
-		if pause(ctx, pollEvery) != nil {
-			require.NoError(n.t, last, "waited %s until %s", n.limit, what)
-		}
-	}
+	observe.Until(n.t, n.limit, pollEvery, what, check)
 }
 
-// Power returns the voting powers in the consensus set at a height by consensus
-// address (upper case hex), as node i has it.
-func (n *Network) Power(ctx context.Context, i int, height int64) (map[string]int64, error) {
-	var res struct {
-		Validators []struct {
-			Address string `json:"address"`
-			Power   int64  `json:"voting_power,string"`
-		} `json:"validators"`
-	}
-	params := url.Values{"height": {strconv.FormatInt(height, 10)}, "per_page": {"100"}}
-	if err := n.Call(ctx, i, "validators", params, &res); err != nil {
-		return nil, err
-	}
-	powers := make(map[string]int64, len(res.Validators))
-	for _, v := range res.Validators {
-		powers[v.Address] = v.Power
-	}
-	return powers, nil
+// Power returns the voting powers in the consensus set at a height by address, as node 0 has it.
+func (n *Network) Power(t testing.TB, height int64) map[string]int64 {
+	t.Helper()
+	powers, err := n.View(0).Power(t.Context(), height)
+	require.NoError(t, err)
+	return powers
 }
 
-// flagCommit marks the signature of a vote for the block, in block_id_flag.
-const flagCommit = 2
-
-// Signers returns the consensus addresses that signed the block at a height,
-// as node i has it. Ask for a height below the latest: only then is the answer
-// the same on all nodes.
-func (n *Network) Signers(ctx context.Context, i int, height int64) (map[string]bool, error) {
-	var res struct {
-		SignedHeader struct {
-			Commit struct {
-				Signatures []struct {
-					Flag    int    `json:"block_id_flag"`
-					Address string `json:"validator_address"`
-				} `json:"signatures"`
-			} `json:"commit"`
-		} `json:"signed_header"`
-	}
-	if err := n.Call(ctx, i, "commit", url.Values{"height": {strconv.FormatInt(height, 10)}}, &res); err != nil {
-		return nil, err
-	}
-	signers := make(map[string]bool)
-	for _, s := range res.SignedHeader.Commit.Signatures {
-		if s.Flag == flagCommit {
-			signers[s.Address] = true
-		}
-	}
-	return signers, nil
+// Signed reports whether a key has signed the block at a height, as node 0 has it.
+func (n *Network) Signed(t testing.TB, address string, height int64) bool {
+	t.Helper()
+	c, err := n.View(0).Commit(t.Context(), height)
+	require.NoError(t, err)
+	return slices.Contains(c.Signers, address)
 }
 
-// Call makes one request to the CometBFT RPC of node i and decodes its result.
-func (n *Network) Call(ctx context.Context, i int, method string, params url.Values, result any) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.RPC(i)+"/"+method+"?"+params.Encode(), nil)
-	if err != nil {
-		return fmt.Errorf("ask node %d for %s: %w", i, method, err)
-	}
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return fmt.Errorf("ask node %d for %s: %w", i, method, err)
-	}
-	defer res.Body.Close()
-	var answer struct {
-		Result json.RawMessage `json:"result"`
-		Error  *struct {
-			Message string `json:"message"`
-			Data    string `json:"data"`
-		} `json:"error"`
-	}
-	if err := json.NewDecoder(res.Body).Decode(&answer); err != nil {
-		return fmt.Errorf("decode %s of node %d: %w", method, i, err)
-	}
-	if answer.Error != nil {
-		return fmt.Errorf("ask node %d for %s: %w", i, method, errors.New(answer.Error.Message+": "+answer.Error.Data))
-	}
-	if err := json.Unmarshal(answer.Result, result); err != nil {
-		return fmt.Errorf("decode %s of node %d: %w", method, i, err)
-	}
-	return nil
+// WaitSigned waits until these validators have signed so many of the last blocks, as the first
+// of them tells.
+func (n *Network) WaitSigned(blocks int64, ordinals ...int) {
+	n.t.Helper()
+	n.Eventually(fmt.Sprint("signatures of validators ", ordinals), func(ctx context.Context) error {
+		return n.View(ordinals[0]).Lately(ctx, blocks, func(c chainview.Commit) bool {
+			return !slices.ContainsFunc(ordinals, func(i int) bool { return !slices.Contains(c.Signers, n.facts[i].ConsensusAddress) })
+		})
+	})
 }

@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -24,13 +23,14 @@ import (
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/yaml"
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/test/gobuild"
+	"github.com/rollcall-dev/rollcall/test/kubetest"
 	"github.com/rollcall-dev/rollcall/test/localnet"
 )
 
@@ -98,25 +98,13 @@ func TestJoiningByTheFileOfNewNode(t *testing.T) {
 	require.NoError(t, err)
 	staked, err := a.Stake(t.Context(), chain.StakeRequest{Keys: n.Validator(newcomer), Moniker: "newcomer", Amount: "10000000stake"})
 	require.NoError(t, err)
-	requireSigning(t, n, staked.Effective)
+	requireSigns(t, n, newcomer, staked.Effective)
 
 	n.StopNode(newcomer, syscall.SIGTERM)
 	published.Close() // the volume has all that it takes by now
 	start()
 	n.WaitSynced(newcomer)
-	requireSigning(t, n, n.Height(0))
-}
-
-// requireSigning waits until the newcomer signs a block from a height on.
-func requireSigning(t *testing.T, n *localnet.Network, from int64) {
-	t.Helper()
-	n.Eventually("the newcomer signs", func(ctx context.Context) error {
-		signers, err := n.Signers(ctx, 0, max(from, n.Height(0)-1))
-		if err == nil && !signers[n.Node(newcomer).ConsensusAddress] {
-			err = fmt.Errorf("only %d others do", len(signers))
-		}
-		return err
-	})
+	requireSigns(t, n, newcomer, n.Height(0))
 }
 
 func TestJoiningBySnapshotOfAnotherNode(t *testing.T) {
@@ -194,25 +182,11 @@ func fork(t *testing.T, rpc string) string {
 // this machine.
 func podOf(t *testing.T, n *localnet.Network, file string) (start func()) {
 	t.Helper()
-	var set appsv1.StatefulSet
-	var settings corev1.ConfigMap
-	d := yaml.NewYAMLToJSONDecoder(strings.NewReader(file))
-	for {
-		var raw json.RawMessage
-		err := d.Decode(&raw)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		require.NoError(t, err)
-		var kind struct{ Kind string }
-		require.NoError(t, json.Unmarshal(raw, &kind))
-		switch kind.Kind {
-		case "StatefulSet":
-			require.NoError(t, json.Unmarshal(raw, &set))
-		case "ConfigMap":
-			require.NoError(t, json.Unmarshal(raw, &settings))
-		}
+	byKind := map[string]any{}
+	for _, o := range kubetest.Decode(t, []byte(file)) {
+		byKind[o.GetKind()] = o
 	}
+	set, settings := kubetest.As[appsv1.StatefulSet](t, byKind["StatefulSet"]), kubetest.As[corev1.ConfigMap](t, byKind["ConfigMap"])
 	dir, ip := t.TempDir(), n.Node(newcomer).IP
 	put := func(folder, name, text string) {
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, folder), 0o700))
@@ -227,9 +201,8 @@ func podOf(t *testing.T, n *localnet.Network, file string) (start func()) {
 	put("secrets", "priv_validator_key.json", string(n.Keys(newcomer).PrivValidatorKey))
 	put("secrets", "node_key.json", string(n.Keys(newcomer).NodeKey))
 
-	program := filepath.Join(dir, "rollcall-node")
-	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, "github.com/rollcall-dev/rollcall/cmd/rollcall-node").CombinedOutput()
-	require.NoError(t, err, string(out))
+	program, err := gobuild.Build(t.Context(), gobuild.Own("cmd/rollcall-node"))
+	require.NoError(t, err)
 	binary, err := localnet.Binary(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, os.Symlink(binary, filepath.Join(dir, "demo-chain")))

@@ -1,6 +1,7 @@
 package localnet
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/test/gobuild"
 )
 
 const (
@@ -77,25 +80,18 @@ type Daemon struct {
 }
 
 func (o Options) withDefaults() Options {
-	setDefault(&o.Genesis, 4)
-	setDefault(&o.Accounts, o.Genesis+2)
-	setDefault(&o.ChainID, fmt.Sprintf("localnet-%08x", rand.Uint32()))
-	setDefault(&o.BlockTime, 300*time.Millisecond)
-	setDefault(&o.UnbondingTime, 20*time.Second)
-	setDefault(&o.SignedBlocksWindow, 200)
-	setDefault(&o.MaxValidators, 20)
+	o.Genesis = cmp.Or(o.Genesis, 4)
+	o.Accounts = cmp.Or(o.Accounts, o.Genesis+2)
+	o.ChainID = cmp.Or(o.ChainID, fmt.Sprintf("localnet-%08x", rand.Uint32()))
+	o.BlockTime = cmp.Or(o.BlockTime, 300*time.Millisecond)
+	o.UnbondingTime = cmp.Or(o.UnbondingTime, 20*time.Second)
+	o.SignedBlocksWindow = cmp.Or(o.SignedBlocksWindow, 200)
+	o.MaxValidators = cmp.Or(o.MaxValidators, 20)
 	if o.Daemon == nil {
 		o.Daemon = &Daemon{Prefix: "cosmos", Denom: "stake"}
 	}
-	setDefault(&o.MinGasPrices, "0"+o.Daemon.Denom)
+	o.MinGasPrices = cmp.Or(o.MinGasPrices, "0"+o.Daemon.Denom)
 	return o
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 // Node is what is public about a node.
@@ -157,7 +153,7 @@ func Start(t testing.TB, opts Options) *Network {
 		n.program, err = Binary(t.Context())
 		require.NoError(t, err)
 	}
-	n.runner, err = ownProgram(t.Context(), "cmd/rollcall-node")
+	n.runner, err = gobuild.Build(t.Context(), gobuild.Own("cmd/rollcall-node"))
 	require.NoError(t, err)
 	n.make(reserveAddresses(t), opts)
 	t.Cleanup(n.close)
@@ -197,7 +193,7 @@ func (n *Network) close() {
 			}
 		}
 		if n.t.Failed() && node.cmd != nil {
-			n.t.Logf("end of the log of node %d:\n%s", i, tailFile(node.logPath, logLines))
+			n.t.Logf("end of the log of node %d:\n%s", i, node.lastWords())
 		}
 	}
 }

@@ -5,11 +5,9 @@ package localnet_test
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -32,7 +30,7 @@ func TestNetwork(t *testing.T) {
 
 	n.StartNode(joining)
 	n.WaitSynced(joining)
-	status, err := n.Status(t.Context(), joining)
+	status, err := n.View(joining).Status(t.Context())
 	require.NoError(t, err)
 	require.Zero(t, status.VotingPower, "a node that is not staked has no power")
 
@@ -107,7 +105,7 @@ func TestUpgrade(t *testing.T) {
 			Height int64 `json:"last_block_height,string"`
 		} `json:"response"`
 	}
-	require.NoError(t, n.Call(t.Context(), 0, "abci_info", nil, &app))
+	require.NoError(t, n.View(0).RPC(t.Context(), "abci_info", nil, &app))
 	require.Equal(t, height-1, app.Response.Height, "the application hasn't run the block")
 
 	for i := range 4 {
@@ -123,37 +121,14 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// createValidator stakes node i through the chain's own command line, the slow
-// but independent way, and returns the height of the transaction.
+// createValidator stakes node i, and returns the height of the transaction.
 func createValidator(t *testing.T, n *localnet.Network, i int) int64 {
 	t.Helper()
-	n.CLI(i, n.Keys(i).Mnemonic+"\n", "keys", "add", "operator", "--recover", "--keyring-backend", "test")
 	pubkey := n.CLI(i, "", "comet", "show-validator")
 	file := filepath.Join(t.TempDir(), "validator.json")
 	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, `{"pubkey":%s,"amount":"100000000stake","moniker":"joining",
 		"commission-rate":"0.1","commission-max-rate":"0.2","commission-max-change-rate":"0.01","min-self-delegation":"1"}`, pubkey), 0o600))
-	out := n.CLI(i, "", "tx", "staking", "create-validator", file, "--from", "operator", "--keyring-backend", "test",
-		"--chain-id", n.ChainID, "--gas", "300000", "--gas-prices", "0stake", "--yes", "--output", "json")
-	var sent struct {
-		Code   int    `json:"code"`
-		Hash   string `json:"txhash"`
-		RawLog string `json:"raw_log"`
-	}
-	require.NoError(t, json.Unmarshal([]byte(out), &sent), out)
-	require.Zero(t, sent.Code, sent.RawLog)
-
-	var included struct {
-		Height int64 `json:"height,string"`
-		Result struct {
-			Code int    `json:"code"`
-			Log  string `json:"log"`
-		} `json:"tx_result"`
-	}
-	n.Eventually("the transaction is in a block", func(ctx context.Context) error {
-		return n.Call(ctx, 0, "tx", url.Values{"hash": {"0x" + sent.Hash}}, &included)
-	})
-	require.Zero(t, included.Result.Code, included.Result.Log)
-	return included.Height
+	return n.Transact(i, "staking", "create-validator", file)
 }
 
 // requireJoinedAt checks that node i enters the consensus set exactly at a
@@ -162,34 +137,16 @@ func requireJoinedAt(t *testing.T, n *localnet.Network, i int, height int64) {
 	t.Helper()
 	n.WaitHeight(0, height)
 	address := n.Node(i).ConsensusAddress
-	before, err := n.Power(t.Context(), 0, height-1)
-	require.NoError(t, err)
-	require.NotContains(t, before, address, "not in the set at "+strconv.FormatInt(height-1, 10))
-	after, err := n.Power(t.Context(), 0, height)
-	require.NoError(t, err)
-	require.Equal(t, int64(100), after[address])
+	require.NotContains(t, n.Power(t, height-1), address, "not in the set at "+strconv.FormatInt(height-1, 10))
+	require.Equal(t, int64(100), n.Power(t, height)[address])
 	requireSigns(t, n, i, height)
 }
 
 // requireSigns waits until node i has signed a block from a height on.
 func requireSigns(t *testing.T, n *localnet.Network, i int, from int64) {
 	t.Helper()
-	n.Eventually(fmt.Sprintf("node %d signs", i), func(ctx context.Context) error {
-		head, err := n.Status(ctx, 0)
-		if err != nil {
-			return err
-		}
-		for height := from; height < head.Height; height++ {
-			signers, err := n.Signers(ctx, 0, height)
-			if err != nil {
-				return err
-			}
-			if signers[n.Node(i).ConsensusAddress] {
-				return nil
-			}
-		}
-		return fmt.Errorf("no signature in blocks %d to %d", from, head.Height-1)
-	})
+	n.WaitHeight(0, from+1)
+	n.WaitSigned(1, 0, i)
 }
 
 func requireReady(t *testing.T, n *localnet.Network, i int) {

@@ -11,12 +11,14 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
+
+	"github.com/rollcall-dev/rollcall/test/gobuild"
 )
 
 // make makes the network, and for each node what its pod would find.
 func (n *Network) make(addresses string, o Options) {
 	n.t.Helper()
-	program, err := ownProgram(n.t.Context(), "test/localnet/cmd/network")
+	program, err := gobuild.Build(n.t.Context(), gobuild.Own("test/localnet/cmd/network"))
 	require.NoError(n.t, err)
 	var made struct {
 		Items []json.RawMessage // a Secret for each, and the ConfigMap
@@ -56,7 +58,7 @@ func (n *Network) make(addresses string, o Options) {
 // settings are the demo's, with the addresses and the pace of this network.
 func (n *Network) settings(f Node, o Options) map[string]string {
 	n.t.Helper()
-	root, err := checkout()
+	root, err := gobuild.Checkout()
 	require.NoError(n.t, err)
 	raw, err := os.ReadFile(filepath.Join(root, "manifests", "components", "demo", "settings.yaml"))
 	require.NoError(n.t, err)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -20,6 +21,8 @@ type node struct {
 	cmd     *exec.Cmd
 	// done is closed when the process has ended and been waited for.
 	done chan struct{}
+	// imported: the command line in its home has its operator's key.
+	imported bool
 }
 
 // onSpawner runs functions on one thread that lives as long as this process.
@@ -110,4 +113,19 @@ func (n *node) stop(sig syscall.Signal) (*os.ProcessState, error) {
 	}
 	<-n.done
 	return n.cmd.ProcessState, fmt.Errorf("stop node: still running %s after %s; killed", stopPatience, sig)
+}
+
+// tail returns the last lines of a text.
+func tail(text []byte, lines int) string {
+	all := strings.Split(strings.TrimRight(string(text), "\n"), "\n")
+	return strings.Join(all[max(0, len(all)-lines):], "\n")
+}
+
+// lastWords are the end of the process' log.
+func (n *node) lastWords() string {
+	text, err := os.ReadFile(n.logPath)
+	if err != nil {
+		return err.Error()
+	}
+	return tail(text, logLines)
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -35,9 +36,7 @@ type Signer struct {
 // test, or by Stop.
 func (n *Network) StartSigner(t testing.TB, i int, key []byte, state string) *Signer {
 	t.Helper()
-	root, err := checkout()
-	require.NoError(t, err)
-	target := gobuild.Target{Name: "priv-val-server", Dir: filepath.Join(root, filepath.FromSlash(sourceDir)), Package: "github.com/cometbft/cometbft/cmd/priv_val_server"}
+	target := gobuild.Target{Name: "priv-val-server", Dir: sourceDir, Package: "github.com/cometbft/cometbft/cmd/priv_val_server"}
 	if n.signers != "" { // of the chain's own CometBFT
 		target.Name, target.Flags = "priv-val-server-"+filepath.Base(n.signers), []string{"-modfile=" + filepath.Join(n.signers, "go.mod")}
 		target.Sources = []string{n.signers}
@@ -54,7 +53,7 @@ func (n *Network) StartSigner(t testing.TB, i int, key []byte, state string) *Si
 	ctx, cancel := context.WithCancel(context.Background())
 	var loop sync.WaitGroup
 	loop.Go(func() {
-		for before := false; pause(ctx, pollEvery/2) == nil; {
+		for before, tick := false, time.Tick(pollEvery/2); ctx.Err() == nil; <-tick {
 			now := listens(address)
 			if now && !before {
 				s.kill()
@@ -70,7 +69,7 @@ func (n *Network) StartSigner(t testing.TB, i int, key []byte, state string) *Si
 	t.Cleanup(func() {
 		s.stop()
 		if t.Failed() {
-			t.Logf("end of the log of a signer of node %d:\n%s", i, tailFile(s.process.logPath, logLines))
+			t.Logf("end of the log of a signer of node %d:\n%s", i, s.process.lastWords())
 		}
 	})
 	return s

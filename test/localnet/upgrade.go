@@ -3,9 +3,7 @@ package localnet
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net/http"
 	"strconv"
 
 	"github.com/stretchr/testify/require"
@@ -29,30 +27,44 @@ func (n *Network) VoteForUpgrade(name string, blocks int64) (height int64) {
 	n.proposals++
 	voters := n.genesis*2/3 + 1
 	for i := range min(voters, n.genesis) {
-		if n.proposals == 1 {
-			n.CLI(i, n.Keys(i).Mnemonic+"\n", "keys", "add", "voter", "--recover")
-		}
+		n.importOperator(i) // before the vote's time runs
 	}
-	n.transact(0, "upgrade", "software-upgrade", name, "--title", name, "--summary", name, "--deposit", "10000000stake",
+	n.Transact(0, "upgrade", "software-upgrade", name, "--title", name, "--summary", name, "--deposit", "10000000stake",
 		"--upgrade-height", strconv.FormatInt(height, 10), "--no-validate")
 	for i := range min(voters, n.genesis) {
-		n.transact(i, "gov", "vote", strconv.Itoa(n.proposals), "yes")
+		n.Transact(i, "gov", "vote", strconv.Itoa(n.proposals), "yes")
 	}
 	n.Eventually("the chain plans upgrade "+name, func(ctx context.Context) error {
-		planned, err := n.plannedUpgrade(ctx, 0)
-		if err == nil && planned != height {
-			err = fmt.Errorf("planned at height %d", planned)
+		var planned struct {
+			Plan struct {
+				Height int64 `json:"height,string"`
+			}
+		}
+		err := n.View(0).REST(ctx, "cosmos/upgrade/v1beta1/current_plan", &planned)
+		if err == nil && planned.Plan.Height != height {
+			err = fmt.Errorf("planned at height %d", planned.Plan.Height)
 		}
 		return err
 	})
 	return height
 }
 
-// transact sends a transaction of node i's operator, and waits until a block has it.
-func (n *Network) transact(i int, args ...string) {
+// importOperator gives the chain's command line the key of node i's operator, once.
+func (n *Network) importOperator(i int) {
 	n.t.Helper()
+	if !n.nodes[i].imported {
+		n.CLI(i, n.Keys(i).Mnemonic+"\n", "keys", "add", "operator", "--recover")
+		n.nodes[i].imported = true
+	}
+}
+
+// Transact sends a transaction of node i's operator by the chain's own command line, the slow
+// but independent way, and returns the block that has it.
+func (n *Network) Transact(i int, args ...string) (height int64) {
+	n.t.Helper()
+	n.importOperator(i)
 	args = append([]string{"tx"}, args...)
-	out := n.CLI(i, "", append(args, "--from", "voter", "--gas", "400000", "--yes", "--output", "json")...)
+	out := n.CLI(i, "", append(args, "--from", "operator", "--gas", "400000", "--yes", "--output", "json")...)
 	var sent struct {
 		Hash string `json:"txhash"`
 		Code int    `json:"code"`
@@ -62,52 +74,17 @@ func (n *Network) transact(i int, args ...string) {
 	n.Eventually("transaction "+sent.Hash+" is in a block", func(ctx context.Context) error {
 		var found struct {
 			Response struct {
-				Code int    `json:"code"`
-				Log  string `json:"raw_log"`
+				Height int64  `json:"height,string"`
+				Code   int    `json:"code"`
+				Log    string `json:"raw_log"`
 			} `json:"tx_response"`
 		}
-		if err := n.get(ctx, i, "/cosmos/tx/v1beta1/txs/"+sent.Hash, &found); err != nil {
+		if err := n.View(i).REST(ctx, "cosmos/tx/v1beta1/txs/"+sent.Hash, &found); err != nil {
 			return err
 		}
 		require.Zero(n.t, found.Response.Code, found.Response.Log)
+		height = found.Response.Height
 		return nil
 	})
-}
-
-// plannedUpgrade is the height of the upgrade that the chain has planned, as node i has it.
-func (n *Network) plannedUpgrade(ctx context.Context, i int) (int64, error) {
-	var res struct {
-		Plan *struct {
-			Height int64 `json:"height,string"`
-		} `json:"plan"`
-	}
-	if err := n.get(ctx, i, "/cosmos/upgrade/v1beta1/current_plan", &res); err != nil {
-		return 0, err
-	}
-	if res.Plan == nil {
-		return 0, errors.New("no upgrade is planned")
-	}
-	return res.Plan.Height, nil
-}
-
-// get asks the REST API of node i.
-func (n *Network) get(ctx context.Context, i int, path string, result any) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.REST(i)+path, nil)
-	if err != nil {
-		return fmt.Errorf("ask node %d for %s: %w", i, path, err)
-	}
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return fmt.Errorf("ask node %d for %s: %w", i, path, err)
-	}
-	defer func() { _ = res.Body.Close() }()
-	if res.StatusCode != http.StatusOK {
-		return fmt.Errorf("ask node %d for %s: %s", i, path, res.Status)
-	}
-	if err := json.NewDecoder(res.Body).Decode(result); err != nil {
-		return fmt.Errorf("decode %s of node %d: %w", path, i, err)
-	}
-	return nil
+	return height
 }

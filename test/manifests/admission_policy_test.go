@@ -6,22 +6,16 @@ package manifests
 import (
 	"context"
 	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	admissionv1 "k8s.io/api/admissionregistration/v1"
-	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/retry"
-	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
@@ -32,13 +26,11 @@ func TestMain(m *testing.M) { os.Exit(kubetest.Main(m)) }
 // emergency with a reason; by nobody else, however they try.
 func TestOnlyRollcallLowersTheNumberOfValidators(t *testing.T) {
 	t.Parallel()
-	cp := kubetest.Start(t)
-	ns := cp.NewNamespace(t, nil)
-	admin, err := kubernetes.NewForConfig(cp.Config())
-	require.NoError(t, err)
-	applyPolicy(t, admin, "admission-policy")
-	createStatefulSet(t, admin, ns, "validator", map[string]string{"rollcall.dev/network": "demo"})
-	createStatefulSet(t, admin, ns, "other", map[string]string{"app": "other"})
+	s := kubetest.NewSite(t)
+	admin, ns := s.Admin(), s.NS
+	applyPolicy(t, s, "admission-policy")
+	s.CreateStatefulSet(t, "validator", 5, map[string]string{"rollcall.dev/network": "demo"})
+	s.CreateStatefulSet(t, "other", 5, map[string]string{"app": "other"})
 	allowRollcall(t, admin, ns)
 
 	// The policy is in force some moments after it was created; until then the
@@ -57,11 +49,11 @@ func TestOnlyRollcallLowersTheNumberOfValidators(t *testing.T) {
 	require.ErrorContains(t, patch(t, admin, ns, "validator", `{"spec":{"replicas":5}}`), "from 6 to 5", "an apply is refused like a scale")
 	require.NoError(t, scale(t, admin, ns, "other", 1), "other StatefulSets are nobody's business")
 	for _, account := range []string{"rollcall-reconcile", "rollcall-watch", "rollcall"} {
-		rollcall := as(t, cp.Config(), "system:serviceaccount:"+ns+":"+account)
+		rollcall := as(t, s.Config(), "system:serviceaccount:"+ns+":"+account)
 		require.NoError(t, patch(t, rollcall, ns, "validator", `{"spec":{"replicas":5}}`), "Rollcall may, as %s", account)
 		require.NoError(t, scale(t, admin, ns, "validator", 6))
 	}
-	stranger := as(t, cp.Config(), "system:serviceaccount:"+ns+":else")
+	stranger := as(t, s.Config(), "system:serviceaccount:"+ns+":else")
 	require.ErrorContains(t, patch(t, stranger, ns, "validator", `{"spec":{"replicas":5}}`), "from 6 to 5")
 	require.ErrorContains(t, patch(t, admin, ns, "validator", `{"metadata":{"annotations":{"rollcall.dev/break-glass":""}},"spec":{"replicas":4}}`),
 		"from 6 to 4", "breaking the glass needs a reason")
@@ -69,33 +61,14 @@ func TestOnlyRollcallLowersTheNumberOfValidators(t *testing.T) {
 }
 
 // applyPolicy creates the policy of a component, and its binding.
-func applyPolicy(t *testing.T, c kubernetes.Interface, component string) {
+func applyPolicy(t *testing.T, s kubetest.Site, component string) {
 	t.Helper()
-	raw, err := os.ReadFile(filepath.Join(root, "manifests", "components", component, "policy.yaml"))
-	require.NoError(t, err)
-	docs := strings.Split(string(raw), "\n---\n")
-	require.Len(t, docs, 2)
-	var p admissionv1.ValidatingAdmissionPolicy
-	require.NoError(t, yaml.UnmarshalStrict([]byte(docs[0]), &p))
-	_, err = c.AdmissionregistrationV1().ValidatingAdmissionPolicies().Create(t.Context(), &p, metav1.CreateOptions{})
-	require.NoError(t, err)
-	var b admissionv1.ValidatingAdmissionPolicyBinding
-	require.NoError(t, yaml.UnmarshalStrict([]byte(docs[1]), &b))
-	_, err = c.AdmissionregistrationV1().ValidatingAdmissionPolicyBindings().Create(t.Context(), &b, metav1.CreateOptions{})
-	require.NoError(t, err)
-}
-
-func createStatefulSet(t *testing.T, c kubernetes.Interface, ns, name string, labels map[string]string) {
-	t.Helper()
-	five := int32(5)
-	_, err := c.AppsV1().StatefulSets(ns).Create(t.Context(), &appsv1.StatefulSet{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels},
-		Spec: appsv1.StatefulSetSpec{
-			Replicas: &five, ServiceName: name, Selector: &metav1.LabelSelector{MatchLabels: labels},
-			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "node", Image: "none"}}}},
-		},
-	}, metav1.CreateOptions{})
-	require.NoError(t, err)
+	objects := kubetest.ReadManifest(t, root, "manifests", "components", component, "policy.yaml")
+	require.Len(t, objects, 2)
+	s.NS = "" // they are the whole cluster's
+	for _, o := range objects {
+		s.Create(t, o)
+	}
 }
 
 func allowRollcall(t *testing.T, c kubernetes.Interface, ns string) {

@@ -10,26 +10,17 @@ import (
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/kustomize/api/krusty"
-	"sigs.k8s.io/kustomize/kyaml/filesys"
 	"sigs.k8s.io/yaml"
+
+	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
 // kustomize renders a kustomization that lies below a copy of manifests.
 func kustomize(t *testing.T, text string) string {
 	t.Helper()
-	top := t.TempDir()
-	for _, name := range []string{"manifests", "workflows"} {
-		require.NoError(t, os.CopyFS(filepath.Join(top, name), os.DirFS(filepath.Join("..", "..", name))))
-	}
-	dir := filepath.Join(top, "manifests", "ours")
-	require.NoError(t, os.Mkdir(dir, 0o755))
+	dir := besideManifests(t, "manifests/ours")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "kustomization.yaml"), []byte(text), 0o600))
-	m, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(filesys.MakeFsOnDisk(), dir)
-	require.NoError(t, err)
-	out, err := m.AsYaml()
-	require.NoError(t, err)
-	return string(out)
+	return string(render(t, dir))
 }
 
 func TestPodsOnOpenShiftNameNoUser(t *testing.T) {
@@ -86,11 +77,8 @@ patches:
 
 func TestPrometheusOperatorGetsTheSameRules(t *testing.T) {
 	t.Parallel()
-	read := func(path ...string) (o map[string]any) {
-		b, err := os.ReadFile(filepath.Join(append([]string{"..", "..", "manifests", "components"}, path...)...))
-		require.NoError(t, err)
-		require.NoError(t, yaml.Unmarshal(b, &o))
-		return o
+	read := func(component, file string) map[string]any {
+		return kubetest.ReadManifest(t, root, "manifests", "components", component, file)[0].Object
 	}
 	require.Equal(t, read("monitoring", "alerts.yaml"), read("prometheus-operator", "rules.yaml")["spec"], "run make generate")
 }

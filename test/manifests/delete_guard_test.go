@@ -3,16 +3,12 @@
 package manifests
 
 import (
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
@@ -21,27 +17,19 @@ import (
 // With the guard, a validator's workload goes only after the validator has left consensus.
 func TestAWorkloadIsDeletedOnlyAfterItsValidatorHasLeft(t *testing.T) {
 	t.Parallel()
-	cp := kubetest.Start(t)
-	cp.ApplyCRDs(t, filepath.Join(root, "manifests", "crds"))
-	ns := cp.NewNamespace(t, nil)
-	admin, err := kubernetes.NewForConfig(cp.Config())
-	require.NoError(t, err)
-	applyPolicy(t, admin, "delete-guard")
+	s := kubetest.NewSite(t)
+	admin, ns := s.Admin(), s.NS
+	applyPolicy(t, s, "delete-guard")
 
-	networks := dynamic.NewForConfigOrDie(cp.Config()).Resource(v1alpha1.NetworkResource).Namespace(ns)
-	_, err = networks.Create(t.Context(), &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "rollcall.dev/v1alpha1", "kind": "ValidatorNetwork", "metadata": map[string]any{"name": "pocket"},
-		"spec": map[string]any{
-			"chain": map[string]any{"chainID": "x-1", "rpc": "http://{name}:26657"}, "stake": map[string]any{"amount": "1stake"},
-			"workload": map[string]any{"statefulSet": "{name}-pocketd", "names": []any{"alice", "bob", "carol"}},
-		},
-	}}, metav1.CreateOptions{})
-	require.NoError(t, err)
-	_, err = networks.Patch(t.Context(), "pocket", types.MergePatchType, []byte(`{"status":{"roster":[
+	s.CreateNetwork(t, "pocket", map[string]any{
+		"chain": map[string]any{"chainID": "x-1", "rpc": "http://{name}:26657"}, "stake": map[string]any{"amount": "1stake"},
+		"workload": map[string]any{"statefulSet": "{name}-pocketd", "names": []any{"alice", "bob", "carol"}},
+	})
+	_, err := s.Objects(v1alpha1.NetworkResource).Patch(t.Context(), "pocket", types.MergePatchType, []byte(`{"status":{"roster":[
 		{"ordinal":0,"name":"alice","state":"Bonded","power":100},{"ordinal":1,"name":"bob","state":"Unstaking"},{"ordinal":2,"name":"carol","state":"Bonded","power":100}]}}`), metav1.PatchOptions{}, "status")
 	require.NoError(t, err)
 	for _, name := range []string{"alice-pocketd", "bob-pocketd", "carol-pocketd", "database"} {
-		createStatefulSet(t, admin, ns, name, map[string]string{"app": name})
+		s.CreateStatefulSet(t, name, 5, map[string]string{"app": name})
 	}
 	remove := func(name string) error {
 		return admin.AppsV1().StatefulSets(ns).Delete(t.Context(), name, metav1.DeleteOptions{})

@@ -5,9 +5,6 @@ package manifests
 import (
 	"context"
 	"encoding/json"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -15,11 +12,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/dynamic"
-	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/network"
@@ -28,42 +21,19 @@ import (
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
-// keepReplicas installs the component; a server that doesn't know such policies skips the
-// test.
-func keepReplicas(t *testing.T, cp *kubetest.ControlPlane) {
-	t.Helper()
-	raw, err := os.ReadFile(filepath.Join(root, "manifests", "components", "keep-replicas", "policy.yaml"))
-	require.NoError(t, err)
-	docs := strings.Split(string(raw), "\n---\n")
-	require.Len(t, docs, 2)
-	client := dynamic.NewForConfigOrDie(cp.Config())
-	for i, resource := range []string{"mutatingadmissionpolicies", "mutatingadmissionpolicybindings"} {
-		var o unstructured.Unstructured
-		require.NoError(t, yaml.Unmarshal([]byte(docs[i]), &o.Object))
-		gvr := schema.GroupVersionResource{Group: "admissionregistration.k8s.io", Version: "v1", Resource: resource}
-		_, err := client.Resource(gvr).Create(t.Context(), &o, metav1.CreateOptions{FieldValidation: metav1.FieldValidationStrict})
-		if apierrors.IsNotFound(err) {
-			t.Skip("this Kubernetes has no MutatingAdmissionPolicy")
-		}
-		require.NoError(t, err)
-	}
-}
-
 // Whatever is applied, with the line or without, by force or not: the number of pods is
 // the one that Rollcall has ordered, and nobody meets a conflict.
 func TestTheNumberOfPodsStaysWhateverIsApplied(t *testing.T) {
 	t.Parallel()
-	cp := kubetest.Start(t, kubetest.Dedicated()) // the policy is for the whole cluster
-	ns := cp.NewNamespace(t, nil)
-	admin := cp.Admin()
-	keepReplicas(t, cp)
+	s := kubetest.NewSite(t, kubetest.Dedicated()) // the policy is for the whole cluster
+	admin, ns := s.Admin(), s.NS
+	if apierrors.IsNotFound(admin.AdmissionregistrationV1().RESTClient().Get().Resource("mutatingadmissionpolicies").Do(t.Context()).Error()) {
+		t.Skip("this Kubernetes has no MutatingAdmissionPolicy")
+	}
+	applyPolicy(t, s, "keep-replicas")
 	labels := map[string]string{"rollcall.dev/network": "demo"}
 	sets := admin.AppsV1().StatefulSets(ns)
-	is := func() int {
-		set, err := sets.Get(t.Context(), "validator", metav1.GetOptions{})
-		require.NoError(t, err)
-		return workload.Replicas(set)
-	}
+	is := func() int { return workload.Replicas(s.StatefulSet(t, "validator")) }
 	manifest := func(replicas int) []byte {
 		spec := map[string]any{"serviceName": "validator", "selector": map[string]any{"matchLabels": labels},
 			"template": map[string]any{"metadata": map[string]any{"labels": labels}, "spec": map[string]any{"containers": []any{map[string]any{"name": "node", "image": "none"}}}}}
@@ -97,7 +67,7 @@ func TestTheNumberOfPodsStaysWhateverIsApplied(t *testing.T) {
 
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet = "validator"
-	w := workload.NewSingle(kubetest.Site{ControlPlane: cp, NS: ns}.Clients(t, "rollcall"), workload.OrderOf(n))
+	w := workload.NewSingle(s.Clients(t, "rollcall"), workload.OrderOf(n))
 	order := func(replicas int, token int64) {
 		t.Helper()
 		_, err := w.Scale(t.Context(), replicas, token, func(context.Context) error { return nil })

@@ -25,15 +25,11 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/restmapper"
-	"sigs.k8s.io/kustomize/api/krusty"
-	"sigs.k8s.io/kustomize/kyaml/filesys"
 	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
-
-var root = filepath.Join("..", "..")
 
 // Everything that is applied has only fields that the API server knows, with
 // values that it accepts, and every pod that comes of it passes Pod Security
@@ -52,7 +48,7 @@ func TestEveryOverlayIsAcceptedAndRestricted(t *testing.T) {
 		t.Run(filepath.Base(dir), func(t *testing.T) {
 			t.Parallel()
 			pods := 0
-			for _, o := range render(t, dir) {
+			for _, o := range kubetest.Decode(t, render(t, dir)) {
 				what := fmt.Sprintf("%s %s", o.GetKind(), o.GetName())
 				for _, template := range podTemplates(t, o) {
 					pods++
@@ -83,12 +79,7 @@ func documentedExample(t *testing.T) string {
 	t.Helper()
 	manual, err := os.ReadFile(filepath.Join(root, "docs", "install.md"))
 	require.NoError(t, err)
-	top := t.TempDir()
-	for _, name := range []string{"manifests", "workflows"} {
-		require.NoError(t, os.CopyFS(filepath.Join(top, name), os.DirFS(filepath.Join(root, name))))
-	}
-	dir := filepath.Join(top, "my-chain")
-	require.NoError(t, os.Mkdir(dir, 0o755))
+	dir := besideManifests(t, "my-chain")
 	for _, name := range []string{"kustomization.yaml", "network.yaml"} {
 		_, after, ok := strings.Cut(string(manual), "`my-chain/"+name+"`")
 		require.True(t, ok, "docs/install.md tells of %s", name)
@@ -117,20 +108,6 @@ func served(t *testing.T, config *rest.Config, ours ...schema.GroupVersionKind) 
 	return mapper
 }
 
-func render(t *testing.T, dir string) (out []*unstructured.Unstructured) {
-	t.Helper()
-	m, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(filesys.MakeFsOnDisk(), dir)
-	require.NoError(t, err)
-	for _, r := range m.Resources() {
-		b, err := r.MarshalJSON()
-		require.NoError(t, err)
-		o := &unstructured.Unstructured{}
-		require.NoError(t, o.UnmarshalJSON(b))
-		out = append(out, o)
-	}
-	return out
-}
-
 // podTemplates are the pods that will come of an object, also those that Argo
 // makes of a workflow's templates.
 func podTemplates(t *testing.T, o *unstructured.Unstructured) (out []corev1.PodSpec) {
@@ -139,7 +116,7 @@ func podTemplates(t *testing.T, o *unstructured.Unstructured) (out []corev1.PodS
 		m, ok, err := unstructured.NestedMap(o.Object, fields...)
 		require.NoError(t, err)
 		require.True(t, ok, "%s %s has no %v", o.GetKind(), o.GetName(), fields)
-		out = append(out, convert[corev1.PodSpec](t, m))
+		out = append(out, *kubetest.As[corev1.PodSpec](t, m))
 	}
 	switch o.GetKind() {
 	case "StatefulSet", "Deployment", "Job", "DaemonSet":
@@ -151,7 +128,7 @@ func podTemplates(t *testing.T, o *unstructured.Unstructured) (out []corev1.PodS
 			Volumes      []corev1.Volume
 			ContainerSet *struct{ Containers []corev1.Container }
 		}
-		w := convert[struct {
+		w := kubetest.As[struct {
 			Spec struct {
 				SecurityContext *corev1.PodSecurityContext
 				PodSpecPatch    string
@@ -188,14 +165,6 @@ func byArgo(t *testing.T, patch string, pod corev1.PodSpec) corev1.PodSpec {
 	require.NoError(t, json.Unmarshal(after, &patched))
 	require.Len(t, patched.Containers, len(pod.Containers), "the patch names a container that isn't there")
 	return patched
-}
-
-func convert[T any](t *testing.T, v any) (out T) {
-	t.Helper()
-	b, err := json.Marshal(v)
-	require.NoError(t, err)
-	require.NoError(t, json.Unmarshal(b, &out))
-	return out
 }
 
 func requirePod(t *testing.T, c kubernetes.Interface, ns, what string, spec corev1.PodSpec) {

@@ -13,8 +13,6 @@ import (
 	"go.starlark.net/starlark"
 	"go.starlark.net/starlarkstruct"
 	"go.starlark.net/syntax"
-	"sigs.k8s.io/kustomize/api/krusty"
-	"sigs.k8s.io/kustomize/kyaml/filesys"
 	"sigs.k8s.io/yaml"
 )
 
@@ -44,7 +42,7 @@ func evaluate(t *testing.T, context string) (*tilt, error) {
 		require.Equal(t, "ext://uibutton", module)
 		return starlark.StringDict{"cmd_button": ti.note("cmd_button"), "text_input": ti.note("text_input"), "choice_input": ti.note("choice_input")}, nil
 	}}
-	_, err := starlark.ExecFileOptions(&syntax.FileOptions{TopLevelControl: true, GlobalReassign: true}, thread, filepath.Join("..", "..", "Tiltfile"), nil, ti.functions())
+	_, err := starlark.ExecFileOptions(&syntax.FileOptions{TopLevelControl: true, GlobalReassign: true}, thread, filepath.Join("..", "..", "Tiltfile"), nil, ti.functions(t))
 	return ti, err
 }
 
@@ -65,17 +63,12 @@ func (ti *tilt) function(name string, f func(call) (starlark.Value, error)) *sta
 	})
 }
 
-func (ti *tilt) functions() starlark.StringDict {
+func (ti *tilt) functions(t *testing.T) starlark.StringDict {
 	all := starlark.StringDict{
 		"k8s_context": ti.function("k8s_context", func(call) (starlark.Value, error) { return starlark.String(ti.context), nil }),
 		"fail":        ti.function("fail", func(c call) (starlark.Value, error) { return nil, fmt.Errorf("fail: %s", c.arg(0)) }),
 		"kustomize": ti.function("kustomize", func(c call) (starlark.Value, error) {
-			objects, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(filesys.MakeFsOnDisk(), filepath.Join("..", "..", c.arg(0)))
-			if err != nil {
-				return nil, err
-			}
-			b, err := objects.AsYaml()
-			return starlark.String(b), err
+			return starlark.String(render(t, filepath.Join(root, c.arg(0)))), nil
 		}),
 		"decode_yaml_stream": starlark.NewBuiltin("decode_yaml_stream", func(t *starlark.Thread, _ *starlark.Builtin, args starlark.Tuple, _ []starlark.Tuple) (starlark.Value, error) {
 			text, _ := starlark.AsString(args[0])

@@ -24,10 +24,10 @@ type Viewer struct {
 	console []string
 }
 
-// Start starts a browser that ends with the test. root is the checkout's top folder.
-func Start(t *testing.T, root string) *Viewer {
+// Start starts a browser that ends with the test.
+func Start(t *testing.T) *Viewer {
 	t.Helper()
-	program, err := gobuild.Build(t.Context(), gobuild.Target{Name: "browser", Dir: filepath.Join(root, "test", "browser"), Package: "."})
+	program, err := gobuild.Build(t.Context(), gobuild.Target{Name: "browser", Dir: "test/browser", Package: "."})
 	require.NoError(t, err)
 	c := exec.Command(program) //nolint:noctx // it ends with its input
 	c.Stderr = os.Stderr

@@ -61,12 +61,10 @@ func TestARealNode(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, commits, 7)
 		for _, got := range commits {
-			want, err := n.Signers(ctx, 0, got.Height)
-			require.NoError(t, err)
 			require.Len(t, got.Votes, 4, "absent ones are there by their address")
 			for i := range 4 {
 				address := n.Node(i).ConsensusAddress
-				require.Equal(t, want[address], got.Signed(address), "height %d, validator %d: %v", got.Height, i, got.Votes)
+				require.Equal(t, n.Signed(t, address, got.Height), got.Signed(address), "height %d, validator %d: %v", got.Height, i, got.Votes)
 			}
 		}
 		require.Equal(t, chain.Absent, commits[6].Votes[n.Node(2).ConsensusAddress])

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"net/url"
 	"os"
 	"os/exec"
@@ -19,11 +20,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sethvargo/go-retry"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/archive"
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/state"
+	"github.com/rollcall-dev/rollcall/test/gobuild"
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 const (
@@ -53,12 +55,7 @@ func TestMain(m *testing.M) {
 }
 
 func build(pkg, out string) error {
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", out, pkg)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if raw, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build %s: %w: %s", pkg, err, raw)
-	}
-	return nil
+	return gobuild.Builder{Dir: filepath.Dir(out), Log: log.Printf}.Compile(context.Background(), gobuild.Target{Name: pkg, Package: pkg}, out)
 }
 
 // target is one cluster of a test.
@@ -122,16 +119,7 @@ func (c *target) ask(t *testing.T, pod, path string, args ...string) (string, er
 // eventually looks at a condition for up to two minutes.
 func eventually(t *testing.T, what string, cond func() error) {
 	t.Helper()
-	const limit = 2 * time.Minute
-	var last error
-	backoff := retry.WithMaxDuration(limit, retry.NewConstant(250*time.Millisecond))
-	err := retry.Do(t.Context(), backoff, func(context.Context) error {
-		last = cond()
-		return retry.RetryableError(last)
-	})
-	if err != nil {
-		t.Fatalf("%s: not within %s: %v", what, limit, last)
-	}
+	observe.Until(t, 2*time.Minute, 250*time.Millisecond, what, func(context.Context) error { return cond() })
 }
 
 func TestUpDownLeavesNothing(t *testing.T) {

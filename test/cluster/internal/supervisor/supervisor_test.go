@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sethvargo/go-retry"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/proc"
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 // table reaps every child of the test binary; there must be one only.
@@ -44,14 +44,7 @@ func supervise(t *testing.T, components ...Component) *Supervisor {
 
 func eventually(t *testing.T, cond func() error) {
 	t.Helper()
-	var last error
-	err := retry.Do(t.Context(), retry.WithMaxDuration(20*time.Second, retry.NewConstant(10*time.Millisecond)), func(context.Context) error {
-		last = cond()
-		return retry.RetryableError(last)
-	})
-	if err != nil {
-		t.Fatal(last)
-	}
+	observe.Until(t, 20*time.Second, 10*time.Millisecond, "the supervisor", func(context.Context) error { return cond() })
 }
 
 // inState waits until the only component is in a state, and returns its status.
