@@ -46,6 +46,13 @@ type outcome struct {
 	took                 time.Duration
 }
 
+// succeeded checks that a workflow has.
+func (o outcome) succeeded(t *testing.T) outcome {
+	t.Helper()
+	require.Equal(t, "Succeeded", o.phase, "%s: %s; reports: %+v", o.name, o.message, o.reports)
+	return o
+}
+
 // failure is the last report of a step that failed; the exit handler's step
 // meets the same bad parameters, and isn't meant.
 func (o outcome) failure(t *testing.T) report {
@@ -142,12 +149,7 @@ func (d *demo) ownCode(t *testing.T, r report) int32 {
 // reports reads the termination messages of all pods with a label.
 func (d *demo) reports(t *testing.T, selector string) (out []report) {
 	t.Helper()
-	l, err := d.kube.CoreV1().Pods(namespace).List(request(t), metav1.ListOptions{LabelSelector: selector})
-	require.NoError(t, err)
-	// By creation: a run that was tried again has several pods, and an exit
-	// handler's pod comes last.
-	sortPods(l.Items)
-	for _, p := range l.Items {
+	for _, p := range d.pods(t, selector) {
 		byName := map[string]corev1.ContainerStatus{}
 		for _, c := range p.Status.ContainerStatuses {
 			byName[c.Name] = c

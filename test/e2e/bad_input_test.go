@@ -3,10 +3,12 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -70,12 +72,8 @@ func (d *demo) refused(t *testing.T, what string, all []asked) {
 		before, height := d.facts(t), d.chain().heightNow(t)
 		runs := make([]workflow, len(all))
 		for i, a := range all {
-			operation := a.operation
-			if operation == "" {
-				operation = "scale-up"
-			}
 			// Without waiting for each other.
-			runs[i] = d.submitText(t, operation, a.validators, append([]string{"lockWait=0s"}, a.parameters...)...)
+			runs[i] = d.submitText(t, cmp.Or(a.operation, "scale-up"), a.validators, append([]string{"lockWait=0s"}, a.parameters...)...)
 		}
 		for i, a := range all {
 			d.scene(t, a.name, func(t *testing.T) string {
@@ -98,11 +96,7 @@ func (d *demo) requireRefused(t *testing.T, o outcome, a asked) string {
 	for _, says := range a.says {
 		require.Regexp(t, says, f.Message)
 	}
-	name := a.network
-	if name == "" {
-		name = networkName
-	}
-	d.requireFree(t, name)
+	d.requireFree(t, cmp.Or(a.network, networkName))
 	return fmt.Sprintf("exit %d in %s: %s", f.ExitCode, f.Step, clip(f.Message))
 }
 
@@ -239,13 +233,8 @@ func (d *demo) missingRights(t *testing.T) {
 			var rules []rbacv1.PolicyRule
 			for _, r := range good.DeepCopy().Rules {
 				if r.APIGroups[0] == c.group && r.Resources[0] == c.resource {
-					var verbs []string
-					for _, v := range r.Verbs {
-						if v != c.verb {
-							verbs = append(verbs, v)
-						}
-					}
-					if r.Verbs = verbs; len(verbs) == 0 {
+					r.Verbs = slices.DeleteFunc(r.Verbs, func(v string) bool { return v == c.verb })
+					if len(r.Verbs) == 0 {
 						continue
 					}
 				}

@@ -65,8 +65,7 @@ func (d *demo) timedRoll(t *testing.T) time.Duration {
 	t.Helper()
 	start := time.Now()
 	w := d.submitNamed(t, "roll", "")
-	o := w.wait(t)
-	require.Equal(t, "Succeeded", o.phase, "%s; %+v", o.message, o.reports)
+	o := w.wait(t).succeeded(t)
 	return w.submitted.Sub(start) + o.took
 }
 

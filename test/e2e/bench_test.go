@@ -134,8 +134,7 @@ func (d *demo) timed(t *testing.T, operation string, to int) time.Duration {
 	t.Helper()
 	start := time.Now()
 	w := d.submit(t, operation, to, "network="+networkName)
-	o := w.wait(t)
-	require.Equal(t, "Succeeded", o.phase, "%s; %+v", o.message, o.reports)
+	o := w.wait(t).succeeded(t)
 	return w.submitted.Sub(start) + o.took
 }
 
@@ -335,8 +334,7 @@ func (d *demo) benchArgo(t *testing.T) {
 			start := time.Now()
 			created, err := d.dynamic.Resource(workflowResource).Namespace(namespace).Create(request(t), w, metav1.CreateOptions{})
 			require.NoError(t, err)
-			o := workflow{d, created.GetName(), string(created.GetUID()), start}.wait(t)
-			require.Equal(t, "Succeeded", o.phase, o.message)
+			o := workflow{d, created.GetName(), string(created.GetUID()), start}.wait(t).succeeded(t)
 			took[i+1] = append(took[i+1], o.took)
 		}
 	}
@@ -414,10 +412,7 @@ func (d *demo) benchEvents(t *testing.T) {
 		d.settled(t)
 		d.later(t, silence)
 		watcher = append(watcher, d.syncToStake(t, false))
-		eventually(t, convergeLimit, "convergence", func(ctx context.Context) (bool, string) {
-			missing := d.notConverged(ctx, t, 5)
-			return missing == "", missing
-		})
+		d.awaitConverged(t, convergeLimit, 5)
 	}
 	bench.Report(t, bench.AtMost("watcher: from a node in sync to its stake, beyond a hand", bench.Time, median(watcher)-median(hand), 1, "s",
 		fmt.Sprintf("watcher: %s; hand: %s", list(watcher), list(hand))))

@@ -149,15 +149,9 @@ func (d *demo) watchHeights(t *testing.T) *pulse {
 	p.last = p.from
 	go func() {
 		defer close(p.done)
-		tick := time.NewTicker(pulseEvery)
-		defer tick.Stop()
-		for ctx.Err() == nil {
+		for tick := time.Tick(pulseEvery); ctx.Err() == nil; <-tick {
 			h, err := d.chain().Height(ctx)
 			p.note(ctx, h, err)
-			select {
-			case <-ctx.Done():
-			case <-tick.C:
-			}
 		}
 	}()
 	t.Cleanup(func() { p.stop() })

@@ -193,10 +193,7 @@ var breakages = []breakage{
 	}},
 	{"a dead run holds the lock", `lock +WRONG +.*is gone`, func(t *testing.T, d *demo) func() {
 		w := d.submit(t, "scale-up", 7, "network="+networkName, "lockWait=0s")
-		eventually(t, runLimit, "the lock", func(ctx context.Context) (bool, string) {
-			l, err := d.lock(ctx, networkName)
-			return err == nil && l.Spec.Holder != nil && l.Spec.Holder.Run.UID == w.uid, "not held"
-		})
+		d.untilHeld(t, w, nil)
 		d.killWorkflow(t, w)
 		return func() { d.at(t, 7) }
 	}},

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -24,6 +24,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/run"
 )
 
 // crash ends one step in one way, and lets the next run finish the work.
@@ -47,50 +49,27 @@ func (c crash) when() string {
 	return "at its start"
 }
 
-// crashSteps are the steps in their order, and whether they change anything.
-var crashSteps = map[string][]struct {
-	name   string
-	effect bool
-}{
-	"scale-up": {
-		{"acquire-lock", true}, {"load-keys", false}, {"plan", true}, {"scale", true}, {"wait-ready", false},
-		{"stake", true}, {"verify-consensus", false}, {"save-state", true}, {"release-lock", true},
-	},
-	"scale-down": {
-		{"acquire-lock", true}, {"load-keys", false}, {"plan", true}, {"unstake", true}, {"verify-consensus", false},
-		{"scale", true}, {"wait-ready", false}, {"save-state", true}, {"release-lock", true},
-	},
-}
+// onlyLook are the steps without an effect.
+var onlyLook = []string{"load-keys", "wait-ready", "verify-consensus"}
 
-// cells of the matrix, down and up alternating, so that each begins where the
-// one before it has ended.
-func cells() (up, down []crash) {
-	for operation, steps := range crashSteps {
-		for _, s := range steps {
-			for _, way := range []string{killed, deleted} {
-				for _, after := range []bool{false, true} {
-					if after && !s.effect {
-						continue
-					}
-					c := crash{operation, s.name, after, way}
-					if operation == "scale-up" {
-						up = append(up, c)
-					} else {
-						down = append(down, c)
-					}
-				}
+// cells are an operation's part of the matrix: a step that joins it is crashed, too.
+func cells(operation step.Operation) (all []crash) {
+	for _, s := range run.Chains[operation] {
+		for _, way := range []string{killed, deleted} {
+			all = append(all, crash{string(operation), s.Name(), false, way})
+			if !slices.Contains(onlyLook, s.Name()) {
+				all = append(all, crash{string(operation), s.Name(), true, way})
 			}
 		}
 	}
-	return up, down
+	return all
 }
 
 // TestCrash ends every step in every way. Without -whole it does one cell, which
 // the commit picks, of the operation that leads to or stays near base.
 func TestCrash(t *testing.T) {
 	d := connect(t)
-	t.Cleanup(func() { d.results.print() })
-	up, down := cells()
+	up, down := cells(step.ScaleUp), cells(step.ScaleDown)
 	require.Len(t, up, len(down))
 	commit, err := exec.CommandContext(t.Context(), "git", "-C", d.root, "rev-parse", "HEAD").Output()
 	require.NoError(t, err)
@@ -117,17 +96,17 @@ func TestCrash(t *testing.T) {
 			d.crashScene(t, up[i], 4, 5)
 		}
 	}
-	d.wentOn(t, from)
+	d.wentOn(t, from, maxPause)
 }
 
 // wentOn checks that the chain made blocks all the time since a height, and that no key signed
 // twice.
-func (d *demo) wentOn(t *testing.T, from int64) {
+func (d *demo) wentOn(t *testing.T, from int64, longest time.Duration) {
 	t.Helper()
 	d.scene(t, "the chain went on", func(t *testing.T) string {
 		blocks := d.chain().blocks(t, from, d.chain().heightNow(t))
 		pause := longestPause(blocks)
-		require.Less(t, pause, maxPause)
+		require.Less(t, pause, longest)
 		for _, b := range blocks {
 			require.False(t, b.Evidence, "block %d has evidence of double signing", b.Height)
 		}
@@ -154,8 +133,7 @@ func (d *demo) crashScene(t *testing.T, c crash, from, to int) {
 		require.NotEmpty(t, hit, "%s was never seen at work, in %d runs", c.step, maxMisses)
 		seen := fmt.Sprintf("%s; the run: %s", hit, o.phase)
 		if o.phase != "Succeeded" {
-			o = d.run(t, c.operation, to, "lockWait=1m", "network="+networkName)
-			require.Equal(t, "Succeeded", o.phase, "the next run: %s; reports: %+v", o.message, o.reports)
+			o = d.run(t, c.operation, to, "lockWait=1m", "network="+networkName).succeeded(t)
 			seen += fmt.Sprintf("; the next, %s later: Succeeded", o.took.Round(time.Second))
 		}
 		return fmt.Sprintf("%s; %s; %s", seen, d.requireSigning(t, to), d.sent(t, height, 1))
@@ -269,20 +247,11 @@ func processes(w workflow, step string) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		procs, _ := filepath.Glob("/proc/[0-9]*") // the pattern is sound
 		for _, dir := range procs {
-			line, err := os.ReadFile(filepath.Join(dir, "cmdline"))
-			if err != nil {
-				continue // ended meanwhile
-			}
-			first, _, _ := bytes.Cut(line, []byte{0})
-			if step != "" && filepath.Base(string(first)) != step { // Argo starts it by its full path
-				continue
-			}
-			env, err := os.ReadFile(filepath.Join(dir, "environ"))
-			if err != nil || !bytes.Contains(env, []byte("\x00ROLLCALL_RUN_UID="+w.uid+"\x00")) {
-				continue
-			}
 			pid, _ := strconv.Atoi(filepath.Base(dir)) // digits only, by the pattern
-			if !yield(pid, string(env)) {
+			if step != "" && programOf(pid) != step {
+				continue
+			}
+			if env := procFile(pid, "environ"); strings.Contains(env, "\x00ROLLCALL_RUN_UID="+w.uid+"\x00") && !yield(pid, env) {
 				return
 			}
 		}
@@ -291,11 +260,9 @@ func processes(w workflow, step string) iter.Seq2[int, string] {
 
 func (d *demo) podOf(t *testing.T, w workflow) string {
 	t.Helper()
-	l, err := d.kube.CoreV1().Pods(namespace).List(request(t), metav1.ListOptions{LabelSelector: "workflows.argoproj.io/workflow=" + w.name})
-	require.NoError(t, err)
-	require.NotEmpty(t, l.Items)
-	sortPods(l.Items)
-	return l.Items[len(l.Items)-1].Name
+	pods := d.pods(t, "workflows.argoproj.io/workflow="+w.name)
+	require.NotEmpty(t, pods)
+	return pods[len(pods)-1].Name
 }
 
 // affected tells whether a step of the run has had its effect.
@@ -341,5 +308,5 @@ func (d *demo) affected(ctx context.Context, w workflow, step string, height int
 		o := n.Status.LastOperation
 		return o != nil && o.Run.UID == w.uid && o.Phase == v1alpha1.OperationSucceeded, "not saved"
 	}
-	return true, ""
+	return false, "this test doesn't know the effect of " + step
 }

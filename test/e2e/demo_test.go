@@ -50,7 +50,7 @@ type demo struct {
 	config  *rest.Config
 	root    string // of the checkout
 	first   string // pod of the validator that is asked for blocks
-	results results
+	results *table
 	// proposals is how many the chain was asked to vote on.
 	proposals int
 	logs      *logKeeper
@@ -75,6 +75,7 @@ func connect(t *testing.T) *demo {
 	}
 	d.network(t, networkName) // the demo is up
 	d.logs = keepLogs(t, d)
+	d.results = newTable(t, "RESULT", "CASE", "SEEN", "TIME")
 	return d
 }
 
@@ -203,8 +204,7 @@ func (d *demo) at(t *testing.T, n int) {
 		return
 	}
 	// By name: a scene may have described other networks.
-	o := d.run(t, operation, n, "network="+networkName)
-	require.Equal(t, "Succeeded", o.phase, "bring the network to %d validators: %s; reports: %+v", n, o.message, o.reports)
+	d.run(t, operation, n, "network="+networkName).succeeded(t)
 }
 
 // facts are what a run that changes nothing must leave as it was.
@@ -229,9 +229,7 @@ func (d *demo) facts(t *testing.T) facts {
 		f.Roster[i].Signing = false // a busy machine misses a signature now and then
 		f.Sequences[f.Roster[i].Operator] = d.chain().sequence(t, f.Roster[i].Operator)
 	}
-	l, err := d.kube.CoreV1().Pods(namespace).List(request(t), metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(s.Spec.Selector)})
-	require.NoError(t, err)
-	for _, p := range l.Items {
+	for _, p := range d.pods(t, metav1.FormatLabelSelector(s.Spec.Selector)) {
 		f.Pods[p.Name] = string(p.UID)
 	}
 	return f

@@ -5,42 +5,23 @@ package e2e
 import (
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
-	"math/rand/v2"
-	"net/http/httptest"
-	"net/http/httputil"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"text/tabwriter"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/client-go/rest"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	chainapi "github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
-	"github.com/rollcall-dev/rollcall/internal/keys"
 )
-
-// soak is how long hands change the network at random.
-var soak = flag.Duration("soak", 3*time.Minute, "how long TestDrift changes the network at random")
 
 // convergeLimit bounds the repair of one kind of drift.
 const convergeLimit = 3 * time.Minute
-
-// maxHalt is the longest time without a block that hands at random may cause: one
-// that deletes a pod while another validator joins leaves too little power until
-// the pod is back. A chain that stands still for longer is halted.
-const maxHalt = 30 * time.Second
 
 // driftKind is a row of the table: what a hand does, and what must come of it.
 type driftKind struct {
@@ -60,7 +41,6 @@ type driftKind struct {
 // watcher and the schedule at work. Without -whole it does so at random only.
 func TestDrift(t *testing.T) {
 	d := connect(t)
-	t.Cleanup(func() { d.results.print() })
 	d.at(t, 4)
 	d.watched(t)
 	// A pod that was stuck for long has its validator jailed, too.
@@ -69,10 +49,9 @@ func TestDrift(t *testing.T) {
 	from := d.chain().heightNow(t)
 
 	if *whole {
-		table := &driftTable{}
-		t.Cleanup(table.print)
+		kinds := newTable(t, "DRIFT", "DETECTED", "DONE", "TXS", "CONVERGED OR TOLD AFTER")
 		for _, k := range driftKinds() {
-			d.scene(t, k.name, func(t *testing.T) string { return d.drift(t, k, table) })
+			d.scene(t, k.name, func(t *testing.T) string { return d.drift(t, k, kinds) })
 		}
 		d.scene(t, "the watcher is as fast as a hand", d.raceAHand)
 	}
@@ -87,15 +66,7 @@ func TestDrift(t *testing.T) {
 		require.Equal(t, before, d.network(t, networkName).ResourceVersion)
 		return r.Message
 	})
-	d.scene(t, "the chain went on", func(t *testing.T) string {
-		blocks := d.chain().blocks(t, from, d.chain().heightNow(t))
-		pause := longestPause(blocks)
-		require.Less(t, pause, maxHalt)
-		for _, b := range blocks {
-			require.False(t, b.Evidence, "block %d has evidence of double signing", b.Height)
-		}
-		return fmt.Sprintf("longest pause %.1f s in %d blocks; no evidence of double signing", pause.Seconds(), len(blocks))
-	})
+	d.wentOn(t, from, maxHalt)
 }
 
 // watched installs the schedule and the watcher, and takes them away at the end.
@@ -154,7 +125,7 @@ func (d *demo) unfinished(ctx context.Context) (names []string, err error) {
 }
 
 // drift makes one kind of drift and waits until the network has converged.
-func (d *demo) drift(t *testing.T, k driftKind, table *driftTable) string {
+func (d *demo) drift(t *testing.T, k driftKind, kinds *table) string {
 	d.at(t, k.from)
 	d.settled(t)
 	height := d.chain().heightNow(t)
@@ -190,8 +161,17 @@ func (d *demo) drift(t *testing.T, k driftKind, table *driftTable) string {
 		done = fmt.Sprintf("%s to %d by %s", op.Type, op.Validators, op.User)
 	}
 	txs := d.chain().txs(t, height)
-	table.add(k.name, seen.String(), done, txs, took)
+	kinds.add(took, k.name, seen.String(), done, fmt.Sprint(txs))
 	return fmt.Sprintf("%s; %s; %d transactions; %s", seen, done, txs, signing)
+}
+
+// awaitConverged waits until n validators are as wanted.
+func (d *demo) awaitConverged(t *testing.T, limit time.Duration, n int) {
+	t.Helper()
+	eventually(t, limit, "convergence", func(ctx context.Context) (bool, string) {
+		missing := d.notConverged(ctx, t, n)
+		return missing == "", missing
+	})
 }
 
 // notConverged says what is missing until n validators are as wanted.
@@ -211,11 +191,8 @@ func (d *demo) notConverged(ctx context.Context, t *testing.T, n int) string {
 		return fmt.Sprintf("lock held (%v)", err)
 	}
 	// The record may be older than what a hand did to the chain.
-	head := d.chain().heightNow(t)
-	for h := max(1, head-5); h < head; h++ {
-		if signed := len(d.chain().signers(t, h)); signed != n {
-			return fmt.Sprintf("%d of %d signed block %d", signed, n, h)
-		}
+	if err := d.chain().signedBy(ctx, n, 5); err != nil {
+		return err.Error()
 	}
 	return ""
 }
@@ -280,22 +257,6 @@ func (s *driftSeen) String() string {
 		return "-"
 	}
 	return strings.Join(s.kinds, ", ")
-}
-
-// driftTable is printed at the end.
-type driftTable struct{ rows []string }
-
-func (r *driftTable) add(name, detected, done string, txs int64, took time.Duration) {
-	r.rows = append(r.rows, fmt.Sprintf("%s\t%s\t%s\t%d\t%s", name, detected, done, txs, took.Round(100*time.Millisecond)))
-}
-
-func (r *driftTable) print() {
-	w := tabwriter.NewWriter(os.Stdout, 2, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "\nDRIFT\tDETECTED\tDONE\tTXS\tCONVERGED OR TOLD AFTER")
-	for _, row := range r.rows {
-		fmt.Fprintln(w, row)
-	}
-	_ = w.Flush()
 }
 
 func (d *demo) scaleSet(t *testing.T, n int) {
@@ -430,220 +391,4 @@ func (d *demo) address(t *testing.T, ordinal int) string {
 	}
 	require.Fail(t, "not in the roster", "validator %d", ordinal)
 	return ""
-}
-
-// rpcHere is the address of the first validator's RPC on this machine, through the API
-// server's proxy.
-func (d *demo) rpcHere(t *testing.T) string {
-	t.Helper()
-	transport, err := rest.TransportFor(d.config)
-	require.NoError(t, err)
-	target, _, err := rest.DefaultServerUrlFor(d.config)
-	require.NoError(t, err)
-	proxy := httptest.NewServer(&httputil.ReverseProxy{Transport: transport, Rewrite: func(r *httputil.ProxyRequest) {
-		r.SetURL(target)
-		r.Out.URL.Path = fmt.Sprintf("/api/v1/namespaces/%s/pods/%s-0:26657/proxy/", namespace, statefulSet)
-	}})
-	t.Cleanup(proxy.Close)
-	return proxy.URL
-}
-
-// hand is an adapter that speaks to the chain from outside of the cluster.
-func (d *demo) hand(t *testing.T) chainapi.Adapter {
-	t.Helper()
-	a, err := adapters.New(d.network(t, networkName).Spec.Chain, []chainapi.Endpoint{chainapi.Endpoint(d.rpcHere(t))})
-	require.NoError(t, err)
-	return a
-}
-
-// tx stakes or unstakes a validator by hand, past Rollcall's lock and record.
-func (d *demo) tx(t *testing.T, ordinal int, what string) {
-	t.Helper()
-	n := d.network(t, networkName)
-	s, err := d.kube.CoreV1().Secrets(namespace).Get(request(t), fmt.Sprintf("%s-%d-keys", statefulSet, ordinal), metav1.GetOptions{})
-	require.NoError(t, err)
-	k, err := keys.Load(s.Data, "the Secret", ordinal, keys.Entries{Consensus: n.Spec.Keys.ConsensusEntry, Operator: n.Spec.Keys.OperatorEntry})
-	require.NoError(t, err)
-	o := chainapi.Origin{Run: "hand", Check: func(context.Context) error { return nil }}
-	a := d.hand(t)
-	if what == "stake" {
-		_, err = a.Stake(request(t), chainapi.StakeRequest{Keys: k, Moniker: "hand", Amount: n.Spec.Stake.Amount, Origin: o})
-	} else {
-		_, err = a.Unstake(request(t), chainapi.UnstakeRequest{Keys: k, Origin: o})
-	}
-	require.NoError(t, err)
-}
-
-// raceAHand compares the time from kubectl scale to the fifth validator's first
-// signature: by a hand that stakes as soon as the node has caught up, and by the
-// watcher.
-func (d *demo) raceAHand(t *testing.T) string {
-	const rounds = 2
-	var hand, watcher []time.Duration
-	for range rounds {
-		d.at(t, 4)
-		d.settled(t)
-		d.kubectl(t, "scale", "deployment/rollcall-watch", "--replicas=0")
-		d.patch(t, "cronjob/reconcile", m{"spec": m{"suspend": true}})
-		d.kubectl(t, "wait", "--for=delete", "pod", "-l", "rollcall.dev/component=watch", "--timeout=1m")
-		start := time.Now()
-		d.scaleSet(t, 5)
-		d.synced(t, 4)
-		d.tx(t, 4, "stake")
-		hand = append(hand, d.firstSignature(t, 4).Sub(start))
-
-		// The network takes the hand's work over, and goes back.
-		d.patch(t, "cronjob/reconcile", m{"spec": m{"suspend": false}})
-		d.kubectl(t, "scale", "deployment/rollcall-watch", "--replicas=1")
-		d.kubectl(t, "rollout", "status", "deployment/rollcall-watch", "--timeout=2m")
-		eventually(t, convergeLimit, "adoption", func(ctx context.Context) (bool, string) {
-			missing := d.notConverged(ctx, t, 5)
-			return missing == "", missing
-		})
-		d.at(t, 4)
-		d.settled(t)
-		start = time.Now()
-		d.scaleSet(t, 5)
-		watcher = append(watcher, d.firstSignature(t, 4).Sub(start))
-		eventually(t, convergeLimit, "convergence", func(ctx context.Context) (bool, string) {
-			missing := d.notConverged(ctx, t, 5)
-			return missing == "", missing
-		})
-	}
-	slices.Sort(hand)
-	slices.Sort(watcher)
-	round := func(ds []time.Duration) (out []string) {
-		for _, d := range ds {
-			out = append(out, d.Round(100*time.Millisecond).String())
-		}
-		return out
-	}
-	return fmt.Sprintf("from kubectl scale to the first signature: hand %v, watcher %v; best against best: %s more (goal: 3 s or less)",
-		round(hand), round(watcher), (watcher[0] - hand[0]).Round(100*time.Millisecond))
-}
-
-// synced waits until a node has caught up, as fast as it can be asked.
-func (d *demo) synced(t *testing.T, ordinal int) {
-	t.Helper()
-	node := d.chainAt(fmt.Sprintf("%s-%d", statefulSet, ordinal))
-	eventuallyEvery(t, 100*time.Millisecond, convergeLimit, "sync", func(ctx context.Context) (bool, string) {
-		head, err := d.chain().Height(ctx)
-		if err != nil {
-			return false, err.Error()
-		}
-		h, err := node.Height(ctx)
-		return err == nil && h > 0 && head-h <= 2, fmt.Sprintf("at %d of %d (%v)", h, head, err)
-	})
-}
-
-// firstSignature waits for a validator's next signature in a canonical commit and
-// returns when it was seen.
-func (d *demo) firstSignature(t *testing.T, ordinal int) time.Time {
-	t.Helper()
-	address, from := d.address(t, ordinal), d.chain().heightNow(t)
-	eventuallyEvery(t, 100*time.Millisecond, convergeLimit, "the first signature", func(ctx context.Context) (bool, string) {
-		head, err := d.chain().Height(ctx)
-		if err != nil {
-			return false, err.Error()
-		}
-		for ; from < head; from++ {
-			if slices.Contains(d.chain().signers(t, from), address) {
-				return true, ""
-			}
-		}
-		return false, fmt.Sprintf("none up to height %d", head)
-	})
-	return time.Now()
-}
-
-// soakScene lets hands change the network at random, and looks what is left.
-func (d *demo) soakScene(t *testing.T) string {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
-	done := map[string]int{}
-	for end := time.Now().Add(*soak); time.Now().Before(end); {
-		name, act := d.randomChange(t, r)
-		done[name]++
-		act()
-		select {
-		case <-time.After(5*time.Second + time.Duration(r.Int64N(int64(15*time.Second)))):
-		case <-t.Context().Done():
-		}
-	}
-	var n int
-	eventually(t, 2*convergeLimit, "the end of all repairs", func(ctx context.Context) (bool, string) {
-		n = int(*d.set(t).Spec.Replicas)
-		missing := d.notConverged(ctx, t, n)
-		return missing == "", missing
-	})
-	d.settled(t)
-	// A hand that changes something in the middle of a run may make it fail.
-	for _, op := range append([]v1alpha1.Operation{*d.network(t, networkName).Status.LastOperation}, d.network(t, networkName).Status.History...) {
-		if op.Phase == v1alpha1.OperationFailed {
-			t.Logf("%s to %d failed at %s in step %s: %s", op.Type, op.Validators, op.FinishedAt.UTC().Format(time.TimeOnly), op.Step, op.Message)
-		}
-	}
-	signing := d.requireConverged(t, n)
-	// The schedule may be at work this very moment: what is left is left for long.
-	eventually(t, convergeLimit, "nothing at work", func(ctx context.Context) (bool, string) {
-		left, err := d.atWork(ctx)
-		return err == nil && len(left) == 0, fmt.Sprintf("%v (%v)", left, err)
-	})
-	return fmt.Sprintf("%v; %s; nothing left at work", done, signing)
-}
-
-// atWork lists the Jobs and the pods, other than the validators' and the
-// watcher's, that haven't ended.
-func (d *demo) atWork(ctx context.Context) (left []string, err error) {
-	pods, err := d.kube.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, err
-	}
-	for _, p := range pods.Items {
-		if p.Labels["app.kubernetes.io/component"] != "validator" && p.Labels["rollcall.dev/component"] != "watch" &&
-			(p.Status.Phase == corev1.PodRunning || p.Status.Phase == corev1.PodPending) {
-			left = append(left, "pod "+p.Name)
-		}
-	}
-	jobs, err := d.kube.BatchV1().Jobs(namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, err
-	}
-	for _, j := range jobs.Items {
-		if j.Status.Active > 0 {
-			left = append(left, "job "+j.Name)
-		}
-	}
-	return left, nil
-}
-
-// randomChange picks something that a hand may do to the network: what takes
-// power away only while everybody signs.
-func (d *demo) randomChange(t *testing.T, r *rand.Rand) (string, func()) {
-	t.Helper()
-	n := int(*d.set(t).Spec.Replicas)
-	head := d.chain().heightNow(t)
-	set := d.chain().validators(t, head-1)
-	whole := len(d.chain().signers(t, head-1)) == len(set) && len(set) >= n
-	switch k := r.IntN(7); {
-	case k == 0 && whole && n > 4:
-		return "scale down", func() { d.scaleSet(t, n-1) }
-	case k == 1 && whole:
-		pod := fmt.Sprintf("%s-%d", statefulSet, r.IntN(n))
-		return "delete a pod", func() { d.kubectl(t, "delete", "pod", pod, "--wait=false") }
-	case k == 2 && whole && n > 4:
-		return "unstake", func() { d.tx(t, n-1, "unstake") }
-	case k == 3:
-		to := 4 + r.IntN(4)
-		return "scale the network", func() { d.kubectl(t, "scale", "vnet/"+networkName, fmt.Sprintf("--replicas=%d", to)) }
-	case k == 4:
-		return "restart the watcher", func() {
-			d.kubectl(t, "delete", "pod", "-l", "rollcall.dev/component=watch", "--wait=false")
-		}
-	case k == 5:
-		return "kill the API server", func() { d.killAPIServer(t) }
-	default:
-		return "scale up", func() { d.scaleSet(t, min(n+1+r.IntN(2), 7)) }
-	}
 }

@@ -21,7 +21,6 @@ import (
 // TestGuard drains the demo's validators as kubectl drain does, by evictions.
 func TestGuard(t *testing.T) {
 	d := connect(t)
-	t.Cleanup(func() { d.results.print() })
 	d.at(t, 5)
 	d.guarded(t)
 	d.settledChain(t, 5)

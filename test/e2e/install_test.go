@@ -19,7 +19,6 @@ import (
 // nothing crashes before there is a network.
 func TestInstallation(t *testing.T) {
 	d := connect(t)
-	t.Cleanup(func() { d.results.print() })
 	const ns, image = "rollcall-install", "registry.invalid/rollcall"
 	dir := folder(t)
 	at := func(name string) string { return filepath.Join(dir, name) }

@@ -52,8 +52,7 @@ func lateVolume(t *testing.T, d *demo) string {
 	log := d.log(t, namespace, d.podOf(t, w), "wait-ready")
 	require.Contains(t, log, fmt.Sprintf("pod %s-5 can't be scheduled", statefulSet), "the scheduler's own reason")
 	come()
-	o := w.wait(t)
-	require.Equal(t, "Succeeded", o.phase, "%s; reports: %+v", o.message, o.reports)
+	o := w.wait(t).succeeded(t)
 	return fmt.Sprintf("%s after %s", d.requireSigning(t, 6), o.took.Round(time.Second))
 }
 
@@ -91,8 +90,7 @@ func evicted(t *testing.T, d *demo) string {
 		return p.Status.Reason == "Evicted", string(p.Status.Phase)
 	})
 	come()
-	o := w.wait(t)
-	require.Equal(t, "Succeeded", o.phase, "%s; reports: %+v", o.message, o.reports)
+	w.wait(t).succeeded(t)
 	return fmt.Sprintf("%s; %s; %s in all", clip(why), d.requireSigning(t, 6), d.sent(t, height, 1))
 }
 
@@ -121,8 +119,7 @@ func failsFirst(t *testing.T, d *demo) string {
 		}
 		return restarts >= failures, fmt.Sprintf("%d restarts", restarts)
 	})
-	o := w.wait(t)
-	require.Equal(t, "Succeeded", o.phase, "%s; reports: %+v", o.message, o.reports)
+	o := w.wait(t).succeeded(t)
 	return fmt.Sprintf("%d restarts; %s after %s", restarts, d.requireSigning(t, 6), o.took.Round(time.Second))
 }
 

@@ -29,8 +29,7 @@ func mainStory(t *testing.T, d *demo) {
 		d.at(t, 5)
 		before := d.chain().heightNow(t)
 		start := time.Now()
-		o := readme.submit(t, d, "argo submit --wait workflows/scale-up.yaml -p validators=7").wait(t)
-		require.Equal(t, "Succeeded", o.phase, o.message)
+		readme.submit(t, d, "argo submit --wait workflows/scale-up.yaml -p validators=7").wait(t).succeeded(t)
 		for _, e := range d.network(t, networkName).Status.Roster {
 			addresses[int(e.Ordinal)] = e.Address
 		}
@@ -40,8 +39,7 @@ func mainStory(t *testing.T, d *demo) {
 	d.scene(t, "7 again succeeds, sends nothing, changes nothing", func(t *testing.T) string {
 		d.at(t, 7)
 		before, height := d.facts(t), d.chain().heightNow(t)
-		o := readme.submit(t, d, "argo submit --wait workflows/scale-up.yaml -p validators=7").wait(t)
-		require.Equal(t, "Succeeded", o.phase, o.message)
+		readme.submit(t, d, "argo submit --wait workflows/scale-up.yaml -p validators=7").wait(t).succeeded(t)
 		d.requireUnchanged(t, before)
 		d.requireFree(t, networkName)
 		return fmt.Sprintf("%s; StatefulSet, spec, roster, pods and account sequences as before", d.sent(t, height, 0))
@@ -53,8 +51,7 @@ func mainStory(t *testing.T, d *demo) {
 			before, height := d.facts(t), d.chain().heightNow(t)
 			lock, err := d.lock(request(t), networkName)
 			require.NoError(t, err)
-			o := d.run(t, "scale-down", 4, "dryRun=true")
-			require.Equal(t, "Succeeded", o.phase, o.message)
+			o := d.run(t, "scale-down", 4, "dryRun=true").succeeded(t)
 			d.requireUnchanged(t, before)
 			after, err := d.lock(request(t), networkName)
 			require.NoError(t, err)
@@ -100,8 +97,7 @@ func mainStory(t *testing.T, d *demo) {
 		before := d.chain().heightNow(t)
 		w := d.named(t, d.ok(t, "argo", "submit", "-n", namespace, "--wait", "-o", "name",
 			"--from", "workflowtemplate/scale-up", "-p", "validators=7"))
-		o := w.wait(t)
-		require.Equal(t, "Succeeded", o.phase, o.message)
+		w.wait(t).succeeded(t)
 		seen := d.requireSigning(t, 7)
 		for _, e := range d.network(t, networkName).Status.Roster {
 			if a := addresses[int(e.Ordinal)]; a != "" {

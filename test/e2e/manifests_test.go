@@ -15,7 +15,6 @@ import (
 // watcher works: they say 4, as they did on the first day.
 func TestManifests(t *testing.T) {
 	d := connect(t)
-	t.Cleanup(func() { d.results.print() })
 	d.at(t, 5)
 	d.watched(t)
 	d.settled(t)
@@ -47,16 +46,10 @@ func TestManifests(t *testing.T) {
 
 	d.scene(t, "a changed manifest does what it says", func(t *testing.T) string {
 		d.ok(t, "bash", "-o", "pipefail", "-c", "kubectl kustomize manifests/overlays/demo | sed 's/^  validators: 4$/  validators: 6/' | kubectl apply --server-side --force-conflicts -f -")
-		eventually(t, runLimit, "six validators", func(ctx context.Context) (bool, string) {
-			missing := d.notConverged(ctx, t, 6)
-			return missing == "", missing
-		})
+		d.awaitConverged(t, runLimit, 6)
 		seen := d.requireSigning(t, 6)
 		d.ok(t, "bash", "-o", "pipefail", "-c", again) // 4 is a change now
-		eventually(t, runLimit, "four validators", func(ctx context.Context) (bool, string) {
-			missing := d.notConverged(ctx, t, 4)
-			return missing == "", missing
-		})
+		d.awaitConverged(t, runLimit, 4)
 		return seen + "; and back: " + d.requireSigning(t, 4)
 	})
 }

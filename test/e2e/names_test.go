@@ -26,7 +26,6 @@ const firstOfEach = "validator-0-node-0"
 func TestNames(t *testing.T) {
 	d := connect(t)
 	d.first = firstOfEach
-	t.Cleanup(func() { d.results.print() })
 
 	d.scene(t, "remove takes out the second of five", func(t *testing.T) string {
 		from := d.chain().heightNow(t)
@@ -45,8 +44,7 @@ func TestNames(t *testing.T) {
 		w := d.submit(t, "scale-up", 5, "network="+networkName)
 		out, code := d.helm(t, "install", release, d.chart(t))
 		require.Zero(t, code, out)
-		o := w.wait(t)
-		require.Equal(t, "Succeeded", o.phase, "%s: %+v", o.message, o.reports)
+		w.wait(t).succeeded(t)
 		record := d.requireSign(t, 5)
 		i := slices.IndexFunc(record.Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.Name == release })
 		require.True(t, record.Status.Roster[i].Signing, "%+v", record.Status.Roster)

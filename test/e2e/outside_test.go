@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
@@ -41,8 +42,7 @@ func (d *demo) outsideParts(t *testing.T) {
 			seen := fmt.Sprintf("the run: %s, %s after it", o.phase, time.Since(start).Round(time.Second))
 			if o.phase != "Succeeded" {
 				require.False(t, c.alone, "%s; reports: %+v", o.message, o.reports)
-				o = d.run(t, "scale-up", 5, "lockWait=5m", "network="+networkName)
-				require.Equal(t, "Succeeded", o.phase, "the next run: %s; reports: %+v", o.message, o.reports)
+				d.run(t, "scale-up", 5, "lockWait=5m", "network="+networkName).succeeded(t)
 				seen += "; the next: Succeeded"
 			}
 			return fmt.Sprintf("%s; %s; %s", seen, d.requireSigning(t, 5), d.sent(t, height, 1))
@@ -117,8 +117,7 @@ func (d *demo) partialFailure(t *testing.T) {
 		require.NotEqual(t, "Bonded", states[5])
 		first := d.sent(t, height, 2)
 		poor()
-		o = d.run(t, "scale-up", 7, "lockWait=0s", "network="+networkName)
-		require.Equal(t, "Succeeded", o.phase, "%s; reports: %+v", o.message, o.reports)
+		d.run(t, "scale-up", 7, "lockWait=0s", "network="+networkName).succeeded(t)
 		return fmt.Sprintf("%s, then: %s; %s; %s in all", first, clip(f.Message), d.requireSigning(t, 7), d.sent(t, height, 3))
 	})
 }
@@ -128,11 +127,7 @@ func (d *demo) neverStarts(t *testing.T) {
 	d.scene(t, "two to start and one that can't: the other is staked, the pod is taken back", func(t *testing.T) string {
 		d.at(t, 7)
 		height := d.chain().heightNow(t)
-		claim := fmt.Sprintf("data-%s-8", statefulSet)
-		d.create(t, m{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": m{"name": claim}, "spec": m{
-			"storageClassName": "none", "accessModes": []string{"ReadWriteOncePod"}, "resources": m{"requests": m{"storage": "1Gi"}},
-		}})
-		defer d.kubectl(t, "delete", "pvc", claim)
+		defer d.withoutVolume(t, 8)()
 		o := d.run(t, "scale-up", 9, "lockWait=0s", "network="+networkName, "readyTimeout=90s")
 		require.Equal(t, "Failed", o.phase)
 		f := o.failure(t)
@@ -143,8 +138,7 @@ func (d *demo) neverStarts(t *testing.T) {
 		after := d.facts(t)
 		require.EqualValues(t, 8, after.Replicas)
 		require.EqualValues(t, 8, after.Network.Validators)
-		o = d.run(t, "scale-up", 8, "lockWait=0s", "network="+networkName)
-		require.Equal(t, "Succeeded", o.phase, "%s; reports: %+v", o.message, o.reports)
+		d.run(t, "scale-up", 8, "lockWait=0s", "network="+networkName).succeeded(t)
 		return fmt.Sprintf("%s: %s; then %s; %s in all", sent, clip(f.Message), d.requireSigning(t, 8), d.sent(t, height, 1))
 	})
 }
@@ -161,10 +155,7 @@ func (d *demo) strangersKey(t *testing.T, ordinal int) func() {
 	mnemonic, err := bip39.NewMnemonic(entropy)
 	require.NoError(t, err)
 	mend := without("secret/"+name)(t, d) // the demo's Secrets are immutable
-	data := map[string][]byte{}
-	for k, v := range s.Data {
-		data[k] = v
-	}
+	data := maps.Clone(s.Data)
 	data["operator.mnemonic"] = []byte(mnemonic)
 	b, err := json.Marshal(data) // as base64
 	require.NoError(t, err)

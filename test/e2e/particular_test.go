@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 )
 
@@ -56,9 +55,7 @@ func particular(t *testing.T, d *demo) {
 // runNamed runs an operation on validators by name, which must succeed.
 func (d *demo) runNamed(t *testing.T, operation, names string) outcome {
 	t.Helper()
-	o := d.submitNamed(t, operation, names).wait(t)
-	require.Equal(t, "Succeeded", o.phase, "%s: %+v", o.message, o.reports)
-	return o
+	return d.submitNamed(t, operation, names).wait(t).succeeded(t)
 }
 
 func (d *demo) submitNamed(t *testing.T, operation, names string) workflow {
@@ -70,10 +67,8 @@ func (d *demo) submitNamed(t *testing.T, operation, names string) workflow {
 // running are the validators' pods, all of which must run.
 func (d *demo) running(t *testing.T) map[types.UID]bool {
 	t.Helper()
-	l, err := d.kube.CoreV1().Pods(namespace).List(request(t), metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=validator"})
-	require.NoError(t, err)
 	all := map[types.UID]bool{}
-	for _, p := range l.Items {
+	for _, p := range d.pods(t, "app.kubernetes.io/component=validator") {
 		require.Equal(t, corev1.PodRunning, p.Status.Phase)
 		all[p.UID] = true
 	}

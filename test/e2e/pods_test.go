@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -14,17 +15,27 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
-func sortPods(pods []corev1.Pod) {
-	slices.SortFunc(pods, func(a, b corev1.Pod) int {
-		if c := a.CreationTimestamp.Compare(b.CreationTimestamp.Time); c != 0 {
-			return c
-		}
-		return strings.Compare(a.Name, b.Name)
+// pods are those with a label, by creation: a run that was tried again has several, and an exit
+// handler's comes last.
+func (d *demo) pods(t *testing.T, selector string) []corev1.Pod {
+	t.Helper()
+	l, err := d.kube.CoreV1().Pods(namespace).List(request(t), metav1.ListOptions{LabelSelector: selector})
+	require.NoError(t, err)
+	slices.SortFunc(l.Items, func(a, b corev1.Pod) int {
+		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), strings.Compare(a.Name, b.Name))
 	})
+	return l.Items
+}
+
+// restarted reports whether a validator has a pod that wasn't there before.
+func (d *demo) restarted(t *testing.T, before map[types.UID]bool) (bool, string) {
+	t.Helper()
+	return slices.ContainsFunc(d.pods(t, "app.kubernetes.io/component=validator"), func(p corev1.Pod) bool { return !before[p.UID] }), "nobody is restarted"
 }
 
 // logKeeper follows the logs of the validators' pods: a pod that scale-down
@@ -42,18 +53,12 @@ func keepLogs(t *testing.T, d *demo) *logKeeper {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		tick := time.NewTicker(pulseEvery)
-		defer tick.Stop()
-		for ctx.Err() == nil {
+		for tick := time.Tick(pulseEvery); ctx.Err() == nil; <-tick {
 			l, err := d.kube.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=validator"})
 			if err == nil {
 				for _, p := range l.Items {
 					k.see(ctx, d, &wg, p)
 				}
-			}
-			select {
-			case <-ctx.Done():
-			case <-tick.C:
 			}
 		}
 	})

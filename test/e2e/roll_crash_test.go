@@ -17,7 +17,6 @@ import (
 // comes next finish it. All its steps are in one process.
 func TestRollCrashes(t *testing.T) {
 	d := connect(t)
-	t.Cleanup(func() { d.results.print() })
 	d.at(t, base)
 	from := d.chain().heightNow(t)
 	for _, step := range []string{"acquire-lock", "plan", "roll", "save-state", "release-lock"} {
@@ -25,7 +24,7 @@ func TestRollCrashes(t *testing.T) {
 			d.scene(t, fmt.Sprintf("roll: %s after its effect, %s", step, way), func(t *testing.T) string { return d.crashRoll(t, step, way) })
 		}
 	}
-	d.wentOn(t, from)
+	d.wentOn(t, from, maxPause)
 }
 
 func (d *demo) crashRoll(t *testing.T, step, way string) string {
@@ -42,16 +41,7 @@ func (d *demo) crashRoll(t *testing.T, step, way string) string {
 			o := n.Status.LastOperation
 			return o != nil && o.Run.UID == w.uid && o.Plan != "", "no plan is recorded"
 		case "roll":
-			l, err := d.kube.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=validator"})
-			if err != nil {
-				return false, err.Error()
-			}
-			for _, p := range l.Items {
-				if !before[p.UID] {
-					return true, ""
-				}
-			}
-			return false, "nobody is restarted"
+			return d.restarted(t, before)
 		}
 		return d.affected(ctx, w, step, height, base)
 	})

@@ -6,13 +6,10 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"slices"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/workload"
@@ -21,7 +18,6 @@ import (
 // TestRoll restarts validators on a real kubelet.
 func TestRoll(t *testing.T) {
 	d := connect(t)
-	t.Cleanup(func() { d.results.print() })
 	d.at(t, 5)
 	d.settledChain(t, 5)
 	from := d.chain().heightNow(t)
@@ -50,13 +46,7 @@ func TestRoll(t *testing.T) {
 		d.settledChain(t, 5)
 		before := d.running(t)
 		w := d.submitNamed(t, "roll", "")
-		eventually(t, runLimit, "the first restart", func(ctx context.Context) (bool, string) {
-			l, err := d.kube.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=validator"})
-			if err != nil {
-				return false, err.Error()
-			}
-			return slices.ContainsFunc(l.Items, func(p corev1.Pod) bool { return !before[p.UID] }), "nobody is restarted"
-		})
+		eventually(t, runLimit, "the first restart", func(context.Context) (bool, string) { return d.restarted(t, before) })
 		d.killWorkflow(t, w)
 		var last *v1alpha1.Operation
 		eventually(t, runLimit, "the end of the roll", func(ctx context.Context) (bool, string) {
@@ -71,7 +61,7 @@ func TestRoll(t *testing.T) {
 		require.Equal(t, 5, d.fresh(t, before))
 		return "by " + last.Run.Name
 	})
-	d.wentOn(t, from)
+	d.wentOn(t, from, maxPause)
 }
 
 // silence makes a validator one that is ready, and doesn't sign: its volume says that it has

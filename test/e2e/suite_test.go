@@ -8,10 +8,13 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"sync"
 	"testing"
 	"text/tabwriter"
 	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 // whole asks for every scene; without it, those that only repeat a point of
@@ -21,7 +24,6 @@ var whole = flag.Bool("whole", false, "run every scene")
 // TestDemo runs the scenarios in order.
 func TestDemo(t *testing.T) {
 	d := connect(t)
-	t.Cleanup(func() { d.results.print() })
 	for _, s := range []struct {
 		name string
 		run  func(*testing.T, *demo)
@@ -39,31 +41,24 @@ func TestDemo(t *testing.T) {
 	}
 }
 
-// results is the table that a run prints at its end.
-type results struct {
-	mu   sync.Mutex
-	rows [][4]string
+// table is printed at the end of its test, if it has got a row.
+type table struct{ rows observe.Output }
+
+func newTable(t *testing.T, columns ...string) *table {
+	b := &table{}
+	t.Cleanup(func() {
+		if rows := b.rows.String(); rows != "" {
+			w := tabwriter.NewWriter(os.Stdout, 2, 4, 2, ' ', 0)
+			fmt.Fprintf(w, "\n%s\n%s", strings.Join(columns, "\t"), rows)
+			require.NoError(t, w.Flush())
+		}
+	})
+	return b
 }
 
-func (r *results) add(ok bool, name, seen string, took time.Duration) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	mark := "ok"
-	if !ok {
-		mark = "FAILED"
-	}
-	r.rows = append(r.rows, [4]string{mark, name, seen, took.Round(100 * time.Millisecond).String()})
-}
-
-func (r *results) print() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	w := tabwriter.NewWriter(os.Stdout, 2, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "\nRESULT\tCASE\tSEEN\tTIME")
-	for _, row := range r.rows {
-		fmt.Fprintln(w, strings.Join(row[:], "\t"))
-	}
-	_ = w.Flush()
+// add a row, whose last column is a time.
+func (b *table) add(took time.Duration, cells ...string) {
+	fmt.Fprintf(&b.rows, "%s\t%s\n", strings.Join(cells, "\t"), took.Round(100*time.Millisecond))
 }
 
 // tell writes down what a failure may have come from, before the next scene changes it.
@@ -93,10 +88,12 @@ func (d *demo) scene(t *testing.T, name string, f func(t *testing.T) (seen strin
 		start := time.Now()
 		seen := "see the log above"
 		defer func() {
+			mark := "ok"
 			if t.Failed() {
+				mark = "FAILED"
 				d.tell(t)
 			}
-			d.results.add(!t.Failed(), title, seen, time.Since(start))
+			d.results.add(time.Since(start), mark, title, seen)
 			d.save(t, title, !t.Failed())
 		}()
 		seen = f(t)

@@ -21,7 +21,6 @@ import (
 // comes last.
 func TestSurvival(t *testing.T) {
 	d := connect(t)
-	t.Cleanup(func() { d.results.print() })
 	d.scene(t, "workflows back up to a volume and a ConfigMap, and read it back", func(t *testing.T) string {
 		d.at(t, 6)
 		before := d.network(t, networkName)
@@ -29,10 +28,8 @@ func TestSurvival(t *testing.T) {
 			"spec": m{"accessModes": []string{"ReadWriteOnce"}, "resources": m{"requests": m{"storage": "1Mi"}}}})
 		var said []string
 		for _, place := range [][]string{{"/backup/demo.yaml", "claim=backups"}, {"configmap/demo-backup", "claim="}} {
-			o := d.runTemplate(t, "backup-state", "to="+place[0], place[1], "network="+networkName)
-			require.Equal(t, "Succeeded", o.phase, "%s: %+v", o.message, o.reports)
-			o = d.runTemplate(t, "restore-state", "from="+place[0], place[1], "dryRun=true")
-			require.Equal(t, "Succeeded", o.phase, "%s: %+v", o.message, o.reports)
+			d.runTemplate(t, "backup-state", "to="+place[0], place[1], "network="+networkName).succeeded(t)
+			o := d.runTemplate(t, "restore-state", "from="+place[0], place[1], "dryRun=true").succeeded(t)
 			said = append(said, o.step(t, "restore-state").Message)
 		}
 		require.Equal(t, before.ResourceVersion, d.network(t, networkName).ResourceVersion, "a dry run restores nothing")
@@ -68,8 +65,7 @@ func TestSurvival(t *testing.T) {
 		d.ok(t, "test/demo/demo.sh", "up")
 
 		d = connect(t) // what it watched is gone
-		o := d.run(t, "scale-up", n, "network="+networkName)
-		require.Equal(t, "Succeeded", o.phase, "%s; reports: %+v", o.message, o.reports)
+		d.run(t, "scale-up", n, "network="+networkName).succeeded(t)
 		seen := d.requireSigning(t, n)
 		for _, e := range d.network(t, networkName).Status.Roster {
 			require.Equal(t, addresses[e.Ordinal], e.Address, "validator %d", e.Ordinal)

@@ -22,7 +22,6 @@ import (
 // TestUpgrade has the demo's chain vote for an upgrade, and brings it to the validators.
 func TestUpgrade(t *testing.T) {
 	d := connect(t)
-	t.Cleanup(func() { d.results.print() })
 	d.at(t, 5)
 	d.scene(t, "a new image at the height that was voted for", func(t *testing.T) string {
 		image := d.release(t, "v2")

@@ -5,6 +5,7 @@ package integration
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -47,9 +48,7 @@ func (v *vault) backup(t *testing.T, env map[string]string) string {
 func (v *vault) restore(t *testing.T, file, uid string, env map[string]string) ending {
 	t.Helper()
 	all := map[string]string{"BACKUP_FROM": file}
-	for k, val := range env {
-		all[k] = val
-	}
+	maps.Copy(all, env)
 	return v.startAs(t, v.restorer, "restore-state", uid, all).wait(t)
 }
 
@@ -77,13 +76,13 @@ func TestABackupBringsTheStateBackIntoAnEmptyNamespace(t *testing.T) {
 	v.lose(t)
 
 	e := v.restore(t, file, "dry", map[string]string{"DRY_RUN": "true"})
-	require.Zero(t, e.code, e.log)
+	e.is(t, 0)
 	require.Contains(t, e.stdout, "+  validators: 4")
 	_, err := v.networks().Get(t.Context(), "demo", metav1.GetOptions{})
 	require.Error(t, err, "a dry run restores nothing")
 
 	e = v.restore(t, file, "restore", nil)
-	require.Zero(t, e.code, e.log)
+	e.is(t, 0)
 	after := v.network(t)
 	require.Equal(t, before.Status.Roster, after.Status.Roster)
 	require.Greater(t, after.Status.Token, before.Status.Token, "a run of before is fenced")
@@ -99,8 +98,7 @@ func TestABackupBringsTheStateBackIntoAnEmptyNamespace(t *testing.T) {
 
 	since := v.network(t).ResourceVersion
 	e = v.restore(t, file, "again", nil)
-	require.Zero(t, e.code, e.log)
-	require.Contains(t, e.message.Message, "nothing to restore")
+	e.is(t, 0, "nothing to restore")
 	require.Equal(t, since, v.network(t).ResourceVersion)
 	v.must(t, "acquire-lock", "next", map[string]string{"VALIDATORS": "5"})
 }
@@ -116,13 +114,12 @@ func TestABackupGoesOverWhatIsThereButNotOverARunningOperation(t *testing.T) {
 
 	v.must(t, "acquire-lock", "busy", map[string]string{"VALIDATORS": "5"})
 	e := v.restore(t, from, "restore", nil)
-	require.Equal(t, 3, e.code, e.log)
-	require.Contains(t, e.message.Message, "tester")
+	e.is(t, 3, "tester")
 	require.EqualValues(t, 9, v.network(t).Spec.Validators)
 	v.must(t, "release-lock", "busy", nil)
 
 	e = v.restore(t, from, "restore", nil)
-	require.Zero(t, e.code, e.log)
+	e.is(t, 0)
 	require.Contains(t, e.stdout, "-  validators: 9\n+  validators: 4")
 	n := v.network(t)
 	require.EqualValues(t, 4, n.Spec.Validators)
@@ -132,8 +129,7 @@ func TestABackupGoesOverWhatIsThereButNotOverARunningOperation(t *testing.T) {
 	_, err = v.Admin().CoreV1().ConfigMaps(v.NS).Patch(t.Context(), "demo-backup", types.MergePatchType, []byte(`{"metadata":{"labels":null}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 	e = v.run(t, "backup-state", "backup", map[string]string{"BACKUP_TO": from})
-	require.Equal(t, 2, e.code, e.log)
-	require.Contains(t, e.message.Message, "exists and is no backup; choose another name")
+	e.is(t, 2, "exists and is no backup; choose another name")
 }
 
 func TestKeysComeBackOnlyWhereTheyAreMissing(t *testing.T) {
@@ -152,10 +148,10 @@ func TestKeysComeBackOnlyWhereTheyAreMissing(t *testing.T) {
 	require.NoError(t, api.Delete(t.Context(), "validator-1-keys", metav1.DeleteOptions{}))
 
 	e := v.restore(t, file, "no keys", nil)
-	require.Zero(t, e.code, e.log)
+	e.is(t, 0)
 	require.Contains(t, e.message.Message, "nothing to restore", "keys only when asked for")
 	e = v.restore(t, file, "keys", map[string]string{"IDENTITY_FILE": identity})
-	require.Zero(t, e.code, e.log)
+	e.is(t, 0)
 	require.Contains(t, e.stdout, "Secrets to create: validator-1-keys")
 	back, err := api.Get(t.Context(), "validator-1-keys", metav1.GetOptions{})
 	require.NoError(t, err)
@@ -165,8 +161,7 @@ func TestKeysComeBackOnlyWhereTheyAreMissing(t *testing.T) {
 	_, err = api.Update(t.Context(), back, metav1.UpdateOptions{})
 	require.NoError(t, err)
 	e = v.restore(t, file, "other", map[string]string{"IDENTITY_FILE": identity})
-	require.Equal(t, 5, e.code, e.log)
-	require.Contains(t, e.message.Message, "validator-1-keys in namespace "+v.NS+" differ from the backup's; a key is never overwritten")
+	e.is(t, 5, "validator-1-keys in namespace "+v.NS+" differ from the backup's; a key is never overwritten")
 	now, err := api.Get(t.Context(), "validator-1-keys", metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Equal(t, back.Data, now.Data)
@@ -195,8 +190,7 @@ func TestABackupThatDoesntFitChangesNothing(t *testing.T) {
 	other.grant(t, "components/backup")
 	o := &vault{world: other, restorer: other.login(t, "rollcall-restore")}
 	e := o.restore(t, save(t, text), "restore", nil)
-	require.Equal(t, 5, e.code, e.log)
-	require.Contains(t, e.message.Message, `the backup is of chain "test-1", the network here is of chain "other-1"`)
+	e.is(t, 5, `the backup is of chain "test-1", the network here is of chain "other-1"`)
 	require.Equal(t, before, v.network(t).ResourceVersion)
 	_, held := v.lockHolder(t)
 	require.True(t, held)
@@ -240,7 +234,7 @@ func TestARestoreThatIsKilledIsCompletedByTheNext(t *testing.T) {
 			killed = !p.cmd.ProcessState.Exited()
 		}
 		e := v.restore(t, file, fmt.Sprintf("next-%d", i), map[string]string{"LOCK_WAIT": "10s"})
-		require.Zero(t, e.code, e.log)
+		e.is(t, 0)
 		require.Equal(t, want, v.network(t).Status.Roster, "killed at %d", i)
 		// Killed after its last write it has nothing left to restore, but the lock.
 		v.must(t, "acquire-lock", fmt.Sprintf("after-%d", i), map[string]string{"VALIDATORS": "4"})

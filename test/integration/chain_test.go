@@ -137,8 +137,7 @@ func TestStepsOnARealChain(t *testing.T) {
 
 	t.Run("a plan of the wrong direction is refused", func(t *testing.T) {
 		e := w.run(t, "run", "direction", map[string]string{"OPERATION": "scale-down", "VALIDATORS": "5"})
-		require.Equal(t, 2, e.code, e.log)
-		require.Contains(t, e.message.Message, "plan: scale-down to 5: only 4 validators run; use scale-up")
+		e.is(t, 2, "plan: scale-down to 5: only 4 validators run; use scale-up")
 		w.requireFreeLock(t)
 		require.EqualValues(t, 4, w.network(t).Spec.Validators)
 		require.Len(t, w.network(t).Status.Roster, 4, "the fifth never was")
@@ -148,8 +147,7 @@ func TestStepsOnARealChain(t *testing.T) {
 		env := map[string]string{"OPERATION": "scale-down", "VALIDATORS": "3"}
 		w.must(t, "acquire-lock", "guard", env)
 		e := w.run(t, "scale", "guard", env)
-		require.Equal(t, 5, e.code, e.log)
-		require.Contains(t, e.message.Message, "the consensus set still has validator 3 (power 100) of the pods to be stopped; 400 of 400 power signs")
+		e.is(t, 5, "the consensus set still has validator 3 (power 100) of the pods to be stopped; 400 of 400 power signs")
 		require.Equal(t, 4, w.replicas(t))
 		last := w.network(t).Status.LastOperation
 		require.Equal(t, v1alpha1.OperationFailed, last.Phase)
@@ -164,8 +162,7 @@ func TestStepsOnARealChain(t *testing.T) {
 			other.declareReady(t, o)
 		}
 		e := other.run(t, "plan", "", map[string]string{"VALIDATORS": "5", "DRY_RUN": "true"})
-		require.Equal(t, 2, e.code, e.log)
-		require.Contains(t, e.message.Message, `/... is a node of chain "`+n.ChainID+`", but the network's chain is "other-1"`)
+		e.is(t, 2, `/... is a node of chain "`+n.ChainID+`", but the network's chain is "other-1"`)
 	})
 
 	refuseSettings(t, n, g)
@@ -175,8 +172,7 @@ func TestStepsOnARealChain(t *testing.T) {
 		p.awaitPod(t, 4, true)
 		require.NoError(t, p.cmd.Process.Signal(syscall.SIGTERM))
 		e := p.wait(t)
-		require.Equal(t, 75, e.code, e.log)
-		require.Contains(t, e.message.Message, "run again to resume")
+		e.is(t, 75, "run again to resume")
 		w.requireFreeLock(t)
 		last := w.network(t).Status.LastOperation
 		require.Equal(t, v1alpha1.OperationFailed, last.Phase)
@@ -186,12 +182,7 @@ func TestStepsOnARealChain(t *testing.T) {
 	})
 
 	t.Run("the next run resumes, scales up and proves it", func(t *testing.T) {
-		p := w.start(t, "run", "up", map[string]string{"VALIDATORS": "5"})
-		p.awaitPod(t, 4, true)
-		n.StartNode(4)
-		w.declareReady(t, 4)
-		e := p.wait(t)
-		require.Zero(t, e.code, e.log)
+		w.scaleUp(t, n)
 		require.EqualValues(t, 1, g.sent.Load(), "one transaction")
 		w.requireFreeLock(t)
 		net := w.network(t)
@@ -231,8 +222,7 @@ func TestStepsOnARealChain(t *testing.T) {
 		}
 		w.holdPod(t, 4, false)
 		e := p.wait(t)
-		require.Equal(t, int(fault.Refused), e.code, e.log)
-		require.Contains(t, e.message.Message, "the chain makes no blocks since validator-4 went")
+		e.is(t, int(fault.Refused), "the chain makes no blocks since validator-4 went")
 		require.Equal(t, 5, w.replicas(t))
 		require.EqualValues(t, 5, w.network(t).Spec.Validators)
 		w.requireFreeLock(t)
@@ -250,7 +240,7 @@ func TestStepsOnARealChain(t *testing.T) {
 		require.NotContains(t, n.Power(t, height), n.Node(4).ConsensusAddress)
 		n.StopNode(4, syscall.SIGTERM)
 		e := p.wait(t)
-		require.Zero(t, e.code, e.log)
+		e.is(t, 0)
 		require.EqualValues(t, 2, g.sent.Load())
 		w.requireFreeLock(t)
 		net := w.network(t)
@@ -286,8 +276,7 @@ func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	n.WaitHeight(0, n.Height(0)+12) // a node that was away has signed a full window again
 	since, sent := time.Now(), g.sent.Load()
 	e := reconcile("as-wanted")
-	require.Zero(t, e.code, e.log)
-	require.Contains(t, e.message.Message, "no drift: 4 validators are as wanted")
+	e.is(t, 0, "no drift: 4 validators are as wanted")
 	require.Empty(t, written(since), "nothing to do, nothing written")
 
 	// Another run at work is no failure, and no reason to write.
@@ -297,7 +286,7 @@ func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	w.must(t, "acquire-lock", somebody, map[string]string{"VALIDATORS": "4", "RUN_KIND": "Pod", "RUN_NAME": pod.Name})
 	since = time.Now()
 	e = reconcile("busy")
-	require.Zero(t, e.code, e.log)
+	e.is(t, 0)
 	require.Equal(t, "busy", e.message.Outputs["outcome"])
 	require.Contains(t, e.message.Message, "held by tester")
 	require.Empty(t, written(since))
@@ -309,7 +298,7 @@ func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	w.must(t, "acquire-lock", "ghost", map[string]string{"VALIDATORS": "4"})
 	w.patchNetwork(t, `{"spec":{"lock":{"ttlSeconds":180}}}`)
 	e = reconcile("after the ghost")
-	require.Zero(t, e.code, e.log)
+	e.is(t, 0)
 	require.Equal(t, "repaired", e.message.Outputs["outcome"], "what it began is brought to an end")
 	w.requireFreeLock(t)
 
@@ -322,7 +311,7 @@ func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	outcomes := map[string]int{}
 	for _, p := range both {
 		e := p.wait(t)
-		require.Zero(t, e.code, e.log)
+		e.is(t, 0)
 		outcomes[e.message.Outputs["outcome"]]++
 	}
 	require.Equal(t, map[string]int{"repaired": 1, "busy": 1}, outcomes)
@@ -339,7 +328,7 @@ func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	w.scaleByHand(t, 4)
 	n.StopNode(4, syscall.SIGTERM)
 	e = reconcile("left")
-	require.Zero(t, e.code, e.log)
+	e.is(t, 0)
 	require.Contains(t, e.stdout, "validator-4")
 	require.Equal(t, "repaired", e.message.Outputs["outcome"])
 	require.Equal(t, sent+2, g.sent.Load())
@@ -368,7 +357,7 @@ func haltedChain(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 		n.StartNode(o)
 	}
 	e := p.wait(t)
-	require.Zero(t, e.code, e.log)
+	e.is(t, 0)
 	require.Contains(t, e.log, "if none comes, the chain is halted and may have validator")
 	require.Equal(t, sent, g.sent.Load(), "a halted chain gets no transaction")
 }
@@ -385,23 +374,12 @@ func (w *world) holdPod(t *testing.T, ordinal int, hold bool) {
 	require.NoError(t, err)
 }
 
-// awaitPod waits until a validator's pod exists, or is gone, while the step runs.
-func (p *process) awaitPod(t *testing.T, ordinal int, exists bool) {
+// scaleUp runs a scale-up to 5, and is the kubelet of the fifth pod.
+func (w *world) scaleUp(t *testing.T, n *localnet.Network) ending {
 	t.Helper()
-	name, pods := "validator-"+strconv.Itoa(ordinal), p.w.Admin().CoreV1().Pods(p.w.NS)
-	for {
-		_, err := pods.Get(t.Context(), name, metav1.GetOptions{})
-		if err == nil || apierrors.IsNotFound(err) {
-			if exists == (err == nil) {
-				return
-			}
-			err = nil
-		}
-		require.NoError(t, err)
-		select {
-		case <-p.done:
-			require.FailNow(t, "the step ended early", "while pod %s was waited for:\n%s", name, &p.err)
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
+	p := w.start(t, "run", "up", map[string]string{"VALIDATORS": "5"})
+	p.awaitPod(t, 4, true)
+	n.StartNode(4)
+	w.declareReady(t, 4)
+	return p.succeeds(t)
 }

@@ -11,6 +11,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -156,13 +157,8 @@ func (c *crowd) serve(w http.ResponseWriter, r *http.Request) {
 func (c *crowd) statusOf(m crowdMember) map[string]any {
 	height := c.height()
 	with := func(part string, changes map[string]any) map[string]any {
-		out := map[string]any{}
-		for k, v := range c.status[part].(map[string]any) {
-			out[k] = v
-		}
-		for k, v := range changes {
-			out[k] = v
-		}
+		out := maps.Clone(c.status[part].(map[string]any))
+		maps.Copy(out, changes)
 		return out
 	}
 	return map[string]any{

@@ -152,12 +152,7 @@ func scaleDaemon(t *testing.T, d daemons.Daemon, o localnet.Options, row *outcom
 
 	began := time.Now()
 	row.up = failedScale
-	p := w.start(t, "run", "up", map[string]string{"VALIDATORS": "5"})
-	p.awaitPod(t, 4, true)
-	n.StartNode(4)
-	w.declareReady(t, 4)
-	e := p.wait(t)
-	require.Zero(t, e.code, e.log)
+	w.scaleUp(t, n)
 	require.EqualValues(t, 1, g.sent.Load(), "one transaction")
 	require.Contains(t, n.Power(t, n.Height(0)), n.Node(4).ConsensusAddress)
 	require.EqualValues(t, 5, w.network(t).Status.Signing)
@@ -165,12 +160,11 @@ func scaleDaemon(t *testing.T, d daemons.Daemon, o localnet.Options, row *outcom
 
 	began = time.Now()
 	row.down = failedScale
-	p = w.start(t, "run", "down", map[string]string{"OPERATION": "scale-down", "VALIDATORS": "4"})
+	p := w.start(t, "run", "down", map[string]string{"OPERATION": "scale-down", "VALIDATORS": "4"})
 	p.awaitPod(t, 4, false)
 	require.NotContains(t, n.Power(t, n.Height(0)), n.Node(4).ConsensusAddress, "out of the set before its pod goes")
 	n.StopNode(4, syscall.SIGTERM)
-	e = p.wait(t)
-	require.Zero(t, e.code, e.log)
+	p.succeeds(t)
 	require.EqualValues(t, 2, g.sent.Load())
 	require.EqualValues(t, 4, w.network(t).Status.Bonded)
 	row.down = time.Since(began).Round(time.Second).String()

@@ -9,10 +9,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -20,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/test/localnet"
 )
 
@@ -147,39 +146,10 @@ func runPodAs(t *testing.T, w *world, n *localnet.Network, validator, ordinal in
 	})
 }
 
-// await waits until a run has said something, and returns what the pattern finds.
-func (p *process) await(t *testing.T, pattern string) string {
-	t.Helper()
-	find := regexp.MustCompile(pattern)
-	for {
-		if m := find.FindString(p.err.String()); m != "" {
-			return m
-		}
-		select {
-		case <-p.done:
-			require.FailNow(t, "the run ended early", "%s", &p.err)
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
-}
-
 // floor is the signing state that a run wants the new signer to begin with.
 func (p *process) floor(t *testing.T) string {
 	t.Helper()
 	return strings.ReplaceAll(p.await(t, `\{\\"height\\":\\"[0-9]+\\",\\"round\\":0,\\"step\\":3\}`), `\`, "")
-}
-
-func (p *process) kill(t *testing.T) {
-	t.Helper()
-	require.NoError(t, p.cmd.Process.Signal(syscall.SIGKILL))
-	<-p.done
-}
-
-// awaitSignatures waits until these validators have signed the last blocks: on a busy machine one
-// is late now and then, and nothing is begun while that is so.
-func awaitSignatures(t *testing.T, n *localnet.Network, ordinals ...int) {
-	t.Helper()
-	n.WaitSigned(10, ordinals...)
 }
 
 // awaitAllAlive waits until a plan counts none of a new chain's validators as silent: one whose
@@ -225,7 +195,7 @@ func TestRemoteSigners(t *testing.T) {
 		alone := newWorld(t, setup{})
 		alone.leavePublicHalf(t, 2)
 		e := alone.run(t, "run", "blind", map[string]string{"OPERATION": "handover", "NAMES": "validator-2"})
-		require.Equal(t, 75, e.code, e.log)
+		e.is(t, 75)
 	})
 	up, whole := map[string]string{"VALIDATORS": "5"}, t // signers stay for the next scenes
 
@@ -234,9 +204,7 @@ func TestRemoteSigners(t *testing.T) {
 		wrong := n.StartSigner(t, 4, newKeys(t)[keyEntry], localnet.FreshState)
 		defer wrong.Stop()
 		e := w.run(t, "run", "wrong", up)
-		require.Equal(t, 5, e.code, e.log)
-		require.Contains(t, e.message.Message, "validator 4 runs with consensus key ")
-		require.Contains(t, e.message.Message, "its Secret holds only a public key: give its signer the key that belongs to that one")
+		e.is(t, 5, "validator 4 runs with consensus key ", "its Secret holds only a public key: give its signer the key that belongs to that one")
 		require.Zero(t, g.sent.Load())
 	})
 
@@ -255,8 +223,7 @@ func TestRemoteSigners(t *testing.T) {
 	var signer *localnet.Signer
 	t.Run("from the Secret to a signer, killed after each step and in between", func(t *testing.T) {
 		e := w.run(t, "run", "early", handover)
-		require.Equal(t, 2, e.code, e.log)
-		require.Contains(t, e.message.Message, "validator-2-keys still holds the consensus key of validator 2")
+		e.is(t, 2, "validator-2-keys still holds the consensus key of validator 2")
 
 		w.leavePublicHalf(t, 2)
 		before := w.pod(t, 2).UID
@@ -264,14 +231,13 @@ func TestRemoteSigners(t *testing.T) {
 		first := w.start(t, "run", "moves", handover)
 		first.await(t, "restarting validator-2")
 		first.kill(t)
-		awaitSignatures(t, n, 0, 1, 3, 4)
+		n.WaitSigned(census.Window, 0, 1, 3, 4)
 		second := w.start(t, "run", "moves", handover)
 		second.floor(t)
 		second.kill(t)
 		impatient := map[string]string{"OPERATION": "handover", "NAMES": "validator-2", "READY_TIMEOUT": "1s"}
 		e = w.run(t, "run", "moves", impatient)
-		require.Equal(t, 6, e.code, e.log)
-		require.Contains(t, e.message.Message, "is the signer of validator 2 connected?")
+		e.is(t, 6, "is the signer of validator 2 connected?")
 		third := w.startDoomed(t, "moves", handover, "handover")
 		signer = n.StartSigner(whole, 2, own[2], third.floor(t))
 		third.requireKilled(t)
@@ -286,12 +252,10 @@ func TestRemoteSigners(t *testing.T) {
 
 	t.Run("from one signer to another, killed after each step", func(t *testing.T) {
 		e := w.run(t, "run", "unvouched", handover)
-		require.Equal(t, 5, e.code, e.log)
-		require.Contains(t, e.message.Message, "a remote signer has the key of validator 2")
+		e.is(t, 5, "a remote signer has the key of validator 2")
 		handover["OLD_IS_STOPPED"] = "true"
 		e = w.run(t, "run", "untrue", handover)
-		require.Equal(t, 5, e.code, e.log)
-		require.Contains(t, e.message.Message, "though its old signer was gone")
+		e.is(t, 5, "though its old signer was gone")
 
 		signer.Stop()
 		w.killAfter(t, "moved", handover, opening...)
@@ -306,7 +270,7 @@ func TestRemoteSigners(t *testing.T) {
 	require.EqualValues(t, 1, g.sent.Load(), "one stake, and nothing else")
 
 	t.Run("the public half is enough to unstake, killed after each step", func(t *testing.T) {
-		awaitSignatures(t, n, 0, 1, 2, 3, 4)
+		n.WaitSigned(census.Window, 0, 1, 2, 3, 4)
 		down := map[string]string{"OPERATION": "scale-down", "VALIDATORS": "4"}
 		w.killAfter(t, "down", down, opening...)
 		w.killAfter(t, "down", down, "unstake", "verify-consensus", "scale", "wait-ready", "save-state")

@@ -5,10 +5,7 @@ package integration
 import (
 	"encoding/json"
 	"fmt"
-	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
@@ -57,18 +54,6 @@ func (w *world) readSecrets(t *testing.T, names []string) {
 	require.NoError(t, err)
 }
 
-// awaitSaid waits until a step that runs has said something.
-func (p *process) awaitSaid(t *testing.T, text string) {
-	t.Helper()
-	for !strings.Contains(p.err.String(), text) {
-		select {
-		case <-p.done:
-			require.FailNow(t, "the step ended early", "it was to say %q:\n%s", text, &p.err)
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
-}
-
 // smallestSet is the smallest number of members that the consensus set had.
 func smallestSet(t *testing.T, n *localnet.Network, from, to int64) int {
 	t.Helper()
@@ -104,25 +89,24 @@ func TestValidatorsByName(t *testing.T) {
 			{map[string]string{"OPERATION": "remove", "NAMES": "alice,bob"}, 2, "2 validators are below the safety minimum of 3"},
 		} {
 			e := w.run(t, "run", "refused", c.env)
-			require.Equal(t, c.code, e.code, e.log)
+			e.is(t, c.code)
 			require.Contains(t, e.log, c.says)
 		}
 		w.scaleNode(t, "dave", 2)
 		e := w.run(t, "run", "two", map[string]string{"VALIDATORS": "4"})
-		require.Equal(t, 5, e.code, e.log)
-		require.Contains(t, e.message.Message, "StatefulSet "+w.NS+"/dave-node has 2 replicas: two processes with one key double-sign; scale dave-node to 1")
+		e.is(t, 5, "StatefulSet "+w.NS+"/dave-node has 2 replicas: two processes with one key double-sign; scale dave-node to 1")
 		w.scaleNode(t, "dave", 1)
 		require.Zero(t, g.sent.Load())
 	})
 
 	t.Run("a workload that comes late is waited for", func(t *testing.T) {
 		p := w.start(t, "run", "late", map[string]string{"VALIDATORS": "5"})
-		p.awaitSaid(t, "StatefulSet erin-node doesn't exist: install it")
+		p.await(t, "StatefulSet erin-node doesn't exist: install it")
 		w.createNode(t, "erin")
 		n.StartNode(4)
 		w.podReady(t, "erin-node-0")
 		e := p.wait(t)
-		require.Zero(t, e.code, e.log)
+		e.is(t, 0)
 		require.EqualValues(t, 1, g.sent.Load())
 		net := w.network(t)
 		require.EqualValues(t, 5, net.Status.Signing)
@@ -132,8 +116,7 @@ func TestValidatorsByName(t *testing.T) {
 
 	t.Run("one that never comes ends the run, with what to do", func(t *testing.T) {
 		e := w.run(t, "run", "never", map[string]string{"VALIDATORS": "6", "READY_TIMEOUT": "3s"})
-		require.Equal(t, 6, e.code, e.log)
-		require.Contains(t, e.message.Message, "StatefulSet frank-node doesn't exist: install it")
+		e.is(t, 6, "StatefulSet frank-node doesn't exist: install it")
 		w.must(t, "run", "back", map[string]string{"VALIDATORS": "5", "OPERATION": "scale-down"})
 	})
 
@@ -154,8 +137,7 @@ func TestValidatorsByName(t *testing.T) {
 	t.Run("what runs is no wish", func(t *testing.T) {
 		require.NoError(t, w.Admin().AppsV1().StatefulSets(w.NS).Delete(t.Context(), "bob-node", metav1.DeleteOptions{}))
 		e := w.reconciler(t)(nil)
-		require.Zero(t, e.code, e.log)
-		require.Contains(t, e.message.Message, "no drift: 4 validators are as wanted")
+		e.is(t, 0, "no drift: 4 validators are as wanted")
 	})
 
 	t.Run("replace brings in another one first, also when it is killed in between", func(t *testing.T) {
@@ -165,9 +147,8 @@ func TestValidatorsByName(t *testing.T) {
 		from := n.Height(0)
 		env := map[string]string{"OPERATION": "replace", "NAMES": "carol"}
 		p := w.start(t, "run", "replace", env)
-		p.awaitSaid(t, `"done":6`) // staked, and not proven yet
-		require.NoError(t, p.cmd.Process.Signal(syscall.SIGKILL))
-		<-p.done
+		p.await(t, `"done":6`) // staked, and not proven yet
+		p.kill(t)
 		e := w.must(t, "run", "replace", env)
 		require.False(t, signs(2), e.log)
 		require.True(t, signs(5))
@@ -183,7 +164,7 @@ func TestValidatorsByName(t *testing.T) {
 		w.podReady(t, "grace-node-0")
 		n.StartNode(6)
 		e := p.wait(t)
-		require.Zero(t, e.code, e.log)
+		e.is(t, 0)
 		require.True(t, signs(6))
 		s := w.StatefulSet(t, "grace-node")
 		require.Equal(t, "grace", s.Spec.Template.Labels[workload.ValidatorLabel])

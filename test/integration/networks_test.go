@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/test/localnet"
 )
 
@@ -22,7 +23,7 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 	for i := range 4 {
 		runPod(t, west, n, i, west.pod(t, i).UID)
 	}
-	awaitSignatures(t, n, 0, 1, 2, 3)
+	n.WaitSigned(census.Window, 0, 1, 2, 3)
 	west.must(t, "run", "enrolled", map[string]string{"VALIDATORS": "4"})
 
 	// Its only node is the chain's fifth one.
@@ -49,12 +50,10 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 
 		east.setEntry(t, 0, keyEntry, moving.PrivValidatorKey)
 		e = east.run(t, "run", "both", in)
-		require.Equal(t, 5, e.code, e.log)
-		require.Contains(t, e.message.Message, "which is staked: its pod would sign beside the old place")
+		e.is(t, 5, "which is staked: its pod would sign beside the old place")
 		early := map[string]string{"OPERATION": "handover", "NAMES": "validator-0", "SIDE": "in", "FLOOR": "1"}
 		e = east.run(t, "run", "early", early)
-		require.Equal(t, 5, e.code, e.log)
-		require.Contains(t, e.message.Message, "isn't shown to be silent since block 1: starting it here could double-sign")
+		e.is(t, 5, "isn't shown to be silent since block 1: starting it here could double-sign")
 		east.setEntry(t, 0, keyEntry, own)
 	})
 
@@ -62,7 +61,7 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 		west.must(t, "acquire-lock", "somebody", map[string]string{"VALIDATORS": "4"})
 		for _, operation := range []string{"handover", "rotate"} {
 			e := west.run(t, "run", operation, map[string]string{"OPERATION": operation, "NAMES": "validator-2", "LOCK_WAIT": "0s"})
-			require.Equal(t, 3, e.code, e.log)
+			e.is(t, 3)
 		}
 		west.must(t, "release-lock", "somebody", map[string]string{"VALIDATORS": "4"})
 	})
@@ -70,13 +69,13 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 	var floor string
 	t.Run("the old network lets go, killed in between", func(t *testing.T) {
 		e := west.run(t, "run", "still there", out)
-		require.Equal(t, 2, e.code, e.log)
+		e.is(t, 2)
 		west.leavePublicHalf(t, 2)
-		awaitSignatures(t, n, 0, 1, 2, 3)
+		n.WaitSigned(census.Window, 0, 1, 2, 3)
 		first := west.start(t, "run", "lets go", out)
 		first.await(t, "restarting validator-2")
 		first.kill(t)
-		awaitSignatures(t, n, 0, 1, 3)
+		n.WaitSigned(census.Window, 0, 1, 3)
 		second := west.start(t, "run", "lets go", out)
 		second.await(t, "has let go of its key at height")
 		second.kill(t)
@@ -89,11 +88,10 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 	t.Run("the new one takes it, killed in between", func(t *testing.T) {
 		in["FLOOR"] = floor
 		e := east.run(t, "run", "without it", in)
-		require.Equal(t, 2, e.code, e.log)
-		require.Contains(t, e.message.Message, "which isn't the staked one; put the key there that the old network has let go")
+		e.is(t, 2, "which isn't the staked one; put the key there that the old network has let go")
 		in["FLOOR"] = "2000000000"
 		e = east.run(t, "run", "typo", in)
-		require.Equal(t, 2, e.code, e.log)
+		e.is(t, 2)
 		in["FLOOR"] = floor
 
 		east.setEntry(t, 0, keyEntry, moving.PrivValidatorKey)
@@ -115,20 +113,16 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 		e := west.must(t, "run", "again", out)
 		require.Contains(t, e.log, "nothing to do: another network signs with the key of validator 2")
 		e = west.run(t, "run", "signer", map[string]string{"OPERATION": "handover", "NAMES": "validator-2"})
-		require.Equal(t, 5, e.code, e.log)
-		require.Contains(t, e.message.Message, "another network has the key of validator 2")
+		e.is(t, 5, "another network has the key of validator 2")
 
 		west.setEntry(t, 2, keyEntry, moving.PrivValidatorKey)
 		e = west.run(t, "run", "back", map[string]string{"VALIDATORS": "4"})
-		require.Equal(t, 5, e.code, e.log)
-		require.Contains(t, e.message.Message, "again, which another network has: the next pod of validator 2 would sign beside it")
+		e.is(t, 5, "again, which another network has: the next pod of validator 2 would sign beside it")
 		west.setEntry(t, 2, keyEntry, nil)
 
 		west.must(t, "run", "up", map[string]string{"VALIDATORS": "4"})
-		west.grant(t, "components/cronjob")
-		e = west.startAs(t, west.login(t, "rollcall-reconcile"), "reconcile", "drift", map[string]string{"RUN_NAME": "reconcile"}).wait(t)
-		require.Zero(t, e.code, e.log)
-		require.Contains(t, e.message.Message, "no drift: 4 validators are as wanted")
+		e = west.reconciler(t)(nil)
+		e.is(t, 0, "no drift: 4 validators are as wanted")
 		west.must(t, "run", "removed", map[string]string{"OPERATION": "remove", "NAMES": "validator-2"})
 		require.EqualValues(t, "Elsewhere", state(west, 2))
 		require.Zero(t, g.sent.Load(), "nobody was staked, unstaked or unjailed")

@@ -46,12 +46,7 @@ func proveOne(t *testing.T, pace time.Duration) int {
 	w, n, g := onChain(t, localnet.Options{BlockTime: pace}, nil)
 	w.limit = time.Minute + 40*pace
 	awaitAllAlive(n)
-	p := w.start(t, "run", "up", map[string]string{"VALIDATORS": "5"})
-	p.awaitPod(t, 4, true)
-	n.StartNode(4)
-	w.declareReady(t, 4)
-	e := p.wait(t)
-	require.Zero(t, e.code, e.log)
+	e := w.scaleUp(t, n)
 	require.EqualValues(t, 1, g.sent.Load(), "one transaction")
 	at := provenAt.FindStringSubmatch(e.log)
 	require.NotNil(t, at, e.log)
@@ -90,16 +85,11 @@ func TestIdleChain(t *testing.T) {
 	for o := range 4 {
 		w.declareReady(t, o)
 	}
-	p := w.start(t, "run", "up", map[string]string{"VALIDATORS": "5"})
-	p.awaitPod(t, 4, true)
-	n.StartNode(4)
-	w.declareReady(t, 4)
-	e := p.wait(t)
-	require.Zero(t, e.code, e.log)
+	e := w.scaleUp(t, n)
 	require.Contains(t, e.log, "the chain makes blocks only for transactions")
 	down := w.start(t, "run", "down", map[string]string{"OPERATION": "scale-down", "VALIDATORS": "4"})
 	e = down.wait(t)
-	require.Zero(t, e.code, e.log)
+	e.is(t, 0)
 	require.EqualValues(t, 2, g.sent.Load())
 	require.Equal(t, 4, w.replicas(t))
 }

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/workload"
 	"github.com/rollcall-dev/rollcall/test/localnet"
 )
@@ -26,7 +27,7 @@ func TestADisturbedRoll(t *testing.T) {
 	// Each scene begins while the first validator's new pod is being proven.
 	meanwhile := func(t *testing.T, uid string, disturb func()) ending {
 		t.Helper()
-		awaitSignatures(t, n, 0, 1, 2, 3)
+		n.WaitSigned(census.Window, 0, 1, 2, 3)
 		before := w.pods(t, 4)
 		p := w.start(t, "run", uid, map[string]string{"OPERATION": "roll", "SETTLE_TIMEOUT": "3s"})
 		p.await(t, "restarted validators to sign again")
@@ -36,7 +37,7 @@ func TestADisturbedRoll(t *testing.T) {
 		disturb()
 		require.NoError(t, p.cmd.Process.Signal(syscall.SIGCONT))
 		e := p.wait(t)
-		require.Equal(t, 5, e.code, e.log)
+		e.is(t, 5)
 		require.Equal(t, middle, w.pods(t, 4), "nobody else is restarted")
 		w.requireFreeLock(t)
 		return e
@@ -72,7 +73,7 @@ func TestADisturbedRoll(t *testing.T) {
 		w.patchNetwork(t, fmt.Sprintf(rpc, page.URL+"/{ordinal}"))
 		before := w.pods(t, 4)
 		e := w.run(t, "run", "nonsense", map[string]string{"OPERATION": "roll"})
-		require.Equal(t, 7, e.code, e.log)
+		e.is(t, 7)
 		require.Equal(t, before, w.pods(t, 4))
 	})
 }

@@ -157,13 +157,12 @@ func TestRoll(t *testing.T) {
 	t.Run("refused before a pod goes", func(t *testing.T) {
 		before := w.pods(t, 4)
 		e := w.run(t, "run", "typo", map[string]string{"OPERATION": "roll", "NAMES": "validator2"})
-		require.Equal(t, 2, e.code, e.log)
-		require.Contains(t, e.message.Message, `no validator "validator2"`)
+		e.is(t, 2, `no validator "validator2"`)
 
 		owner := map[string]string{"RUN_KIND": "Pod", "RUN_NAME": "validator-0"}
 		w.must(t, "acquire-lock", string(before[0]), owner)
 		e = w.run(t, "run", "second", roll)
-		require.Equal(t, 3, e.code, e.log)
+		e.is(t, 3)
 		w.must(t, "release-lock", string(before[0]), owner)
 		require.Zero(t, changed(before, w.pods(t, 4)))
 	})
@@ -174,7 +173,7 @@ func TestRoll(t *testing.T) {
 		p.awaitRestarts(t, 1)
 		w.must(t, "force-unlock", "person", map[string]string{"LOCK_ID": fmt.Sprintf("demo-%d", w.network(t).Status.Token), "REASON": "a test"})
 		e := p.wait(t)
-		require.Equal(t, 4, e.code, e.log)
+		e.is(t, 4)
 		require.Less(t, changed(before, w.pods(t, 4)), 4)
 		w.must(t, "run", "next", roll)
 		require.Equal(t, 4, changed(before, w.pods(t, 4)))
@@ -184,8 +183,7 @@ func TestRoll(t *testing.T) {
 		before := w.pods(t, 4)
 		p := w.start(t, "run", "killed", roll)
 		p.awaitRestarts(t, 2)
-		require.NoError(t, p.cmd.Process.Signal(syscall.SIGKILL))
-		<-p.done
+		p.kill(t)
 		middle := w.pods(t, 4)
 		w.must(t, "run", "killed", roll)
 		after := w.pods(t, 4)
@@ -199,8 +197,7 @@ func TestRoll(t *testing.T) {
 			before := w.pods(t, 4)
 			p := w.start(t, "run", "dead"+names, map[string]string{"OPERATION": "roll", "NAMES": names, "RUN_KIND": "Pod", "RUN_NAME": "gone"})
 			p.awaitRestarts(t, 2)
-			require.NoError(t, p.cmd.Process.Signal(syscall.SIGKILL))
-			<-p.done
+			p.kill(t)
 			middle := w.pods(t, 4)
 			e := look(nil)
 			require.Equal(t, "repaired", e.message.Outputs["outcome"], e.log)
@@ -230,8 +227,7 @@ func TestRoll(t *testing.T) {
 		w.annotate(t, "broken", "yes")
 		before := w.pods(t, 4)
 		e := w.run(t, "run", "broken", map[string]string{"OPERATION": "roll", "READY_TIMEOUT": "10s"})
-		require.Equal(t, 6, e.code, e.log)
-		require.Contains(t, e.message.Message, "didn't sign with the new template, and has the old one again")
+		e.is(t, 6, "didn't sign with the new template, and has the old one again")
 		require.Equal(t, 1, changed(before, w.pods(t, 4)), "the others are untouched")
 		for i := range 4 {
 			require.Empty(t, w.pod(t, i).Annotations["broken"])
@@ -244,7 +240,7 @@ func TestRoll(t *testing.T) {
 		n.WaitHeight(0, n.Height(0)+5)
 		before := w.pods(t, 4)
 		e := w.run(t, "run", "silent", map[string]string{"OPERATION": "roll", "NAMES": "validator-0", "SETTLE_TIMEOUT": "3s"})
-		require.Equal(t, 5, e.code, e.log)
+		e.is(t, 5)
 		require.Contains(t, e.log, "validator 2")
 		require.Zero(t, changed(before, w.pods(t, 4)))
 		w.must(t, "run", "mend", map[string]string{"OPERATION": "roll", "NAMES": "validator-2"})
@@ -272,11 +268,10 @@ func TestRoll(t *testing.T) {
 		w.annotate(t, "broken", "yes")
 		look := w.reconciler(t)
 		e := look(map[string]string{"READY_TIMEOUT": "10s"})
-		require.Equal(t, 6, e.code, e.log)
+		e.is(t, 6)
 		before := w.pods(t, 4)
 		e = look(nil)
-		require.Zero(t, e.code, e.log)
-		require.Contains(t, e.message.Message, "a roll has failed with it")
+		e.is(t, 0, "a roll has failed with it")
 		require.Zero(t, changed(before, w.pods(t, 4)))
 		w.annotate(t, "broken", "no")
 		w.annotate(t, "version", "4")
@@ -303,15 +298,14 @@ func TestRoll(t *testing.T) {
 
 		w.must(t, "release-lock", string(p.UID), run)
 		e := look(guard)
-		require.Zero(t, e.code, e.log)
+		e.is(t, 0)
 		open, err := budgets.Get(t.Context(), "validator", metav1.GetOptions{})
 		require.NoError(t, err)
 		require.Equal(t, own.Spec, open.Spec, "%v", open.Annotations)
 		require.Empty(t, open.Annotations)
 
 		e = look(map[string]string{"GUARD": "validator,unknown"})
-		require.Equal(t, 2, e.code, e.log)
-		require.Contains(t, e.message.Message, "PodDisruptionBudget "+w.NS+"/unknown")
+		e.is(t, 2, "PodDisruptionBudget "+w.NS+"/unknown")
 	})
 }
 
@@ -333,11 +327,5 @@ func (w *world) reconciler(t *testing.T) func(env map[string]string) ending {
 // awaitRestarts waits until a run has begun to restart so many validators.
 func (p *process) awaitRestarts(t *testing.T, count int) {
 	t.Helper()
-	for strings.Count(p.err.String(), "restarting validator-") < count {
-		select {
-		case <-p.done:
-			require.FailNow(t, "the step ended early", "%s", &p.err)
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
+	p.until(t, "restarts", func() bool { return strings.Count(p.err.String(), "restarting validator-") >= count })
 }

@@ -46,8 +46,7 @@ func TestRotate(t *testing.T) {
 	second := newKeys(t)[keyEntry]
 	fresh := w.putKey(t, 2, second)
 	e = w.run(t, "run", "forgotten", up)
-	require.Equal(t, 5, e.code, e.log)
-	require.Contains(t, e.message.Message, "kubectl rollcall rotate validator-2")
+	e.is(t, 5, "kubectl rollcall rotate validator-2")
 	require.Zero(t, g.sent.Load())
 
 	w.killAfter(t, "rotates", rotate, opening...)
@@ -74,8 +73,7 @@ func TestRotate(t *testing.T) {
 	before = w.pod(t, 2).UID
 	w.putKey(t, 2, newKeys(t)[keyEntry])
 	e = w.run(t, "run", "too soon", rotate)
-	require.Equal(t, 7, e.code, e.log)
-	require.Contains(t, e.message.Message, "put the old key back into the Secret: its pod still has it")
+	e.is(t, 7, "put the old key back into the Secret: its pod still has it")
 	require.Equal(t, before, w.pod(t, 2).UID)
 	w.putKey(t, 2, second)
 	w.must(t, "run", "back", up)
@@ -93,7 +91,7 @@ func rotateRemote(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	p := w.start(t, "run", "to a signer", map[string]string{"OPERATION": "handover", "NAMES": "validator-3"})
 	signer := n.StartSigner(t, 3, old, p.floor(t))
 	e := p.wait(t)
-	require.Zero(t, e.code, e.log)
+	e.is(t, 0)
 
 	second, sent := newKeys(t)[keyEntry], g.sent.Load()
 	w.setEntry(t, 3, publicEntry, publicHalf(t, second))
@@ -106,7 +104,7 @@ func rotateRemote(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	signer.Stop()
 	n.StartSigner(t, 3, second, localnet.FreshState)
 	e = p.wait(t)
-	require.Zero(t, e.code, e.log)
+	e.is(t, 0)
 	require.Equal(t, sent+1, g.sent.Load(), "one transaction")
 	require.EqualValues(t, 4, w.network(t).Status.Signing)
 	require.Equal(t, e.message.Outputs["key"], w.network(t).Status.Roster[3].Address)

@@ -46,10 +46,7 @@ func refuseSettings(t *testing.T, n *localnet.Network, g *gateway) {
 				w.declareReady(t, o)
 			}
 			e := w.run(t, "run", "refused", map[string]string{"VALIDATORS": "5"})
-			require.Equal(t, c.code, e.code, e.log)
-			for _, part := range c.parts {
-				require.Contains(t, e.message.Message, part)
-			}
+			e.is(t, c.code, c.parts...)
 			require.Equal(t, 4, w.replicas(t))
 			require.Zero(t, g.sent.Load())
 		})

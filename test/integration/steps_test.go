@@ -83,8 +83,7 @@ func TestARunThatIsTriedAgainIsNoOtherRun(t *testing.T) {
 		w.must(t, "release-lock", "repair", nil)
 	}
 	e := w.run(t, "acquire-lock", "b", decided)
-	require.Equal(t, 3, e.code, e.log)
-	require.Contains(t, e.message.Message, "another run had the lock since")
+	e.is(t, 3, "another run had the lock since")
 	w.requireFreeLock(t)
 }
 
@@ -94,8 +93,7 @@ func TestAWatcherThatCantWorkEndsInsteadOfLeading(t *testing.T) {
 	w.grant(t, "components/watcher")
 	require.NoError(t, w.Admin().AppsV1().StatefulSets(w.NS).Delete(t.Context(), "validator", metav1.DeleteOptions{}))
 	e := w.startAs(t, w.login(t, "rollcall-watch"), "watch", "a", map[string]string{"LEASE": "rollcall-watch", "LISTEN": "127.0.0.1:0"}).wait(t)
-	require.Equal(t, 2, e.code, e.log)
-	require.Contains(t, e.message.Message, "StatefulSet")
+	e.is(t, 2, "StatefulSet")
 }
 
 func TestABusyLockIsRefusedWithItsHolder(t *testing.T) {
@@ -103,7 +101,7 @@ func TestABusyLockIsRefusedWithItsHolder(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.must(t, "acquire-lock", "a", map[string]string{"VALIDATORS": "5", "REASON": "more of them", "HOST": "desk"})
 	e := w.run(t, "acquire-lock", "b", map[string]string{"VALIDATORS": "6", "USER": "other"})
-	require.Equal(t, 3, e.code, e.log)
+	e.is(t, 3)
 	for _, part := range []string{"tester", "scale-up", "desk", "demo-1"} {
 		require.Contains(t, e.message.Message, part)
 	}
@@ -196,7 +194,7 @@ func TestLoadKeysSaysWhatIsWrong(t *testing.T) {
 			w := newWorld(t, setup{keys: k, network: c.network})
 			w.must(t, "acquire-lock", "a", map[string]string{"VALIDATORS": "5"})
 			e := w.run(t, "load-keys", "a", map[string]string{"VALIDATORS": "5"})
-			require.Equal(t, c.code, e.code, e.log)
+			e.is(t, c.code)
 			for _, part := range c.parts {
 				require.Contains(t, e.message.Message, strings.ReplaceAll(part, "NS", w.NS))
 			}
@@ -227,8 +225,7 @@ func TestRunFreesTheLockWhenAStepFails(t *testing.T) {
 		w.declareReady(t, o)
 	}
 	e := w.run(t, "run", "a", map[string]string{"VALIDATORS": "5"})
-	require.Equal(t, 75, e.code, e.log)
-	require.Contains(t, e.message.Message, "plan: no validator's RPC answered")
+	e.is(t, 75, "plan: no validator's RPC answered")
 	w.requireFreeLock(t)
 	n := w.network(t)
 	require.Equal(t, v1alpha1.OperationFailed, n.Status.LastOperation.Phase)

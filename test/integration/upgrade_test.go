@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -35,8 +34,7 @@ func TestUpgrade(t *testing.T) {
 			e := w.must(t, "run", "again", map[string]string{"OPERATION": "upgrade", "HEIGHT": strconv.FormatInt(first, 10)})
 			require.Contains(t, e.stdout, "Nothing to do.")
 			e = w.run(t, "run", "later", map[string]string{"OPERATION": "upgrade", "HEIGHT": strconv.FormatInt(first, 10), "IMAGE": "chain:v3"})
-			require.Equal(t, 2, e.code, e.log)
-			require.Contains(t, e.message.Message, fmt.Sprintf("has passed the upgrade at height %d already", first))
+			e.is(t, 2, fmt.Sprintf("has passed the upgrade at height %d already", first))
 			require.Zero(t, changed(before, w.pods(t, 4)))
 		})
 
@@ -52,17 +50,14 @@ func TestUpgrade(t *testing.T) {
 		})
 		t.Run("a wrong image stays, and is mended while the chain stands", func(t *testing.T) {
 			e := w.run(t, "run", "missing", map[string]string{"OPERATION": "upgrade", "IMAGE": missingImage, "TROUBLE_AFTER": "1s"})
-			require.Equal(t, 6, e.code, e.log)
-			require.Contains(t, e.message.Message, fmt.Sprintf(`after upgrade "v3" at height %d`, height))
-			require.Contains(t, e.message.Message, "ErrImagePull: not found")
+			e.is(t, 6, fmt.Sprintf(`after upgrade "v3" at height %d`, height), "ErrImagePull: not found")
 			require.Equal(t, missingImage, w.pod(t, 0).Spec.Containers[0].Image, "nothing is put back")
 		})
 		t.Run("reconcile ends the upgrade of a killed run", func(t *testing.T) {
 			env := map[string]string{"OPERATION": "upgrade", "IMAGE": "chain:v3", "RUN_KIND": "Pod", "RUN_NAME": "gone"}
 			p := w.start(t, "run", "killed", env)
-			p.awaitSaid(t, "replacing 4 pods")
-			require.NoError(t, p.cmd.Process.Signal(syscall.SIGKILL))
-			<-p.done
+			p.await(t, "replacing 4 pods")
+			p.kill(t)
 			e := w.reconciler(t)(nil) // which isn't told the image
 			require.Equal(t, "repaired", e.message.Outputs["outcome"], e.log)
 			require.Contains(t, e.stdout, "upgrade by tester ended without a word in step roll")
@@ -135,8 +130,7 @@ func (w *world) upgrade(t *testing.T, n *localnet.Network, name string) (height 
 		env := map[string]string{"OPERATION": "upgrade"}
 		maps.Copy(env, more)
 		e := w.run(t, "run", "refused", env)
-		require.Equal(t, 2, e.code, e.log)
-		require.Contains(t, e.message.Message, says)
+		e.is(t, 2, says)
 	}
 	image := map[string]string{"IMAGE": "chain:" + name}
 	refuse("the chain has no upgrade planned", image)
@@ -146,10 +140,10 @@ func (w *world) upgrade(t *testing.T, n *localnet.Network, name string) (height 
 
 	before := w.pods(t, 4)
 	p := w.start(t, "run", "upgrade", map[string]string{"OPERATION": "upgrade", "IMAGE": "chain:" + name})
-	p.awaitSaid(t, fmt.Sprintf("to stop at height %d", height))
+	p.await(t, fmt.Sprintf("to stop at height %d", height))
 	require.Zero(t, changed(before, w.pods(t, 4)), "nobody goes before the height")
 	e := p.wait(t)
-	require.Zero(t, e.code, e.log)
+	e.is(t, 0)
 	require.Contains(t, e.stdout, fmt.Sprintf("Plan: upgrade %q at height %d", name, height))
 	require.Contains(t, e.stdout, "Image: none -> chain:"+name+"; 4 pods are replaced at once")
 	require.Equal(t, 4, changed(before, w.pods(t, 4)))

@@ -3,16 +3,13 @@
 package integration
 
 import (
-	"context"
+	"cmp"
 	"crypto/ed25519"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -34,7 +31,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
-	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 // stepVariable makes the test binary the step that it names.
@@ -96,15 +92,8 @@ func newWorld(t *testing.T, s setup) *world {
 	w := &world{Site: kubetest.NewSite(t), limit: stepLimit, names: s.names}
 	w.grant(t, "base")
 	w.kubeconfig = w.login(t, "rollcall")
-	if s.rpc == "" {
-		s.rpc = "http://127.0.0.1:1/{ordinal}" // nobody listens there
-	}
-	if s.chainID == "" {
-		s.chainID = "test-1"
-	}
-	if s.replicas == 0 {
-		s.replicas = 4
-	}
+	s.rpc = cmp.Or(s.rpc, "http://127.0.0.1:1/{ordinal}") // nobody listens there
+	s.chainID, s.replicas = cmp.Or(s.chainID, "test-1"), cmp.Or(s.replicas, 4)
 	if s.keys == nil {
 		for range 6 {
 			s.keys = append(s.keys, newKeys(t))
@@ -206,103 +195,6 @@ func newKeys(t *testing.T) map[string][]byte {
 	})
 	require.NoError(t, err)
 	return map[string][]byte{"priv_validator_key.json": file, "operator.mnemonic": []byte(mnemonic)}
-}
-
-// ending is how a step's process ended.
-type ending struct {
-	code    int
-	log     string
-	stdout  string
-	message struct {
-		Step, Message, Reason string
-		ExitCode              int
-		Outputs               map[string]string
-	}
-}
-
-// process is a step that runs.
-type process struct {
-	w    *world
-	cmd  *exec.Cmd
-	done chan struct{}
-	end  error // once done
-	dir  string
-	out  observe.Output
-	err  observe.Output
-	left map[string]string // files that it has written, once done
-}
-
-// start starts a step of the run with the UID.
-func (w *world) start(t *testing.T, name, uid string, env map[string]string) *process {
-	t.Helper()
-	return w.startAs(t, w.kubeconfig, name, uid, env)
-}
-
-// startAs is start with another service account's kubeconfig.
-func (w *world) startAs(t *testing.T, kubeconfig, name, uid string, env map[string]string) *process {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), w.limit)
-	p := &process{w: w, cmd: exec.CommandContext(ctx, os.Args[0]), done: make(chan struct{}), dir: t.TempDir()}
-	if program := os.Getenv(programVariable); program != "" {
-		p.cmd = exec.CommandContext(ctx, program, name)
-	}
-	termination := filepath.Join(p.dir, "termination-log")
-	require.NoError(t, os.WriteFile(termination, nil, 0o600))
-	p.cmd.Env = slices.DeleteFunc(os.Environ(), func(kv string) bool { return strings.HasPrefix(kv, step.Prefix+"_") })
-	for k, v := range map[string]string{
-		stepVariable: name, "KUBECONFIG": kubeconfig, "ROLLCALL_TERMINATION_LOG": termination, "ROLLCALL_OUT": filepath.Join(p.dir, "out"),
-		"ROLLCALL_RUN_UID": uid, "ROLLCALL_USER": "tester",
-	} {
-		p.cmd.Env = append(p.cmd.Env, k+"="+v)
-	}
-	for k, v := range env {
-		p.cmd.Env = append(p.cmd.Env, "ROLLCALL_"+k+"="+v)
-	}
-	p.cmd.Stdout, p.cmd.Stderr = &p.out, &p.err
-	require.NoError(t, p.cmd.Start())
-	w.processes = append(w.processes, p)
-	go func() {
-		defer cancel()
-		p.end = p.cmd.Wait()
-		p.left = filesIn(p.dir)
-		close(p.done)
-	}()
-	t.Cleanup(cancel)
-	return p
-}
-
-// wait waits for the step's end and looks for secrets in what it said.
-func (p *process) wait(t *testing.T) ending {
-	t.Helper()
-	<-p.done
-	var exit *exec.ExitError
-	if p.end != nil && !errors.As(p.end, &exit) {
-		require.NoError(t, p.end)
-	}
-	e := ending{code: p.cmd.ProcessState.ExitCode(), log: p.err.String(), stdout: p.out.String()}
-	raw, err := os.ReadFile(filepath.Join(p.dir, "termination-log"))
-	require.NoError(t, err)
-	require.NoError(t, json.Unmarshal(raw, &e.message), "termination message %q of:\n%s", raw, e.log)
-	require.Equal(t, e.code, e.message.ExitCode)
-	for _, secret := range p.w.secrets {
-		for _, text := range []string{e.log, e.stdout, string(raw)} {
-			require.NotContains(t, text, secret)
-		}
-	}
-	return e
-}
-
-func (w *world) run(t *testing.T, name, uid string, env map[string]string) ending {
-	t.Helper()
-	return w.start(t, name, uid, env).wait(t)
-}
-
-// must runs a step that has to succeed.
-func (w *world) must(t *testing.T, name, uid string, env map[string]string) ending {
-	t.Helper()
-	e := w.run(t, name, uid, env)
-	require.Zero(t, e.code, "%s:\n%s", name, e.log)
-	return e
 }
 
 func (w *world) network(t *testing.T) *v1alpha1.ValidatorNetwork {
