@@ -1,19 +1,11 @@
 package step
 
 import (
-	"encoding"
-	"errors"
 	"fmt"
-	"os"
-	"reflect"
 	"strconv"
 	"strings"
-	"time"
 	"unicode"
 
-	"github.com/kelseyhightower/envconfig"
-
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
@@ -137,97 +129,4 @@ func (v *Validators) UnmarshalText(b []byte) error {
 	}
 	*v = Validators(n)
 	return nil
-}
-
-// Load fills spec, a pointer to a configuration struct, from the environment.
-// Every problem is listed in the one error that it returns; a value is shown
-// only where its type's own parser shows it.
-func Load(spec any) error {
-	var errs []error
-	fields(reflect.ValueOf(spec).Elem(), func(f reflect.StructField, v reflect.Value) {
-		key := envKey(f)
-		val, set := os.LookupEnv(key)
-		// An empty variable counts as unset, except for the number of validators:
-		// there an empty workflow parameter is a mistake.
-		if !set || (val == "" && f.Type != reflect.TypeFor[Validators]()) {
-			errs = append(errs, os.Unsetenv(key)) // envconfig would parse an empty value
-			val = f.Tag.Get("default")
-			if val == "" {
-				if f.Tag.Get("required") == "true" {
-					errs = append(errs, fmt.Errorf("%s: is required: %s", key, f.Tag.Get("desc")))
-				}
-				return
-			}
-		}
-		if err := parse(v, val); err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", key, err))
-		}
-	})
-	// envconfig.CheckDisallowed would refuse variables of other steps in the same
-	// pod, which share one environment; so only the parsing is checked here.
-	if err := errors.Join(errs...); err != nil {
-		return fault.New(fault.Config, "bad configuration: %w", err)
-	}
-	return envconfig.Process(Prefix, spec)
-}
-
-// parse sets v from text, for a check before envconfig does the same: envconfig
-// stops at the first error and quotes the value.
-func parse(v reflect.Value, s string) error {
-	if u, ok := v.Addr().Interface().(encoding.TextUnmarshaler); ok {
-		return u.UnmarshalText([]byte(s))
-	}
-	switch v.Interface().(type) {
-	case time.Duration:
-		d, err := time.ParseDuration(s)
-		if err != nil || d < 0 {
-			return errors.New("must be a duration such as 30s or 5m")
-		}
-		return nil
-	case bool:
-		if _, err := strconv.ParseBool(s); err != nil {
-			return errors.New("must be true or false")
-		}
-	case int, int32, int64:
-		// envconfig would take a leading zero for an octal number.
-		_, err := strconv.ParseInt(s, 10, 32)
-		if digits := strings.TrimLeft(s, "+-"); err != nil || (len(digits) > 1 && digits[0] == '0') {
-			return errors.New("must be a whole number")
-		}
-	}
-	return nil
-}
-
-// fields visits the settable leaf fields of a configuration struct.
-func fields(v reflect.Value, visit func(reflect.StructField, reflect.Value)) {
-	for i := range v.NumField() {
-		f := v.Type().Field(i)
-		if f.Anonymous {
-			fields(v.Field(i), visit)
-			continue
-		}
-		if f.Tag.Get("ignored") != "true" {
-			visit(f, v.Field(i))
-		}
-	}
-}
-
-// envKey is the variable of a field, by envconfig's rule.
-func envKey(f reflect.StructField) string {
-	if k := f.Tag.Get("envconfig"); k != "" {
-		return Prefix + "_" + k
-	}
-	name := f.Name
-	if f.Tag.Get("split_words") == "true" {
-		var b strings.Builder
-		for i, r := range name {
-			lower := i > 0 && name[i-1] >= 'a' && name[i-1] <= 'z'
-			if lower && r >= 'A' && r <= 'Z' {
-				b.WriteByte('_')
-			}
-			b.WriteRune(r)
-		}
-		name = b.String()
-	}
-	return Prefix + "_" + strings.ToUpper(name)
 }

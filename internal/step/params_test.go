@@ -68,6 +68,7 @@ func TestLoadTakesEmptyVariablesAsUnset(t *testing.T) {
 	require.Equal(t, step.ScaleUp, s.Operation)
 	require.EqualValues(t, 3, s.Count)
 	require.Zero(t, s.Wanted, "not given: the network's recorded wish")
+	require.Contains(t, os.Environ(), "ROLLCALL_COUNT=", "the environment is only read")
 }
 
 func TestLoadTakesAnEmptyRequiredVariableAsMissing(t *testing.T) {
