@@ -39,7 +39,7 @@ func (o *options) backup() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			d, err := o.deps(cmd, "")
+			d, err := o.find(cmd, "")
 			if err != nil {
 				return err
 			}

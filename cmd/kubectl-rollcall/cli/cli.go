@@ -43,8 +43,8 @@ func Command() *cobra.Command {
 	return root
 }
 
-// deps connects and finds the network.
-func (o *options) deps(cmd *cobra.Command, reason string) (*step.Session, error) {
+// find connects and finds the network.
+func (o *options) find(cmd *cobra.Command, reason string) (*step.Session, error) {
 	d, err := o.connect(cmd, reason)
 	if err != nil {
 		return nil, err
@@ -73,7 +73,7 @@ func (o *options) connect(cmd *cobra.Command, reason string) (*step.Session, err
 
 // read connects and reads the network, for the commands that only look.
 func (o *options) read(cmd *cobra.Command) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
-	d, err := o.deps(cmd, "")
+	d, err := o.find(cmd, "")
 	if err != nil {
 		return nil, nil, err
 	}

@@ -71,8 +71,8 @@ func (x *examination) add(check, result, do, found string, args ...any) {
 	x.findings = append(x.findings, finding{check, result, fmt.Sprintf(found, args...), do})
 }
 
-// verdict adds one finding for a list of problems; none of them is fine.
-func (x *examination) verdict(check, allFine, do string, problems []string) {
+// addProblems adds one finding for a list of problems; none of them is fine.
+func (x *examination) addProblems(check, allFine, do string, problems []string) {
 	if len(problems) == 0 {
 		x.add(check, fine, "", "%s", allFine)
 		return

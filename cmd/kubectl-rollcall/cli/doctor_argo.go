@@ -38,7 +38,7 @@ func (x *examination) argo(ctx context.Context) {
 			images[image] = append(images[image], "WorkflowTemplate "+name)
 		}
 	}
-	x.verdict("workflow templates", "scale-up, scale-down and repair are there", "kubectl apply -f install-argo.yaml, or your overlay with manifests/base of this version", problems)
+	x.addProblems("workflow templates", "scale-up, scale-down and repair are there", "kubectl apply -f install-argo.yaml, or your overlay with manifests/base of this version", problems)
 
 	if l, err := x.d.Clients.Dynamic.Resource(resource("workflows")).Namespace(ns).List(ctx, metav1.ListOptions{}); err != nil {
 		x.add("Argo", unknown, "install Argo Workflows, or use Jobs", "workflows can't be listed: %v", err)
@@ -49,7 +49,7 @@ func (x *examination) argo(ctx context.Context) {
 				problems = append(problems, fmt.Sprintf("workflow %s waits since %s and no controller takes it", w.GetName(), w.GetCreationTimestamp().UTC().Format(time.RFC3339)))
 			}
 		}
-		x.verdict("Argo", "nothing waits for its controller", "kubectl -n argo get deployment workflow-controller: does it run, and does it watch this namespace?", problems)
+		x.addProblems("Argo", "nothing waits for its controller", "kubectl -n argo get deployment workflow-controller: does it run, and does it watch this namespace?", problems)
 	}
 }
 
@@ -79,7 +79,7 @@ func (x *examination) versions(ctx context.Context, images map[string][]string) 
 	for image := range images {
 		one = image + " everywhere"
 	}
-	x.verdict("image", one, "apply one overlay with one image", problems)
+	x.addProblems("image", one, "apply one overlay with one image", problems)
 }
 
 // containers returns the images of a workflow template's containers.

@@ -40,7 +40,7 @@ func (x *examination) resources() bool {
 			missing = append(missing, want+" isn't defined")
 		}
 	}
-	x.verdict(check, v1alpha1.GroupVersion.String()+" is served", do, missing)
+	x.addProblems(check, v1alpha1.GroupVersion.String()+" is served", do, missing)
 	return len(missing) == 0
 }
 
@@ -126,7 +126,7 @@ func (x *examination) rights(ctx context.Context) {
 	if len(problems) > 0 {
 		problems = []string{fmt.Sprintf("ServiceAccount %s may not %s", x.account, strings.Join(problems, ", "))}
 	}
-	x.verdict(check, fmt.Sprintf("ServiceAccount %s has all %d", x.account, len(rights)),
+	x.addProblems(check, fmt.Sprintf("ServiceAccount %s has all %d", x.account, len(rights)),
 		"compare Role rollcall with manifests/base/rbac.yaml; its resourceNames list the validators' Secrets", problems)
 }
 
@@ -192,7 +192,7 @@ func (x *examination) image(ctx context.Context) {
 		}
 	}
 	slices.Sort(problems)
-	x.verdict(check, "no pod waits for its image", mend, problems)
+	x.addProblems(check, "no pod waits for its image", mend, problems)
 }
 
 // pods asks the API server whether it would take a pod of a run: quotas, limit

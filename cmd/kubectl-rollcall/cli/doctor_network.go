@@ -88,7 +88,7 @@ func (x *examination) workload(ctx context.Context) {
 			problems = append(problems, p.Name+" isn't ready")
 		}
 	}
-	x.verdict(check, fmt.Sprintf("%d of %s are ready", len(units.Pods()), kind),
+	x.addProblems(check, fmt.Sprintf("%d of %s are ready", len(units.Pods()), kind),
 		fmt.Sprintf("kubectl -n %s describe pod; for another number run kubectl rollcall scale N", x.n.Namespace), problems)
 }
 
@@ -126,7 +126,7 @@ func (x *examination) keys(ctx context.Context) {
 	if signers > 0 {
 		sound += fmt.Sprintf("; %d with the public half only: remote signers have those keys", signers)
 	}
-	x.verdict(check, sound,
+	x.addProblems(check, sound,
 		"create what is missing from your backup; see docs/install.md, \"Keys\"", problems)
 }
 
@@ -183,7 +183,7 @@ func (x *examination) nodes(ctx context.Context) {
 		}
 	}
 	slices.Sort(problems)
-	x.verdict(check, fmt.Sprintf("%d nodes answer, at height %d", len(heights), top), "check spec.chain.rpc and the pods' logs", problems)
+	x.addProblems(check, fmt.Sprintf("%d nodes answer, at height %d", len(heights), top), "check spec.chain.rpc and the pods' logs", problems)
 }
 
 func (x *examination) lock(ctx context.Context) {
@@ -214,5 +214,5 @@ func (x *examination) record() {
 			problems = append(problems, fmt.Sprintf("%s: %s", t, c.Message))
 		}
 	}
-	x.verdict(check, "neither stalled nor drifted", "kubectl rollcall status and history tell more; run the operation again", problems)
+	x.addProblems(check, "neither stalled nor drifted", "kubectl rollcall status and history tell more; run the operation again", problems)
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -10,8 +9,7 @@ import (
 )
 
 func (o *options) handover() *cobra.Command {
-	var f runFlags
-	var stopped, dryRun, in, out bool
+	var stopped, in, out bool
 	var floor int
 	cmd := &cobra.Command{
 		Use:   "handover NAME",
@@ -32,12 +30,16 @@ with the key in the Secret.`,
   kubectl rollcall handover validator-2 --out
   kubectl --context east rollcall handover validator-0 --in --floor 48231`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			a, err := o.aimAt(cmd, step.Handover, args)
-			if err != nil {
-				return err
-			}
-			parameters := f.parameters(cmd)
+	}
+	cmd.Flags().BoolVar(&stopped, "old-is-stopped", false, "a remote signer had the key, and you made sure that it never signs again")
+	cmd.Flags().BoolVar(&in, "in", false, "the key comes from another network to this one")
+	cmd.Flags().BoolVar(&out, "out", false, "the key goes from this network to another one")
+	cmd.Flags().IntVar(&floor, "floor", 0, "with --in: the height that --out has told; without it the node runs without the key")
+	cmd.MarkFlagsMutuallyExclusive("in", "out")
+	cmd.MarkFlagsMutuallyExclusive("out", "floor")
+	return o.operate(cmd, operation{
+		Operation: step.Handover, readyUsage: "how long you may take to start the new signer, until the validator signs again",
+		own: func(_ *aim, parameters map[string]string) {
 			parameters["oldIsStopped"] = strconv.FormatBool(stopped)
 			for side, asked := range map[step.Side]bool{step.In: in, step.Out: out} {
 				if asked {
@@ -47,19 +49,6 @@ with the key in the Secret.`,
 			if cmd.Flags().Changed("floor") {
 				parameters["floor"] = strconv.Itoa(floor)
 			}
-			if dryRun { // by a workflow: people may have no right to Secrets
-				parameters["dryRun"] = "true"
-			}
-			return a.submit(cmd, f.argo, parameters)
 		},
-	}
-	cmd.Flags().BoolVar(&stopped, "old-is-stopped", false, "a remote signer had the key, and you made sure that it never signs again")
-	cmd.Flags().BoolVar(&in, "in", false, "the key comes from another network to this one")
-	cmd.Flags().BoolVar(&out, "out", false, "the key goes from this network to another one")
-	cmd.Flags().IntVar(&floor, "floor", 0, "with --in: the height that --out has told; without it the node runs without the key")
-	cmd.MarkFlagsMutuallyExclusive("in", "out")
-	cmd.MarkFlagsMutuallyExclusive("out", "floor")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan and stop")
-	f.add(cmd, 10*time.Minute, "how long you may take to start the new signer, until the validator signs again")
-	return cmd
+	})
 }

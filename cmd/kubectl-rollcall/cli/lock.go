@@ -87,7 +87,7 @@ func (o *options) forceUnlock() *cobra.Command {
 		Example: `  kubectl rollcall force-unlock demo-7 --reason "node lost, pod stuck in Terminating"`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			d, err := o.deps(cmd, reason)
+			d, err := o.find(cmd, reason)
 			if err != nil {
 				return err
 			}

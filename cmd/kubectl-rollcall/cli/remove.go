@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"time"
-
 	"github.com/spf13/cobra"
 
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -32,20 +30,6 @@ the ones that are named: the set never shrinks. Ctrl-C leaves; the run goes on.`
 
 // leaving completes a command that takes out validators by name.
 func (o *options) leaving(op step.Operation, cmd *cobra.Command) *cobra.Command {
-	var f runFlags
-	var dryRun bool
 	cmd.Args = cobra.MinimumNArgs(1)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		a, err := o.aimAt(cmd, op, args)
-		if err != nil {
-			return err
-		}
-		if dryRun {
-			return a.plan(cmd, f.argo)
-		}
-		return a.submit(cmd, f.argo, f.parameters(cmd))
-	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan and stop")
-	f.add(cmd, 10*time.Minute, "how long pods may take to become ready or to go, machines and volumes that come late included")
-	return cmd
+	return o.operate(cmd, operation{Operation: op, readyUsage: "how long pods may take to become ready or to go, machines and volumes that come late included"})
 }

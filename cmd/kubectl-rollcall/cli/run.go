@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // runFlags are those of every command that submits a run.
@@ -28,4 +31,41 @@ func (f *runFlags) parameters(cmd *cobra.Command) map[string]string {
 		p["readyTimeout"] = f.ready.String()
 	}
 	return p
+}
+
+// operation is what differs between the commands that work on particular validators.
+type operation struct {
+	step.Operation
+	ready      time.Duration // see runFlags.add; 10 minutes when 0
+	readyUsage string
+	// own adds what the command's own flags say; nil where it has none.
+	own func(a *aim, parameters map[string]string)
+}
+
+// operate completes a command whose arguments name validators; those of an upgrade name an image.
+func (o *options) operate(cmd *cobra.Command, op operation) *cobra.Command {
+	var f runFlags
+	f.add(cmd, cmp.Or(op.ready, 10*time.Minute), op.readyUsage)
+	dryRun := cmd.Flags().Bool("dry-run", false, "show the plan and stop")
+	cmd.RunE = func(cmd *cobra.Command, names []string) error {
+		if op.Operation == step.Upgrade {
+			names = nil
+		}
+		a, err := o.aimAt(cmd, op.Operation, names)
+		if err != nil {
+			return err
+		}
+		parameters := f.parameters(cmd)
+		if op.own != nil {
+			op.own(a, parameters)
+		}
+		if *dryRun {
+			if op.Operation != step.Handover && op.Operation != step.Rotate {
+				return a.plan(cmd, f.argo)
+			}
+			parameters["dryRun"] = "true" // by a workflow: people may have no right to Secrets
+		}
+		return a.submit(cmd, f.argo, parameters)
+	}
+	return cmd
 }

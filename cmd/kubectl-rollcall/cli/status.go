@@ -48,7 +48,7 @@ func (o *options) status() *cobra.Command {
 			default:
 				return fault.New(fault.Config, "unknown output %q", output).Hint("use wide, json or yaml")
 			}
-			d, err := o.deps(cmd, "")
+			d, err := o.find(cmd, "")
 			if err != nil {
 				return err
 			}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,9 +10,7 @@ import (
 )
 
 func (o *options) upgrade() *cobra.Command {
-	var f runFlags
 	var t awaitheight.Target
-	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "upgrade [IMAGE]",
 		Short: "Bring a new program to all validators at the height of the chain's upgrade, and follow the run",
@@ -23,24 +20,16 @@ the template that waits. Ctrl-C leaves; the run goes on.`,
 		Example: `  kubectl rollcall upgrade registry.example.com/chain:v2
   kubectl rollcall upgrade --dry-run`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			a, err := o.aimAt(cmd, step.Upgrade, nil)
-			if err != nil {
-				return err
-			}
-			t.Image = strings.Join(args, "")
+	}
+	cmd.Flags().IntVar(&t.Height, "height", 0, "refuse if the chain plans its upgrade at another height")
+	return o.operate(cmd, operation{
+		Operation: step.Upgrade, ready: time.Hour, readyUsage: "how long the new program may take until each validator signs",
+		own: func(a *aim, _ map[string]string) {
+			t.Image = cmd.Flags().Arg(0)
 			a.parameter, a.value, a.target = "image", t.Image, t
 			if t.Image != "" {
 				a.what = "upgrade to " + t.Image
 			}
-			if dryRun {
-				return a.plan(cmd, f.argo)
-			}
-			return a.submit(cmd, f.argo, f.parameters(cmd))
 		},
-	}
-	cmd.Flags().IntVar(&t.Height, "height", 0, "refuse if the chain plans its upgrade at another height")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan and stop")
-	f.add(cmd, time.Hour, "how long the new program may take until each validator signs")
-	return cmd
+	})
 }
