@@ -1,6 +1,7 @@
 package board
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"strings"
@@ -70,10 +71,7 @@ func throughPod(n *v1alpha1.ValidatorNetwork, ordinal int) (chain.Endpoint, erro
 	if err != nil {
 		return "", err
 	}
-	port := u.Port()
-	if port == "" {
-		port = map[string]string{"http": "80", "https": "443"}[u.Scheme]
-	}
+	port := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
 	there := url.URL{Scheme: u.Scheme, Host: workload.OrderOf(n).Pod(ordinal) + ":" + port, Path: u.Path}
 	return chain.Endpoint(there.String()), nil
 }

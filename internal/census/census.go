@@ -9,7 +9,6 @@ package census
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/workload"
 )
@@ -142,18 +142,28 @@ type Taker struct {
 	Adapter  chain.Adapter
 }
 
-// each calls f for every item, at most parallel at a time, and waits.
-func each[T any](items []T, f func(T)) {
+// askEach asks about every ordinal, at most parallel at a time, and returns for each the answer
+// or the error.
+func askEach[T any](ordinals []int, ask func(ordinal int) (T, error)) (map[int]T, map[int]error) {
 	var wg sync.WaitGroup
-	slots := make(chan struct{}, parallel)
-	for _, i := range items {
+	var mu sync.Mutex
+	answers, errs, slots := map[int]T{}, map[int]error{}, make(chan struct{}, parallel)
+	for _, o := range ordinals {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			f(i)
+			answer, err := ask(o)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				errs[o] = err
+				return
+			}
+			answers[o] = answer
 		})
 	}
 	wg.Wait()
+	return answers, errs
 }
 
 // Options of a census.
@@ -235,24 +245,25 @@ func (c *Census) running() (all []int) {
 }
 
 func (t *Taker) records(ctx context.Context, c *Census) error {
-	var mu sync.Mutex
-	var errs []error
-	each(slices.Collect(indices(c.Validators)), func(i int) {
-		if c.Validators[i].Elsewhere() {
-			return
+	here := map[int]chain.Identity{}
+	for _, v := range c.Validators {
+		if !v.Elsewhere() {
+			here[v.Ordinal] = v.Identity
 		}
-		r, err := t.Adapter.Record(ctx, c.Validators[i].Identity)
-		mu.Lock()
-		defer mu.Unlock()
-		if err != nil {
-			errs = append(errs, fmt.Errorf("read stake record of %s: %w", c.Title(c.Validators[i].Ordinal), err))
+	}
+	records, errs := askEach(slices.Sorted(maps.Keys(here)), func(o int) (r chain.Record, err error) {
+		if r, err = t.Adapter.Record(ctx, here[o]); err != nil {
+			err = fmt.Errorf("read stake record of %s: %w", c.Title(o), err)
 		}
-		c.Validators[i].Record = r
+		return r, err
 	})
 	for i := range c.Validators {
-		c.rotated(&c.Validators[i])
+		if v := &c.Validators[i]; !v.Elsewhere() {
+			v.Record = records[v.Ordinal]
+			c.rotated(v)
+		}
 	}
-	return errors.Join(errs...)
+	return fault.ByOrdinal(errs)
 }
 
 // rotated takes the key that a validator's record names for its own, if that one is in the
@@ -272,14 +283,4 @@ func (c *Census) rotated(v *Validator) {
 		}
 	}
 	c.Others = slices.Delete(c.Others, i, i+1)
-}
-
-func indices[T any](s []T) func(func(int) bool) {
-	return func(yield func(int) bool) {
-		for i := range s {
-			if !yield(i) {
-				return
-			}
-		}
-	}
 }

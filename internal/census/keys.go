@@ -2,10 +2,7 @@ package census
 
 import (
 	"context"
-	"errors"
-	"maps"
 	"slices"
-	"sync"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -41,26 +38,11 @@ func LoadKeys(n *v1alpha1.ValidatorNetwork, data map[string][]byte, source strin
 
 // Keys reads the key material of the ordinals, all problems in one error.
 func (t *Taker) Keys(ctx context.Context, ordinals []int) (map[int]keys.Validator, error) {
-	var mu sync.Mutex
-	out, errs := map[int]keys.Validator{}, map[int]error{}
-	each(ordinals, func(o int) {
-		k, err := t.key(ctx, o)
-		mu.Lock()
-		defer mu.Unlock()
-		if err != nil {
-			errs[o] = err
-			return
-		}
-		out[o] = k
-	})
+	all, errs := askEach(ordinals, func(o int) (keys.Validator, error) { return t.key(ctx, o) })
 	if len(errs) > 0 {
-		var all []error
-		for _, o := range slices.Sorted(maps.Keys(errs)) {
-			all = append(all, errs[o])
-		}
-		return nil, errors.Join(all...)
+		return nil, fault.ByOrdinal(errs)
 	}
-	return out, nil
+	return all, nil
 }
 
 func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {

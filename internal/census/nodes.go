@@ -9,7 +9,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -33,21 +32,11 @@ func Endpoint(n *v1alpha1.ValidatorNetwork, ordinal int) chain.Endpoint {
 
 // Nodes asks the nodes of the ordinals about themselves.
 func (t *Taker) Nodes(ctx context.Context, ordinals []int) (map[int]chain.Node, map[int]error) {
-	var mu sync.Mutex
-	nodes, errs := map[int]chain.Node{}, map[int]error{}
-	each(ordinals, func(o int) {
+	return askEach(ordinals, func(o int) (chain.Node, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		n, err := t.Adapter.Node(ctx, Endpoint(t.Network, o))
-		mu.Lock()
-		defer mu.Unlock()
-		if err != nil {
-			errs[o] = err
-			return
-		}
-		nodes[o] = n
+		return t.Adapter.Node(ctx, Endpoint(t.Network, o))
 	})
-	return nodes, errs
 }
 
 // interview asks nodes about themselves, and returns how many answered. A node of

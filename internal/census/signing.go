@@ -19,7 +19,8 @@ func (c *Census) Alive(address string) bool {
 			continue
 		}
 		in++
-		if run++; !k.Signed(address) {
+		run++
+		if !k.Signed(address) {
 			run = 0
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -114,4 +115,22 @@ func Several(all []string) string {
 		all = append(slices.Clone(all[:3]), fmt.Sprintf("and %d more", more))
 	}
 	return strings.Join(all, "; ")
+}
+
+// ByOrdinal joins the errors of several validators.
+func ByOrdinal(failed map[int]error) error {
+	var all []error
+	for _, o := range slices.Sorted(maps.Keys(failed)) {
+		all = append(all, failed[o])
+	}
+	return errors.Join(all...)
+}
+
+// Clip shortens foreign text for an error.
+func Clip(s string, n int) string {
+	s = strings.ToValidUTF8(s, "?")
+	if len(s) <= n {
+		return s
+	}
+	return strings.ToValidUTF8(s[:n], "") + "..."
 }

@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -455,7 +456,7 @@ func (l *Lock) giveBack(ctx context.Context, members []*member, token int64) {
 
 // who names a holder in one line.
 func who(h v1alpha1.Holder) string {
-	s := or(h.User, "somebody")
+	s := cmp.Or(h.User, "somebody")
 	if h.Host != "" {
 		s += "@" + h.Host
 	}
@@ -473,11 +474,4 @@ func who(h v1alpha1.Holder) string {
 		return s
 	}
 	return s + " (" + strings.Join(in, ", ") + ")"
-}
-
-func or(a, b string) string {
-	if a == "" {
-		return b
-	}
-	return a
 }

@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -99,10 +100,10 @@ func (h *Held) lostTo(now *v1alpha1.DeploymentLock) error {
 		return fault.New(fault.LockLost, "%s: it %s", what, ended(*p)).Hint(again)
 	case p == nil:
 		return fault.New(fault.LockLost, "%s: it is held by %s for %s, id %s", what, who(*now.Spec.Holder),
-			or(now.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, now.Spec.Token)).Hint(again)
+			cmp.Or(now.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, now.Spec.Token)).Hint(again)
 	default:
 		return fault.New(fault.LockLost, "%s: it %s; now it is held by %s for %s, id %s", what, ended(*p), who(*now.Spec.Holder),
-			or(now.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, now.Spec.Token)).Hint(again)
+			cmp.Or(now.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, now.Spec.Token)).Hint(again)
 	}
 }
 

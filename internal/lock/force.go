@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,7 +54,7 @@ func (l *Lock) ForceUnlock(ctx context.Context, id, reason string) error {
 	}
 	l.log.Warn("lock was forced open", "id", id, "from", who(info.Holder), "by", by)
 	l.event(ctx, fmt.Sprintf("%s was forced open; it was held by %s for %s; by %s",
-		id, who(info.Holder), or(info.Holder.Operation, "an unknown operation"), by))
+		id, who(info.Holder), cmp.Or(info.Holder.Operation, "an unknown operation"), by))
 	return nil
 }
 

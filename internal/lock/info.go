@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -134,7 +135,7 @@ func (i *Info) line() string {
 	if !i.Held {
 		return fmt.Sprintf("lock %s is free, last id %s", i.Name, i.ID)
 	}
-	return fmt.Sprintf("%s held by %s, operation %s, step %s", i.ID, who(i.Holder), or(i.Holder.Operation, "unknown"), or(i.Holder.Step, "unknown"))
+	return fmt.Sprintf("%s held by %s, operation %s, step %s", i.ID, who(i.Holder), cmp.Or(i.Holder.Operation, "unknown"), cmp.Or(i.Holder.Step, "unknown"))
 }
 
 func (i *Info) expiry() string {
@@ -175,7 +176,7 @@ func (i *Info) rows(b *strings.Builder) {
 	row(b, "ID", i.ID)
 	row(b, "Token", fmt.Sprint(i.Token))
 	if h := i.Holder; i.Held {
-		row(b, "Holder", or(h.User, "unknown"))
+		row(b, "Holder", cmp.Or(h.User, "unknown"))
 		row(b, "Host", h.Host)
 		row(b, "Pod", h.Pod)
 		row(b, "Run", strings.TrimSpace(h.Run.Kind+" "+h.Run.Name+" (uid "+h.Run.UID+")"))
@@ -192,7 +193,7 @@ func (i *Info) rows(b *strings.Builder) {
 		case c.Error != "":
 			row(b, "Cluster", c.Name+": no answer: "+c.Error)
 		default:
-			row(b, "Cluster", fmt.Sprintf("%s: %s, token %d, answered in %s", c.Name, or(c.Holder, "free"), c.Token, span(c.Took)))
+			row(b, "Cluster", fmt.Sprintf("%s: %s, token %d, answered in %s", c.Name, cmp.Or(c.Holder, "free"), c.Token, span(c.Took)))
 		}
 	}
 	row(b, "To look", fmt.Sprintf("kubectl -n %s get deploymentlock %s -o yaml", i.Namespace, i.Name))

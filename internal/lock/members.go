@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -46,7 +47,7 @@ func (l *Lock) termsFor(ctx context.Context, views []view) (terms, error) {
 				Hint("give this run the newer member list")
 		case s.FoundingGeneration > l.generation:
 			return p, fault.New(fault.Config, "acquire lock %s: generation %d of its member list is being introduced, as cluster %s knows; this run's (%s) is generation %d",
-				l.name, s.FoundingGeneration, v.m.name, or(strings.Join(l.names, ", "), "one cluster only"), l.generation).
+				l.name, s.FoundingGeneration, v.m.name, cmp.Or(strings.Join(l.names, ", "), "one cluster only"), l.generation).
 				Hint("give this run the newer member list")
 		case s.Generation == l.generation && !slices.Equal(s.Members, l.names):
 			return p, fault.New(fault.Config, "acquire lock %s: this run's member list (%s) is not the one that cluster %s has for generation %d (%s)",

@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -30,10 +31,7 @@ func (l *Lock) lookUpRun(ctx context.Context, v view) runState {
 	if home == nil || !known || err != nil || run.Name == "" {
 		return runState{}
 	}
-	ns := run.Namespace
-	if ns == "" {
-		ns = home.clients.Namespace
-	}
+	ns := cmp.Or(run.Namespace, home.clients.Namespace)
 	ctx, cancel := context.WithTimeout(ctx, l.requestTimeout())
 	defer cancel()
 	o, err := home.clients.Dynamic.Resource(gv.WithResource(resource)).Namespace(ns).Get(ctx, run.Name, metav1.GetOptions{})

@@ -65,7 +65,8 @@ func isNew(memory []v1alpha1.ManifestNumbers, s saying) bool {
 		n := memory[i].Validators
 		switch {
 		case memory[i].By == fieldManager:
-			if own++; quiet && (n == s.number || own >= maxOwn) {
+			own++
+			if quiet && (n == s.number || own >= maxOwn) {
 				return false
 			}
 		case memory[i].By == s.by:

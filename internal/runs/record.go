@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -18,7 +19,7 @@ func (o Outcome) Recorded(n *v1alpha1.ValidatorNetwork) Outcome {
 	case op.Phase == v1alpha1.OperationSucceeded:
 		o.Succeeded = true
 	case o.Succeeded:
-		o.Succeeded, o.Message = false, fmt.Sprintf("Argo says that it succeeded, but by the network's record it ended in step %s: %s", op.Step, or(op.Message, "without a word"))
+		o.Succeeded, o.Message = false, fmt.Sprintf("Argo says that it succeeded, but by the network's record it ended in step %s: %s", op.Step, cmp.Or(op.Message, "without a word"))
 	case o.Message == "":
 		o.Message = op.Message
 	}
@@ -35,11 +36,4 @@ func operation(n *v1alpha1.ValidatorNetwork, uid string) *v1alpha1.Operation {
 		}
 	}
 	return nil
-}
-
-func or(a, b string) string {
-	if a == "" {
-		return b
-	}
-	return a
 }

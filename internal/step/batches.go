@@ -2,9 +2,7 @@ package step
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -147,13 +145,4 @@ func (s *Session) sendOne(ctx context.Context, m Move, v census.Validator, k key
 			Hint("start a new run")
 	}
 	return m.Send(ctx, v, k)
-}
-
-// Failures are the errors of several validators in one, by ordinal.
-func Failures(failed map[int]error) error {
-	var all []error
-	for _, o := range slices.Sorted(maps.Keys(failed)) {
-		all = append(all, failed[o])
-	}
-	return errors.Join(all...)
 }

@@ -11,7 +11,7 @@ import (
 // blockPoll is how often a node is asked whether there is a new block.
 const blockPoll = 200 * time.Millisecond
 
-// blockWait is for WaitOn with Blocks: how often to look when no block comes.
+// blockWait is for WaitBlocks: how often to look when no block comes.
 const blockWait = 2 * time.Second
 
 // Follow looks at the chain's blocks until ctx ends, for the steps that come next in

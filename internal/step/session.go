@@ -1,6 +1,7 @@
 package step
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -255,10 +256,7 @@ func (s *Session) Part() Operation {
 // Run returns the reference to the run's object.
 func (s *Session) Run() v1alpha1.RunReference {
 	c := s.Common
-	api := c.RunAPIVersion
-	if api == "" {
-		api = map[string]string{"Workflow": "argoproj.io/v1alpha1", "Job": "batch/v1", "Pod": "v1"}[c.RunKind]
-	}
+	api := cmp.Or(c.RunAPIVersion, map[string]string{"Workflow": "argoproj.io/v1alpha1", "Job": "batch/v1", "Pod": "v1"}[c.RunKind])
 	return v1alpha1.RunReference{APIVersion: api, Kind: c.RunKind, Name: c.RunName, UID: c.RunUID, Cluster: c.Cluster}
 }
 
@@ -300,10 +298,7 @@ func (s *Session) Lock(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 
 // LockView returns the network's lock for somebody who only looks at it.
 func (s *Session) LockView(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
-	name := n.Spec.Lock.Name
-	if name == "" {
-		name = n.Name
-	}
+	name := cmp.Or(n.Spec.Lock.Name, n.Name)
 	o := lock.Options{
 		Name: name,
 		TTL:  time.Duration(n.Spec.Lock.TTLSeconds) * time.Second,

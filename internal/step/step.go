@@ -10,6 +10,7 @@
 package step
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -80,7 +81,10 @@ func Main(s Step, args []string) int {
 		log.Error(Line(err), "exitCode", int(code), "reason", code.String())
 		return int(code)
 	}
-	log.Info(res.Message, slices.Collect(pairs(res.Outputs))...)
+	for _, k := range slices.Sorted(maps.Keys(res.Outputs)) {
+		log = log.With(k, res.Outputs[k])
+	}
+	log.Info(res.Message)
 	return int(fault.OK)
 }
 
@@ -135,16 +139,6 @@ func Line(err error) string {
 	return strings.Join(b, "; ")
 }
 
-func pairs(m map[string]string) func(func(any) bool) {
-	return func(yield func(any) bool) {
-		for _, k := range slices.Sorted(maps.Keys(m)) {
-			if !yield(slog.String(k, m[k])) {
-				return
-			}
-		}
-	}
-}
-
 // maxTermination is the longest termination message, in bytes. The kubelet cuts
 // longer ones off, which leaves no JSON: the limit is 4 KiB, but the containers
 // of a pod share 12 KiB in equal parts, and a workflow's pod has 9 steps and
@@ -194,10 +188,7 @@ func report(name string, res Result, err error) error {
 
 // terminationPath is the pod's termination log, if this is a pod.
 func terminationPath() string {
-	p := os.Getenv(Prefix + "_TERMINATION_LOG")
-	if p == "" {
-		p = "/dev/termination-log"
-	}
+	p := cmp.Or(os.Getenv(Prefix+"_TERMINATION_LOG"), "/dev/termination-log")
 	if f, err := os.OpenFile(p, os.O_WRONLY, 0); err == nil {
 		_ = f.Close()
 		return p

@@ -20,9 +20,9 @@ import (
 //
 // A step holds a lock on its own file in ROLLCALL_OUT for as long as its process
 // lives, so whoever waits goes on at the very moment of its end, however it ends.
-// Argo's own way, dependencies between containers, looks once a second: with nine
-// steps that took a third of a run. And it fails the steps that are left out, of
-// which Argo then shows the first by name instead of the one that failed.
+// Argo's own way, dependencies between containers, looks only once a second. And it
+// fails the steps that are left out, of which Argo then shows the first by name
+// instead of the one that failed.
 
 // turnStarts is how often to look whether the step before has begun to exist.
 const turnStarts = 20 * time.Millisecond

@@ -25,7 +25,7 @@ func (s *Session) Wait(ctx context.Context, what string, limit, every time.Durat
 }
 
 // WaitOn is Wait that also asks cond as soon as changes tells of something, such as
-// Session.Blocks. The context of changes ends with the wait.
+// Workloads.Changes. The context of changes ends with the wait.
 func (s *Session) WaitOn(ctx context.Context, changes func(context.Context) <-chan struct{}, what string, limit, every time.Duration, cond func(context.Context) (done bool, waitingFor string, err error)) error {
 	var changed <-chan struct{} // nil: nothing comes
 	if changes != nil {

@@ -71,7 +71,8 @@ func TestWaitOutlastsTransientErrors(t *testing.T) {
 			inFakeTime(t, func(t *testing.T, s *step.Session, log *bytes.Buffer) {
 				asked := 0
 				err := s.Wait(t.Context(), "x", time.Minute, time.Second, func(context.Context) (bool, string, error) {
-					if asked++; asked < 3 {
+					asked++
+					if asked < 3 {
 						return false, "", passing
 					}
 					return true, "", nil

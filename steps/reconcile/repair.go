@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,10 +23,7 @@ func repair(ctx context.Context, s *step.Session, c Settings, o *Outcome) error 
 	ctx, cancel := context.WithTimeout(ctx, c.RepairTimeout.At(o.Report.Interval))
 	defer cancel()
 	r, token := *o.Report.Repair, o.token
-	user := s.Common.User
-	if user == "" {
-		user = "reconcile"
-	}
+	user := cmp.Or(s.Common.User, "reconcile")
 	reason := "drift: " + o.Report.Reason()
 	what := r.String()
 	client, err := runs.Connect(s.Config, s.Clients.Namespace)

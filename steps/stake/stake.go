@@ -59,10 +59,10 @@ func stake(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 		case len(q.starting) > 0:
 			err = q.await(ctx, s, c.Patience)
 		default:
-			return result(staked, sent), step.Failures(q.failed)
+			return result(staked, sent), fault.ByOrdinal(q.failed)
 		}
 		if err != nil {
-			return step.Result{}, errors.Join(step.Failures(q.failed), err)
+			return step.Result{}, errors.Join(fault.ByOrdinal(q.failed), err)
 		}
 	}
 }
@@ -125,7 +125,7 @@ func (q *queue) send(ctx context.Context, s *step.Session, batch []census.Valida
 			delete(failed, o)
 		}
 	}
-	return sent, errors.Join(step.Failures(failed), err)
+	return sent, errors.Join(fault.ByOrdinal(failed), err)
 }
 
 // unsent is why a validator can't be staked, found before anything was sent.

@@ -62,7 +62,7 @@ func unstake(ctx context.Context, s *step.Session, c Config) (step.Result, error
 			break
 		}
 		txs, failed, err := s.SendBatch(ctx, batch, leave)
-		if err := errors.Join(step.Failures(failed), err); err != nil {
+		if err := errors.Join(fault.ByOrdinal(failed), err); err != nil {
 			return step.Result{}, err
 		}
 		left, sent = left+len(batch), sent+txs

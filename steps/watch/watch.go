@@ -13,6 +13,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -149,14 +150,8 @@ func (w *watcher) lead(ctx context.Context) error {
 	if err != nil {
 		return fault.New(fault.Config, "configure the cluster's client: %w", err)
 	}
-	name := w.c.Lease
-	if name == "" {
-		name = "rollcall-watch-" + w.s.Store.Name()
-	}
-	id := w.c.Pod
-	if id == "" {
-		id = fmt.Sprintf("%s-%s", w.c.Host, w.c.RunUID)
-	}
+	name := cmp.Or(w.c.Lease, "rollcall-watch-"+w.s.Store.Name())
+	id := cmp.Or(w.c.Pod, fmt.Sprintf("%s-%s", w.c.Host, w.c.RunUID))
 	for ctx.Err() == nil {
 		if err := w.term(ctx, client.CoordinationV1(), name, id); err != nil {
 			return err

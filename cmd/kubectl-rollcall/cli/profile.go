@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"text/tabwriter"
@@ -56,10 +57,7 @@ func listProfiles(out io.Writer) error {
 	t := tabwriter.NewWriter(out, 2, 4, 2, ' ', 0)
 	fmt.Fprintln(t, "CHAIN\tPROGRAM\tSTAKES\tDEVNET\tIMAGE")
 	for _, p := range all {
-		image := p.Image
-		if image == "" {
-			image = "-"
-		}
+		image := cmp.Or(p.Image, "-")
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", p.Name, p.Binary, p.Options["denom"], p.Devnet, image)
 	}
 	if err := t.Flush(); err != nil {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -91,10 +92,7 @@ func writeHeadline(ctx context.Context, w io.Writer, b *board.Board) {
 	ctx, cancel := context.WithTimeout(ctx, headlineLimit)
 	defer cancel()
 	p := b.Look(ctx)
-	colour := map[board.Mood]string{board.Fine: green, board.Bad: red}[p.Mood]
-	if colour == "" {
-		colour = yellow
-	}
+	colour := cmp.Or(map[board.Mood]string{board.Fine: green, board.Bad: red}[p.Mood], yellow)
 	fmt.Fprintf(w, "%s. %s\n", paint(w, colour, p.Headline), p.Detail)
 }
 

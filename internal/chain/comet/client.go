@@ -117,9 +117,9 @@ type rpcError struct {
 
 func (e rpcError) text() string {
 	if e.Data == "" {
-		return clip(e.Message, 400)
+		return fault.Clip(e.Message, 400)
 	}
-	return clip(e.Data, 400)
+	return fault.Clip(e.Data, 400)
 }
 
 // call asks one node and hands a successful result to parse, whose error means
@@ -233,7 +233,7 @@ func (c *Client) exchange(ctx context.Context, u *url.URL, method string, reques
 }
 
 func garbage(e fmt.Stringer, method string, why error, body []byte) *fault.Error {
-	return fault.New(fault.Chain, "%s %w (%s): %w; it began with %q", e, ErrGarbage, method, why, clip(string(body), quoted)).
+	return fault.New(fault.Chain, "%s %w (%s): %w; it began with %q", e, ErrGarbage, method, why, fault.Clip(string(body), quoted)).
 		Hint("check that the endpoint is the RPC port (usually 26657) of a CometBFT node")
 }
 
@@ -276,13 +276,4 @@ func refused(e fmt.Stringer, method string, r rpcError) error {
 			Hint("check that the endpoint is a CometBFT node that serves this method")
 	}
 	return fault.New(fault.Transient, "ask %s for %s: internal error: %s (%d)", e, method, text, r.Code)
-}
-
-// clip shortens foreign text for an error.
-func clip(s string, n int) string {
-	s = strings.ToValidUTF8(s, "?")
-	if len(s) <= n {
-		return s
-	}
-	return strings.ToValidUTF8(s[:n], "") + "..."
 }

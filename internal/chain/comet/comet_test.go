@@ -303,7 +303,7 @@ func TestNodesRefusalsAreKnownByTheirText(t *testing.T) {
 		"something that nobody has thought of " + strings.Repeat("and so on ", 100000): {"status", nil, fault.Transient},
 	} {
 		err := refused(u, c.method, rpcError{Code: -32603, Message: "Internal error", Data: text})
-		require.Equal(t, c.code, fault.CodeOf(err), clip(text, 60))
+		require.Equal(t, c.code, fault.CodeOf(err), fault.Clip(text, 60))
 		if c.is != nil {
 			require.ErrorIs(t, err, c.is)
 		}

@@ -132,7 +132,8 @@ func (c *Client) members(ctx context.Context, e chain.Endpoint, height int64) ([
 	var power int64
 	for _, m := range all {
 		// Both are at most 2^60, so the sum can't overflow before the check.
-		if power += m.Power; power > maxPower {
+		power += m.Power
+		if power > maxPower {
 			return nil, fault.New(fault.Chain, "%s %w (validators): more voting power than the protocol allows", e, ErrGarbage)
 		}
 	}

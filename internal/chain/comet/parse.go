@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 const (
@@ -361,7 +362,7 @@ func parseCommit(raw []byte) (signedHeader, error) {
 		case s.Flag == chain.Absent && s.Address == "":
 		case (s.Flag == chain.ForBlock || s.Flag == chain.ForNil) && isAddress(s.Address):
 		default:
-			return signedHeader{}, fmt.Errorf("signature %d has block_id_flag %d and address %q", i, s.Flag, clip(s.Address, 2*addressLen))
+			return signedHeader{}, fmt.Errorf("signature %d has block_id_flag %d and address %q", i, s.Flag, fault.Clip(s.Address, 2*addressLen))
 		}
 		out.signatures = append(out.signatures, signature{vote: s.Flag, address: s.Address, time: s.Time, bytes: s.Signature})
 	}

@@ -59,7 +59,8 @@ func (c *Client) Outcome(ctx context.Context, e chain.Endpoint, height int64, in
 		if path != ".result.txs_results[]" {
 			return false, nil
 		}
-		if next++; next != index+1 {
+		next++
+		if next != index+1 {
 			return false, nil
 		}
 		var raw *execResult

@@ -92,7 +92,8 @@ type watchedBody struct {
 
 func (b *watchedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if b.read += n; b.read > 10<<20 {
+	b.read += n
+	if b.read > 10<<20 {
 		b.read = 0
 		runtime.GC()
 		var m runtime.MemStats

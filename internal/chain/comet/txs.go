@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 // Hash returns the hash by which CometBFT knows a transaction, uppercase hex.
@@ -60,7 +61,7 @@ func (c *Client) UnconfirmedTxs(ctx context.Context, e chain.Endpoint) (txs [][]
 func (c *Client) Tx(ctx context.Context, e chain.Endpoint, hash string) (r TxResult, err error) {
 	raw, err := hex.DecodeString(hash)
 	if err != nil || len(raw) != sha256.Size {
-		return TxResult{}, fmt.Errorf("look up transaction: %q isn't a hash", clip(hash, quoted))
+		return TxResult{}, fmt.Errorf("look up transaction: %q isn't a hash", fault.Clip(hash, quoted))
 	}
 	err = c.call(ctx, e, "tx", map[string]any{"hash": raw, "prove": false}, func(answer []byte) error {
 		if r, err = parseTx(answer); err != nil {

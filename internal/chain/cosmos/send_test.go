@@ -154,7 +154,8 @@ func TestLockIsCheckedBeforeEveryBroadcast(t *testing.T) {
 		checks := 0
 		_, err := unstake(t, adapterFor(t, f), func(o *chain.Origin) {
 			o.Check = func(context.Context) error {
-				if checks++; checks > 1 {
+				checks++
+				if checks > 1 {
 					return lost
 				}
 				return nil

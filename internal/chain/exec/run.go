@@ -254,10 +254,4 @@ func redact(text string, secret keys.Secret, node string) string {
 
 func tailOf(s string) string { return strings.ToValidUTF8(s[max(0, len(s)-quoted):], "") }
 
-func clip(s string) string {
-	s = strings.Join(strings.Fields(strings.ToValidUTF8(s, "?")), " ")
-	if len(s) <= quoted {
-		return s
-	}
-	return strings.ToValidUTF8(s[:quoted], "") + "..."
-}
+func clip(s string) string { return fault.Clip(strings.Join(strings.Fields(s), " "), quoted) }

@@ -143,7 +143,7 @@ func (a *Adapter) call(ctx context.Context, e chain.Endpoint, method, path strin
 		return fail(err)
 	}
 	garbage := func(why any) error {
-		return fault.New(fault.Chain, "%s: it %w: %v; it began with %q", what, errGarbage, why, clip(string(raw))).
+		return fault.New(fault.Chain, "%s: it %w: %v; it began with %q", what, errGarbage, why, fault.Clip(string(raw), quoted)).
 			Hint("check that the endpoint is the RPC port (usually 50832) of a Pocket node")
 	}
 	if len(raw) > maxAnswer {
@@ -183,21 +183,13 @@ func refused(what string, status int, text string) error {
 		case codeProtobuf:
 			return fault.New(fault.Chain, "%s: %s (code %d)", what, m[2], code).Hint("this version of Rollcall may not fit this version of Pocket")
 		default:
-			return fault.New(fault.Chain, "%s: %s (code %d)", what, clip(m[2]), code)
+			return fault.New(fault.Chain, "%s: %s (code %d)", what, fault.Clip(m[2], quoted), code)
 		}
 	}
 	if status == http.StatusBadRequest {
-		return fault.New(fault.Chain, "%s: HTTP status %d: %s", what, status, clip(text))
+		return fault.New(fault.Chain, "%s: HTTP status %d: %s", what, status, fault.Clip(text, quoted))
 	}
-	return fault.New(fault.Transient, "%s: HTTP status %d: %s", what, status, clip(text))
-}
-
-func clip(s string) string {
-	s = strings.ToValidUTF8(s, "?")
-	if len(s) <= quoted {
-		return s
-	}
-	return strings.ToValidUTF8(s[:quoted], "") + "..."
+	return fault.New(fault.Transient, "%s: HTTP status %d: %s", what, status, fault.Clip(text, quoted))
 }
 
 func (a *Adapter) height(ctx context.Context, e chain.Endpoint) (int64, error) {

@@ -68,7 +68,8 @@ func (p Power) StopBatch(powers, others []int64, budget int) int {
 	sum := powers[0]
 	for i, n := range powers[1:] {
 		stay := slices.Concat(powers[i+2:], others)
-		if sum += n; !p.MayStop(sum + strongest(stay, budget)) {
+		sum += n
+		if !p.MayStop(sum + strongest(stay, budget)) {
 			return i + 1
 		}
 	}
@@ -79,7 +80,8 @@ func (p Power) StopBatch(powers, others []int64, budget int) int {
 func (p Power) StakeBatch(powers []int64) int {
 	var sum int64
 	for i, n := range powers {
-		if sum += n; !p.MayStake(sum) {
+		sum += n
+		if !p.MayStake(sum) {
 			return i
 		}
 	}
