@@ -38,7 +38,7 @@ with the key in the Secret.`,
 	cmd.MarkFlagsMutuallyExclusive("in", "out")
 	cmd.MarkFlagsMutuallyExclusive("out", "floor")
 	return o.operate(cmd, operation{
-		Operation: step.Handover, readyUsage: "how long you may take to start the new signer, until the validator signs again",
+		Operation: step.Handover, dryByRun: true, readyUsage: "how long you may take to start the new signer, until the validator signs again",
 		own: func(_ *aim, parameters map[string]string) {
 			parameters["oldIsStopped"] = strconv.FormatBool(stopped)
 			for side, asked := range map[step.Side]bool{step.In: in, step.Out: out} {

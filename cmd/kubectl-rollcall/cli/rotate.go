@@ -19,6 +19,6 @@ run says when to swap the signers. Ctrl-C leaves; the run goes on.`,
 		Args: cobra.ExactArgs(1),
 	}
 	return o.operate(cmd, operation{
-		Operation: step.Rotate, readyUsage: "how long the restarted validator may take until it signs again, and you to swap its signers",
+		Operation: step.Rotate, dryByRun: true, readyUsage: "how long the restarted validator may take until it signs again, and you to swap its signers",
 	})
 }

@@ -38,17 +38,19 @@ type operation struct {
 	step.Operation
 	ready      time.Duration // see runFlags.add; 10 minutes when 0
 	readyUsage string
+	onAll      bool // its arguments name no validators
+	dryByRun   bool // its plan comes from a workflow: people may have no right to Secrets
 	// own adds what the command's own flags say; nil where it has none.
 	own func(a *aim, parameters map[string]string)
 }
 
-// operate completes a command whose arguments name validators; those of an upgrade name an image.
+// operate completes a command that submits an operation, or shows its plan.
 func (o *options) operate(cmd *cobra.Command, op operation) *cobra.Command {
 	var f runFlags
 	f.add(cmd, cmp.Or(op.ready, 10*time.Minute), op.readyUsage)
 	dryRun := cmd.Flags().Bool("dry-run", false, "show the plan and stop")
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
-		if op.Operation == step.Upgrade {
+		if op.onAll {
 			names = nil
 		}
 		a, err := o.aimAt(cmd, op.Operation, names)
@@ -60,10 +62,10 @@ func (o *options) operate(cmd *cobra.Command, op operation) *cobra.Command {
 			op.own(a, parameters)
 		}
 		if *dryRun {
-			if op.Operation != step.Handover && op.Operation != step.Rotate {
+			if !op.dryByRun {
 				return a.plan(cmd, f.argo)
 			}
-			parameters["dryRun"] = "true" // by a workflow: people may have no right to Secrets
+			parameters["dryRun"] = "true"
 		}
 		return a.submit(cmd, f.argo, parameters)
 	}

@@ -23,7 +23,7 @@ the template that waits. Ctrl-C leaves; the run goes on.`,
 	}
 	cmd.Flags().IntVar(&t.Height, "height", 0, "refuse if the chain plans its upgrade at another height")
 	return o.operate(cmd, operation{
-		Operation: step.Upgrade, ready: time.Hour, readyUsage: "how long the new program may take until each validator signs",
+		Operation: step.Upgrade, onAll: true, ready: time.Hour, readyUsage: "how long the new program may take until each validator signs",
 		own: func(a *aim, _ map[string]string) {
 			t.Image = cmd.Flags().Arg(0)
 			a.parameter, a.value, a.target = "image", t.Image, t
