@@ -11,9 +11,9 @@ import (
 	"net/http"
 	"net/url"
 	"time"
-)
 
-import corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+)
 
 // Node is the way to one: it returns the answer at a port and a path.
 type Node func(ctx context.Context, port, path string, params map[string]string) ([]byte, error)

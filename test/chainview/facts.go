@@ -48,6 +48,7 @@ func (n Node) Power(ctx context.Context, height int64) (map[string]int64, error)
 
 // Commit is who signed a block.
 type Commit struct {
+	Height  int64
 	Signers []string // addresses
 	Members int      // how many were to
 }
@@ -64,6 +65,7 @@ func (n Node) Commit(ctx context.Context, height int64) (c Commit, err error) {
 			}
 		} `json:"signed_header"`
 	}
+	c.Height = height
 	err = n.RPC(ctx, "commit", map[string]string{"height": fmt.Sprint(height)}, &s)
 	for _, v := range s.Header.Commit.Signatures {
 		c.Members++

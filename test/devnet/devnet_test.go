@@ -185,9 +185,7 @@ func (s site) pods(t *testing.T) []string {
 func (s site) scale(t *testing.T, validators int) {
 	t.Helper()
 	// A plan counts who has missed one of the last blocks as silent, as one that has just started.
-	observe.Until(t, limit, time.Second, "three blocks in a row that all signed", func(ctx context.Context) error {
-		return s.node(t).Lately(ctx, 3, func(c chainview.Commit) bool { return len(c.Signers) == c.Members })
-	})
+	s.awaitCommits(t, "three blocks in a row that all signed", 3, func(c chainview.Commit) bool { return len(c.Signers) == c.Members })
 	began := time.Now()
 	out := run(t, "kubectl-rollcall", "-n", s.name, "scale", strconv.Itoa(validators))
 	require.Contains(t, out, "job scale-")
@@ -199,9 +197,8 @@ func (s site) scale(t *testing.T, validators int) {
 func (s site) awaitSigned(t *testing.T, validators int) {
 	t.Helper()
 	from, _ := s.node(t).Height(t.Context()) // 0 while no node runs
-	s.awaitBlockAbove(t, from)
-	observe.Until(t, limit, time.Second, fmt.Sprintf("a block with %d signatures", validators), func(ctx context.Context) error {
-		return s.node(t).Lately(ctx, 1, func(c chainview.Commit) bool { return len(c.Signers) == validators && c.Members == validators })
+	s.awaitCommits(t, fmt.Sprintf("a block with %d signatures", validators), 1, func(c chainview.Commit) bool {
+		return c.Height >= from && len(c.Signers) == validators && c.Members == validators
 	})
 }
 
@@ -217,13 +214,11 @@ func (s site) node(t *testing.T) chainview.Node {
 	return chainview.InPod(kubernetes.NewForConfigOrDie(config).CoreV1().Pods(s.name), pod)
 }
 
-// awaitBlockAbove a height.
-func (s site) awaitBlockAbove(t *testing.T, height int64) {
+// awaitCommits waits until so many of the last blocks are signed as wanted.
+func (s site) awaitCommits(t *testing.T, what string, blocks int64, wanted func(chainview.Commit) bool) {
 	t.Helper()
-	observe.Until(t, limit, time.Second, fmt.Sprint("a block above ", height), func(ctx context.Context) error {
-		_, err := s.node(t).Commit(ctx, height+1)
-		return err
-	})
+	node := s.node(t)
+	observe.Until(t, limit, time.Second, what, func(ctx context.Context) error { return node.Lately(ctx, blocks, wanted) })
 }
 
 // tellIfFailed tells what there is, for whoever has to find out why.

@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/test/chainview"
 )
 
 // inCluster runs a command where pods' addresses are known.
@@ -58,7 +60,7 @@ func TestJoin(t *testing.T) {
 		ip := host.kubectl(t, "get", "pod", fmt.Sprintf("validator-%d", i), "-o", "jsonpath={.status.podIP}")
 		nodes = append(nodes, "http://"+ip+":26657")
 	}
-	host.awaitBlockAbove(t, 15) // there is a snapshot then
+	host.awaitCommits(t, "a snapshot", 1, func(c chainview.Commit) bool { return c.Height >= 15 })
 
 	file = filepath.Join(t.TempDir(), "node.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(inCluster(t, "kubectl-rollcall", "new", "node", "--chain", host.chain, "--name", guest.name,

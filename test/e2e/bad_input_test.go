@@ -20,6 +20,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 // base is the number of validators that the scenes of bad input begin and end with.
@@ -100,13 +101,7 @@ func (d *demo) requireRefused(t *testing.T, o outcome, a asked) string {
 	return fmt.Sprintf("exit %d in %s: %s", f.ExitCode, f.Step, clip(f.Message))
 }
 
-func clip(s string) string {
-	const most = 300
-	if len(s) > most {
-		return s[:most] + "..."
-	}
-	return s
-}
+func clip(s string) string { return fault.Clip(s, 300) }
 
 // otherNetworks describes networks that can't be worked on, over the same pods,
 // and asks for them together with the other runs: none of them gets to the

@@ -54,12 +54,9 @@ func (c chain) signers(t *testing.T, height int64) []string {
 // nobody counts as silent.
 func (d *demo) settledChain(t *testing.T, n int) {
 	t.Helper()
-	observe.Until(t, runLimit, lookEvery, "signatures of all", func(ctx context.Context) error { return d.chain().signedBy(ctx, n, 10) })
-}
-
-// signedBy returns an error unless n validators have signed each of the last blocks.
-func (c chain) signedBy(ctx context.Context, n int, blocks int64) error {
-	return c.Lately(ctx, blocks, func(k chainview.Commit) bool { return len(k.Signers) == n })
+	observe.Until(t, runLimit, lookEvery, "signatures of all", func(ctx context.Context) error {
+		return d.chain().Lately(ctx, 10, func(c chainview.Commit) bool { return len(c.Signers) == n })
+	})
 }
 
 // waiting counts the transactions in the blocks after a height, and those that

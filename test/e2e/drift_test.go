@@ -191,8 +191,11 @@ func (d *demo) notConverged(ctx context.Context, t *testing.T, n int) string {
 		return fmt.Sprintf("lock held (%v)", err)
 	}
 	// The record may be older than what a hand did to the chain.
-	if err := d.chain().signedBy(ctx, n, 5); err != nil {
-		return err.Error()
+	head := d.chain().heightNow(t)
+	for h := max(1, head-5); h < head; h++ {
+		if signed := len(d.chain().signers(t, h)); signed != n {
+			return fmt.Sprintf("%d of %d signed block %d", signed, n, h)
+		}
 	}
 	return ""
 }

@@ -310,8 +310,7 @@ func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	both := []*process{w.startAs(t, account, "reconcile", "adopt-1", env), w.startAs(t, account, "reconcile", "adopt-2", env)}
 	outcomes := map[string]int{}
 	for _, p := range both {
-		e := p.wait(t)
-		e.is(t, 0)
+		e := p.succeeds(t)
 		outcomes[e.message.Outputs["outcome"]]++
 	}
 	require.Equal(t, map[string]int{"repaired": 1, "busy": 1}, outcomes)
@@ -356,8 +355,7 @@ func haltedChain(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 		w.declareReady(t, o)
 		n.StartNode(o)
 	}
-	e := p.wait(t)
-	e.is(t, 0)
+	e := p.succeeds(t)
 	require.Contains(t, e.log, "if none comes, the chain is halted and may have validator")
 	require.Equal(t, sent, g.sent.Load(), "a halted chain gets no transaction")
 }

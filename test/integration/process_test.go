@@ -126,7 +126,7 @@ func (p *process) until(t *testing.T, what string, is func() bool) {
 	for !is() {
 		select {
 		case <-p.done:
-			require.True(t, is(), "the step ended before: %s\n%s", what, &p.err)
+			require.FailNow(t, "the step ended early", "waited for: %s\n%s", what, &p.err)
 		case <-time.After(50 * time.Millisecond):
 		}
 	}

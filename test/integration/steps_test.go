@@ -101,10 +101,7 @@ func TestABusyLockIsRefusedWithItsHolder(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.must(t, "acquire-lock", "a", map[string]string{"VALIDATORS": "5", "REASON": "more of them", "HOST": "desk"})
 	e := w.run(t, "acquire-lock", "b", map[string]string{"VALIDATORS": "6", "USER": "other"})
-	e.is(t, 3)
-	for _, part := range []string{"tester", "scale-up", "desk", "demo-1"} {
-		require.Contains(t, e.message.Message, part)
-	}
+	e.is(t, 3, "tester", "scale-up", "desk", "demo-1")
 	w.must(t, "acquire-lock", "a", map[string]string{"VALIDATORS": "5"}) // the same run again
 	w.must(t, "release-lock", "b", nil)
 	uid, _ := w.lockHolder(t)

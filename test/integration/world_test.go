@@ -137,6 +137,7 @@ func (w *world) networks() dynamic.ResourceInterface { return w.Objects(v1alpha1
 func (w *world) grant(t *testing.T, folder string) {
 	t.Helper()
 	for _, o := range kubetest.ReadManifest(t, root, "manifests", folder, "rbac.yaml") {
+		require.Contains(t, []string{"ServiceAccount", "Role", "RoleBinding"}, o.GetKind(), folder)
 		subjects, _ := o.Object["subjects"].([]any)
 		for _, s := range subjects {
 			s.(map[string]any)["namespace"] = w.NS // kustomize would set it

@@ -104,11 +104,9 @@ func ParseAudit(raw []byte) ([]AuditEvent, error) {
 func (cp *ControlPlane) flushedAudit(t testing.TB) (raw []byte) {
 	t.Helper()
 	mark := fmt.Sprintf("kubetest-mark=%016x", rand.Uint64())
-	client := Site{ControlPlane: cp}.Clients(t, "kubetest").Kube.Discovery().RESTClient()
-	observe.Until(t, flushLimit, pollEvery, "the audit log", func(ctx context.Context) (err error) {
-		if err := client.Get().RequestURI("/version?" + mark).Do(ctx).Error(); err != nil {
-			return err
-		}
+	err := cp.Admin().Discovery().RESTClient().Get().RequestURI("/version?" + mark).Timeout(flushLimit).Do(context.Background()).Error()
+	require.NoError(t, err, "is the API server running?")
+	observe.Until(t, flushLimit, pollEvery, "the audit log", func(context.Context) error {
 		if raw, err = os.ReadFile(cp.AuditLog()); err == nil && !bytes.Contains(raw, []byte(mark)) {
 			return errors.New("it lags behind")
 		}

@@ -10,12 +10,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rollcall-dev/rollcall/test/chainview"
 	"github.com/rollcall-dev/rollcall/test/localnet"
 )
 
@@ -145,8 +147,11 @@ func requireJoinedAt(t *testing.T, n *localnet.Network, i int, height int64) {
 // requireSigns waits until node i has signed a block from a height on.
 func requireSigns(t *testing.T, n *localnet.Network, i int, from int64) {
 	t.Helper()
-	n.WaitHeight(0, from+1)
-	n.WaitSigned(1, 0, i)
+	n.Eventually(fmt.Sprintf("node %d signs", i), func(ctx context.Context) error {
+		return n.View(0).Lately(ctx, 1, func(c chainview.Commit) bool {
+			return c.Height >= from && slices.Contains(c.Signers, n.Node(i).ConsensusAddress)
+		})
+	})
 }
 
 func requireReady(t *testing.T, n *localnet.Network, i int) {

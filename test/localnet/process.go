@@ -127,5 +127,6 @@ func (n *node) lastWords() string {
 	if err != nil {
 		return err.Error()
 	}
-	return tail(text, logLines)
+	const window = 32 << 10 // lines may be long
+	return tail(text[max(0, len(text)-window):], logLines)
 }
