@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -147,8 +146,7 @@ func TestAHolderPausedBeyondItsTTLIsFenced(t *testing.T) {
 	s := newSite(t)
 	first := s.run(t, "first", short)
 	h := first.acquire(t)
-	kept, stop := h.Keep(t.Context())
-	defer stop()
+	kept := keep(t, h)
 	first.net.Set(locktest.Always(locktest.Any, locktest.Fault{Hang: true})) // as good as SIGSTOP for all others
 	next, err := s.run(t, "next").Acquire(t.Context(), 5*ttl)
 	require.NoError(t, err)
@@ -183,8 +181,7 @@ func TestRenewalsSurviveConflicts(t *testing.T) {
 	s := newSite(t)
 	first := s.run(t, "first", busy)
 	h := first.acquire(t)
-	kept, stop := h.Keep(t.Context())
-	defer stop()
+	kept := keep(t, h)
 	var conflicts atomic.Int64
 	first.net.Set(func(r *http.Request) *locktest.Fault {
 		if r.Method != http.MethodPut || conflicts.Load() >= 3 {
@@ -202,10 +199,7 @@ func TestRenewalsSurviveConflicts(t *testing.T) {
 
 // touch changes the object in a way that means nothing to the lock.
 func (s site) touch(t *testing.T) {
-	patch := fmt.Sprintf(`{"metadata":{"annotations":{"touched":"%d"}}}`, time.Now().UnixNano())
-	_, err := s.Objects(v1alpha1.LockResource).
-		Patch(context.Background(), "demo", "application/merge-patch+json", []byte(patch), metav1.PatchOptions{})
-	if err != nil {
+	if err := s.patch(fmt.Sprintf(`{"metadata":{"annotations":{"touched":"%d"}}}`, time.Now().UnixNano())); err != nil {
 		t.Errorf("touch lock: %v", err)
 	}
 }
@@ -218,9 +212,7 @@ func TestManyRenewersOfOneRunDontDisturbEachOther(t *testing.T) {
 	for range 4 {
 		other, err := s.run(t, "first", busy).Attach(t.Context())
 		require.NoError(t, err)
-		k, stop := other.Keep(t.Context())
-		t.Cleanup(stop)
-		kept = append(kept, k)
+		kept = append(kept, keep(t, other))
 	}
 	require.Eventually(t, func() bool { return s.get(t).Spec.Renewals > 5 }, time.Minute, 100*time.Millisecond)
 	for _, k := range kept {
@@ -299,8 +291,7 @@ func TestAWaitReallyWaitsAndItsLastRefusalHasTheDetails(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	h := s.run(t, "first", func(o *lock.Options) { o.TTL = 10 * time.Second }).acquire(t)
-	_, stop := h.Keep(t.Context())
-	defer stop()
+	keep(t, h)
 	next := s.run(t, "next")
 	began := time.Now()
 	_, err := next.Acquire(t.Context(), 3*time.Second)
@@ -318,11 +309,7 @@ func TestAWaiterGetsTheLockAsSoonAsItIsFree(t *testing.T) {
 	s := newSite(t)
 	h := s.run(t, "first").acquire(t)
 	next := s.run(t, "next")
-	got := make(chan error, 1)
-	go func() {
-		_, err := next.Acquire(t.Context(), time.Minute)
-		got <- err
-	}()
+	got := next.wait(t.Context())
 	require.Eventually(t, func() bool { return slices.Contains(next.net.Requests(), "WATCH deploymentlocks") }, 5*time.Second, 10*time.Millisecond)
 	require.NoError(t, h.Release(t.Context()))
 	released := time.Now()
@@ -336,11 +323,7 @@ func TestAWaiterNeedsNoWatch(t *testing.T) {
 	h := s.run(t, "first").acquire(t)
 	next := s.run(t, "next")
 	next.net.Set(locktest.Always(locktest.IsWatch, locktest.Fault{Status: http.StatusForbidden}))
-	got := make(chan error, 1)
-	go func() {
-		_, err := next.Acquire(t.Context(), time.Minute)
-		got <- err
-	}()
+	got := next.wait(t.Context())
 	require.Eventually(t, func() bool { return slices.Contains(next.net.Requests(), "WATCH deploymentlocks") }, 5*time.Second, 10*time.Millisecond)
 	require.NoError(t, h.Release(t.Context()))
 	require.NoError(t, <-got)
@@ -352,11 +335,7 @@ func TestACancelledWaitEndsAtOnceAndNamesTheHolder(t *testing.T) {
 	s.run(t, "first").acquire(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	next := s.run(t, "next")
-	got := make(chan error, 1)
-	go func() {
-		_, err := next.Acquire(ctx, time.Minute)
-		got <- err
-	}()
+	got := next.wait(ctx)
 	require.Eventually(t, func() bool { return next.log.lines("waiting for the lock") > 0 }, 5*time.Second, 10*time.Millisecond)
 	cancel()
 	err := <-got
@@ -377,8 +356,7 @@ func TestWorkIsCancelledWithTheCauseWhenRenewalsFail(t *testing.T) {
 			s := newSite(t)
 			first := s.run(t, "first", short)
 			h := first.acquire(t)
-			kept, stop := h.Keep(t.Context())
-			defer stop()
+			kept := keep(t, h)
 			first.net.Set(locktest.Always(locktest.Any, f))
 			began := time.Now()
 			cause := lostWithin(kept, t, ttl)
@@ -395,8 +373,7 @@ func TestWorkIsCancelledWithinOneRenewalPeriodWhenTheLockIsTaken(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	h := s.run(t, "first", busy).acquire(t)
-	kept, stop := h.Keep(t.Context())
-	defer stop()
+	kept := keep(t, h)
 	require.NoError(t, s.run(t, "boss").ForceUnlock(t.Context(), h.ID(), "holder is on holiday"))
 	began := time.Now()
 	cause := lostWithin(kept, t, 30*time.Second)
@@ -418,8 +395,7 @@ func TestRenewalsSurviveTroublesOfTheAPI(t *testing.T) {
 			s := newSite(t)
 			first := s.run(t, "first", busy)
 			h := first.acquire(t)
-			kept, stop := h.Keep(t.Context())
-			defer stop()
+			kept := keep(t, h)
 			before := s.get(t).Spec.Renewals
 			first.net.Set(locktest.Times(2, locktest.IsWrite, f))
 			require.Eventually(t, func() bool { return s.get(t).Spec.Renewals > before+1 }, time.Minute, 100*time.Millisecond)
@@ -467,37 +443,8 @@ func TestForceUnlockNeedsTheIDAndAReasonAndLeavesATrace(t *testing.T) {
 func TestACrowdWithoutAnyOtherMutexGetsThroughOneByOne(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	const crowd = 12
-	var inside, most atomic.Int64
-	var tokens sync.Map
-	var wg sync.WaitGroup
-	for i := range crowd {
-		r := s.run(t, fmt.Sprintf("run-%d", i), func(o *lock.Options) { o.TTL = 10 * time.Second })
-		wg.Go(func() {
-			h, err := r.Acquire(t.Context(), time.Minute)
-			if err != nil {
-				t.Errorf("acquire: %v", err)
-				return
-			}
-			if n := inside.Add(1); n > most.Load() {
-				most.Store(n)
-			}
-			tokens.Store(h.Token(), true)
-			if err := h.Check(t.Context()); err != nil {
-				t.Errorf("check: %v", err)
-			}
-			inside.Add(-1)
-			if err := h.Release(t.Context()); err != nil {
-				t.Errorf("release: %v", err)
-			}
-		})
-	}
-	wg.Wait()
-	require.EqualValues(t, 1, most.Load())
-	for i := range crowd {
-		_, ok := tokens.Load(int64(i + 1))
-		require.True(t, ok, "token %d", i+1)
-	}
+	tokens := oneByOne(t, 12, func(uid string) run { return s.run(t, uid, func(o *lock.Options) { o.TTL = 10 * time.Second }) })
+	require.Equal(t, []int64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12}, tokens)
 }
 
 func TestWallClocksThatAreHoursOffOrStandStillChangeNothing(t *testing.T) {
@@ -532,8 +479,7 @@ func TestDeletingTheLockStopsTheRunAndTheTokenStillGoesUp(t *testing.T) {
 	floor := func(o *lock.Options) { o.Floor = func(context.Context) (int64, error) { return 41, nil } }
 	h := s.run(t, "first", floor, busy).acquire(t)
 	require.EqualValues(t, 42, h.Token())
-	kept, stop := h.Keep(t.Context())
-	defer stop()
+	kept := keep(t, h)
 	require.NoError(t, s.Objects(v1alpha1.LockResource).Delete(t.Context(), "demo", metav1.DeleteOptions{}))
 	requireCode(t, fault.LockLost, lostWithin(kept, t, 15*time.Second), "demo-42", "deleted")
 	next := s.run(t, "next", func(o *lock.Options) { o.Floor = func(context.Context) (int64, error) { return 42, nil } }).acquire(t)
@@ -544,32 +490,16 @@ func TestTheAPIServerRefusesATokenThatGoesDownAndANewHolderWithoutAHigherOne(t *
 	t.Parallel()
 	s := newSite(t)
 	s.run(t, "first").acquire(t)
-	for patch, says := range map[string]string{
-		`{"spec":{"token":0}}`:                              "token must never go down",
-		`{"spec":{"holder":{"run":{"uid":"thief"}}}}`:       "a new holder needs a token above the last one",
-		`{"spec":{"generation":1,"members":["a"]}}`:         "",
-		`{"spec":{"generation":1,"members":["a","b"]}}`:     "changing the member clusters needs a higher generation",
-		`{"spec":{"holder":null,"token":1,"ttlSeconds":0}}`: "ttlSeconds",
-	} {
-		if says == "" {
-			continue
-		}
-		if says[0] == 'c' {
-			s.patch(t, `{"spec":{"generation":1,"members":["a"]}}`, "")
-		}
-		s.patch(t, patch, says)
-	}
+	require.ErrorContains(t, s.patch(`{"spec":{"token":0}}`), "token must never go down")
+	require.ErrorContains(t, s.patch(`{"spec":{"holder":{"run":{"uid":"thief"}}}}`), "a new holder needs a token above the last one")
+	require.ErrorContains(t, s.patch(`{"spec":{"holder":null,"token":1,"ttlSeconds":0}}`), "ttlSeconds")
+	require.NoError(t, s.patch(`{"spec":{"generation":1,"members":["a"]}}`))
+	require.ErrorContains(t, s.patch(`{"spec":{"generation":1,"members":["a","b"]}}`), "changing the member clusters needs a higher generation")
 }
 
-func (s site) patch(t *testing.T, patch, says string) {
-	t.Helper()
-	_, err := s.Objects(v1alpha1.LockResource).
-		Patch(t.Context(), "demo", "application/merge-patch+json", []byte(patch), metav1.PatchOptions{})
-	if says == "" {
-		require.NoError(t, err)
-		return
-	}
-	require.ErrorContains(t, err, says)
+func (s site) patch(patch string) error {
+	_, err := s.Objects(v1alpha1.LockResource).Patch(context.Background(), "demo", "application/merge-patch+json", []byte(patch), metav1.PatchOptions{})
+	return err
 }
 
 func TestLostAnswersNeitherLoseNorDoubleAHolding(t *testing.T) {
@@ -666,8 +596,7 @@ func TestARenewalOutlivesARestartOfTheAPIServerAndAMissingDefinitionIsTold(t *te
 	s := siteOf(t, cp)
 	first := s.run(t, "first", func(o *lock.Options) { o.TTL = 90 * time.Second })
 	h := first.acquire(t)
-	kept, stop := h.Keep(t.Context())
-	defer stop()
+	kept := keep(t, h)
 	s.KillServer(t)
 	require.NoError(t, h.Check(t.Context()), "a check waits for the server")
 	require.NoError(t, kept.Err())

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,6 +31,14 @@ func newFleet(t *testing.T, n int) fleet {
 	for i := range n {
 		f[string(rune('a'+i))] = newSite(t)
 	}
+	return f
+}
+
+// founded is a fleet whose lock was held once: its member list is in force.
+func founded(t *testing.T, n int, edit ...func(*lock.Options)) fleet {
+	f := newFleet(t, n)
+	founder, _ := f.run(t, "founder", edit...)
+	require.NoError(t, founder.acquire(t).Release(t.Context()))
 	return f
 }
 
@@ -114,40 +121,12 @@ func TestAMajorityOfTheClustersIsNeededAndEnough(t *testing.T) {
 
 func TestLosersReleaseBackOffAndOneOfManyContendersWins(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 3)
-	first, _ := f.run(t, "founder")
-	require.NoError(t, first.acquire(t).Release(t.Context()))
+	f := founded(t, 3)
 	const crowd = 6
-	var inside, most atomic.Int64
-	var mu sync.Mutex
-	var order []int64
-	var wg sync.WaitGroup
-	for i := range crowd {
-		r, _ := f.run(t, fmt.Sprintf("run-%d", i), func(o *lock.Options) { o.TTL = 20 * time.Second })
-		wg.Go(func() {
-			h, err := r.Acquire(t.Context(), time.Minute)
-			if err != nil {
-				t.Errorf("acquire: %v", err)
-				return
-			}
-			if n := inside.Add(1); n > most.Load() {
-				most.Store(n)
-			}
-			mu.Lock()
-			order = append(order, h.Token())
-			mu.Unlock()
-			if err := h.Check(t.Context()); err != nil {
-				t.Errorf("check: %v", err)
-			}
-			inside.Add(-1)
-			if err := h.Release(t.Context()); err != nil {
-				t.Errorf("release: %v", err)
-			}
-		})
-	}
-	wg.Wait()
-	require.EqualValues(t, 1, most.Load())
-	require.Len(t, order, crowd)
+	order := oneByOne(t, crowd, func(uid string) run {
+		r, _ := f.run(t, uid, func(o *lock.Options) { o.TTL = 20 * time.Second })
+		return r
+	})
 	require.True(t, slices.IsSorted(order), "tokens in the order of the holdings: %v", order)
 	require.Len(t, slices.Compact(order), crowd, "every token once")
 }
@@ -157,8 +136,7 @@ func TestAMinorityThatFailsInTheMiddleDoesntStopARunLosingTheMajorityDoes(t *tes
 	f := newFleet(t, 3)
 	r, net := f.run(t, "first", busy)
 	h := r.acquire(t)
-	kept, stop := h.Keep(t.Context())
-	defer stop()
+	kept := keep(t, h)
 	net.set(hung, "b")
 	before := f["a"].get(t).Spec.Renewals
 	require.Eventually(t, func() bool { return f["a"].get(t).Spec.Renewals > before+1 }, time.Minute, 100*time.Millisecond)
@@ -173,14 +151,11 @@ func TestAMinorityThatFailsInTheMiddleDoesntStopARunLosingTheMajorityDoes(t *tes
 
 func TestAClusterThatWasAwayOrForgotTheLockIsBroughtBackIn(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 3)
-	founder, _ := f.run(t, "founder")
-	require.NoError(t, founder.acquire(t).Release(t.Context()))
+	f := founded(t, 3)
 	r, net := f.run(t, "first", busy)
 	net.set(away, "a")
 	h := r.acquire(t)
-	kept, stop := h.Keep(t.Context())
-	defer stop()
+	kept := keep(t, h)
 	require.Nil(t, f["a"].get(t).Spec.Holder)
 	net.set(nil, "a")
 	ours := func(c string) func() bool {
@@ -203,9 +178,7 @@ func TestAClusterThatWasAwayOrForgotTheLockIsBroughtBackIn(t *testing.T) {
 
 func TestSlowClustersAreNamedAndNotWaitedFor(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 3)
-	founder, _ := f.run(t, "founder")
-	require.NoError(t, founder.acquire(t).Release(t.Context()))
+	f := founded(t, 3)
 	r, net := f.run(t, "first")
 	net.set(locktest.Always(locktest.Any, locktest.Fault{After: 20 * time.Second}), "b")
 	began := time.Now()
@@ -225,8 +198,7 @@ func TestAPartitionedHolderIsFencedByTheMajority(t *testing.T) {
 	f := newFleet(t, 3)
 	r, net := f.run(t, "first", short)
 	h := r.acquire(t)
-	kept, stop := h.Keep(t.Context())
-	defer stop()
+	kept := keep(t, h)
 	net.set(away, "a", "b")
 	next, _ := f.run(t, "next")
 	n, err := next.Acquire(t.Context(), 5*ttl)
@@ -293,10 +265,8 @@ func TestTwoMemberListsNeverBothHaveAMajority(t *testing.T) {
 	})
 	t.Run("a new list that lost the race for one of its clusters is not in force", func(t *testing.T) {
 		t.Parallel()
-		f := newFleet(t, 5)
 		old := list(1, "c", "d", "e")
-		first, _ := f.run(t, "first", old)
-		require.NoError(t, first.acquire(t).Release(t.Context()))
+		f := founded(t, 5, old)
 		next, net := f.run(t, "new", list(2, "a", "b", "c"))
 		rival, _ := f.run(t, "rival", old)
 		var h *lock.Held
@@ -318,10 +288,8 @@ func TestTwoMemberListsNeverBothHaveAMajority(t *testing.T) {
 	})
 	t.Run("a new list whose first run died in the middle is not in force", func(t *testing.T) {
 		t.Parallel()
-		f := newFleet(t, 5)
 		old := list(1, "c", "d", "e")
-		first, _ := f.run(t, "first", old)
-		require.NoError(t, first.acquire(t).Release(t.Context()))
+		f := founded(t, 5, old)
 		dying, net := f.run(t, "dying", list(2, "a", "b", "c"), short)
 		ctx, die := context.WithCancel(t.Context())
 		net.set(func(r *http.Request) *locktest.Fault {
@@ -464,9 +432,7 @@ func TestTheSameRunGetsItsHoldingBackInSeveralClusters(t *testing.T) {
 // own holding, and when that failed the run had neither.
 func TestARunDoesNotOverwriteAHoldingThatItCannotProve(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 3)
-	founder, _ := f.run(t, "founder")
-	require.NoError(t, founder.acquire(t).Release(t.Context()))
+	f := founded(t, 3)
 	r, net := f.run(t, "first")
 	net.set(away, "a")
 	h := r.acquire(t)

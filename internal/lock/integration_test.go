@@ -4,11 +4,14 @@ package lock_test
 
 import (
 	"context"
+	"errors"
 	"flag"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -94,6 +97,52 @@ func (r run) acquire(t *testing.T) *lock.Held {
 	h, err := r.Acquire(t.Context(), 0)
 	require.NoError(t, err)
 	return h
+}
+
+// wait waits for the lock in the background, and tells how that ended.
+func (r run) wait(ctx context.Context) <-chan error {
+	got := make(chan error, 1)
+	go func() {
+		_, err := r.Acquire(ctx, time.Minute)
+		got <- err
+	}()
+	return got
+}
+
+// keep renews a holding until the test ends.
+func keep(t *testing.T, h *lock.Held) context.Context {
+	kept, stop := h.Keep(t.Context())
+	t.Cleanup(stop)
+	return kept
+}
+
+// oneByOne has so many runs contend at once. Each must get the lock, and no two together;
+// it returns their tokens in the order of the holdings.
+func oneByOne(t *testing.T, crowd int, contender func(uid string) run) (tokens []int64) {
+	t.Helper()
+	var inside sync.Mutex
+	var wg sync.WaitGroup
+	errs := make([]error, crowd)
+	for i := range crowd {
+		r := contender(fmt.Sprintf("run-%d", i))
+		wg.Go(func() {
+			h, err := r.Acquire(t.Context(), time.Minute)
+			if err == nil && !inside.TryLock() {
+				err = errors.New("two hold the lock")
+			}
+			if errs[i] = err; err != nil {
+				return
+			}
+			tokens = append(tokens, h.Token())
+			err = h.Check(t.Context())
+			inside.Unlock()
+			errs[i] = errors.Join(err, h.Release(t.Context()))
+		})
+	}
+	wg.Wait()
+	require.NoError(t, errors.Join(errs...))
+	require.Len(t, tokens, crowd)
+	return tokens
 }
 
 type logBuffer struct{ observe.Output }

@@ -4,6 +4,7 @@ package cosmos
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/big"
 	"os"
@@ -298,55 +299,47 @@ func TestAccountThatManyUseAtOnce(t *testing.T) {
 	l := start(t, localnet.Options{Genesis: 2, Accounts: 5}, nil)
 	ctx := t.Context()
 
-	t.Run("the same stake by four processes is sent once", func(t *testing.T) {
+	sentOnce := func(t *testing.T, send func(a chain.Adapter, run string) (chain.Receipt, error)) {
+		t.Helper()
 		var sent atomic.Int64
 		var wg sync.WaitGroup
 		errs := make([]error, 4)
 		for i := range errs {
 			a, err := New(nil, l.ChainID, l.Endpoints()[i%2:])
 			require.NoError(t, err)
-			request := l.stakeRequest(2)
-			request.Origin.Run = fmt.Sprint("run ", i)
 			wg.Go(func() {
-				// One that is checked while the stake is on its way is no failure.
-				if errs[i] = a.Preflight(ctx, request); errs[i] != nil {
-					return
-				}
-				r, err := a.Stake(ctx, request)
+				r, err := send(a, fmt.Sprint("run ", i))
 				if errs[i] = err; r.Sent {
 					sent.Add(1)
 				}
 			})
 		}
 		wg.Wait()
-		for _, err := range errs {
-			require.NoError(t, err)
-		}
+		require.NoError(t, errors.Join(errs...))
 		require.EqualValues(t, 1, sent.Load())
+	}
+
+	t.Run("the same stake by four processes is sent once", func(t *testing.T) {
+		request := l.stakeRequest(2)
+		sentOnce(t, func(a chain.Adapter, run string) (chain.Receipt, error) {
+			own := request
+			own.Origin.Run = run
+			// One that is checked while the stake is on its way is no failure.
+			if err := a.Preflight(ctx, own); err != nil {
+				return chain.Receipt{}, err
+			}
+			return a.Stake(ctx, own)
+		})
 		require.Equal(t, "50000000", l.record(2).Tokens)
 	})
 
 	t.Run("the same withdrawal by four processes is sent once", func(t *testing.T) {
-		var sent atomic.Int64
-		var wg sync.WaitGroup
-		errs := make([]error, 4)
-		for i := range errs {
-			a, err := New(nil, l.ChainID, l.Endpoints()[i%2:])
-			require.NoError(t, err)
-			request := l.unstakeRequest(2)
-			request.Origin.Run = fmt.Sprint("run ", i)
-			wg.Go(func() {
-				r, err := a.Unstake(ctx, request)
-				if errs[i] = err; r.Sent {
-					sent.Add(1)
-				}
-			})
-		}
-		wg.Wait()
-		for _, err := range errs {
-			require.NoError(t, err)
-		}
-		require.EqualValues(t, 1, sent.Load())
+		request := l.unstakeRequest(2)
+		sentOnce(t, func(a chain.Adapter, run string) (chain.Receipt, error) {
+			own := request
+			own.Origin.Run = run
+			return a.Unstake(ctx, own)
+		})
 	})
 
 	t.Run("a stake gets through while the account pays others", func(t *testing.T) {

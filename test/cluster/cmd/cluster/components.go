@@ -20,13 +20,9 @@ func newStatus(f *flags) *cobra.Command {
 		Use:   "status",
 		Short: "Print the components and the cluster's health (exit code 3 unless all is well)",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := f.cluster(nil)
-			if err != nil {
-				return err
-			}
+		RunE: f.onCluster(func(c *cluster.Cluster, cmd *cobra.Command, _ []string) error {
 			return c.Status(cmd.Context(), cmd.OutOrStdout())
-		},
+		}),
 	}
 }
 
@@ -35,18 +31,14 @@ func newPID(f *flags) *cobra.Command {
 		Use:   "pid COMPONENT",
 		Short: "Print the process id of a component",
 		Args:  cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := f.cluster(nil)
-			if err != nil {
-				return err
-			}
+		RunE: f.onCluster(func(c *cluster.Cluster, cmd *cobra.Command, args []string) error {
 			pid, err := c.PID(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), pid)
 			return err
-		},
+		}),
 	}
 }
 
@@ -69,16 +61,12 @@ func newActions(f *flags) []*cobra.Command {
 			Use:   string(a.action) + " COMPONENT",
 			Short: a.short,
 			Args:  cobra.ExactArgs(1),
-			RunE: func(cmd *cobra.Command, args []string) error {
-				c, err := f.cluster(nil)
-				if err != nil {
-					return err
-				}
+			RunE: f.onCluster(func(c *cluster.Cluster, cmd *cobra.Command, args []string) error {
 				if err := c.Do(cmd.Context(), args[0], a.action); err != nil || !wait {
 					return err
 				}
 				return c.WaitReady(cmd.Context())
-			},
+			}),
 		}
 		cmd.Flags().BoolVar(&wait, "wait", false, "wait until API server and node are ready afterwards")
 		all = append(all, cmd)
@@ -91,13 +79,9 @@ func newLoad(f *flags) *cobra.Command {
 		Use:   "load FILE.tar...",
 		Short: "Import image archives into the cluster",
 		Args:  cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := f.cluster(nil)
-			if err != nil {
-				return err
-			}
+		RunE: f.onCluster(func(c *cluster.Cluster, cmd *cobra.Command, args []string) error {
 			return c.Load(cmd.Context(), args)
-		},
+		}),
 	}
 }
 
@@ -137,11 +121,7 @@ func newExec(f *flags) *cobra.Command {
 cluster, with KUBECONFIG set. There, /run, /tmp, /var/lib and /var/log are the
 cluster's own. The exit code is the command's.`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := f.cluster(nil)
-			if err != nil {
-				return err
-			}
+		RunE: f.onCluster(func(c *cluster.Cluster, cmd *cobra.Command, args []string) error {
 			run, err := c.Exec(cmd.Context(), args)
 			if err != nil {
 				return err
@@ -153,7 +133,7 @@ cluster's own. The exit code is the command's.`,
 				return &commandError{code: max(ended.ExitCode(), exitFailed)}
 			}
 			return err
-		},
+		}),
 	}
 }
 

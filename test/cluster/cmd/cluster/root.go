@@ -61,6 +61,17 @@ func (f *flags) cluster(change func(*cluster.Options)) (*cluster.Cluster, error)
 	return cluster.New(o)
 }
 
+// onCluster makes a command's RunE of work on that cluster.
+func (f *flags) onCluster(work func(*cluster.Cluster, *cobra.Command, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		c, err := f.cluster(nil)
+		if err != nil {
+			return err
+		}
+		return work(c, cmd, args)
+	}
+}
+
 // logLine prints progress; results go to standard output.
 func logLine(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, "cluster: "+format+"\n", args...)

@@ -115,13 +115,9 @@ func newDown(f *flags) *cobra.Command {
 		Long: `Stops the cluster and removes everything of it. It may be called at any time,
 also when there is no cluster, or after a crash.`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := f.cluster(nil)
-			if err != nil {
-				return err
-			}
+		RunE: f.onCluster(func(c *cluster.Cluster, cmd *cobra.Command, _ []string) error {
 			return c.Down(cmd.Context(), keep)
-		},
+		}),
 	}
 	cmd.Flags().BoolVar(&keep, "keep-state", false, "keep the state folder, so that the next up continues from here")
 	return cmd
@@ -163,12 +159,8 @@ func newEnv(f *flags) *cobra.Command {
 		Use:   "env",
 		Short: "Print shell commands that set KUBECONFIG and PATH",
 		Args:  cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			c, err := f.cluster(nil)
-			if err != nil {
-				return err
-			}
+		RunE: f.onCluster(func(c *cluster.Cluster, _ *cobra.Command, _ []string) error {
 			return c.Env(os.Stdout)
-		},
+		}),
 	}
 }
