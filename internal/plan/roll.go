@@ -149,7 +149,8 @@ func refuseStop(p quorum.Power, v census.Validator, c *census.Census) error {
 		Hint("bring the silent validators back first, or have more of them: four of equal power can spare one")
 }
 
-// MakeRoll plans a roll: the batches as they come if each one signs again.
+// MakeRoll plans a roll: the batches as they come if each one signs again. The first is the
+// trial, which atOnce doesn't enlarge.
 func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce int) (*Plan, error) {
 	p := &Plan{Operation: Roll, Wanted: c.Running(), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(), Rolling: &r}
 	what := "restart"
@@ -162,8 +163,8 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce 
 			p.change(c, v, what, v.Power())
 		}
 	}
-	for len(left) > 0 {
-		batch, waitFor, err := NextRestart(n, c, left, atOnce)
+	for most := 1; len(left) > 0; most = atOnce {
+		batch, waitFor, err := NextRestart(n, c, left, most)
 		if err != nil {
 			return nil, err
 		}

@@ -91,7 +91,8 @@ func TestTheNextRestart(t *testing.T) {
 		"a silent one goes first":                {facts: running(5).silent(1), left: all, want: "1"},
 		"nobody while another one is silent":     {facts: running(5).silent(1), left: workload.Wanted{0}, waits: "validator 1 to sign"},
 		"those outside of the set, all together": {facts: running(4).add(4, chain.Unstaked).add(5, chain.Unstaked), left: all, want: "4 5"},
-		"several, if the others can spare them":  {facts: running(7), left: all, atOnce: 9, want: "0"},
+		"several, if the others can spare them":  {facts: running(10), left: all, atOnce: 9, want: "0 1"},
+		"one, if they can't":                     {facts: running(7), left: all, atOnce: 9, want: "0"},
 		"none of three":                          {facts: running(3), left: all, refused: "restarting validator 0 (power 100) would stop the chain meanwhile: without it 200 of 300 power signs, and more than 200 is needed"},
 		"nobody is left":                         {facts: running(4)},
 	} {
@@ -112,4 +113,16 @@ func TestTheNextRestart(t *testing.T) {
 			require.NoError(t, err)
 		})
 	}
+}
+
+func TestThePlanOfARollBeginsWithOneAlone(t *testing.T) {
+	t.Parallel()
+	c := running(7).born(1, 2, 3, 4, 5, 6, 7).Census
+	p, err := plan.MakeRoll(network(budget(0)), c, plan.StartRoll(c, workload.Wanted{0, 1, 2, 3, 4, 5, 6}, nil, nil), 2)
+	require.NoError(t, err)
+	var batches []string
+	for _, b := range p.Batches {
+		batches = append(batches, fmt.Sprint(b.Ordinals))
+	}
+	require.Equal(t, []string{"[0]", "[1 2]", "[3 4]", "[5 6]"}, batches)
 }
