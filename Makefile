@@ -57,7 +57,7 @@ test-lock-timing:
 test-api:
 	$(call say,integration tests on real API servers)
 	@$(GO) test -tags integration -count=1 -p 2 -timeout 20m \
-		./api/... ./internal/guard ./internal/network ./internal/runs ./internal/workload ./steps/makegenesis ./test/kubetest ./test/manifests ./tools/dist
+		./api/... ./cmd/kubectl-rollcall/cli ./internal/guard ./internal/network ./internal/runs ./internal/workload ./steps/makegenesis ./test/kubetest ./test/manifests ./tools/dist
 
 # Of the suites with a target of their own it has one, which the commit picks.
 OWN = TestRoll TestADisturbedRoll TestUpgrade TestRemoteSigners TestAKeyMovesToAnotherNetwork TestValidatorsByName

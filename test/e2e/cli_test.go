@@ -31,6 +31,15 @@ func pluginArgs(args ...string) []string {
 	return append([]string{"rollcall", "-n", namespace, "--network", networkName}, args...)
 }
 
+// typedReason has what Kubernetes replaces in a container's variable.
+const typedReason = `"$(ROLLCALL_OPERATION)" saves $$ and $5`
+
+// lastReason is that of the last run that held the lock.
+func (d *demo) lastReason(t *testing.T) string {
+	t.Helper()
+	return d.kubectl(t, "get", "dlock/"+networkName, "-o", "jsonpath={.status.previous[0].reason}")
+}
+
 // plugin is what an operator does by hand.
 func plugin(t *testing.T, d *demo) {
 	if *whole {

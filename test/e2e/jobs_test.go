@@ -54,8 +54,9 @@ func withoutArgo(t *testing.T, d *demo) {
 	d.scene(t, "kubectl rollcall takes 6 validators to 5 by a Job", func(t *testing.T) string {
 		d.at(t, 6)
 		height := d.chain().heightNow(t)
-		out, code := d.rollcall(t, "scale", "5", "--without-argo", "--reason", "no Argo")
+		out, code := d.rollcall(t, "scale", "5", "--without-argo", "--reason", typedReason)
 		require.Zero(t, code, out)
+		require.Equal(t, typedReason, d.lastReason(t))
 		for _, step := range []string{"acquire-lock", "unstake", "verify-consensus", "release-lock"} {
 			require.Regexp(t, `(?m)^  `+step+` `, out, "what each step says")
 		}

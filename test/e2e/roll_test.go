@@ -61,6 +61,18 @@ func TestRoll(t *testing.T) {
 		require.Equal(t, 5, d.fresh(t, before))
 		return "by " + last.Run.Name
 	})
+	d.scene(t, "kubectl rollcall restarts seven, two at once, as its plan says", func(t *testing.T) string {
+		d.at(t, 7)
+		d.settledChain(t, 7)
+		d.patch(t, "vnet/"+networkName, m{"spec": m{"safety": m{"faultBudget": 0}}})
+		defer d.patch(t, "vnet/"+networkName, m{"spec": m{"safety": m{"faultBudget": 1}}})
+		before := d.running(t)
+		require.Regexp(t, `(?m)^1 +0  .*\n2 +1 2  .*\n3 +3 4  .*\n4 +5 6  `, d.ok(t, "kubectl", pluginArgs("roll", "--at-once=2", "--dry-run")...))
+		t.Log(d.ok(t, "kubectl", pluginArgs("roll", "--at-once=2", "--reason", typedReason)...))
+		require.Equal(t, 7, d.fresh(t, before))
+		require.Equal(t, typedReason, d.lastReason(t))
+		return d.requireSigning(t, 7)
+	})
 	d.wentOn(t, from, maxPause)
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/workload"
-	"github.com/rollcall-dev/rollcall/steps/awaitheight"
+	"github.com/rollcall-dev/rollcall/steps/plan"
 )
 
 // aim is what an operation is to bring a network to.
@@ -21,8 +21,8 @@ type aim struct {
 	network *v1alpha1.ValidatorNetwork
 	// parameter and value are the workflow's.
 	parameter, value string
-	target           awaitheight.Target // of an upgrade
-	what             string             // in words
+	planned          plan.Config // what else its plan depends on, for a look without a workflow
+	what             string      // in words
 }
 
 // aim at a number of validators.

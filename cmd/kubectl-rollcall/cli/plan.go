@@ -29,18 +29,19 @@ that gets the same plan from a workflow, some seconds later.`,
 			if err != nil {
 				return err
 			}
-			return a.plan(cmd, argo)
+			return a.plan(cmd, argo, map[string]string{})
 		},
 	}
 	argo.flag(cmd)
 	return cmd
 }
 
-// plan shows the plan, by a workflow where this process can't look by itself.
-func (a *aim) plan(cmd *cobra.Command, argo runner) error {
+// plan shows the plan; by a workflow, with these parameters, where this process can't look by itself.
+func (a *aim) plan(cmd *cobra.Command, argo runner, parameters map[string]string) error {
 	if missing := a.missing(cmd.Context()); missing != "" {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s: asking a workflow\n", missing)
-		return a.submit(cmd, argo, map[string]string{"dryRun": "true"})
+		parameters["dryRun"] = "true"
+		return a.submit(cmd, argo, parameters)
 	}
 	return a.look(cmd.Context(), cmd.OutOrStdout())
 }
@@ -51,7 +52,7 @@ func (a *aim) look(ctx context.Context, out io.Writer) error {
 	d.Common.DryRun = true
 	d.Way = newPodProxy(d.Clients, a.network)
 	d.LogTo(slog.New(slog.DiscardHandler)) // each step's result says what matters
-	for _, s := range []step.Step{loadkeys.Step.With(loadkeys.Config{}), plan.Step.With(plan.Config{Target: a.target})} {
+	for _, s := range []step.Step{loadkeys.Step.With(loadkeys.Config{}), plan.Step.With(a.planned)} {
 		res, err := s.In(ctx, d)
 		if err != nil {
 			return err

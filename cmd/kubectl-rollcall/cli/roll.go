@@ -19,9 +19,11 @@ gets the old one back. Ctrl-C leaves; the run goes on.`,
 		Example: `  kubectl rollcall roll --reason "new image"
   kubectl rollcall roll validator-2`,
 	}
-	cmd.Flags().IntVar(&atOnce, "at-once", 1, "most validators to restart at once, if the others can spare them")
+	cmd.Flags().IntVar(&atOnce, "at-once", 1, "most validators to restart at once, if the others can spare them; the first goes alone")
 	return o.operate(cmd, operation{
 		Operation: step.Roll, readyUsage: "how long a restarted validator may take until it signs again",
-		own: func(_ *aim, parameters map[string]string) { parameters["atOnce"] = strconv.Itoa(atOnce) },
+		own: func(a *aim, parameters map[string]string) {
+			a.planned.AtOnce, parameters["atOnce"] = atOnce, strconv.Itoa(atOnce)
+		},
 	})
 }

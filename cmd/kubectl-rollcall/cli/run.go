@@ -63,7 +63,7 @@ func (o *options) operate(cmd *cobra.Command, op operation) *cobra.Command {
 		}
 		if *dryRun {
 			if !op.dryByRun {
-				return a.plan(cmd, f.argo)
+				return a.plan(cmd, f.argo, parameters)
 			}
 			parameters["dryRun"] = "true"
 		}

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"os/user"
-	"strconv"
 	"strings"
 	"time"
 
@@ -46,11 +45,12 @@ func (r *runner) id(cmd *cobra.Command) *string {
 func (a *aim) submit(cmd *cobra.Command, way runner, parameters map[string]string) error {
 	operation := string(a.session.Common.Operation)
 	parameters[a.parameter] = a.value
-	if a.target.Height != 0 {
-		parameters["height"] = strconv.Itoa(a.target.Height)
-	}
 	if u, err := user.Current(); err == nil {
 		parameters["user"] = u.Username
+	}
+	// Each becomes a container's variable, where Kubernetes fills in $(NAME) and makes $ of $$.
+	for name, text := range parameters {
+		parameters[name] = strings.ReplaceAll(text, "$", "$$")
 	}
 	r := runs.Request{Name: operation + "-" + rand.String(5), Template: operation, Network: a.network.Name, Parameters: parameters, Instance: way.id(cmd)}
 	if way.job {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,9 +25,12 @@ the template that waits. Ctrl-C leaves; the run goes on.`,
 	cmd.Flags().IntVar(&t.Height, "height", 0, "refuse if the chain plans its upgrade at another height")
 	return o.operate(cmd, operation{
 		Operation: step.Upgrade, onAll: true, ready: time.Hour, readyUsage: "how long the new program may take until each validator signs",
-		own: func(a *aim, _ map[string]string) {
+		own: func(a *aim, parameters map[string]string) {
 			t.Image = cmd.Flags().Arg(0)
-			a.parameter, a.value, a.target = "image", t.Image, t
+			a.parameter, a.value, a.planned.Target = "image", t.Image, t
+			if t.Height != 0 {
+				parameters["height"] = strconv.Itoa(t.Height)
+			}
 			if t.Image != "" {
 				a.what = "upgrade to " + t.Image
 			}
