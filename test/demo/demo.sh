@@ -128,12 +128,11 @@ kind_of_chain() {
 	exec) OVERLAY+=-exec ;;
 	*) die "CHAIN is cosmos, cometbft or exec, not $CHAIN" ;;
 	esac
-	FIRST=validator-0
 	case $WORKLOADS in
 	one) ;;
 	each)
 		[ "$CHAIN" = cosmos ] || die "WORKLOADS=each is for CHAIN=cosmos"
-		OVERLAY+=-each FIRST=validator-0-node-0
+		OVERLAY+=-each
 		;;
 	*) die "WORKLOADS is one or each, not $WORKLOADS" ;;
 	esac
@@ -245,13 +244,11 @@ await_genesis() {
 	die "there is no genesis: kubectl rollcall doctor tells why"
 }
 
+# await_signatures: a validator that has just started misses some blocks, and a plan counts it as silent.
 await_signatures() {
-	# One that has just started misses some blocks, and a plan counts it as silent.
-	local deadline=$((SECONDS + 60))
-	until all_sign; do
-		[ "$SECONDS" -lt "$deadline" ] || { say "not all validators sign: kubectl rollcall verify tells which"; return; }
-		sleep 1
-	done
+	have_plugin
+	timeout --foreground 60 bin/kubectl-rollcall -n $NS verify >/dev/null 2>&1 ||
+		say "not all validators sign: kubectl rollcall verify tells which"
 }
 
 # keep_replicas REPLICAS: lets the API server keep the number of pods, whatever is
@@ -267,22 +264,14 @@ keep_replicas() {
 	done
 }
 
-# all_sign tells whether the last three commits are signed by the whole set.
-all_sign() {
-	local rpc=/api/v1/namespaces/$NS/pods/$FIRST:26657/proxy head commit back
-	head=$(kubectl get --raw "$rpc/status" 2>/dev/null | grep -o '"latest_block_height":"[0-9]*' | grep -o '[0-9]*$') || return 1
-	[ "$head" -gt 3 ] || return 1
-	for back in 1 2 3; do
-		commit=$(kubectl get --raw "$rpc/commit?height=$((head - back))" 2>/dev/null) || return 1
-		! grep -q '"block_id_flag":[13]' <<<"$commit" || return 1
-	done
-}
-
 # field OBJECT PATH
 field() { kubectl -n $NS get "$1" -o jsonpath="{$2}"; }
 
 # number OBJECT PATH: a number of the demo as it is, or 4 for a new one.
 number() { field "$@" 2>/dev/null | grep . || echo 4; }
+
+# have_plugin builds it where IMAGES has spared the other builds.
+have_plugin() { [ -x bin/kubectl-rollcall ] || program kubectl-rollcall . ./cmd/kubectl-rollcall; }
 
 # plugin ARGUMENTS: shows a command of the plugin, and runs it.
 plugin() {
@@ -292,7 +281,7 @@ plugin() {
 
 run() {
 	target
-	[ -x bin/kubectl-rollcall ] || program kubectl-rollcall . ./cmd/kubectl-rollcall
+	have_plugin
 	local wanted
 	wanted=$(number statefulset/validator .spec.replicas)
 	[ "$WORKLOADS" = one ] || wanted=$(number vnet/demo .status.wanted)
