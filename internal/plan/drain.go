@@ -12,18 +12,19 @@ import (
 
 // RefuseDrain says why a node drain may take none of the validators whose pods are covered;
 // empty when it may take one. The words stay the same as long as the reason does, since each
-// change of them is written down.
-func RefuseDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, covered labels.Selector) string {
+// change of them is written down. The pods are those of now, which may be newer than the census.
+func RefuseDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workload.Units, covered labels.Selector) string {
 	blocks := min(int(n.Spec.Safety.SignedBlocks), census.Window)
 	some, spare := false, false
 	for _, v := range c.Validators {
 		if v.Member == nil {
 			continue
 		}
-		if !workload.Ready(v.Pod) || !c.Proven(v.Identity.Address, workload.Started(v.Pod), blocks) {
+		pod := now.Each[v.Ordinal].Pod
+		if !workload.Ready(pod) || !c.Proven(v.Identity.Address, workload.Started(pod), blocks) {
 			return fmt.Sprintf("%s hasn't signed %s since its pod started", c.Title(v.Ordinal), Count(blocks, "block"))
 		}
-		if covered.Matches(labels.Set(v.Pod.Labels)) {
+		if covered.Matches(labels.Set(pod.Labels)) {
 			some, spare = true, spare || c.Power.MayStop(v.Power())
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/workload"
 )
 
 // midnight is when the first of the last commits was made; there is one each second.
@@ -26,6 +27,7 @@ func (f facts) ready() facts {
 		v := &f.Validators[i]
 		v.Pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"validator": fmt.Sprint(v.Ordinal)}}}
 		v.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+		f.Units.Each[v.Ordinal] = workload.Unit{Pod: v.Pod.DeepCopy()} // what happens to it, the census doesn't know
 	}
 	return f
 }
@@ -33,14 +35,14 @@ func (f facts) ready() facts {
 // restarted lets a validator's process have begun so many blocks ago.
 func (f facts) restarted(o, blocks int) facts {
 	began := midnight.Add(time.Duration(len(f.Commits)-blocks)*time.Second - time.Millisecond)
-	f.Get(o).Pod.Status.ContainerStatuses = []corev1.ContainerStatus{
+	f.Units.Each[o].Pod.Status.ContainerStatuses = []corev1.ContainerStatus{
 		{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(began)}}},
 	}
 	return f
 }
 
 func (f facts) ending(o int) facts {
-	f.Get(o).Pod.DeletionTimestamp = &metav1.Time{}
+	f.Units.Each[o].Pod.DeletionTimestamp = &metav1.Time{}
 	return f
 }
 
@@ -71,7 +73,7 @@ func TestWhoMayBeDrained(t *testing.T) {
 			}
 			n := network()
 			n.Spec.Safety.SignedBlocks = 5
-			require.Equal(t, c.want, plan.RefuseDrain(n, c.facts.Census, covered))
+			require.Equal(t, c.want, plan.RefuseDrain(n, c.facts.Census, c.facts.Units, covered))
 		})
 	}
 }

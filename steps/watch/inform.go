@@ -63,9 +63,18 @@ func (w *watcher) inform(ctx context.Context) error {
 		sets.Apps().V1().StatefulSets().Informer(), pods.Core().V1().Pods().Informer(), nets.ForResource(v1alpha1.NetworkResource).Informer(),
 	} {
 		h, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{
-			AddFunc:    func(any) { w.event() },
-			DeleteFunc: func(any) { w.event() },
+			AddFunc: func(any) { w.event() },
+			DeleteFunc: func(o any) {
+				if p, ok := o.(*corev1.Pod); ok {
+					w.podStopped(p)
+				}
+				w.event()
+			},
 			UpdateFunc: func(before, after any) {
+				is, _ := after.(*corev1.Pod)
+				if was, _ := before.(*corev1.Pod); workload.Ready(was) && !workload.Ready(is) {
+					w.podStopped(is)
+				}
 				if !reflect.DeepEqual(essence(before), essence(after)) {
 					w.event()
 				}

@@ -3,7 +3,7 @@
 // reconcile does, within a second.
 //
 // It guarantees that any number of events while a repair runs become one look
-// afterwards; that it acts upon what is, never upon what an event said, so that a
+// afterwards; that it repairs upon what is, never upon what an event said, so that a
 // restart or a list made anew does nothing by itself; that of several replicas one
 // works (leader election); and that it rides out an API server that is away. A
 // repair that failed is tried again after a pause that grows, or as soon as
@@ -33,6 +33,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/drift"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/guard"
 	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/reconcile"
@@ -106,13 +107,14 @@ type watcher struct {
 	reconcile func(context.Context, reconcile.Options) (reconcile.Outcome, error) // looks once
 	metrics   *metrics
 	trigger   chan struct{} // holds at most one: something has changed
+	stopped   chan struct{} // the same: a pod has stopped
 	ready     atomic.Bool
 	shown     string // the last differences that were logged
 	lacks     string // the last reason why node drains aren't guarded that was logged
 }
 
 func newWatcher(s *step.Session, c Config, look func(context.Context, reconcile.Options) (reconcile.Outcome, error)) *watcher {
-	return &watcher{c: c, s: s, reconcile: look, metrics: newMetrics(), trigger: make(chan struct{}, 1)}
+	return &watcher{c: c, s: s, reconcile: look, metrics: newMetrics(), trigger: make(chan struct{}, 1), stopped: make(chan struct{}, 1)}
 }
 
 // show logs the differences, once.
@@ -127,9 +129,11 @@ func (w *watcher) show(r drift.Report) error {
 }
 
 // touch says that something has changed.
-func (w *watcher) touch() {
+func (w *watcher) touch() { signal(w.trigger) }
+
+func signal(c chan<- struct{}) {
 	select {
-	case w.trigger <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -206,6 +210,9 @@ func (w *watcher) term(ctx context.Context, client coordinationv1.LeasesGetter, 
 func (w *watcher) work(ctx context.Context) error {
 	if err := w.inform(ctx); err != nil {
 		return err
+	}
+	if len(w.c.Guard) > 0 {
+		go w.holdDrains(ctx, guard.Guard{Clients: w.s.Clients, Budgets: w.c.Guard, Log: w.s.Log, Now: w.s.Now})
 	}
 	w.react(ctx)
 	return nil

@@ -31,6 +31,7 @@ func TestGuard(t *testing.T) {
 		d.drain(t, first)
 		refused, head := d.drain(t, second)
 		require.Positive(t, refused)
+		require.Contains(t, d.kubectl(t, "logs", "--tail=-1", "-l", "rollcall.dev/component=watch"), "a pod has just stopped", "closed without waiting for a node")
 
 		p, err := d.kube.CoreV1().Pods(namespace).Get(request(t), fmt.Sprintf("%s-%d", statefulSet, first), metav1.GetOptions{})
 		require.NoError(t, err)

@@ -1,0 +1,32 @@
+package watch
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/rollcall-dev/rollcall/internal/guard"
+)
+
+// podStopped notes a pod that isn't ready any more, if it may be a validator's.
+func (w *watcher) podStopped(p *corev1.Pod) {
+	if owner := metav1.GetControllerOf(p); owner != nil && owner.Kind == "StatefulSet" {
+		signal(w.stopped)
+	}
+}
+
+// holdDrains closes the budgets as soon as a pod has stopped; a look opens them again. It can't
+// wait for one: a look waits for that pod's node, which may take longer than its restart.
+func (w *watcher) holdDrains(ctx context.Context, g guard.Guard) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-w.stopped:
+			_, _ = g.Set(ctx, func(labels.Selector) string { return "a pod has just stopped" }) // the look tells what fails
+			w.touch()
+		}
+	}
+}
