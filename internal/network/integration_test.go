@@ -126,32 +126,14 @@ func TestTwoWritersUnderConflictBothLand(t *testing.T) {
 	require.EqualValues(t, 7, n.Status.Token)
 }
 
-// between runs something after a store's next read and before its write.
-type between struct {
-	next http.RoundTripper
-	do   func()
-	once sync.Once
-}
-
-func (b *between) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Method == http.MethodPatch {
-		b.once.Do(b.do)
-	}
-	return b.next.RoundTrip(r)
-}
-
-func (b *between) wrap(c *rest.Config) {
-	c.Wrap(func(next http.RoundTripper) http.RoundTripper { b.next = next; return b })
-}
-
 func TestAConflictIsReadAgainAndRetried(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	other := s.store(t, "other")
-	late := s.store(t, "late", (&between{do: func() {
+	late := s.store(t, "late", kubetest.Before(http.MethodPatch, sync.OnceFunc(func() {
 		_, err := other.SetWanted(context.WithoutCancel(t.Context()), 7, 9, nil)
 		require.NoError(t, err)
-	}}).wrap)
+	})))
 	calls := 0
 	n, err := late.UpdateStatus(t.Context(), 7, func(n *v1alpha1.ValidatorNetwork) bool {
 		calls++
@@ -189,10 +171,10 @@ func TestAWriterThatIsFencedBetweenReadAndWriteIsStopped(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	newer := s.store(t, "newer")
-	late := s.store(t, "late", (&between{do: func() {
+	late := s.store(t, "late", kubetest.Before(http.MethodPatch, sync.OnceFunc(func() {
 		_, err := newer.UpdateStatus(context.WithoutCancel(t.Context()), 8, func(n *v1alpha1.ValidatorNetwork) bool { n.Status.Height = 100; return true })
 		require.NoError(t, err)
-	}}).wrap)
+	})))
 	_, err := late.UpdateStatus(t.Context(), 7, func(n *v1alpha1.ValidatorNetwork) bool { n.Status.Height = 1; return true })
 	require.Equal(t, fault.LockLost, fault.CodeOf(err), "%v", err)
 	require.EqualValues(t, 100, s.get(t).Status.Height)

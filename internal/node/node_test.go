@@ -74,14 +74,11 @@ func site(t *testing.T) Config {
 	giveKeys(t, c)
 	id, err := genesis.NodeID(read(t, c.Secrets, genesis.NodeEntry))
 	require.NoError(t, err)
-	put := func(dir, name, text string) {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
-	}
-	put(c.Genesis, "genesis.json", `{"chain_id":"test-1"}`)
-	put(c.Genesis, "persistent_peers", id+"@validator-0.invalid:26656\n")
-	put(c.Genesis, "later_peers", "\n")
-	put(c.Settings, "config.toml", "consensus.timeout_commit = \"1s\"\nmoniker = \"mine\"\n")
-	put(c.Settings, "app.toml", "minimum_gas_prices = \"0x\"\n")
+	write(t, c.Genesis+"/genesis.json", `{"chain_id":"test-1"}`)
+	write(t, c.Genesis+"/persistent_peers", id+"@validator-0.invalid:26656\n")
+	write(t, c.Genesis+"/later_peers", "\n")
+	write(t, c.Settings+"/config.toml", "consensus.timeout_commit = \"1s\"\nmoniker = \"mine\"\n")
+	write(t, c.Settings+"/app.toml", "minimum_gas_prices = \"0x\"\n")
 	return c
 }
 
@@ -92,6 +89,11 @@ func giveKeys(t *testing.T, c Config) {
 	for name, content := range made {
 		require.NoError(t, os.WriteFile(filepath.Join(c.Secrets, name), content, 0o600))
 	}
+}
+
+func write(t *testing.T, path, text string) {
+	t.Helper()
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 }
 
 func read(t *testing.T, parts ...string) []byte {
@@ -142,20 +144,16 @@ func TestTheProgramFindsDefaultsThenSettingsThenThePodsOwn(t *testing.T) {
 func TestAVolumeOfAnotherKeyOrNetwork(t *testing.T) {
 	t.Parallel()
 	sign := func(t *testing.T, c Config) {
-		require.NoError(t, os.WriteFile(stateFile(c.Home), []byte(`{"height":"7","round":0,"step":3}`), 0o600))
+		write(t, stateFile(c.Home), `{"height":"7","round":0,"step":3}`)
 	}
 	for name, scene := range map[string]struct {
 		change func(t *testing.T, c Config)
 		want   string
 	}{
-		"another key": {giveKeys, "but Secret validator-0-keys has key "},
-		"another network": {func(t *testing.T, c Config) {
-			require.NoError(t, os.WriteFile(c.Genesis+"/genesis.json", []byte(`{"chain_id":"test-2"}`), 0o600))
-		}, "belongs to another network"},
+		"another key":           {giveKeys, "but Secret validator-0-keys has key "},
+		"another network":       {func(t *testing.T, c Config) { write(t, c.Genesis+"/genesis.json", `{"chain_id":"test-2"}`) }, "belongs to another network"},
 		"signing state is lost": {func(t *testing.T, c Config) { require.NoError(t, os.Remove(stateFile(c.Home))) }, "the signing state of validator-0 is lost"},
-		"signing state is cut": {func(t *testing.T, c Config) {
-			require.NoError(t, os.WriteFile(stateFile(c.Home), []byte(`{"hei`), 0o600))
-		}, "without it the key must not sign"},
+		"signing state is cut":  {func(t *testing.T, c Config) { write(t, stateFile(c.Home), `{"hei`) }, "without it the key must not sign"},
 		"signed by who knows": {func(t *testing.T, c Config) {
 			sign(t, c)
 			require.NoError(t, os.Remove(identityFile(c.Home)))
@@ -179,13 +177,13 @@ func TestAVolumeOfAnotherKeyOrNetwork(t *testing.T) {
 func TestTheDefaultGenesis(t *testing.T) {
 	t.Parallel()
 	c, out := site(t), t.TempDir()
-	require.NoError(t, os.WriteFile(c.Settings+"/app.toml", []byte("a = 1\n\nb 2\n"), 0o600))
+	write(t, c.Settings+"/app.toml", "a = 1\n\nb 2\n")
 	err := DefaultGenesis(t.Context(), c, "new-1", out)
 	require.ErrorContains(t, err, "ConfigMap chain-settings, entry app.toml, line 3: not TOML: ")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.NoFileExists(t, out+"/genesis.json", "no network begins with settings that its nodes can't read")
 
-	require.NoError(t, os.WriteFile(c.Settings+"/app.toml", []byte("a = 1\n"), 0o600))
+	write(t, c.Settings+"/app.toml", "a = 1\n")
 	require.NoError(t, DefaultGenesis(t.Context(), c, "new-1", out))
 	require.JSONEq(t, `{"chain_id":"new-1"}`, string(read(t, out, "genesis.json")))
 }
@@ -201,15 +199,11 @@ func TestWhatIsWrongWithAPod(t *testing.T) {
 			"no key for validator-0: Secret validator-0-keys doesn't exist, or has no priv_validator_key.json; create it, and this pod goes on within minutes",
 		},
 		"a malformed node key": {
-			func(t *testing.T, c *Config) {
-				require.NoError(t, os.WriteFile(c.Secrets+"/node_key.json", []byte(`{"priv_key":"sesame"}`), 0o600))
-			},
+			func(t *testing.T, c *Config) { write(t, c.Secrets+"/node_key.json", `{"priv_key":"sesame"}`) },
 			"bad key for validator-0, in Secret validator-0-keys: not a CometBFT node key",
 		},
 		"a malformed consensus key": {
-			func(t *testing.T, c *Config) {
-				require.NoError(t, os.WriteFile(c.Secrets+"/priv_validator_key.json", []byte(`{"priv_key":"sesame"}`), 0o600))
-			},
+			func(t *testing.T, c *Config) { write(t, c.Secrets+"/priv_validator_key.json", `{"priv_key":"sesame"}`) },
 			"bad key for validator-0, in Secret validator-0-keys: not a CometBFT key file",
 		},
 		"no genesis": {
@@ -217,15 +211,11 @@ func TestWhatIsWrongWithAPod(t *testing.T) {
 			"is the ConfigMap chain-genesis mounted?",
 		},
 		"a malformed list of peers": {
-			func(t *testing.T, c *Config) {
-				require.NoError(t, os.WriteFile(c.Genesis+"/persistent_peers", []byte("validator-0.validator"), 0o600))
-			},
+			func(t *testing.T, c *Config) { write(t, c.Genesis+"/persistent_peers", "validator-0.validator") },
 			`"validator-0.validator" is not id@host:port`,
 		},
 		"settings that aren't TOML": {
-			func(t *testing.T, c *Config) {
-				require.NoError(t, os.WriteFile(c.Settings+"/app.toml", []byte("a = 1\n\nb 2\n"), 0o600))
-			},
+			func(t *testing.T, c *Config) { write(t, c.Settings+"/app.toml", "a = 1\n\nb 2\n") },
 			"ConfigMap chain-settings, entry app.toml, line 3: not TOML: ",
 		},
 		"no program": {
@@ -271,7 +261,7 @@ func TestAVolumeOfAnEarlierRelease(t *testing.T) {
 	}
 	for name, text := range left {
 		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(c.Home, name)), 0o700))
-		require.NoError(t, os.WriteFile(filepath.Join(c.Home, name), []byte(text), 0o600))
+		write(t, filepath.Join(c.Home, name), text)
 	}
 	code, err := run(t, c)
 	require.NoError(t, err)
@@ -286,7 +276,7 @@ func TestAVolumeOfAnEarlierRelease(t *testing.T) {
 func takeKey(t *testing.T, c Config) {
 	t.Helper()
 	require.NoError(t, os.Remove(filepath.Join(c.Secrets, genesis.ConsensusEntry)))
-	require.NoError(t, os.WriteFile(filepath.Join(c.Secrets, publicEntry), []byte(`{}`), 0o600))
+	write(t, filepath.Join(c.Secrets, publicEntry), `{}`)
 }
 
 func TestARemoteSignerHasTheKey(t *testing.T) {
@@ -295,7 +285,7 @@ func TestARemoteSignerHasTheKey(t *testing.T) {
 	_, err := run(t, c)
 	require.NoError(t, err)
 	signed := `{"height":"7","round":0,"step":3}`
-	require.NoError(t, os.WriteFile(stateFile(c.Home), []byte(signed), 0o600))
+	write(t, stateFile(c.Home), signed)
 	claimed := read(t, identityFile(c.Home))
 	takeKey(t, c)
 	_, err = run(t, c)
@@ -329,7 +319,7 @@ func TestThoseThatJoinedLaterArePeersToo(t *testing.T) {
 	t.Parallel()
 	c := site(t)
 	there, away := strings.Repeat("1", 40)+"@127.0.0.1:26656", strings.Repeat("2", 40)+"@validator-5.invalid:26656"
-	require.NoError(t, os.WriteFile(c.Genesis+"/later_peers", []byte(there+","+away+"\n"), 0o600))
+	write(t, c.Genesis+"/later_peers", there+","+away+"\n")
 	_, err := run(t, c)
 	require.NoError(t, err)
 	p2p, ok := settings(t, c.Home, "saw-config.toml")["p2p"].(map[string]any)
@@ -355,7 +345,7 @@ func TestAPackedGenesis(t *testing.T) {
 func TestOnlyTheFirstNodesStartWithoutPeers(t *testing.T) {
 	t.Parallel()
 	c := site(t)
-	require.NoError(t, os.WriteFile(c.Genesis+"/persistent_peers", []byte(strings.Repeat("0", 40)+"@validator-1.invalid:26656\n"), 0o600))
+	write(t, c.Genesis+"/persistent_peers", strings.Repeat("0", 40)+"@validator-1.invalid:26656\n")
 	_, err := run(t, c)
 	require.ErrorContains(t, err, "none of the peers validator-1.invalid has a name that resolves")
 	require.Equal(t, fault.Transient, fault.CodeOf(err))

@@ -65,23 +65,6 @@ func (s site) settled(t *testing.T, n int32) *appsv1.StatefulSet {
 
 func allowed(context.Context) error { return nil }
 
-// onPatch runs something right before each of a client's writes.
-type onPatch struct {
-	next http.RoundTripper
-	do   func()
-}
-
-func (o *onPatch) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Method == http.MethodPatch {
-		o.do()
-	}
-	return o.next.RoundTrip(r)
-}
-
-func (o *onPatch) wrap(c *rest.Config) {
-	c.Wrap(func(next http.RoundTripper) http.RoundTripper { o.next = next; return o })
-}
-
 func TestScaleCarriesTheToken(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -126,7 +109,7 @@ func TestScaleAsksForTheLockRightBeforeTheWrite(t *testing.T) {
 	s := newSite(t)
 	lost := fault.New(fault.LockLost, "taken over")
 	var order []string
-	w := s.workload(t, "x", (&onPatch{do: func() { order = append(order, "write") }}).wrap)
+	w := s.workload(t, "x", kubetest.Before(http.MethodPatch, func() { order = append(order, "write") }))
 	changed, err := w.Scale(t.Context(), 3, 7, func(context.Context) error { return lost })
 	require.ErrorIs(t, err, lost)
 	require.False(t, changed)
@@ -143,11 +126,11 @@ func TestScaleRetriesAfterAConflict(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	checks := 0
-	w := s.workload(t, "x", (&onPatch{do: sync.OnceFunc(func() {
+	w := s.workload(t, "x", kubetest.Before(http.MethodPatch, sync.OnceFunc(func() {
 		_, err := s.Admin().AppsV1().StatefulSets(s.NS).Patch(context.WithoutCancel(t.Context()), "validator", types.MergePatchType,
 			[]byte(`{"metadata":{"annotations":{"someone":"else"}}}`), metav1.PatchOptions{})
 		require.NoError(t, err)
-	})}).wrap)
+	})))
 	changed, err := w.Scale(t.Context(), 3, 7, func(context.Context) error { checks++; return nil })
 	require.NoError(t, err)
 	require.True(t, changed)
@@ -162,10 +145,10 @@ func TestScaleIsFencedByANewerRunBetweenReadAndWrite(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	newer := s.workload(t, "newer")
-	w := s.workload(t, "x", (&onPatch{do: sync.OnceFunc(func() {
+	w := s.workload(t, "x", kubetest.Before(http.MethodPatch, sync.OnceFunc(func() {
 		_, err := newer.Scale(context.WithoutCancel(t.Context()), 5, 8, allowed)
 		require.NoError(t, err)
-	})}).wrap)
+	})))
 	_, err := w.Scale(t.Context(), 3, 7, allowed)
 	require.Equal(t, fault.LockLost, fault.CodeOf(err), "%v", err)
 	require.Equal(t, 5, workload.Replicas(s.StatefulSet(t, "validator")))
@@ -257,23 +240,6 @@ func TestANewImageComesToNoPodByItself(t *testing.T) {
 	require.Equal(t, fault.LockLost, fault.CodeOf(err), "%v", err)
 }
 
-// onDelete runs something right before each of a client's deletions.
-type onDelete struct {
-	next http.RoundTripper
-	do   func()
-}
-
-func (o *onDelete) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Method == http.MethodDelete {
-		o.do()
-	}
-	return o.next.RoundTrip(r)
-}
-
-func (o *onDelete) wrap(c *rest.Config) {
-	c.Wrap(func(next http.RoundTripper) http.RoundTripper { o.next = next; return o })
-}
-
 // kubelet says of each pod that it is ready, until the test ends.
 func (s site) kubelet(t *testing.T) {
 	t.Helper()
@@ -349,8 +315,8 @@ func TestWhichTemplateARestartedPodGets(t *testing.T) {
 			require.Equal(t, fault.LockLost, fault.CodeOf(restart(w, 0, true, workload.Change{Token: 6, Check: allowed})))
 			require.Equal(t, [2]string{"", ""}, s.versions(t), "an older run restarts nobody")
 
-			meddler := &onDelete{do: func() { require.NoError(t, w.Park(context.Background(), nil, c)) }}
-			require.NoError(t, restart(s.workload(t, "meddled", meddler.wrap), 0, true, c))
+			meddler := kubetest.Before(http.MethodDelete, func() { require.NoError(t, w.Park(context.Background(), nil, c)) })
+			require.NoError(t, restart(s.workload(t, "meddled", meddler), 0, true, c))
 			require.Equal(t, [2]string{"", ""}, s.versions(t), "somebody parked it again too early")
 
 			require.NoError(t, restart(w, 0, true, c))

@@ -14,17 +14,23 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/workload"
 )
 
-// A tombstoned validator keeps its status after its stake is withdrawn.
-func TestATombstonedValidatorIsUnstakedOnce(t *testing.T) {
-	t.Parallel()
-	c := &census.Census{Height: 50, Power: quorum.Power{Total: 400, Live: 400}}
-	for o := range 4 {
+// bonded is a set of n equal validators at height 50.
+func bonded(n int) *census.Census {
+	c := &census.Census{Height: 50, Power: quorum.Power{Total: int64(100 * n), Live: int64(100 * n)}}
+	for o := range n {
 		m := chain.Member{Address: fmt.Sprint(o), Power: 100}
 		c.Set.Members = append(c.Set.Members, m)
 		c.Validators = append(c.Validators, census.Validator{
 			Ordinal: o, Identity: chain.Identity{Address: m.Address}, Member: &m, Record: chain.Record{Status: chain.Bonded},
 		})
 	}
+	return c
+}
+
+// A tombstoned validator keeps its status after its stake is withdrawn.
+func TestATombstonedValidatorIsUnstakedOnce(t *testing.T) {
+	t.Parallel()
+	c := bonded(4)
 	c.Validators = append(c.Validators, census.Validator{Ordinal: 4, Identity: chain.Identity{Address: "4"}, Record: chain.Record{Status: chain.Tombstoned}})
 
 	withdrawn := map[int]int64{}
@@ -41,14 +47,7 @@ func TestATombstonedValidatorIsUnstakedOnce(t *testing.T) {
 
 func TestAWithdrawalThatPutsNobodyOutIsNoLoop(t *testing.T) {
 	t.Parallel()
-	c := &census.Census{Height: 50, Power: quorum.Power{Total: 500, Live: 500}}
-	for o := range 5 {
-		m := chain.Member{Address: fmt.Sprint(o), Power: 100}
-		c.Set.Members = append(c.Set.Members, m)
-		c.Validators = append(c.Validators, census.Validator{
-			Ordinal: o, Identity: chain.Identity{Address: m.Address}, Member: &m, Record: chain.Record{Status: chain.Bonded},
-		})
-	}
+	c := bonded(5)
 	withdrawn := map[int]int64{4: 50}
 	p, err := pick(&v1alpha1.ValidatorNetwork{}, c, workload.Wanted{0, 1, 2, 3}, withdrawn)
 	require.NoError(t, err, "a node may tell of the block before")

@@ -1,6 +1,7 @@
 package kubetest
 
 import (
+	"net/http"
 	"path/filepath"
 	"testing"
 
@@ -57,4 +58,25 @@ func (s Site) Clients(t testing.TB, agent string, edit ...func(*rest.Config)) *k
 	c, err := kube.New(config, s.NS)
 	require.NoError(t, err)
 	return c
+}
+
+// Before is an edit for Clients: do runs right before each request with that method.
+func Before(method string, do func()) func(*rest.Config) {
+	return func(c *rest.Config) {
+		c.Wrap(func(next http.RoundTripper) http.RoundTripper { return before{next, method, do} })
+	}
+}
+
+type before struct {
+	next   http.RoundTripper
+	method string
+	do     func()
+}
+
+// RoundTrip implements http.RoundTripper.
+func (b before) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method == b.method {
+		b.do()
+	}
+	return b.next.RoundTrip(r)
 }
