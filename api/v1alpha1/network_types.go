@@ -198,6 +198,13 @@ type ValidatorNetworkSpec struct {
 	// +listType=set
 	// +optional
 	Retired []string `json:"retired,omitempty"`
+	// Upgrades maps the names of the chain's upgrade plans to images. A waiting run, the watcher
+	// or the reconcile CronJob deploys the image when the chain halts for that plan.
+	// +kubebuilder:validation:MaxItems=64
+	// +listType=map
+	// +listMapKey=name
+	// +optional
+	Upgrades []UpgradeSpec `json:"upgrades,omitempty"`
 	// +kubebuilder:validation:XValidation:rule="self.chainID == oldSelf.chainID",message="chainID is immutable: another chain is another ValidatorNetwork"
 	Chain ChainSpec `json:"chain"`
 	// +kubebuilder:default={}
@@ -268,6 +275,9 @@ type RosterEntry struct {
 	// +kubebuilder:validation:MaxLength=128
 	// +optional
 	Tx string `json:"tx,omitempty"`
+	// Transition is the restart, upgrade or key change that is in progress for the validator.
+	// +optional
+	Transition *Transition `json:"transition,omitempty"`
 }
 
 // OperationPhase is where an operation stands.
@@ -354,6 +364,25 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	Retired []string `json:"retired,omitempty"`
+	// Members are the validators of the last accepted plan, by name. A higher count adds the
+	// next candidates, and a lower count removes the last members.
+	// +kubebuilder:validation:MaxItems=1000
+	// +kubebuilder:validation:items:MaxLength=63
+	// +listType=atomic
+	// +optional
+	Members []string `json:"members,omitempty"`
+	// FailedRevisions are the StatefulSet revisions with which a validator did not sign, newest
+	// first. Reconcile never rolls them out.
+	// +kubebuilder:validation:MaxItems=32
+	// +kubebuilder:validation:items:MaxLength=253
+	// +listType=atomic
+	// +optional
+	FailedRevisions []string `json:"failedRevisions,omitempty"`
+	// Upgrades are the chain upgrades that Rollcall has started to deploy, newest first.
+	// +kubebuilder:validation:MaxItems=8
+	// +listType=atomic
+	// +optional
+	Upgrades []UpgradeStatus `json:"upgrades,omitempty"`
 	// Manifests and the numbers that they have said, the newest first: a number that a
 	// manifest only repeats is no new wish. Rollcall's own numbers are among them, since a
 	// manifest may have come to say the same.
@@ -395,7 +424,7 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	History []Operation `json:"history,omitempty"`
-	// Conditions: Ready, Reconciling, Stalled, Drifted, Overridden.
+	// Conditions: Ready, Reconciling, Stalled, Drifted, Overridden, UpgradeUnprepared.
 	// +kubebuilder:validation:MaxItems=16
 	// +listType=map
 	// +listMapKey=type
@@ -411,6 +440,9 @@ const (
 	ConditionDrifted     = "Drifted"
 	// ConditionOverridden is true while a manifest says another number than the wanted one.
 	ConditionOverridden = "Overridden"
+	// ConditionUpgradeUnprepared is true while the chain plans an upgrade that Rollcall cannot
+	// carry out, for example because spec.upgrades has no entry for it.
+	ConditionUpgradeUnprepared = "UpgradeUnprepared"
 )
 
 // ValidatorNetwork is a deployment of validators and what was done to it.

@@ -1,12 +1,8 @@
 package drift
 
 import (
-	"fmt"
-	"strings"
-
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/workload"
 )
 
@@ -34,37 +30,12 @@ func (f *finder) validator(v *census.Validator) {
 		f.add(Waiting, name, "is staked, but the chain's maximum of validators is reached", "left alone: raise the chain's maximum or the stake")
 		f.stops = append(f.stops, name+" is outside of the active set")
 	case chain.Unstaked, chain.Unstaking:
-		if v.Member != nil || v.Pod == nil { // leaves the set within two blocks, or isn't started yet
-			return
-		}
-		found := "runs without a stake"
-		if e := network.Entry(f.n, v.Ordinal); e != nil && e.JoinedHeight > 0 && e.LeftHeight == 0 {
-			found = "runs, but somebody else withdrew its stake"
-		}
-		f.up[v.Ordinal] = true
-		f.add(Unstaked, name, found, f.answer("staked"))
+		f.unstaked(v, name)
 	default:
 		if v.Member != nil && workload.Ready(v.Pod) && !f.c.Alive(v.Identity.Address) && !f.c.Joined(v.Identity.Address) {
 			f.add(Silent, name, "is ready and in consensus, but doesn't sign", "left alone: look at its node's log")
 		}
 	}
-}
-
-func (f *finder) leaver(v *census.Validator, name string) {
-	switch v.Record.Status {
-	case chain.Bonded, chain.Waiting, chain.Jailed:
-	default:
-		return
-	}
-	found := fmt.Sprintf("is %s on the chain, though only %d validators are wanted", strings.ToLower(string(v.Record.Status)), f.Target)
-	if f.order.IsRetired(v.Ordinal) {
-		found = fmt.Sprintf("is %s on the chain, though it is retired", strings.ToLower(string(v.Record.Status)))
-	}
-	if v.Pod == nil {
-		found += " and its pod is gone"
-	}
-	f.down[v.Ordinal] = true
-	f.add(Staked, name, found, f.answer("unstaked with its own key"))
 }
 
 func (f *finder) jailed(v *census.Validator, name string) {

@@ -25,6 +25,10 @@ import (
 // last changed its replicas.
 const TokenAnnotation = "rollcall.dev/token"
 
+// NetworkAnnotation of a StatefulSet holds the name of the ValidatorNetwork whose run wrote
+// TokenAnnotation.
+const NetworkAnnotation = "rollcall.dev/network"
+
 // OrderAnnotation of a StatefulSet holds the replicas that Rollcall has set last.
 const OrderAnnotation = "rollcall.dev/replicas"
 
@@ -247,7 +251,7 @@ func Started(p *corev1.Pod) (at time.Time) {
 // already. The number is noted as Rollcall's order: what is there later and differs is
 // somebody else's.
 func (w *statefulSet) Scale(ctx context.Context, replicas int, token int64, check func(context.Context) error) (changed bool, err error) {
-	return w.scale(ctx, Change{token, check}, func(*appsv1.StatefulSet) int { return replicas })
+	return w.scale(ctx, Change{Token: token, Check: check}, func(*appsv1.StatefulSet) int { return replicas })
 }
 
 // scale is Scale to a number that depends on the StatefulSet.
@@ -288,6 +292,9 @@ func (w *statefulSet) change(ctx context.Context, verb string, c Change, to func
 			return err
 		}
 		all := map[string]string{TokenAnnotation: strconv.FormatInt(c.Token, 10)}
+		if c.Network != "" {
+			all[NetworkAnnotation] = c.Network
+		}
 		maps.Copy(all, annotations)
 		patch, err := json.Marshal(map[string]any{
 			"metadata": map[string]any{"resourceVersion": s.ResourceVersion, "uid": string(s.UID), "annotations": all}, "spec": spec,

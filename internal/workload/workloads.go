@@ -56,6 +56,8 @@ type Change struct {
 	Token int64
 	// Check is asked right before a write and proves that the lock is still the run's.
 	Check func(context.Context) error
+	// Network is the name of the run's ValidatorNetwork; see NetworkAnnotation.
+	Network string
 }
 
 // New returns the workloads of a network.

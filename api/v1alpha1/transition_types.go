@@ -1,0 +1,113 @@
+package v1alpha1
+
+// TransitionKind is the kind of change that is in progress for a validator.
+// +kubebuilder:validation:Enum=Restart;Rollback;Upgrade;Rotate;Handover
+type TransitionKind string
+
+// Transition kinds.
+const (
+	// TransitionRestart replaces the pod, with the same revision or a new one.
+	TransitionRestart TransitionKind = "Restart"
+	// TransitionRollback restores the previous revision after a failed restart.
+	TransitionRollback TransitionKind = "Rollback"
+	// TransitionUpgrade replaces the pod of a node that has halted for a chain upgrade.
+	TransitionUpgrade TransitionKind = "Upgrade"
+	// TransitionRotate replaces the consensus key.
+	TransitionRotate TransitionKind = "Rotate"
+	// TransitionHandover moves the consensus key to another signer or network.
+	TransitionHandover TransitionKind = "Handover"
+)
+
+// Transition is a change of one validator that has started and is not proven yet. It is recorded
+// before the first effect, and holds what any later run needs to complete or revert the change.
+type Transition struct {
+	// Kind of the change.
+	Kind TransitionKind `json:"kind"`
+	// Height of the chain when the change started.
+	// +optional
+	Height int64 `json:"height,omitempty"`
+	// JailHeight is the height at which the chain jails the validator if it signs nothing after
+	// Height. It is absent when unknown.
+	// +optional
+	JailHeight int64 `json:"jailHeight,omitempty"`
+	// Pod is the UID of the pod that the change replaces.
+	// +kubebuilder:validation:MaxLength=64
+	// +optional
+	Pod string `json:"pod,omitempty"`
+	// FromRevision is the StatefulSet revision of that pod.
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	FromRevision string `json:"fromRevision,omitempty"`
+	// ToRevision is the revision that the new pod must have.
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	ToRevision string `json:"toRevision,omitempty"`
+	// NoRollback is true when FromRevision must not run again, for example after a data migration.
+	// +optional
+	NoRollback bool `json:"noRollback,omitempty"`
+	// FromKey is the consensus address before a rotation.
+	// +kubebuilder:validation:MaxLength=128
+	// +optional
+	FromKey string `json:"fromKey,omitempty"`
+	// ToKey is the consensus address that the new pod must run with.
+	// +kubebuilder:validation:MaxLength=128
+	// +optional
+	ToKey string `json:"toKey,omitempty"`
+	// RemoteSigner is true when a remote signer holds ToKey.
+	// +optional
+	RemoteSigner bool `json:"remoteSigner,omitempty"`
+	// Side is "in" or "out" for a handover between two networks.
+	// +kubebuilder:validation:Enum=in;out
+	// +optional
+	Side string `json:"side,omitempty"`
+	// MinSigningHeight is the height above which the new signer of a handover may sign. It is
+	// absent until the previous signer is proven to have stopped.
+	// +optional
+	MinSigningHeight int64 `json:"minSigningHeight,omitempty"`
+	// Stalled is the reason why Rollcall cannot continue, with the action that a user must take.
+	// +kubebuilder:validation:MaxLength=1024
+	// +optional
+	Stalled string `json:"stalled,omitempty"`
+}
+
+// UpgradeSpec is the image for one upgrade plan of the chain.
+type UpgradeSpec struct {
+	// Name of the plan in x/upgrade.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	Name string `json:"name"`
+	// Image of the node container from the plan's height on. When empty, the pods get their
+	// StatefulSet's pod template as it is at that height.
+	// +kubebuilder:validation:MaxLength=512
+	// +kubebuilder:validation:Pattern=`^\S*$`
+	// +optional
+	Image string `json:"image,omitempty"`
+}
+
+// UpgradeStatus is a chain upgrade for which at least one node has halted.
+type UpgradeStatus struct {
+	// Name of the plan in x/upgrade.
+	// +kubebuilder:validation:MaxLength=253
+	Name string `json:"name"`
+	// Height at which the nodes halted.
+	Height int64 `json:"height"`
+	// Image that was deployed; empty when the pod template was deployed as it was.
+	// +kubebuilder:validation:MaxLength=512
+	// +optional
+	Image string `json:"image,omitempty"`
+	// Applied is true once upgraded validators have signed blocks above Height.
+	// +optional
+	Applied bool `json:"applied,omitempty"`
+	// PreviousImages ran before Height, and cannot run above it.
+	// +kubebuilder:validation:MaxItems=1000
+	// +kubebuilder:validation:items:MaxLength=512
+	// +listType=atomic
+	// +optional
+	PreviousImages []string `json:"previousImages,omitempty"`
+	// PreviousRevisions are the StatefulSet revisions that ran before Height.
+	// +kubebuilder:validation:MaxItems=2000
+	// +kubebuilder:validation:items:MaxLength=253
+	// +listType=atomic
+	// +optional
+	PreviousRevisions []string `json:"previousRevisions,omitempty"`
+}

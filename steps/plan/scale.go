@@ -1,0 +1,77 @@
+package plan
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// planScale plans an operation that changes the members: scale-up, scale-down, remove or replace.
+func planScale(ctx context.Context, s *step.Session) (step.Result, error) {
+	power, err := s.Adapter.Power(s.Network.Spec.Stake.Amount)
+	if err != nil {
+		return step.Result{}, err
+	}
+	c, err := look(ctx, s)
+	if err != nil {
+		return step.Result{}, err
+	}
+	res, err := decide(ctx, s, c, power)
+	if err != nil && s.Held != nil {
+		// load-keys has enrolled the validators that now don't come.
+		forget := func(n *v1alpha1.ValidatorNetwork) bool { return network.Forget(n, c) }
+		if _, err := s.Store.UpdateStatus(ctx, s.Held.Token(), forget); err != nil {
+			s.Log.Warn("the roster still has validators that never came", "error", err)
+		}
+	}
+	return res, err
+}
+
+func decide(ctx context.Context, s *step.Session, c *census.Census, power int64) (step.Result, error) {
+	p, err := plan.Make(s.Network, c, string(s.Common.Operation), s.Wanted, power)
+	if err != nil {
+		return step.Result{}, err
+	}
+	res, err := show(p)
+	if err != nil || s.Held == nil {
+		return res, err
+	}
+	// Before the wish is on record: what may not be done must change nothing.
+	if len(p.Added)+len(p.Removed) > 0 {
+		pods := c.Units.After(s.Wanted)
+		if len(p.Added) > 0 { // those that are to go, go later
+			pods = pods.And(c.Units.Asked())
+		}
+		if err := s.Workload.MayRun(ctx, pods); err != nil {
+			return step.Result{}, err
+		}
+	}
+	if err := recordWish(ctx, s); err != nil {
+		return step.Result{}, err
+	}
+	if !p.Empty() {
+		if err := recordPlan(ctx, s, p); err != nil {
+			return step.Result{}, err
+		}
+		s.Event(ctx, network.Normal, "Planned", res.Message)
+	}
+	return res, nil
+}
+
+// recordWish makes the run's number of validators the network's.
+func recordWish(ctx context.Context, s *step.Session) (err error) {
+	if s.Network, err = s.Steady(ctx); err != nil {
+		return err
+	}
+	// A hand changes one cluster's copy; the run's token makes it the newest everywhere.
+	byHand := s.Network.Spec.Clusters != nil && s.Network.Spec.Token != s.Held.Token()
+	wanted, retired := int32(len(s.Wanted)), s.Order.RetiredNames()
+	if byHand || !network.Accepted(s.Network, wanted, retired) {
+		s.Network, err = s.Store.SetWanted(ctx, s.Held.Token(), wanted, retired)
+	}
+	return err
+}
