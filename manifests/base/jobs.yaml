@@ -406,6 +406,7 @@ spec:
                 - {name: ROLLCALL_LOCK_WAIT, value: 10m}
                 - {name: ROLLCALL_READY_TIMEOUT, value: 10m}
                 - {name: ROLLCALL_TROUBLE_AFTER, value: 45s}
+                - {name: ROLLCALL_NO_ROLLBACK, value: "false"}
                 - {name: ROLLCALL_RUN_KIND, value: Job}
                 - name: ROLLCALL_RUN_NAME
                   valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/job-name']"}}

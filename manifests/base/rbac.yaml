@@ -85,6 +85,15 @@ rules:
       - validator-13
       - validator-14
       - validator-15
+  # New rules go last: documented JSON patches address the rules by index.
+  # A rollback restores the pod template of an earlier revision.
+  - apiGroups: [apps]
+    resources: [controllerrevisions]
+    verbs: [get]
+  # A node's log states which key it loaded, and whether it halted for an upgrade.
+  - apiGroups: [""]
+    resources: [pods/log]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -60,7 +60,8 @@ spec:
                 - {name: ROLLCALL_LOCK_WAIT, value: 10m}
                 - {name: ROLLCALL_READY_TIMEOUT, value: [[if eq . "upgrade"]]1h[[else]]10m[[end]]}
                 - {name: ROLLCALL_TROUBLE_AFTER, value: 45s}
-                - {name: ROLLCALL_RUN_KIND, value: Job}
+[[if eq . "roll"]]                - {name: ROLLCALL_NO_ROLLBACK, value: "false"}
+[[end]]                - {name: ROLLCALL_RUN_KIND, value: Job}
                 - name: ROLLCALL_RUN_NAME
                   valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/job-name']"}}
                 - name: ROLLCALL_RUN_UID

@@ -143,17 +143,17 @@ var operations = []operation{
 		Name: "repair",
 		Usage: []string{
 			"Repair what has drifted: what reconcile and watch submit. The same steps as",
-			"scale-up, scale-down, roll and upgrade, in one container and one process: a step less",
+			"the templates of the operations, in one container and one process: a step less",
 			"than a second after the one before it, where Argo's containers take up to a second each.",
 		},
 		Title:       "Repair a drifted validator set",
 		Description: []string{"Runs the operation that reconcile or watch decided upon, with all the rules of a run by hand."},
 		About:       aboutRun,
 		Parameters: []parameter{
-			{Name: "operation", Enum: "[scale-up, scale-down, roll, upgrade]", Description: "What to run."},
+			{Name: "operation", Enum: "[scale-up, scale-down, roll, upgrade, handover, rotate]", Description: "What to run."},
 			validators, network,
 			{Name: "afterToken", Default: optional(`""`), Description: `"Token of the last run, which this one was decided upon; refused with exit code 3 if another run had the lock since."`},
-			{Name: "resume", Default: optional(`"false"`), Enum: `["false", "true"]`, Description: `"true: finish the roll or upgrade whose run died, and nothing beyond it."`},
+			{Name: "resume", Default: optional(`"false"`), Enum: `["false", "true"]`, Description: `"true: finish the interrupted roll, upgrade, handover or rotation, and start nothing new."`},
 			readyTimeout, troubleAfter,
 			{Name: "user", Default: optional(`""`), Description: "Who decided upon it, for those who must wait."},
 			reason,
@@ -206,6 +206,7 @@ var operations = []operation{
 		Parameters: []parameter{
 			{Name: "names", Default: optional(`""`), Description: "Only these validators, apart by commas; that of a pod where one StatefulSet runs them all."},
 			{Name: "atOnce", Default: optional(`"1"`), Description: "Most validators to restart at once, if the others can spare them."},
+			{Name: "noRollback", Default: optional(`"false"`), Enum: `["false", "true"]`, Description: `"true: leave a validator that fails on the new template, for a release that migrates data."`},
 			network, lockWait, readyTimeout, troubleAfter, dryRun, user, reason,
 		},
 	},

@@ -1,7 +1,7 @@
 # Made by make generate; see tools/templates.
 #
 # Repair what has drifted: what reconcile and watch submit. The same steps as
-# scale-up, scale-down, roll and upgrade, in one container and one process: a step less
+# the templates of the operations, in one container and one process: a step less
 # than a second after the one before it, where Argo's containers take up to a second each.
 apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
@@ -51,7 +51,7 @@ spec:
   arguments:
     parameters:
       - name: operation
-        enum: [scale-up, scale-down, roll, upgrade]
+        enum: [scale-up, scale-down, roll, upgrade, handover, rotate]
         description: What to run.
       - name: validators
         description: Wanted total number of validators, in plain digits.
@@ -64,7 +64,7 @@ spec:
       - name: resume
         value: "false"
         enum: ["false", "true"]
-        description: "true: finish the roll or upgrade whose run died, and nothing beyond it."
+        description: "true: finish the interrupted roll, upgrade, handover or rotation, and start nothing new."
       - name: readyTimeout
         value: 10m
         description: How long pods may take to become ready and synced, a machine or a volume that comes late included.

@@ -57,6 +57,10 @@ spec:
       - name: atOnce
         value: "1"
         description: Most validators to restart at once, if the others can spare them.
+      - name: noRollback
+        value: "false"
+        enum: ["false", "true"]
+        description: "true: leave a validator that fails on the new template, for a release that migrates data."
       - name: network
         value: ""
         description: Name of the ValidatorNetwork; may be empty when the namespace has exactly one.
@@ -133,6 +137,7 @@ spec:
               - {name: ROLLCALL_OPERATION, value: roll}
               - {name: ROLLCALL_NAMES, value: "{{workflow.parameters.names}}"}
               - {name: ROLLCALL_AT_ONCE, value: "{{workflow.parameters.atOnce}}"}
+              - {name: ROLLCALL_NO_ROLLBACK, value: "{{workflow.parameters.noRollback}}"}
               - {name: ROLLCALL_NETWORK, value: "{{workflow.parameters.network}}"}
               - {name: ROLLCALL_LOCK_WAIT, value: "{{workflow.parameters.lockWait}}"}
               - {name: ROLLCALL_READY_TIMEOUT, value: "{{workflow.parameters.readyTimeout}}"}
