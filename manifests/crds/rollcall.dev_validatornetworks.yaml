@@ -286,6 +286,34 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              upgrades:
+                description: |-
+                  Upgrades maps the names of the chain's upgrade plans to images. A waiting run, the watcher
+                  or the reconcile CronJob deploys the image when the chain halts for that plan.
+                items:
+                  description: UpgradeSpec is the image for one upgrade plan of the
+                    chain.
+                  properties:
+                    image:
+                      description: |-
+                        Image of the node container from the plan's height on. When empty, the pods get their
+                        StatefulSet's pod template as it is at that height.
+                      maxLength: 512
+                      pattern: ^\S*$
+                      type: string
+                    name:
+                      description: Name of the plan in x/upgrade.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                  required:
+                  - name
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               validators:
                 description: |-
                   Validators that a manifest asks for. It counts when the manifest changes it, not when
@@ -366,7 +394,8 @@ spec:
                 format: int32
                 type: integer
               conditions:
-                description: 'Conditions: Ready, Reconciling, Stalled, Drifted, Overridden.'
+                description: 'Conditions: Ready, Reconciling, Stalled, Drifted, Overridden,
+                  UpgradeUnprepared.'
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -426,6 +455,16 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              failedRevisions:
+                description: |-
+                  FailedRevisions are the StatefulSet revisions with which a validator did not sign, newest
+                  first. Reconcile never rolls them out.
+                items:
+                  maxLength: 253
+                  type: string
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
               height:
                 description: Height of the chain at which the facts were read.
                 format: int64
@@ -656,6 +695,16 @@ spec:
                 maxItems: 64
                 type: array
                 x-kubernetes-list-type: atomic
+              members:
+                description: |-
+                  Members are the validators of the last accepted plan, by name. A higher count adds the
+                  next candidates, and a lower count removes the last members.
+                items:
+                  maxLength: 63
+                  type: string
+                maxItems: 1000
+                type: array
+                x-kubernetes-list-type: atomic
               observedGeneration:
                 description: ObservedGeneration of the spec that the status answers.
                 format: int64
@@ -737,6 +786,81 @@ spec:
                       - Unknown
                       - Elsewhere
                       type: string
+                    transition:
+                      description: Transition is the restart, upgrade or key change
+                        that is in progress for the validator.
+                      properties:
+                        fromKey:
+                          description: FromKey is the consensus address before a rotation.
+                          maxLength: 128
+                          type: string
+                        fromRevision:
+                          description: FromRevision is the StatefulSet revision of
+                            that pod.
+                          maxLength: 253
+                          type: string
+                        height:
+                          description: Height of the chain when the change started.
+                          format: int64
+                          type: integer
+                        jailHeight:
+                          description: |-
+                            JailHeight is the height at which the chain jails the validator if it signs nothing after
+                            Height. It is absent when unknown.
+                          format: int64
+                          type: integer
+                        kind:
+                          description: Kind of the change.
+                          enum:
+                          - Restart
+                          - Rollback
+                          - Upgrade
+                          - Rotate
+                          - Handover
+                          type: string
+                        minSigningHeight:
+                          description: |-
+                            MinSigningHeight is the height above which the new signer of a handover may sign. It is
+                            absent until the previous signer is proven to have stopped.
+                          format: int64
+                          type: integer
+                        noRollback:
+                          description: NoRollback is true when FromRevision must not
+                            run again, for example after a data migration.
+                          type: boolean
+                        pod:
+                          description: Pod is the UID of the pod that the change replaces.
+                          maxLength: 64
+                          type: string
+                        remoteSigner:
+                          description: RemoteSigner is true when a remote signer holds
+                            ToKey.
+                          type: boolean
+                        side:
+                          description: Side is "in" or "out" for a handover between
+                            two networks.
+                          enum:
+                          - in
+                          - out
+                          type: string
+                        stalled:
+                          description: Stalled is the reason why Rollcall cannot continue,
+                            with the action that a user must take.
+                          maxLength: 1024
+                          type: string
+                        toKey:
+                          description: ToKey is the consensus address that the new
+                            pod must run with.
+                          maxLength: 128
+                          type: string
+                        toRevision:
+                          description: ToRevision is the revision that the new pod
+                            must have.
+                          maxLength: 253
+                          type: string
+                      required:
+                      - kind
+                      type: object
                     tx:
                       description: |-
                         Tx is the hash of the last transaction that Rollcall sent for the validator,
@@ -763,6 +887,55 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              upgrades:
+                description: Upgrades are the chain upgrades that Rollcall has started
+                  to deploy, newest first.
+                items:
+                  description: UpgradeStatus is a chain upgrade for which at least
+                    one node has halted.
+                  properties:
+                    applied:
+                      description: Applied is true once upgraded validators have signed
+                        blocks above Height.
+                      type: boolean
+                    height:
+                      description: Height at which the nodes halted.
+                      format: int64
+                      type: integer
+                    image:
+                      description: Image that was deployed; empty when the pod template
+                        was deployed as it was.
+                      maxLength: 512
+                      type: string
+                    name:
+                      description: Name of the plan in x/upgrade.
+                      maxLength: 253
+                      type: string
+                    previousImages:
+                      description: PreviousImages ran before Height, and cannot run
+                        above it.
+                      items:
+                        maxLength: 512
+                        type: string
+                      maxItems: 1000
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    previousRevisions:
+                      description: PreviousRevisions are the StatefulSet revisions
+                        that ran before Height.
+                      items:
+                        maxLength: 253
+                        type: string
+                      maxItems: 2000
+                      type: array
+                      x-kubernetes-list-type: atomic
+                  required:
+                  - height
+                  - name
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-type: atomic
               validators:
                 description: Validators that run (pods of the StatefulSet in the roster).
                 format: int32
