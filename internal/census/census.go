@@ -9,6 +9,7 @@ package census
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -90,6 +91,8 @@ type Census struct {
 	Units      *workload.Units
 	Height     int64 // the highest block seen
 	BlockTime  time.Time
+	Taken      time.Time      // when the nodes were queried, by the local clock
+	Progress   Progress       // see Halted
 	Interval   time.Duration  // average time between the last blocks
 	Set        chain.Set      // at the head of the witness, or, with Next, after it
 	Next       bool           // as in Options
@@ -210,28 +213,47 @@ func (t *Taker) Take(ctx context.Context, o Options) (*Census, error) {
 		}
 		c.Validators = append(c.Validators, v)
 	}
+	if err := t.observe(ctx, c, o); err != nil {
+		return nil, noWitnessError{err}
+	}
+	return c, t.records(ctx, c)
+}
+
+// ErrNoWitness is in the error of a census for which the nodes gave no usable view of consensus.
+var ErrNoWitness = errors.New("no node reports the state of consensus")
+
+// noWitnessError marks an error as ErrNoWitness, and keeps its text, hint and exit code.
+type noWitnessError struct{ error }
+
+func (e noWitnessError) Unwrap() error      { return e.error }
+func (noWitnessError) Is(target error) bool { return target == ErrNoWitness }
+
+// observe adds what the nodes report about themselves and about consensus.
+func (t *Taker) observe(ctx context.Context, c *Census, o Options) error {
 	first, rest := t.witnesses(c.running())
+	c.Taken = time.Now() // before the queries: a node that times out must not age the others' blocks
 	answered, err := t.interview(ctx, c, first)
 	if err == nil && answered == 0 {
 		answered, err = t.interview(ctx, c, rest)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if answered == 0 {
-		return nil, unreachable(c)
+		return unreachable(c)
 	}
 	if err := t.sameChain(c); err != nil {
-		return nil, err
+		return err
 	}
 	if err := t.consensus(ctx, c, o); err != nil {
-		return nil, err
+		return err
 	}
 	rest = slices.DeleteFunc(rest, func(o int) bool { v := c.Get(o); return v.Member != nil || v.Node != nil })
 	if _, err := t.interview(ctx, c, rest); err != nil {
-		return nil, err
+		return err
 	}
-	return c, t.records(ctx, c)
+	c.Progress, err = t.progress(ctx, c)
+	return err
 }
 
 // running are the ordinals with a pod.

@@ -1,10 +1,22 @@
 package drift
 
 import (
+	"fmt"
+
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/workload"
 )
+
+// Halted is the difference of a chain that produces no blocks.
+const Halted = Kind(census.ReasonHalted)
+
+// chain reports a halted chain. Its members are then reported only for their pods.
+func (f *finder) chain() {
+	if h := f.c.ChainHealth(); h.State == census.Down {
+		f.add(Halted, "chain "+f.n.Spec.Chain.ChainID, fmt.Sprintf("is halted at height %d", f.c.Height), "left alone: run kubectl rollcall doctor and read the nodes' logs")
+	}
+}
 
 // validator compares one validator of the deployment.
 func (f *finder) validator(v *census.Validator) {
@@ -32,9 +44,21 @@ func (f *finder) validator(v *census.Validator) {
 	case chain.Unstaked, chain.Unstaking:
 		f.unstaked(v, name)
 	default:
-		if v.Member != nil && workload.Ready(v.Pod) && !f.c.Alive(v.Identity.Address) && !f.c.Joined(v.Identity.Address) {
-			f.add(Silent, name, "is ready and in consensus, but doesn't sign", "left alone: look at its node's log")
-		}
+		f.silent(v, name)
+	}
+}
+
+// silent reports a member that does not sign, whatever the state of its pod.
+func (f *finder) silent(v *census.Validator, name string) {
+	pod := f.order.Pod(v.Ordinal)
+	switch h := f.c.Health(*v); {
+	case h.State != census.Down, h.Reason == census.ReasonHalted:
+	case h.Reason == census.ReasonSilent:
+		f.add(Silent, name, "is ready and in consensus, but doesn't sign", "left alone: read its log (kubectl logs "+pod+")")
+	case workload.Ready(v.Pod):
+		f.add(Silent, name, "is in consensus, but doesn't sign: "+h.Message, "left alone: read its log (kubectl logs "+pod+")")
+	default:
+		f.add(Silent, name, "is in consensus, but doesn't sign: "+h.Message, "left alone: inspect the pod (kubectl describe pod "+pod+")")
 	}
 }
 
@@ -61,13 +85,16 @@ func (f *finder) pod(v *census.Validator, name string) bool {
 	if !f.c.Units.Each[v.Ordinal].Asked && f.c.Units.Set != nil {
 		return true // the target says so already
 	}
-	switch trouble := workload.Trouble(v.Pod); {
-	case v.Pod == nil && f.c.Units.Each[v.Ordinal].Lacks != "":
+	switch reason, problem := census.PodProblem(v.Pod, f.c.Taken); {
+	case reason == census.ReasonPodMissing && f.c.Units.Each[v.Ordinal].Lacks != "":
 		f.add(PodMissing, name, "has no pod: "+f.c.Units.Each[v.Ordinal].Lacks, "left alone: its workload belongs to somebody else")
-	case v.Pod == nil:
+	case reason == census.ReasonPodMissing:
 		f.add(PodMissing, name, "has no pod", "left to Kubernetes, which starts it again")
-	case trouble != "":
-		f.add(PodStuck, name, trouble, "left alone: mend it (kubectl describe pod "+name+")")
+	case reason == census.ReasonPodOverdue:
+		f.add(PodStuck, name, problem, "left alone: check its Kubernetes node, and never force the deletion while that node may still run the pod")
+		f.stops = append(f.stops, name+" doesn't stop")
+	case reason == census.ReasonPodCrashing, reason == census.ReasonPodStuck:
+		f.add(PodStuck, name, problem, "left alone: fix the pod (kubectl describe pod "+f.order.Pod(v.Ordinal)+")")
 		f.stops = append(f.stops, name+" doesn't start")
 	default:
 		return false

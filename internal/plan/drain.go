@@ -10,6 +10,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/workload"
 )
 
+// Available reports whether the chain can rely on a validator while another one restarts: it is a
+// member, it signs, and its pod is ready and not terminating. Commits alone show a lost pod only
+// two or three blocks later. On a halted chain no validator is available.
+func Available(c *census.Census, v census.Validator) bool {
+	return c.Health(v).State == census.Healthy
+}
+
 // RefuseDrain says why a node drain may take none of the validators whose pods are covered;
 // empty when it may take one. The words stay the same as long as the reason does, since each
 // change of them is written down. The pods are those of now, which may be newer than the census.

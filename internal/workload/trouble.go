@@ -61,6 +61,13 @@ func Diagnose(p *corev1.Pod) Diagnosis {
 	return Diagnosis{}
 }
 
+// CrashLooping reports whether a container of the pod exits again and again.
+func CrashLooping(p *corev1.Pod) bool {
+	return slices.ContainsFunc(slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses), func(c corev1.ContainerStatus) bool {
+		return c.State.Waiting != nil && c.State.Waiting.Reason == "CrashLoopBackOff"
+	})
+}
+
 // The reasons with which runtimes end a container whose command can't be started:
 // containerd's and Docker's.
 var unstartable = []string{"StartError", "ContainerCannotRun"}

@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"context"
+	"errors"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -9,25 +10,26 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/drift"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// recordDrift writes the Drifted condition when it changes, answers an edit of the spec, and
-// notes what manifests say; with it the facts, under the last run's token: it is no
-// operation.
+// recordDrift writes the status when the Drifted condition, Ready or a validator's state has
+// changed, when the spec was edited, or when a manifest specifies a new count. It writes with the
+// last run's token, because it is not an operation.
 func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r drift.Report, lock int64) error {
 	drifted := len(r.Differences) > 0
 	facts := network.Facts{Runs: int32(found.Running()), Token: lock}
 	news := network.SetDrifted(s.Network.DeepCopy(), drifted, r.Reason(), r.Summary())
-	if !news && s.Network.Status.ObservedGeneration == s.Network.Generation && !network.Unsettled(s.Network, facts) {
+	if !news && s.Network.Status.ObservedGeneration == s.Network.Generation && !network.Unsettled(s.Network, facts) && !network.Changes(s.Network, found) {
 		return nil
 	}
 	was := meta.IsStatusConditionTrue(s.Network.Status.Conditions, v1alpha1.ConditionOverridden)
 	token := max(s.Network.Status.Token, s.Network.Spec.Token)
 	n, err := s.Store.Settle(ctx, token, facts, func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := network.SetDrifted(n, drifted, r.Reason(), r.Summary())
-		changed = changed || n.Status.ObservedGeneration != n.Generation
+		changed = changed || n.Status.ObservedGeneration != n.Generation || network.Changes(n, found)
 		network.Record(n, found)
 		return changed
 	})
@@ -45,6 +47,31 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 		s.Event(ctx, network.Warning, "Drifted", r.Summary())
 	} else {
 		s.Event(ctx, network.Normal, "AsWanted", r.Summary())
+	}
+	return nil
+}
+
+// recordUnreachable makes Ready false when a census has failed because of the chain's nodes: none
+// responds, none is synced, or they disagree. Other causes, such as a missing Secret, show nothing
+// about the chain and are not recorded. It returns only the error of the write.
+func recordUnreachable(ctx context.Context, s *step.Session, cause error) error {
+	if ctx.Err() != nil || !errors.Is(cause, census.ErrNoWitness) {
+		return nil
+	}
+	line, changed := step.Line(cause), false
+	n, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
+		changed = network.RecordUnreachable(n, line)
+		return changed
+	})
+	switch {
+	case fault.Is(err, fault.LockLost):
+		return nil // a run has started, and records what it finds
+	case err != nil:
+		return err
+	}
+	s.Network = n
+	if changed {
+		s.Event(ctx, network.Warning, network.ReasonUnreachable, line)
 	}
 	return nil
 }

@@ -1,0 +1,193 @@
+package census
+
+import (
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+// State is the summary of a health verdict.
+type State string
+
+// The states.
+const (
+	// Healthy: a validator signs from a ready pod; a chain produces blocks that all members sign.
+	Healthy State = "Healthy"
+	// Degraded: a validator signs but its pod is not sound, or it has only just joined; a chain
+	// produces blocks without some of its members.
+	Degraded State = "Degraded"
+	// Down: a member of the consensus set does not sign; a chain is halted.
+	Down State = "Down"
+	// Inactive: a validator is not in the consensus set, or another network has its key.
+	Inactive State = "Inactive"
+)
+
+// Reason is the cause of a state, as a code that callers can compare.
+type Reason string
+
+// The reasons of a validator's state.
+const (
+	ReasonSigning          Reason = "Signing"
+	ReasonJoining          Reason = "Joining" // entered the set within the last commits
+	ReasonSilent           Reason = "Silent"  // does not sign, and neither pod nor node shows why
+	ReasonWrongKey         Reason = "WrongKey"
+	ReasonNotSynced        Reason = "NotSynced"
+	ReasonNodeUnreachable  Reason = "NodeUnreachable"
+	ReasonPodMissing       Reason = "PodMissing"
+	ReasonPodOverdue       Reason = "PodOverdue" // still exists after its deletion time
+	ReasonPodTerminating   Reason = "PodTerminating"
+	ReasonPodCrashing      Reason = "PodCrashing"
+	ReasonPodStuck         Reason = "PodStuck" // cannot be scheduled or started
+	ReasonPodNotReady      Reason = "PodNotReady"
+	ReasonJailed           Reason = "Jailed"
+	ReasonTombstoned       Reason = "Tombstoned"
+	ReasonOutsideActiveSet Reason = "OutsideActiveSet"
+	ReasonNotStaked        Reason = "NotStaked"
+	ReasonElsewhere        Reason = "Elsewhere"
+)
+
+// The reasons of a chain's state. ReasonHalted is also that of its members with sound pods.
+const (
+	ReasonProducing     Reason = "Producing"
+	ReasonIdle          Reason = "Idle"
+	ReasonMembersSilent Reason = "MembersSilent"
+	ReasonHalted        Reason = "ChainHalted"
+)
+
+// Verdict is the health of one validator or of the chain.
+type Verdict struct {
+	State  State  `json:"state"`
+	Reason Reason `json:"reason"`
+	// Message explains the reason. It contains no age or moving height, so that it can be stored
+	// in a condition without causing a write at every reconciliation.
+	Message string `json:"message,omitempty"`
+}
+
+// Signs reports whether a validator is a member of the consensus set and signs. On a halted
+// chain no validator does, whatever the last commits show.
+func (c *Census) Signs(v Validator) bool {
+	return v.Member != nil && !c.Halted() && c.Alive(v.Identity.Address)
+}
+
+// Health is the verdict on one validator.
+func (c *Census) Health(v Validator) Verdict {
+	if reason, message := standing(v); reason != "" {
+		return Verdict{Inactive, reason, message}
+	}
+	reason, message := PodProblem(v.Pod, c.Taken)
+	switch signs := c.Signs(v); {
+	case signs && reason == "":
+		return Verdict{Healthy, ReasonSigning, ""}
+	case signs:
+		return Verdict{Degraded, reason, message}
+	case reason != "":
+		return Verdict{Down, reason, message}
+	case c.Halted():
+		return Verdict{Down, ReasonHalted, "the chain is halted"}
+	case c.Joined(v.Identity.Address):
+		return Verdict{Degraded, ReasonJoining, "it has just joined the consensus set"}
+	}
+	reason, message = c.silence(v)
+	return Verdict{Down, reason, message}
+}
+
+// standing is why a validator takes no part in consensus; no reason for a member.
+func standing(v Validator) (Reason, string) {
+	switch s := v.Record.Status; {
+	case s == chain.Moved:
+		return ReasonElsewhere, "another network has its key"
+	case s == chain.Tombstoned:
+		return ReasonTombstoned, "its key double-signed and can never be used again"
+	case v.Member != nil: // the set follows the stake record two blocks later
+		return "", ""
+	case s == chain.Jailed:
+		return ReasonJailed, "it is jailed"
+	case s == chain.Waiting, s == chain.Bonded:
+		return ReasonOutsideActiveSet, "it is staked, but not in the active set"
+	}
+	return ReasonNotStaked, "it has no stake"
+}
+
+// silence is why a member with a ready pod does not sign, as far as its node shows.
+func (c *Census) silence(v Validator) (Reason, string) {
+	switch synced, why := c.Synced(&v); {
+	case v.NodeErr != nil:
+		return ReasonNodeUnreachable, "its pod is ready, but its RPC does not respond"
+	case v.Node == nil || synced:
+		return ReasonSilent, "its pod is ready"
+	case !v.Node.Runs(v.Identity.Address):
+		return ReasonWrongKey, "its node " + why
+	}
+	return ReasonNotSynced, "its pod is ready, but its node does not follow the chain"
+}
+
+// deletionSlack is how long a kubelet may take to remove a pod after its grace period.
+const deletionSlack = 30 * time.Second
+
+// PodProblem is what is wrong with a validator's pod at a time; no reason for a ready pod.
+func PodProblem(p *corev1.Pod, now time.Time) (Reason, string) {
+	if p == nil {
+		return ReasonPodMissing, "it has no pod"
+	}
+	where := ""
+	if p.Spec.NodeName != "" {
+		where = " on Kubernetes node " + p.Spec.NodeName
+	}
+	switch trouble := workload.Trouble(p); {
+	case p.DeletionTimestamp != nil && now.Sub(p.DeletionTimestamp.Time) > deletionSlack:
+		return ReasonPodOverdue, fmt.Sprintf("pod %s%s is past its deletion time %s", p.Name, where, p.DeletionTimestamp.UTC().Format(time.RFC3339))
+	case trouble != "" && workload.CrashLooping(p):
+		return ReasonPodCrashing, trouble
+	case trouble != "":
+		return ReasonPodStuck, trouble
+	case p.DeletionTimestamp != nil:
+		return ReasonPodTerminating, fmt.Sprintf("pod %s%s is terminating", p.Name, where)
+	case !workload.Ready(p):
+		return ReasonPodNotReady, fmt.Sprintf("pod %s%s is not ready", p.Name, where)
+	}
+	return "", ""
+}
+
+// ChainHealth is the verdict on the chain.
+func (c *Census) ChainHealth() Verdict {
+	switch {
+	case c.Halted():
+		return Verdict{Down, ReasonHalted, fmt.Sprintf("the chain is halted at height %d, whose block time is %s", c.Height, c.BlockTime.UTC().Format(time.RFC3339))}
+	case c.Power.Live < c.Power.Total:
+		return Verdict{Degraded, ReasonMembersSilent, c.Power.String()}
+	case c.Progress == AwaitingTx:
+		return Verdict{Healthy, ReasonIdle, "the chain produces its next block when it receives a transaction"}
+	}
+	return Verdict{Healthy, ReasonProducing, "the chain produces blocks"}
+}
+
+// Unproven reports whether a member is new in the set and has signed fewer than proof blocks in
+// a row, which is what a run waits for.
+func (c *Census) Unproven(address string, proof int) bool {
+	return c.Joined(address) && c.Streak(address) < proof
+}
+
+// Faults is how many of the strongest signing members may fail before the chain halts. Unproven
+// validators of this deployment do not count as signing.
+func (c *Census) Faults(proof int) int {
+	if c.Halted() {
+		return 0
+	}
+	own := map[string]bool{}
+	for _, v := range c.Validators {
+		own[v.Identity.Address] = true
+	}
+	power, live := c.Power, []int64{}
+	power.Live = 0
+	for _, m := range c.Set.Members {
+		if c.Alive(m.Address) && (!own[m.Address] || !c.Unproven(m.Address, proof)) {
+			power.Live += m.Power
+			live = append(live, m.Power)
+		}
+	}
+	return power.Faults(live)
+}
