@@ -124,7 +124,7 @@ func (d Definition[C]) In(ctx context.Context, run *Session) (Result, error) {
 	var c C
 	if d.given != nil {
 		c = *d.given
-	} else if err := Load(&c); err != nil {
+	} else if err := run.load(&c); err != nil {
 		return Result{}, err
 	}
 	*d.shared(&c) = run.Common

@@ -18,7 +18,6 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -52,6 +51,8 @@ type Session struct {
 	members func() (map[string]*kube.Clients, error) // of spec.clusters, by name
 	passed  *passed                                  // nil for a step on its own
 	part    Operation                                // that the step works for; empty for the run's own
+
+	substitutes *Substitutes // nil outside of the simulator
 }
 
 // openFromEnvironment connects to the cluster that this process is for.
@@ -94,7 +95,7 @@ func (s *Session) LogOf(step string) *slog.Logger { return s.log.With("step", st
 
 // next is the session of another step of this run. Facts aren't shared: it looks itself.
 func (s *Session) next(step string) (*Session, error) {
-	n, err := Connect(step, s.Common, s.Config, s.Clients.Namespace, s.log)
+	n, err := s.connect(step)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +156,7 @@ func (s *Session) Use(n *v1alpha1.ValidatorNetwork) error {
 	if s.Way != nil {
 		client = append(client, comet.Through(s.Way))
 	}
-	a, err := adapters.Of(n.Spec, es, client...)
+	a, err := s.adapter(n.Spec, es, client...)
 	if err != nil {
 		return err
 	}

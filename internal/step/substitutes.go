@@ -1,0 +1,56 @@
+package step
+
+import (
+	"log/slog"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
+	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+)
+
+// Substitutes replace the cluster, the chain and the environment variables of a session and of
+// all steps that follow it. The simulator uses them to run several runs in one process.
+type Substitutes struct {
+	Clients *kube.Clients
+	// Adapter returns the adapter that queries the endpoints.
+	Adapter func(v1alpha1.ValidatorNetworkSpec, []chain.Endpoint) (chain.Adapter, error)
+	// Load fills the configuration of a step, in place of the function Load.
+	Load func(config any) error
+}
+
+// Open returns a session that uses the substitutes. config is for clients of other kinds.
+func (u *Substitutes) Open(step string, c Common, config *rest.Config, log *slog.Logger) *Session {
+	s := &Session{Step: step, Common: c, Config: config, Now: time.Now, Taker: census.Taker{Clients: u.Clients}, substitutes: u}
+	s.LogTo(log)
+	return s
+}
+
+// connect opens the session of another step in the same cluster.
+func (s *Session) connect(step string) (*Session, error) {
+	if s.substitutes != nil {
+		return s.substitutes.Open(step, s.Common, s.Config, s.log), nil
+	}
+	return Connect(step, s.Common, s.Config, s.Clients.Namespace, s.log)
+}
+
+// adapter returns the adapter of a network's chain.
+func (s *Session) adapter(spec v1alpha1.ValidatorNetworkSpec, endpoints []chain.Endpoint, client ...comet.Option) (chain.Adapter, error) {
+	if s.substitutes != nil {
+		return s.substitutes.Adapter(spec, endpoints)
+	}
+	return adapters.Of(spec, endpoints, client...)
+}
+
+// load fills the configuration of a step that runs in this session's process.
+func (s *Session) load(config any) error {
+	if s.substitutes != nil {
+		return s.substitutes.Load(config)
+	}
+	return Load(config)
+}
