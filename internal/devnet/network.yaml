@@ -15,7 +15,7 @@ kind: ConfigMap
 metadata:
   name: chain-settings
   namespace: <name>
-  labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: settings, app.kubernetes.io/part-of: rollcall, rollcall.dev/network: <name>}
+  labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: settings, rollcall.dev/network: <name>}
 data:
   config.toml: <configTOML>
   app.toml: <appTOML>
@@ -45,7 +45,7 @@ kind: Service
 metadata:
   name: validator
   namespace: <name>
-  labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, app.kubernetes.io/part-of: rollcall, rollcall.dev/network: <name>}
+  labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -63,7 +63,7 @@ kind: Service
 metadata:
   name: validator-rpc
   namespace: <name>
-  labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: rpc, app.kubernetes.io/part-of: rollcall, rollcall.dev/network: <name>}
+  labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: rpc, rollcall.dev/network: <name>}
 spec:
   selector: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}
   ports:
@@ -76,7 +76,7 @@ kind: PodDisruptionBudget
 metadata:
   name: validator
   namespace: <name>
-  labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, app.kubernetes.io/part-of: rollcall, rollcall.dev/network: <name>}
+  labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}
 spec:
   maxUnavailable: 1
   # A pod that isn't ready may still be needed for a quorum.
@@ -91,7 +91,7 @@ kind: StatefulSet
 metadata:
   name: <workload>
   namespace: <name>
-  labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, app.kubernetes.io/part-of: rollcall, rollcall.dev/network: <name>}
+  labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}
 spec:
   serviceName: validator
   # None waits for another: a new chain's validators need each other for the first block.

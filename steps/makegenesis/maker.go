@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -155,7 +156,11 @@ func (m maker) secret(ctx context.Context, adapter *cosmos.Adapter, ordinal int)
 	if err != nil {
 		return nil, err
 	}
-	created, err := all.Create(ctx, Secret(name, m.s.Network.Name, v.Node, content), metav1.CreateOptions{})
+	secret := Secret(name, m.s.Network.Name, v.Node, content)
+	if workload.OrderOf(m.s.Network).Named() { // only one pod mounts it, so no kubelet keeps a stale copy
+		secret.Immutable = ptr.To(true)
+	}
+	created, err := all.Create(ctx, secret, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
 		created, err = all.Get(ctx, name, metav1.GetOptions{})
 	}

@@ -21,10 +21,10 @@ const configMap = "chain-genesis"
 // maxPlain is how large a genesis may be to be kept as text: a ConfigMap holds 1 MiB.
 const maxPlain = 900_000
 
-// Secret returns a new one of a network, with a validator's keys. It is immutable, so that
-// no apply puts other keys in their place.
+// Secret returns a Secret with a validator's keys. It is mutable, because a kubelet does not
+// refresh an immutable Secret while any pod on its Kubernetes node references the name.
 func Secret(name, network string, v genesis.Node, content map[string][]byte) *corev1.Secret {
-	s := &corev1.Secret{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"}, ObjectMeta: objectMeta(name, network, "validator-keys"), Type: corev1.SecretTypeOpaque, Immutable: ptr.To(true), Data: content}
+	s := &corev1.Secret{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"}, ObjectMeta: objectMeta(name, network, "validator-keys"), Type: corev1.SecretTypeOpaque, Data: content}
 	s.Annotations = map[string]string{
 		"rollcall.dev/operator-address": v.Operator, "rollcall.dev/consensus-address": v.ConsensusAddress, "rollcall.dev/node-id": v.NodeID,
 	}
@@ -62,6 +62,8 @@ func ConfigMap(network string, host func(genesis.Node) string, made *genesis.Sum
 	return c, nil
 }
 
+// objectMeta omits app.kubernetes.io/part-of, so that uninstalling Rollcall by that label keeps
+// the keys and the genesis.
 func objectMeta(name, network, component string) metav1.ObjectMeta {
-	return metav1.ObjectMeta{Name: name, Labels: map[string]string{"app.kubernetes.io/part-of": "rollcall", "app.kubernetes.io/component": component, "rollcall.dev/network": network}}
+	return metav1.ObjectMeta{Name: name, Labels: map[string]string{"app.kubernetes.io/component": component, "rollcall.dev/network": network}}
 }

@@ -3,7 +3,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: validator
-  labels: {app.kubernetes.io/name: demo-chain, app.kubernetes.io/component: validator, app.kubernetes.io/part-of: rollcall, rollcall.dev/network: demo}
+  labels: {app.kubernetes.io/name: demo-chain, app.kubernetes.io/component: validator, rollcall.dev/network: demo}
 spec:
   maxUnavailable: 1
   # A pod that isn't ready may still be needed for a quorum.

@@ -4,7 +4,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: validator
-  labels: {app.kubernetes.io/name: demo-chain, app.kubernetes.io/component: validator, app.kubernetes.io/part-of: rollcall, rollcall.dev/network: demo}
+  labels: {app.kubernetes.io/name: demo-chain, app.kubernetes.io/component: validator, rollcall.dev/network: demo}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -21,7 +21,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: validator-rpc
-  labels: {app.kubernetes.io/name: demo-chain, app.kubernetes.io/component: rpc, app.kubernetes.io/part-of: rollcall, rollcall.dev/network: demo}
+  labels: {app.kubernetes.io/name: demo-chain, app.kubernetes.io/component: rpc, rollcall.dev/network: demo}
 spec:
   selector: {app.kubernetes.io/name: demo-chain, app.kubernetes.io/component: validator, rollcall.dev/network: demo}
   ports:

@@ -6,7 +6,6 @@ metadata:
   labels:
     app.kubernetes.io/name: demo-chain
     app.kubernetes.io/component: settings
-    app.kubernetes.io/part-of: rollcall
     rollcall.dev/network: demo
 data:
   # A block a second, between nodes that are near each other. The default of

@@ -5,7 +5,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: validator
-  labels: {app.kubernetes.io/name: demo-chain, app.kubernetes.io/component: validator, app.kubernetes.io/part-of: rollcall, rollcall.dev/network: demo}
+  labels: {app.kubernetes.io/name: demo-chain, app.kubernetes.io/component: validator, rollcall.dev/network: demo}
 spec:
   serviceName: validator
   # None waits for another: a new chain's validators need each other for the first block.
