@@ -3,7 +3,6 @@ package runs
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -130,7 +129,8 @@ func (j Jobs) Follow(ctx context.Context, name string) (o Outcome, err error) {
 	case err != nil && ctx.Err() != nil && last != nil:
 		return o, fault.New(fault.TimedOut, "follow job %s: %w; last trouble: %w", name, context.Cause(ctx), last)
 	case err == nil && !o.Succeeded:
-		o.Message = cmp.Or(j.lastWords(ctx, name), o.Message)
+		code, message := j.lastFailure(ctx, name)
+		o.Code, o.Message = code, cmp.Or(message, o.Message)
 	}
 	return o, err
 }
@@ -173,20 +173,17 @@ func (j Jobs) Delete(ctx context.Context, name string) {
 	_ = j.Kube.BatchV1().Jobs(j.Namespace).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: &background}) // its time to live ends it, too
 }
 
-// lastWords are those of a Job's last pod, with its exit code as Argo tells it; empty when
-// there is none.
-func (j Jobs) lastWords(ctx context.Context, name string) string {
+// lastFailure returns why a Job's last pod failed; the message is empty when that is unknown.
+func (j Jobs) lastFailure(ctx context.Context, name string) (fault.Code, string) {
 	l, err := j.Kube.CoreV1().Pods(j.Namespace).List(ctx, metav1.ListOptions{LabelSelector: JobPods(name)})
 	if err != nil || len(l.Items) == 0 {
-		return ""
+		return fault.OK, ""
 	}
 	last := slices.MaxFunc(l.Items, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
 	for _, s := range last.Status.ContainerStatuses {
 		if t := s.State.Terminated; t != nil && t.ExitCode != 0 {
-			var said struct{ Message string }
-			_ = json.Unmarshal([]byte(t.Message), &said) // a process that was killed says nothing
-			return strings.TrimSpace(fmt.Sprintf("(exit code %d) %s", t.ExitCode, cmp.Or(said.Message, t.Message, t.Reason)))
+			return containerFailure(t.Reason, int(t.ExitCode), t.Message)
 		}
 	}
-	return ""
+	return fault.OK, ""
 }

@@ -68,7 +68,7 @@ func TestJobs(t *testing.T) {
 		exit(t, name, corev1.PodFailed, 5, `{"exitCode":5,"message":"too little power","step":"run"}`)
 		o, err := jobs.Follow(t.Context(), name)
 		require.NoError(t, err)
-		require.Equal(t, runs.Outcome{Message: "(exit code 5) too little power", UID: string(job.UID)}, o)
+		require.Equal(t, runs.Outcome{Code: fault.Refused, Message: "too little power", UID: string(job.UID)}, o)
 	})
 
 	t.Run("a success is told before the pod is taken apart", func(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/argoproj/argo-workflows/v3/pkg/apis/workflow"
@@ -160,23 +159,6 @@ func (r Request) workflow(name string) *wfv1.Workflow {
 	return w
 }
 
-// Outcome is how a run ended, as Argo says. See Recorded.
-type Outcome struct {
-	Succeeded bool
-	Message   string // of the workflow, in one line
-	UID       string // of the workflow, which is the run's
-	// Untried: a machine couldn't run the new image, so nothing was changed.
-	Untried bool
-}
-
-// TryImage is the template, and the container, by which an upgrade's workflow has a machine
-// fetch the new image. It runs no step of Rollcall's.
-const TryImage = "try-image"
-
-// Busy reports whether the run ended because another one holds the lock, or held
-// it since the run was decided upon.
-func (o Outcome) Busy() bool { return strings.Contains(o.Message, "(exit code 3)") }
-
 // followPause is how long a closed or refused watch waits for the next.
 const followPause = time.Second
 
@@ -214,11 +196,7 @@ func (c *Client) Follow(ctx context.Context, name string, progress func(*wfv1.Wo
 		}
 		return Outcome{}, err
 	}
-	o := Outcome{Succeeded: end.Status.Successful(), Message: oneLine(end), UID: string(end.UID)}
-	for _, n := range end.Status.Nodes {
-		o.Untried = o.Untried || failedPod(n) && n.TemplateName == TryImage
-	}
-	return o, nil
+	return outcomeOf(end), nil
 }
 
 // watchSeconds bounds one watch, so that one that went silent is noticed.
@@ -239,31 +217,4 @@ func (c *Client) next(ctx context.Context, w *wfv1.Workflow) (*wfv1.Workflow, er
 		}
 	}
 	return nil, errors.New("the watch was closed")
-}
-
-// oneLine is a workflow's message; Argo's own is often only that a child failed.
-func oneLine(w *wfv1.Workflow) string {
-	m := strings.Join(strings.Fields(w.Status.Message), " ")
-	for _, n := range w.Status.Nodes {
-		if !failedPod(n) || n.Message == "" || strings.Contains(m, n.Message) {
-			continue
-		}
-		text := strings.Join(strings.Fields(n.Message), " ")
-		if n.TemplateName == TryImage && n.Inputs != nil {
-			text = fmt.Sprintf("image %s doesn't run on machine %s: %s", value(n.Inputs, "image"), value(n.Inputs, "machine"), text)
-		}
-		m = strings.TrimSpace(m + ": " + text)
-	}
-	return m
-}
-
-func failedPod(n wfv1.NodeStatus) bool {
-	return n.Type == wfv1.NodeTypePod && n.Phase == wfv1.NodeFailed
-}
-
-func value(in *wfv1.Inputs, name string) string {
-	if p := in.GetParameterByName(name); p != nil && p.Value != nil {
-		return p.Value.String()
-	}
-	return ""
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,7 +64,7 @@ func follow(ctx context.Context, d *step.Session, label string, over <-chan stru
 					continue
 				}
 				if c.Name == runs.TryImage {
-					tell(out, c.Name, c.Image+" runs on machine "+p.Spec.NodeName)
+					reportTrial(out, c.Image, p.Spec)
 				} else {
 					retell(r, c.Name, out)
 				}
@@ -77,6 +78,22 @@ func follow(ctx context.Context, d *step.Session, label string, over <-chan stru
 		case <-ctx.Done():
 		case <-over:
 		case <-time.After(time.Second):
+		}
+	}
+}
+
+// reportTrial prints where an image was tried, with a warning if that was the fallback node.
+func reportTrial(out io.Writer, image string, pod corev1.PodSpec) {
+	tell(out, runs.TryImage, image+" runs on machine "+pod.NodeName)
+	if pod.Affinity == nil || pod.Affinity.NodeAffinity == nil {
+		return
+	}
+	for _, term := range pod.Affinity.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution {
+		for _, name := range term.Preference.MatchFields {
+			if !slices.Contains(name.Values, pod.NodeName) {
+				tell(out, runs.TryImage, paint(out, yellow, fmt.Sprintf(
+					"node %s did not accept the trial pod: its validators will pull %s only at the upgrade height", strings.Join(name.Values, ", "), image)))
+			}
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/runs"
@@ -31,18 +32,22 @@ func TestALogIsToldInPlainWords(t *testing.T) {
 
 func TestTheCommandEndsWithTheStepsCode(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct {
-		end  runs.Outcome
-		want fault.Code
-	}{
-		"a step's code in the workflow's message": {runs.Outcome{Message: "plan: Error (exit code 5): below the minimum"}, fault.Refused},
-		"another run holds the lock":              {runs.Outcome{Message: "Error (exit code 3)"}, fault.LockBusy},
-		"a machine can't run the image":           {runs.Outcome{Untried: true, Message: "Pod was active on the node longer than the deadline"}, fault.Config},
-		"nobody knows the code":                   {runs.Outcome{Message: "Stopped with strategy 'Terminate'"}, fault.Unexpected},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			require.Equal(t, c.want, codeOf(c.end))
-		})
+	require.Equal(t, fault.Refused, codeOf(runs.Outcome{Code: fault.Refused}))
+	require.Equal(t, fault.Unexpected, codeOf(runs.Outcome{Message: "Stopped with strategy 'Terminate'"}), "no step reported a code")
+}
+
+func TestATrialOnTheFallbackNodeIsAWarning(t *testing.T) {
+	t.Parallel()
+	pod := corev1.PodSpec{Affinity: &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{
+		PreferredDuringSchedulingIgnoredDuringExecution: []corev1.PreferredSchedulingTerm{{
+			Preference: corev1.NodeSelectorTerm{MatchFields: []corev1.NodeSelectorRequirement{{Key: "metadata.name", Values: []string{"a"}}}},
+		}},
+	}}}
+	for node, warns := range map[string]bool{"a": false, "b": true} {
+		var out bytes.Buffer
+		pod.NodeName = node
+		reportTrial(&out, "chain:v2", pod)
+		require.Contains(t, out.String(), "chain:v2 runs on machine "+node)
+		require.Equal(t, warns, strings.Contains(out.String(), "node a did not accept the trial pod"), out.String())
 	}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -109,25 +110,17 @@ func (a *aim) conclude(cmd *cobra.Command, run, look string, end runs.Outcome, e
 		end = end.Recorded(n)
 	}
 	if !end.Succeeded {
+		if end.Code == fault.OK { // no step has reported a cause or a next command
+			return fault.New(codeOf(end), "%s failed: %s", run, cmp.Or(end.Message, "the cause is unknown")).Hint("for details: %s", look)
+		}
 		return fault.New(codeOf(end), "%s failed: %s", run, end.Message)
 	}
 	fmt.Fprintln(cmd.OutOrStdout(), paint(cmd.OutOrStdout(), green, "done"))
 	return nil
 }
 
-// codeOf finds the exit code of the step that failed in a workflow's message.
-func codeOf(end runs.Outcome) fault.Code {
-	if end.Untried {
-		return fault.Config
-	}
-	code := fault.Unexpected
-	for _, e := range fault.Codes {
-		if strings.Contains(end.Message, fmt.Sprintf("(exit code %d)", e.Code)) {
-			code = e.Code
-		}
-	}
-	return code
-}
+// codeOf is the plugin's exit code for a run that failed: that of the step that failed last.
+func codeOf(end runs.Outcome) fault.Code { return cmp.Or(end.Code, fault.Unexpected) }
 
 // How long a workflow may be without a controller until that is told, and until it is
 // withdrawn.
