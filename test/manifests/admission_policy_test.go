@@ -6,9 +6,11 @@ package manifests
 import (
 	"context"
 	"os"
+	"regexp"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -58,6 +60,45 @@ func TestOnlyRollcallLowersTheNumberOfValidators(t *testing.T) {
 	require.ErrorContains(t, patch(t, admin, ns, "validator", `{"metadata":{"annotations":{"rollcall.dev/break-glass":""}},"spec":{"replicas":4}}`),
 		"from 6 to 4", "breaking the glass needs a reason")
 	require.NoError(t, patch(t, admin, ns, "validator", `{"metadata":{"annotations":{"rollcall.dev/break-glass":"the data centre burns"}},"spec":{"replicas":4}}`))
+	require.ErrorContains(t, patch(t, admin, ns, "validator", `{"spec":{"replicas":3}}`), "from 4 to 3", "a reason permits one change")
+	require.NoError(t, patch(t, admin, ns, "validator", emergencyPatch(t, scale(t, admin, ns, "validator", 3))))
+	requireReplicas(t, admin, ns, "validator", 3)
+
+	genesis := as(t, s.Config(), "system:serviceaccount:"+ns+":genesis")
+	s.CreateStatefulSet(t, "devnet", 1, map[string]string{"rollcall.dev/network": "devnet"})
+	require.NoError(t, patch(t, genesis, ns, "devnet", `{"spec":{"replicas":0}}`), "the genesis Job stops the pod that waits for it")
+	runValidators(t, s, "validator")
+	require.ErrorContains(t, patch(t, genesis, ns, "validator", `{"spec":{"replicas":0}}`), "from 3 to 0", "but no validator that runs")
+}
+
+// runValidators marks the pods of a StatefulSet ready, in place of a kubelet.
+func runValidators(t *testing.T, s kubetest.Site, name string) {
+	t.Helper()
+	pods := s.Admin().CoreV1().Pods(s.NS)
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		_, err := pods.Patch(t.Context(), name+"-0", types.MergePatchType,
+			[]byte(`{"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}}`), metav1.PatchOptions{}, "status")
+		require.NoError(c, err)
+		set, err := s.Admin().AppsV1().StatefulSets(s.NS).Get(t.Context(), name, metav1.GetOptions{})
+		require.NoError(c, err)
+		require.Positive(c, set.Status.ReadyReplicas)
+	}, time.Minute, 200*time.Millisecond)
+}
+
+// emergencyPatch returns the patch of the kubectl command in a refusal.
+func emergencyPatch(t *testing.T, refusal error) string {
+	t.Helper()
+	require.Error(t, refusal)
+	command := regexp.MustCompile(`kubectl -n \S+ patch statefulset \S+ --type=merge -p '(.*)'`).FindStringSubmatch(refusal.Error())
+	require.NotNil(t, command, refusal.Error())
+	return command[1]
+}
+
+func requireReplicas(t *testing.T, c kubernetes.Interface, ns, name string, want int32) {
+	t.Helper()
+	s, err := c.AppsV1().StatefulSets(ns).GetScale(t.Context(), name, metav1.GetOptions{})
+	require.NoError(t, err)
+	require.Equal(t, want, s.Spec.Replicas)
 }
 
 // applyPolicy creates the policy of a component, and its binding.

@@ -46,8 +46,12 @@ func TestAWorkloadIsDeletedOnlyAfterItsValidatorHasLeft(t *testing.T) {
 	require.ErrorContains(t, patch(t, admin, ns, "alice-pocketd", `{"spec":{"replicas":0}}`), "remove alice")
 	require.NoError(t, remove("database"), "others are nobody's business")
 	require.NoError(t, remove("bob-pocketd"), "it has left")
-	require.NoError(t, patch(t, admin, ns, "carol-pocketd", `{"metadata":{"annotations":{"rollcall.dev/break-glass":"the data centre burns"}}}`))
+	require.NoError(t, patch(t, admin, ns, "alice-pocketd", emergencyPatch(t, scale(t, admin, ns, "alice-pocketd", 0))))
+	requireReplicas(t, admin, ns, "alice-pocketd", 0)
+	require.NoError(t, patch(t, admin, ns, "carol-pocketd", emergencyPatch(t, remove("carol-pocketd"))))
 	require.NoError(t, remove("carol-pocketd"))
+	s.CreateStatefulSet(t, "carol-pocketd", 5, map[string]string{"app": "carol-pocketd"})
+	require.Error(t, remove("carol-pocketd"), "the guard protects this workload until its namespace is deleted")
 	require.NoError(t, admin.CoreV1().Namespaces().Delete(t.Context(), ns, metav1.DeleteOptions{}))
 	require.Eventually(t, func() bool {
 		l, err := admin.AppsV1().StatefulSets(ns).List(t.Context(), metav1.ListOptions{})

@@ -1,7 +1,7 @@
 # A validator has to leave consensus before its pod goes. Whoever lowers the
 # replicas of a StatefulSet with the label rollcall.dev/network is told what to
-# run instead. In an emergency, annotate the StatefulSet (not its scale) with
-# rollcall.dev/break-glass: "the reason" in the same change.
+# run instead. In an emergency, write a new reason into the StatefulSet's annotation
+# rollcall.dev/break-glass in the same change. kubectl scale cannot do that.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -36,18 +36,28 @@ spec:
       expression: >-
         ['rollcall', 'rollcall-reconcile', 'rollcall-watch'].exists(a,
         request.userInfo.username == 'system:serviceaccount:' + request.namespace + ':' + a)
+    # The genesis Job stops the pod that waits for the genesis before it starts the validators.
+    - name: genesis
+      expression: >-
+        !variables.scale && request.userInfo.username == 'system:serviceaccount:' + request.namespace + ':genesis'
+        && !(has(oldObject.status) && has(oldObject.status.readyReplicas) && oldObject.status.readyReplicas > 0)
+    # A reason that was left from an earlier emergency permits nothing.
     - name: breakGlass
       expression: >-
         has(object.metadata.annotations) && 'rollcall.dev/break-glass' in object.metadata.annotations
         && object.metadata.annotations['rollcall.dev/break-glass'] != ''
+        && !(has(oldObject.metadata.annotations) && 'rollcall.dev/break-glass' in oldObject.metadata.annotations
+        && oldObject.metadata.annotations['rollcall.dev/break-glass'] == object.metadata.annotations['rollcall.dev/break-glass'])
   validations:
-    - expression: "!variables.validators || variables.after >= variables.before || variables.rollcall || variables.breakGlass"
+    - expression: "!variables.validators || variables.after >= variables.before || variables.rollcall || variables.genesis || variables.breakGlass"
       reason: Forbidden
       messageExpression: >-
         'lowering the validators of ' + request.name + ' from ' + string(variables.before) + ' to ' + string(variables.after)
         + ' would stop validators that are still in consensus; run instead: argo submit -n ' + request.namespace
         + ' --from workflowtemplate/scale-down -p validators=' + string(variables.after)
-        + ' (in an emergency: annotate the StatefulSet with rollcall.dev/break-glass)'
+        + ' (in an emergency: kubectl -n ' + request.namespace + ' patch statefulset ' + request.name
+        + ' --type=merge -p \'{"metadata":{"annotations":{"rollcall.dev/break-glass":"NEW REASON"}},"spec":{"replicas":'
+        + string(variables.after) + '}}\')'
     - expression: "!variables.validators || variables.start == variables.startBefore || variables.start == 0 || variables.breakGlass"
       reason: Forbidden
       messageExpression: >-

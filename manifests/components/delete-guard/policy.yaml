@@ -1,6 +1,7 @@
 # A validator has to leave consensus before its workload goes. Which StatefulSets run
 # validators is in the ValidatorNetwork of their namespace, so that they need no label. In an
-# emergency, annotate the StatefulSet with rollcall.dev/break-glass: "the reason" first.
+# emergency, annotate the StatefulSet with rollcall.dev/break-glass: "the reason", first or in
+# the same change. kubectl scale is refused even then, since a Scale has no annotations.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -32,6 +33,8 @@ spec:
       expression: >-
         !(has(oldObject.metadata.annotations) && 'rollcall.dev/break-glass' in oldObject.metadata.annotations
         && oldObject.metadata.annotations['rollcall.dev/break-glass'] != '')
+        && !(request.operation == 'UPDATE' && has(object.metadata.annotations) && 'rollcall.dev/break-glass' in object.metadata.annotations
+        && object.metadata.annotations['rollcall.dev/break-glass'] != '')
   variables:
     # Everything goes with its namespace, which would hang otherwise.
     - name: ending
@@ -50,7 +53,9 @@ spec:
         ? 'validator ' + variables.running[0].name + ', which is in consensus; run first: kubectl rollcall -n ' + request.namespace
         + ' remove ' + variables.running[0].name
         : string(variables.running.size()) + ' validators that are in consensus')
-        + ' (in an emergency: annotate the StatefulSet with rollcall.dev/break-glass)'
+        + ' (in an emergency: kubectl -n ' + request.namespace + ' patch statefulset ' + request.name
+        + ' --type=merge -p \'{"metadata":{"annotations":{"rollcall.dev/break-glass":"NEW REASON"}}'
+        + (request.operation == 'DELETE' ? '}\', then delete it again)' : ',"spec":{"replicas":0}}\')')
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
