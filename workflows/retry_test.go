@@ -81,3 +81,17 @@ func strategies(t *testing.T) map[string]*wfv1.RetryStrategy {
 	require.NotEmpty(t, found)
 	return found
 }
+
+// Argo counts all attempts of a pod against one limit, and multiplies the pause by the factor
+// after each attempt.
+func TestTheWaitingUpgradeSurvivesADailyEvictionUntilItsDeadline(t *testing.T) {
+	t.Parallel()
+	b, err := os.ReadFile(filepath.Join("templates", "upgrade.yaml"))
+	require.NoError(t, err)
+	var w wfv1.WorkflowTemplate
+	require.NoError(t, yaml.Unmarshal(b, &w))
+	const secondsPerDay = 24 * 60 * 60
+	retry := w.GetTemplateByName("run").RetryStrategy
+	require.GreaterOrEqual(t, int64(retry.Limit.IntValue()), *w.Spec.ActiveDeadlineSeconds/secondsPerDay)
+	require.Nil(t, retry.Backoff.Factor, "a growing pause would outlast the upgrade's height")
+}

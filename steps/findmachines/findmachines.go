@@ -4,6 +4,9 @@
 // It guarantees that an upgrade which plan would refuse is refused here, before any pod is
 // started; and that no machine is named once the chain has stopped, since whoever can go on
 // mustn't wait for one that can't. It changes nothing.
+//
+// It does not guarantee that each node fetches the image. A trial tolerates a cordon, but when
+// its node is full, newly tainted or gone, the trial runs on a fallback node.
 package findmachines
 
 import (
@@ -48,7 +51,7 @@ func find(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 		if err != nil {
 			return step.Result{}, err
 		}
-		if all, err = trialsOf(ctx, s.Workload, pods, c.Image); err != nil {
+		if all, err = trialsOf(ctx, s.Workload, pods, c.Image, s.Common.Host); err != nil {
 			return step.Result{}, err
 		}
 		msg = "the image has to run on " + plan.Count(len(all.Machines), "machine")
@@ -98,6 +101,8 @@ type trials struct {
 type machine struct {
 	Name  string `json:"machine"`
 	Image string `json:"image"`
+	// Fallback is the node that runs the trial when the scheduler cannot use this node.
+	Fallback string `json:"fallback"`
 }
 
 // admission is what lets a pod run where validators do, with an image from their registry.
@@ -107,14 +112,15 @@ type admission struct {
 }
 
 // trialsOf returns each machine once for each image. image is the new one; when empty, the
-// validators' templates have theirs already.
-func trialsOf(ctx context.Context, w workload.Workloads, pods map[int]corev1.PodSpec, image string) (all trials, err error) {
+// validators' templates have theirs already. host is the node that runs this step.
+func trialsOf(ctx context.Context, w workload.Workloads, pods map[int]corev1.PodSpec, image, host string) (all trials, err error) {
+	all = trials{Machines: []machine{}, Pod: admission{Tolerations: slices.Clone(alwaysTolerated)}}
 	for _, o := range slices.Sorted(maps.Keys(pods)) {
 		p := pods[o]
 		if p.NodeName == "" { // it waits for a machine
 			continue
 		}
-		m := machine{p.NodeName, image}
+		m := machine{Name: p.NodeName, Image: image, Fallback: fallback(p.NodeName, host, pods)}
 		if image == "" {
 			if m.Image, err = w.Image(ctx, o); err != nil {
 				return trials{}, err
@@ -129,6 +135,28 @@ func trialsOf(ctx context.Context, w workload.Workloads, pods map[int]corev1.Pod
 		}
 	}
 	return all, nil
+}
+
+// alwaysTolerated lets a trial run on a cordoned node, and keeps a PreferNoSchedule taint from
+// outweighing the trial's preference for its node. Other NoSchedule taints are not tolerated:
+// they include those of an unreachable node, where the trial would never start.
+var alwaysTolerated = []corev1.Toleration{
+	{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
+	{Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectPreferNoSchedule},
+}
+
+// fallback returns a second node for a trial, or the node itself if no other is known. The first
+// choice is host, which has just accepted a pod of the same size.
+func fallback(node, host string, pods map[int]corev1.PodSpec) string {
+	if host != "" && host != node {
+		return host
+	}
+	for _, o := range slices.Sorted(maps.Keys(pods)) {
+		if other := pods[o].NodeName; other != "" && other != node {
+			return other
+		}
+	}
+	return node
 }
 
 // with returns the list with one more, unless it has that already.

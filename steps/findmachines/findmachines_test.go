@@ -2,6 +2,7 @@ package findmachines
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -36,15 +37,24 @@ func TestEachMachineTriesEachImageOnce(t *testing.T) {
 		image string
 		want  []machine
 	}{
-		"a new image":                   {"chain:v3", []machine{{"a", "chain:v3"}, {"b", "chain:v3"}}},
-		"those that the templates have": {"", []machine{{"a", "chain:v2"}, {"b", "chain:v2"}, {"a", "chain:v2-debug"}}},
+		"a new image":                   {"chain:v3", []machine{{"a", "chain:v3", "c"}, {"b", "chain:v3", "c"}}},
+		"those that the templates have": {"", []machine{{"a", "chain:v2", "c"}, {"b", "chain:v2", "c"}, {"a", "chain:v2-debug", "c"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got, err := trialsOf(t.Context(), w, pods, c.image)
+			got, err := trialsOf(t.Context(), w, pods, c.image, "c")
 			require.NoError(t, err)
 			require.Equal(t, c.want, got.Machines)
-			require.Equal(t, admission{[]corev1.Toleration{reserved, unreachable}, []corev1.LocalObjectReference{registry}}, got.Pod)
+			require.Equal(t, admission{append(slices.Clone(alwaysTolerated), reserved, unreachable), []corev1.LocalObjectReference{registry}}, got.Pod)
 		})
 	}
+}
+
+func TestATrialHasASecondNode(t *testing.T) {
+	t.Parallel()
+	two := map[int]corev1.PodSpec{0: {NodeName: "a"}, 1: {}, 2: {NodeName: "b"}}
+	require.Equal(t, "c", fallback("a", "c", two), "the node of this step")
+	require.Equal(t, "b", fallback("a", "a", two), "the node of another validator")
+	require.Equal(t, "b", fallback("a", "", two), "the node of this step is unknown")
+	require.Equal(t, "a", fallback("a", "a", map[int]corev1.PodSpec{0: {NodeName: "a"}}), "no other node is known")
 }

@@ -1,6 +1,7 @@
 // Command templates writes the WorkflowTemplates in workflows/templates from the steps of
 // each operation, so that a run by Argo does what a run in one process does, in the same
-// order; the templates of plain Jobs; and the demo's nodes, from what every devnet has.
+// order; the templates of plain Jobs and the Helm hook; and the demo's nodes, from what every
+// devnet has.
 package main
 
 import (
@@ -14,7 +15,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain/profile"
 	"github.com/rollcall-dev/rollcall/internal/devnet"
-	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 //go:embed *.yaml
@@ -32,7 +32,10 @@ func render() (map[string]string, error) {
 		files[path] = b.String()
 		return err
 	}
-	err := add("manifests/base/jobs.yaml", "jobs.yaml", []step.Operation{step.ScaleUp, step.ScaleDown, step.Remove, step.Replace, step.Roll, step.Upgrade})
+	err := errors.Join(
+		add("manifests/base/jobs.yaml", "jobs.yaml", cronJobs),
+		add("manifests/helm/remove-first.yaml", "helm-hook.yaml", helmHook),
+	)
 	for _, o := range operations {
 		err = errors.Join(err, add("workflows/templates/"+o.Name+".yaml", "workflow.yaml", o))
 	}

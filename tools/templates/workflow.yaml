@@ -81,12 +81,17 @@ metadata:
 [[end]]      # A pod that Kubernetes ended, evicted or lost with its node, or an outside part that
       # failed for a moment: all the steps run again, under the same lock. What a step itself
       # has decided (exit codes 1 to 7), too little memory, and a deadline are final.
-      retryStrategy: &retry
+[[if .TriesImage]]      retryStrategy:
+        # This pod waits for the height, and Argo counts all attempts, however far apart they
+        # are. The limit allows an eviction on every day until the workflow's deadline.
+        limit: "400"
+        backoff: {duration: 2s}
+[[else]]      retryStrategy: &retry
         limit: "2"
         # Argo waits before it asks the expression, so every refusal waits for the first pause.
         backoff: {duration: 2s, factor: 7}
-        retryPolicy: Always
-        expression: "lastRetry.status == 'Error' || !(lastRetry.message matches '^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)')"
+[[end]]        retryPolicy: Always
+        expression: [[if .TriesImage]]&retryable [[end]]"lastRetry.status == 'Error' || !(lastRetry.message matches '^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)')"
       volumes: &volumes
 [[if .Shares]]        # Results of the steps and whose turn it is, in memory. Keys never go there.
         - name: out
@@ -153,6 +158,7 @@ metadata:
             arguments:
               parameters:
                 - {name: machine, value: "{{item.machine}}"}
+                - {name: fallback, value: "{{item.fallback}}"}
                 - {name: image, value: "{{item.image}}"}
                 - {name: pod, value: "{{steps.find-machines.outputs.parameters.pod}}"}
             withParam: "{{steps.find-machines.outputs.parameters.machines}}"
@@ -167,7 +173,11 @@ metadata:
             valueFrom: {path: /out/machines}
           - name: pod
             valueFrom: {path: /out/pod}
-      retryStrategy: *retry
+      retryStrategy: &retry
+        limit: "2"
+        backoff: {duration: 2s, factor: 7}
+        retryPolicy: Always
+        expression: *retryable
       volumes: *volumes
       containerSet:
         volumeMounts: *mounts
@@ -186,14 +196,21 @@ metadata:
           Has one machine fetch the image, and start a container of it. That container runs Argo's own program, and
           its pod may do nothing but report that.
       inputs:
-        parameters: [{name: machine}, {name: image}, {name: pod}]
+        parameters: [{name: machine}, {name: fallback}, {name: image}, {name: pod}]
       serviceAccountName: rollcall-try
-      # By the machine's name, since its label for the host may be another one.
+      # Nodes are selected by name, since the hostname label may differ from the name. Argo
+      # cannot skip a pod that is never scheduled, so a trial whose node is full, tainted or
+      # gone runs on the fallback node and does not block the upgrade.
       affinity:
         nodeAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             nodeSelectorTerms:
               - matchFields: [{key: metadata.name, operator: In, values: ["{{inputs.parameters.machine}}"]}]
+              - matchFields: [{key: metadata.name, operator: In, values: ["{{inputs.parameters.fallback}}"]}]
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              preference:
+                matchFields: [{key: metadata.name, operator: In, values: ["{{inputs.parameters.machine}}"]}]
       podSpecPatch: "{{inputs.parameters.pod}}"
       activeDeadlineSeconds: 900
       retryStrategy: *retry
