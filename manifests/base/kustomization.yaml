@@ -8,6 +8,7 @@ resources:
   - verify.yaml
   - ../../workflows/templates
 labels:
+  # The name selects Rollcall's own objects for an uninstall. A chain's objects share part-of.
   - pairs:
       app.kubernetes.io/name: rollcall
       app.kubernetes.io/part-of: rollcall

@@ -107,7 +107,7 @@ func TestInstallationOnAnEmptyCluster(t *testing.T) {
 	c.says("my-chain", `image pulls +ok`)
 
 	// The manual's way to remove it.
-	c.ok("", "-n", "rollcall", "delete", "cronjob,deployment,rolebinding,role,serviceaccount,configmap", "-l", "app.kubernetes.io/part-of=rollcall")
+	c.ok("", "-n", "rollcall", "delete", "cronjob,deployment,rolebinding,role,serviceaccount,configmap", "-l", "app.kubernetes.io/name=rollcall")
 	c.says("rollcall", `rights +WRONG +ServiceAccount rollcall/rollcall doesn't exist`, `to mend: install Rollcall in this namespace`)
 
 	c.ok("", "create", "namespace", "prefixed")

@@ -5,6 +5,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   name: backup-state
+  labels: {app.kubernetes.io/name: rollcall}
   annotations:
     workflows.argoproj.io/title: "Write the network's state down"
     workflows.argoproj.io/description: |

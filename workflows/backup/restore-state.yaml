@@ -5,6 +5,7 @@ apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata:
   name: restore-state
+  labels: {app.kubernetes.io/name: rollcall}
   annotations:
     workflows.argoproj.io/title: "Bring the network's state back"
     workflows.argoproj.io/description: |

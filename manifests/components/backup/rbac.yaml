@@ -3,6 +3,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: rollcall-backup
+  labels: {app.kubernetes.io/name: rollcall}
 rules:
   - apiGroups: [""]
     resources: [configmaps]
@@ -12,6 +13,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: rollcall-backup
+  labels: {app.kubernetes.io/name: rollcall}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -26,12 +28,14 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: rollcall-restore
+  labels: {app.kubernetes.io/name: rollcall}
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: rollcall-restore
+  labels: {app.kubernetes.io/name: rollcall}
 rules:
   - apiGroups: [""]
     resources: [configmaps]
@@ -47,6 +51,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: rollcall-restore
+  labels: {app.kubernetes.io/name: rollcall}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -60,6 +65,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: rollcall-restore-base
+  labels: {app.kubernetes.io/name: rollcall}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role

@@ -2,6 +2,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: reconcile
+  labels: {app.kubernetes.io/name: rollcall}
   annotations:
     rollcall.dev/description: Finds what has drifted and has it repaired, by the network's drift policy.
 spec:

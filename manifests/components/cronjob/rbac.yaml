@@ -3,12 +3,14 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: rollcall-reconcile
+  labels: {app.kubernetes.io/name: rollcall}
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: rollcall-reconcile
+  labels: {app.kubernetes.io/name: rollcall}
 rules:
   - apiGroups: [argoproj.io]
     resources: [workflowtemplates]
@@ -21,6 +23,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: rollcall-reconcile
+  labels: {app.kubernetes.io/name: rollcall}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -34,6 +37,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: rollcall-reconcile-base
+  labels: {app.kubernetes.io/name: rollcall}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role

@@ -2,6 +2,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: rollcall-own-workloads
+  labels: {app.kubernetes.io/name: rollcall}
 rules:
   - apiGroups: [apps]
     resources: [statefulsets]
@@ -11,6 +12,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: rollcall-own-workloads
+  labels: {app.kubernetes.io/name: rollcall}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role

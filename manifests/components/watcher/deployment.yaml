@@ -2,6 +2,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: rollcall-watch
+  labels: {app.kubernetes.io/name: rollcall}
 spec:
   replicas: 1 # more are safe: one of them leads
   selector:

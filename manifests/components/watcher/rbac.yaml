@@ -3,12 +3,14 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: rollcall-watch
+  labels: {app.kubernetes.io/name: rollcall}
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: rollcall-watch
+  labels: {app.kubernetes.io/name: rollcall}
 rules:
   - apiGroups: [argoproj.io]
     resources: [workflowtemplates]
@@ -29,6 +31,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: rollcall-watch
+  labels: {app.kubernetes.io/name: rollcall}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -42,6 +45,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: rollcall-watch-base
+  labels: {app.kubernetes.io/name: rollcall}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
