@@ -32,3 +32,41 @@ func TestTheHigherSigningStateCounts(t *testing.T) {
 		require.ErrorContains(t, err, `write it like {"height":"48231","round":0,"step":3}`)
 	}
 }
+
+func TestASigningStateIsStoredOnlyAsCometBFTCanLoadIt(t *testing.T) {
+	t.Parallel()
+	const signed = `{"height":"48231","round":1,"step":2,"signature":"AAEC","signbytes":"0A0B"}`
+	for name, scene := range map[string]struct{ volume, secret, want string }{
+		"the documented TMKMS form is converted":     {"", `{"height":"48231","round":"0","step":3}`, `{"height":"48231","round":0,"step":3}`},
+		"a TMKMS prevote is a CometBFT prevote":      {"", `{"height":"48231","round":"2","step":1,"block_id":null}`, `{"height":"48231","round":2,"step":2}`},
+		"a signature is kept":                        {"", signed, signed},
+		"a later round of the same height counts":    {`{"height":"48231","round":0,"step":3}`, signed, signed},
+		"a TMKMS state on the volume is repaired":    {`{"height":"48231","round":"0","step":3}`, "", `{"height":"48231","round":0,"step":3}`},
+		"a corrected entry replaces an invalid copy": {`{"height":"48231","round":0,"step":"3"}`, signed, signed},
+		"a step that is a string is refused":         {"", `{"height":"48231","round":0,"step":"3"}`, ""},
+		"an unknown step is refused":                 {"", `{"height":"48231","round":0,"step":4}`, ""},
+		"a negative round is refused":                {"", `{"height":"48231","round":-1,"step":3}`, ""},
+		"signbytes without a signature are refused":  {"", `{"height":"48231","round":0,"step":3,"signbytes":"0A"}`, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := site(t)
+			mustRun(t, c)
+			if scene.volume != "" {
+				write(t, stateFile(c.Home), scene.volume)
+			}
+			if scene.secret != "" {
+				write(t, filepath.Join(c.Secrets, stateEntry), scene.secret)
+			}
+			before := read(t, stateFile(c.Home))
+			_, err := run(t, c)
+			if scene.want == "" {
+				require.Equal(t, fault.Config, fault.CodeOf(err))
+				require.Equal(t, before, read(t, stateFile(c.Home)))
+				return
+			}
+			require.NoError(t, err)
+			require.JSONEq(t, scene.want, string(read(t, stateFile(c.Home))))
+		})
+	}
+}

@@ -1,6 +1,9 @@
 package node
 
 import (
+	"bytes"
+	"crypto/ed25519"
+	"encoding/base64"
 	"encoding/json"
 	"io"
 	"log/slog"
@@ -8,14 +11,16 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/protowire"
 
-	chains "github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
 // Two validators of the recorded block 8: one has signed it, the other hasn't.
@@ -36,9 +41,9 @@ func recorded(t *testing.T, host string, change func(method, height, text string
 			Params struct{ Height string }
 		}
 		_ = json.NewDecoder(r.Body).Decode(&request)
-		raw, err := os.ReadFile("../chain/comet/testdata/" + request.Method + ".json")
+		raw, _ := os.ReadFile("../chain/comet/testdata/" + request.Method + ".json") // empty if it was not recorded
 		text := change(request.Method, request.Params.Height, string(raw))
-		if err != nil || text == "" {
+		if text == "" {
 			http.Error(w, "not recorded", http.StatusNotFound)
 			return
 		}
@@ -119,7 +124,7 @@ func TestAKeyThatTheChainHasPutInThePlaceOfAnother(t *testing.T) {
 		"the chain doesn't know the key":   {strings.Repeat("B", 40), retired, "127.77.9.6", false},
 		"nobody can say whether it is new": {silent, retired, "127.77.9.9", false},
 	} {
-		s := subject{address: scene.key, hosts: []string{scene.host}}
+		s := subject{address: scene.key, chainID: "recorded-1", hosts: []string{scene.host}}
 		require.Equal(t, scene.want, s.replaces(t.Context(), scene.old), name)
 	}
 }
@@ -153,8 +158,71 @@ func TestReady(t *testing.T) {
 		"127.77.9.9": {http.StatusServiceUnavailable, "127.77.9.9"}, // nobody is there
 	} {
 		w := httptest.NewRecorder()
-		ready(chains.Endpoint("http://"+host+":26657")).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/readyz", http.NoBody))
+		ready(&monitor{rpc: rpcOf(host)}).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/readyz", http.NoBody))
 		require.Equal(t, want.code, w.Code, host)
 		require.Contains(t, w.Body.String(), want.says)
 	}
+}
+
+func TestAVoteAboveTheSigningStateProvesAnotherSigner(t *testing.T) {
+	t.Parallel()
+	const synced, halted, latest, twin, nobody = "127.77.9.10", "127.77.9.11", "127.77.9.12", "127.77.9.13", "127.77.9.9"
+	recorded(t, synced, atNine())
+	recorded(t, halted, func(method, height, text string) string {
+		if method == "consensus_state" {
+			return `{"jsonrpc":"2.0","id":1,"result":{"round_state":{"height/round/step":"10/0/4","height_vote_set":[{"round":0,"prevotes":["nil-Vote",` +
+				`"Vote{1:` + signer[:12] + ` 10/00/SIGNED_MSG_TYPE_PREVOTE(Prevote) 8B01023386C3 6A1B2C3D4E5F 000000000000 @ 2026-01-01T00:00:00Z}"]}]}}}`
+		}
+		return atNine()(method, height, text)
+	})
+	recorded(t, latest, atNine(`"latest_block_height":"5"`, `"latest_block_height":"8"`))
+	recorded(t, twin, atNine("EFFE59D7C7F52B4061F3C11428D37B1D5B0ECB92", silent))
+	for name, scene := range map[string]struct {
+		s    subject
+		code fault.Code
+		want string
+	}{
+		"an ordinary restart finds only its own votes": {subject{address: signer, lastSigned: 8, hosts: []string{synced}}, fault.OK, ""},
+		"an older copy is refused":                     {subject{address: signer, lastSigned: 7, hosts: []string{nobody, synced}}, fault.Refused, "signed block 8 (the chain is at 9), but this volume last signed at height 7"},
+		"a vote for the latest block counts":           {subject{address: signer, lastSigned: 7, hosts: []string{latest}}, fault.Refused, "signed block 8 (the chain is at 8)"},
+		"a vote for the undecided height counts":       {subject{address: signer, lastSigned: 9, hosts: []string{halted}}, fault.Refused, "signed block 10"},
+		"its own vote for that height does not":        {subject{address: signer, lastSigned: 10, hosts: []string{halted}}, fault.OK, ""},
+		"a peer that runs with the key is refused":     {subject{address: silent, lastSigned: 9, hosts: []string{twin}}, fault.Refused, "is loaded by the node at " + twin},
+		"it starts when no peer answers":               {subject{address: signer, lastSigned: 7, hosts: []string{nobody}}, fault.OK, ""},
+		"a returning key needs a peer":                 {subject{address: silent, lastSigned: 7, returning: true, inGenesis: true, hosts: []string{nobody}}, fault.Transient, "no peer can say"},
+		"a returning key starts once it is silent":     {subject{address: silent, lastSigned: 7, returning: true, hosts: []string{latest}}, fault.OK, ""},
+		"silence outside the set proves nothing":       {subject{address: strings.Repeat("B", 40), lastSigned: 7, returning: true, hosts: []string{latest}}, fault.Refused, "was handed over after height 7"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scene.s.chainID = "recorded-1"
+			err := scene.s.check(t.Context(), 100*time.Millisecond, slog.New(slog.DiscardHandler))
+			require.Equal(t, scene.code, fault.CodeOf(err), "%v", err)
+			if scene.want != "" {
+				require.ErrorContains(t, err, scene.want)
+			}
+		})
+	}
+}
+
+func TestARotatedKeyIsAcceptedWhileItsValidatorIsJailed(t *testing.T) {
+	t.Parallel()
+	field := func(number protowire.Number, content []byte) []byte {
+		return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), content)
+	}
+	// A fake x/staking with one record, whose key is in no validator set.
+	public := bytes.Repeat([]byte{7}, ed25519.PublicKeySize)
+	key := slices.Concat(field(1, []byte("/cosmos.crypto.ed25519.PubKey")), field(2, field(1, public)))
+	unbonded := protowire.AppendVarint(protowire.AppendTag(nil, 4, protowire.VarintType), 1)
+	records := field(1, slices.Concat(field(1, []byte("cosmosvaloper1jailed")), field(2, key), unbonded))
+	recorded(t, "127.77.9.14", func(method, height, text string) string {
+		if method == "abci_query" {
+			return `{"jsonrpc":"2.0","id":1,"result":{"response":{"code":0,"height":"8","value":"` + base64.StdEncoding.EncodeToString(records) + `"}}}`
+		}
+		return atNine(`"latest_block_height":"5"`, `"latest_block_height":"8"`)(method, height, text)
+	})
+	staked, other := keys.Address(public), strings.Repeat("A", 40)
+	s := subject{address: staked, chainID: "recorded-1", hosts: []string{"127.77.9.14"}}
+	require.True(t, s.replaces(t.Context(), other))
+	s.address = other
+	require.False(t, s.replaces(t.Context(), staked), "the old key does not return")
 }

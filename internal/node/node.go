@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/json"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	chains "github.com/rollcall-dev/rollcall/internal/chain"
@@ -50,12 +52,12 @@ type Config struct {
 	// Wait bounds the waits for the first peer's name and for a peer that tells who signs.
 	// Settle is how long names are waited for that don't resolve yet once another one does.
 	Wait, Settle time.Duration
-	// Unguarded starts a node that has never signed without asking who signs with its key.
+	// Unguarded starts the node without asking peers whether its key signs elsewhere.
 	Unguarded bool
 }
 
 // Run prepares the volume and runs the program until it ends. It returns its exit code, or an
-// error if it wasn't started.
+// error if it wasn't started or has failed with changed settings (BadSettings).
 func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) {
 	program, err := findProgram(c.Program)
 	if err != nil {
@@ -65,28 +67,39 @@ func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) 
 	if err != nil {
 		return 0, err
 	}
+	floor, err := readFloor(c.Secrets)
+	if err != nil {
+		return 0, err
+	}
 	chain, err := c.findChain(ctx, own.nodeID, log)
 	if err != nil {
 		return 0, err
 	}
-	volume := identity{ConsensusAddress: own.address, GenesisSHA256: chain.digest}
-	signed, other, err := checkVolume(c.Home, c.Name, volume)
+	volume, err := checkVolume(c.Home, c.Name, chain.digest)
 	if err != nil {
 		return 0, err
 	}
-	s := subject{name: c.Name, address: own.address, chainID: chain.id, inGenesis: chain.inGenesis, hosts: hostsOf(chain.peers)}
+	peers := slices.Concat(chain.peers, joined(ctx, chain.later))
+	s := subject{name: c.Name, address: own.address, chainID: chain.id, inGenesis: chain.inGenesis, hosts: hostsOf(peers)}
 	if chain.witnesses != nil {
 		s.hosts = chain.witnesses
 	}
-	if other != "" && !s.replaces(ctx, other) {
-		return 0, fault.New(fault.Refused, "the volume of %s belongs to consensus key %s, but Secret %s-keys has key %s", c.Name, other, c.Name, own.address).
-			Hint("restore the Secret, or delete the volume's claim if the old key is retired")
+	if !own.remote() {
+		if err := c.admit(ctx, &s, volume, floor); err != nil {
+			return 0, err
+		}
 	}
 	if err := c.makeDefaults(ctx, program, chain); err != nil {
 		return 0, err
 	}
-	peers := slices.Concat(chain.peers, joined(ctx, chain.later))
-	if err := c.configure(peers, own.remote()); err != nil {
+	settings, err := c.chooseSettings(log)
+	if err != nil {
+		return 0, err
+	}
+	if err := c.configure(settings.files(), peers, own.remote()); err != nil {
+		if fault.Is(err, fault.Config) {
+			err = cmp.Or(settings.fail(err.Error()), err)
+		}
 		return 0, err
 	}
 	if err := writeFile(filepath.Join(c.Home, "config", "genesis.json"), chain.genesis); err != nil {
@@ -98,29 +111,43 @@ func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) 
 	if err := c.awaitPeers(ctx, chain, log); err != nil {
 		return 0, err
 	}
-	// A remote signer keeps its key from signing twice, and this node has none.
-	if !signed && !own.remote() && !c.Unguarded {
-		if chain.witnesses == nil {
-			s.hosts = hostsOf(peers)
-		}
-		if err := s.check(ctx, c.Wait, log); err != nil {
-			return 0, err
-		}
-	}
-	if err := claimVolume(c.Home, volume); err != nil {
+	if err := c.takeVolume(ctx, s, identity{ConsensusAddress: own.address, GenesisSHA256: chain.digest}, floor, log); err != nil {
 		return 0, err
 	}
-	if err := raiseState(c.Home, c.Secrets); err != nil {
-		return 0, err
-	}
-	log.Info("node prepared", "validator", c.Name, "chain", chain.id, "address", own.address, "remoteSigner", own.remote(), "inGenesis", chain.inGenesis, "hasSigned", signed, "peers", len(peers))
+	log.Info("node prepared", "validator", c.Name, "chain", chain.id, "address", own.address, "remoteSigner", own.remote(), "inGenesis", chain.inGenesis,
+		"hasSigned", volume.lastSigned > 0 && (own.remote() || s.lastSigned > 0), "peers", len(peers), "previousSettings", settings.fallback)
 	if ctx.Err() != nil { // told to end meanwhile
 		return 0, fmt.Errorf("start %s: %w", c.Program, context.Cause(ctx))
 	}
-	running, ended := context.WithCancel(context.WithoutCancel(ctx))
-	defer ended()
-	go serveReady(running, c.Ready, chains.Endpoint(fmt.Sprintf("http://%s:%d", c.Listen, RPCPort)), log)
-	return supervise(ctx, program, append(c.Start, "--home", c.Home))
+	return c.runDaemon(ctx, program, &monitor{
+		rpc: chains.Endpoint(fmt.Sprintf("http://%s:%d", c.Listen, RPCPort)), peers: s, remote: own.remote(), trial: settings, log: log,
+		progress: progress{started: time.Now(), usualStartup: settings.working.Startup},
+	})
+}
+
+// runDaemon runs the daemon under the monitor, and reports why it has failed.
+func (c Config) runDaemon(ctx context.Context, program string, m *monitor) (int, error) {
+	running, stop := context.WithCancel(context.WithoutCancel(ctx)) // the daemon gets the signal itself
+	defer stop()
+	var background sync.WaitGroup
+	background.Go(func() { serveReady(running, c.Ready, m) })
+	background.Go(func() { m.run(running, stop) })
+	e, err := supervise(running, program, append(c.Start, "--home", c.Home), &m.output)
+	stop()
+	background.Wait()
+	if err != nil {
+		return 0, err
+	}
+	if cause := m.verdict(e); cause != "" && ctx.Err() == nil {
+		if err := m.trial.fail(cause); err != nil {
+			return 0, err
+		}
+	}
+	if e.code != 0 {
+		// A stack trace or a usage text may have pushed the cause out of the termination message.
+		fmt.Fprintln(os.Stderr, "rollcall-node:", e)
+	}
+	return e.code, nil
 }
 
 func (c Config) keysDir() string { return filepath.Join(c.Memory, "keys") }

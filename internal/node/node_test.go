@@ -43,6 +43,9 @@ func testd(args []string) int {
 				return 1
 			}
 		}
+		if text, err := os.ReadFile(filepath.Join(home, "last-words")); err == nil {
+			fmt.Fprintln(os.Stderr, string(text))
+		}
 		return 42
 	}
 	for name, text := range map[string]string{
@@ -150,7 +153,7 @@ func TestAVolumeOfAnotherKeyOrNetwork(t *testing.T) {
 		change func(t *testing.T, c Config)
 		want   string
 	}{
-		"another key":           {giveKeys, "but Secret validator-0-keys has key "},
+		"another key":           {func(t *testing.T, c Config) { sign(t, c); giveKeys(t, c) }, "but Secret validator-0-keys has key "},
 		"another network":       {func(t *testing.T, c Config) { write(t, c.Genesis+"/genesis.json", `{"chain_id":"test-2"}`) }, "belongs to another network"},
 		"signing state is lost": {func(t *testing.T, c Config) { require.NoError(t, os.Remove(stateFile(c.Home))) }, "the signing state of validator-0 is lost"},
 		"signing state is cut":  {func(t *testing.T, c Config) { write(t, stateFile(c.Home), `{"hei`) }, "without it the key must not sign"},
@@ -310,6 +313,7 @@ func TestAVolumeOfASignersNodeGetsAKeyOfItsOwn(t *testing.T) {
 		_, err = run(t, c)
 		require.NoError(t, err)
 	}
+	write(t, stateFile(c.Home), `{"height":"7","round":0,"step":3}`)
 	giveKeys(t, c)
 	_, err = run(t, c)
 	require.ErrorContains(t, err, "the volume of validator-0 belongs to consensus key")

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"debug/elf"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,7 +12,9 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain/profile"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -100,41 +101,66 @@ func lastLines(text string) string {
 // such as SIGQUIT, after which a Go program shows what it does.
 var signals = []os.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2}
 
-// supervise runs the daemon as the child of this process, and returns its exit code, as a
-// shell has it.
-func supervise(ctx context.Context, program string, args []string) (int, error) {
-	ctx, stop := context.WithCancel(context.WithoutCancel(ctx)) // only a signal ends the daemon
+// stopPatience is how long a daemon that rollcall-node stops may take to exit before it is killed.
+const stopPatience = 10 * time.Second
+
+// exit is how the daemon has ended.
+type exit struct {
+	program string
+	code    int // as a shell reports it
+	// signaled is true when a signal from outside the daemon has ended it.
+	signaled bool
+	cause    string
+}
+
+func (e exit) String() string {
+	return strings.TrimSuffix(fmt.Sprintf("%s exited with code %d: %s", e.program, e.code, e.cause), ": ")
+}
+
+// supervise runs the daemon as the child of this process, passes signals and output on, and stops
+// the daemon when ctx ends.
+func supervise(ctx context.Context, program string, args []string, out *output) (exit, error) {
+	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	received := make(chan os.Signal, len(signals))
 	signal.Notify(received, signals...)
 	defer signal.Stop(received)
+	e := exit{program: filepath.Base(program)}
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	stdout, stderr := &stream{to: os.Stdout, out: out}, &stream{to: os.Stderr, out: out}
+	cmd.Stdout, cmd.Stderr = stdout, stderr
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, stopPatience
 	// Outside of a container the daemon would outlive this process if that is killed, and sign
 	// beside the next one. The kernel watches the thread that has started it.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
-		return 0, fault.New(fault.Config, "start %s: %w", filepath.Base(program), err)
+		return e, fault.New(fault.Config, "start %s: %w", e.program, err)
 	}
+	var forwarded atomic.Bool
 	go func() {
 		for {
 			select {
 			case <-ctx.Done():
 				return
 			case s := <-received:
+				forwarded.Store(true)
 				_ = cmd.Process.Signal(s) // one that has ended needs none
 			}
 		}
 	}()
-	err := cmd.Wait()
-	var failed *exec.ExitError
-	if err != nil && !errors.As(err, &failed) {
-		return 0, fmt.Errorf("wait for %s: %w", filepath.Base(program), err)
+	if err := cmd.Wait(); cmd.ProcessState == nil {
+		return e, fmt.Errorf("wait for %s: %w", e.program, err)
 	}
+	stdout.flush()
+	stderr.flush()
+	e.code, e.signaled, e.cause = cmd.ProcessState.ExitCode(), forwarded.Load(), out.symptoms().explain()
 	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		return 128 + int(status.Signal()), nil
+		e.code, e.signaled = 128+int(status.Signal()), e.signaled || status.Signal() == syscall.SIGKILL
+		if out.symptoms().kind == causeNone {
+			e.cause = "signal: " + status.Signal().String()
+		}
 	}
-	return cmd.ProcessState.ExitCode(), nil
+	return e, nil
 }

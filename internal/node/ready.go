@@ -3,36 +3,34 @@ package node
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"time"
 
-	chains "github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 )
 
 // readyTimeout is below the two seconds that the probe allows.
 const readyTimeout = 1500 * time.Millisecond
 
-// serveReady answers /readyz with 200 while the node has blocks and isn't catching up. It
-// says nothing about the chain: on a halted one all nodes stay ready, so that nothing cuts
-// off validators that are needed to resume.
-func serveReady(ctx context.Context, address string, rpc chains.Endpoint, log *slog.Logger) {
+// serveReady answers /readyz with 200 while the node has blocks, is not catching up, is not
+// behind its peers, and its consensus has not failed. On a chain that lacks a quorum all nodes
+// stay ready, so that nothing cuts off validators that are needed to resume.
+func serveReady(ctx context.Context, address string, m *monitor) {
 	mux := http.NewServeMux()
-	mux.Handle("GET /readyz", ready(rpc))
+	mux.Handle("GET /readyz", ready(m))
 	s := &http.Server{Addr: address, Handler: mux, ReadHeaderTimeout: time.Second}
 	stop := context.AfterFunc(ctx, func() { _ = s.Close() })
 	defer stop()
 	if err := s.ListenAndServe(); err != nil && ctx.Err() == nil {
-		log.Error("nobody can ask whether the node is ready", "error", err)
+		m.log.Error("nobody can ask whether the node is ready", "error", err)
 	}
 }
 
-func ready(rpc chains.Endpoint) http.Handler {
+func ready(m *monitor) http.Handler {
 	client := comet.New(comet.WithTimeout(readyTimeout))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		n, err := client.Status(r.Context(), rpc)
-		why := ""
+		n, err := client.Status(r.Context(), m.rpc)
+		why := m.unready()
 		switch {
 		case err != nil:
 			why = err.Error()

@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,7 +25,7 @@ func preferred() map[string]any {
 // configure writes the node's settings: the program's defaults, over them what people have
 // set, and over that what the pod decides. They are made anew at each start, so that a new
 // version of the program finds its new settings.
-func (c Config) configure(peers []string, remoteSigner bool) error {
+func (c Config) configure(user settingsFiles, peers []string, remoteSigner bool) error {
 	files, err := filepath.Glob(filepath.Join(c.defaultsDir(), "config", "*.toml"))
 	if err != nil {
 		return fmt.Errorf("find default files: %w", err)
@@ -40,7 +39,7 @@ func (c Config) configure(peers []string, remoteSigner bool) error {
 		if err != nil {
 			return err
 		}
-		own, err := settingsOf(c.Settings, name)
+		own, err := user.parse(name)
 		if err != nil {
 			return err
 		}
@@ -92,21 +91,21 @@ func (c Config) decided(peers []string, remoteSigner bool) map[string]any {
 
 // CheckSettings refuses settings that can't be read.
 func CheckSettings(dir string) error {
+	files, err := readSettingsFiles(dir)
+	if err != nil {
+		return err
+	}
 	for _, name := range []string{"config.toml", "app.toml", "client.toml"} {
-		if _, err := settingsOf(dir, name); err != nil {
+		if _, err := files.parse(name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// settingsOf reads what people have set in a file; nothing if there is none.
-func settingsOf(dir, name string) (map[string]any, error) {
-	all, err := readSettings(filepath.Join(dir, name), "ConfigMap chain-settings, entry "+name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return all, err
+// parse returns the settings of one entry; none if the entry is absent.
+func (f settingsFiles) parse(name string) (map[string]any, error) {
+	return parseSettings([]byte(f[name]), "ConfigMap chain-settings, entry "+name)
 }
 
 func readSettings(path, title string) (map[string]any, error) {
@@ -114,6 +113,10 @@ func readSettings(path, title string) (map[string]any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", title, err)
 	}
+	return parseSettings(raw, title)
+}
+
+func parseSettings(raw []byte, title string) (map[string]any, error) {
 	all := map[string]any{}
 	var wrong *toml.DecodeError
 	if err := toml.Unmarshal(raw, &all); errors.As(err, &wrong) {

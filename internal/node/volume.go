@@ -20,11 +20,6 @@ type identity struct {
 
 func identityFile(home string) string { return filepath.Join(home, "data", "identity.json") }
 
-// signingState is what CometBFT keeps of a key's last signature.
-type signingState struct {
-	Height int64 `json:"height,string"`
-}
-
 func stateFile(home string) string { return filepath.Join(home, "data", "priv_validator_state.json") }
 
 // readIdentity returns what the volume belongs to, and false if it is new.
@@ -42,52 +37,57 @@ func readIdentity(home string) (id identity, claimed bool, err error) {
 	return id, true, nil
 }
 
-// lastSigned is the height of the last signature in the volume's signing state, 0 without any.
-// One that can't be read is an error, since guessing could lead to a double signature.
-func lastSigned(home string) (int64, error) {
+// lastSigned is the height in the volume's signing state, 0 without any, and whether the state
+// holds a signature. A state that can't be read is an error, since guessing could lead to a
+// double signature.
+func lastSigned(home string) (height int64, hasSignature bool, err error) {
 	raw, err := os.ReadFile(stateFile(home))
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, nil
+		return 0, false, nil
 	}
-	var state signingState
+	var state struct {
+		Height    int64  `json:"height,string"`
+		Signature string `json:"signature"`
+	}
 	if err == nil {
 		err = json.Unmarshal(raw, &state)
 	}
 	if err != nil {
-		return 0, fault.New(fault.Refused, "read signing state %s: %w", stateFile(home), err).
+		return 0, false, fault.New(fault.Refused, "read signing state %s: %w", stateFile(home), err).
 			Hint("without it the key must not sign: restore the volume, or give the validator a new key")
 	}
-	return state.Height, nil
+	return state.Height, state.Signature != "", nil
 }
 
-// checkVolume refuses a volume that belongs to another chain or is damaged. It tells whether
-// the key has signed with this volume's signing state, and which other key the volume belongs
-// to, if any.
-func checkVolume(home, name string, want identity) (signed bool, other string, err error) {
-	last, err := lastSigned(home)
-	if err != nil {
-		return false, "", err
+// volume is what a volume records about its consensus key.
+type volume struct {
+	owner        string // the key's address; empty if the volume never had a private key
+	lastSigned   int64
+	hasSignature bool
+}
+
+// checkVolume refuses a volume that belongs to another chain or is damaged.
+func checkVolume(home, name, genesisSHA256 string) (v volume, err error) {
+	if v.lastSigned, v.hasSignature, err = lastSigned(home); err != nil {
+		return v, err
 	}
-	signed = last > 0
 	have, claimed, err := readIdentity(home)
 	switch {
 	case err != nil:
-		return false, "", err
-	case !claimed && signed:
-		return false, "", fault.New(fault.Refused, "the volume of %s has signed with an unknown key before", name).Hint("use an empty volume")
+		return v, err
+	case !claimed && v.lastSigned > 0:
+		return v, fault.New(fault.Refused, "the volume of %s has signed with an unknown key before", name).Hint("use an empty volume")
 	case !claimed:
-		return false, "", nil
-	case have.GenesisSHA256 != want.GenesisSHA256:
-		return false, "", fault.New(fault.Refused, "the volume of %s belongs to another network (genesis %.12s, not %.12s)", name, have.GenesisSHA256, want.GenesisSHA256).
+		return v, nil
+	case have.GenesisSHA256 != genesisSHA256:
+		return v, fault.New(fault.Refused, "the volume of %s belongs to another network (genesis %.12s, not %.12s)", name, have.GenesisSHA256, genesisSHA256).
 			Hint("delete its claim to join the new network")
 	}
 	if _, err := os.Stat(stateFile(home)); err != nil {
-		return false, "", fault.New(fault.Refused, "the signing state of %s is lost: %w", name, err).Hint("restore the volume, or give the validator a new key")
+		return v, fault.New(fault.Refused, "the signing state of %s is lost: %w", name, err).Hint("restore the volume, or give the validator a new key")
 	}
-	if have.ConsensusAddress != want.ConsensusAddress && have.ConsensusAddress != "" && want.ConsensusAddress != "" {
-		return false, have.ConsensusAddress, nil
-	}
-	return signed, "", nil
+	v.owner = have.ConsensusAddress
+	return v, nil
 }
 
 // claimVolume records the volume's owner and makes its signing state. The state goes first: a

@@ -1,0 +1,168 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"regexp"
+	"strconv"
+	"sync"
+	"time"
+
+	chains "github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+)
+
+const (
+	monitorEvery = 500 * time.Millisecond
+	// peerEvery limits the requests to peers, which may be public RPC nodes.
+	peerEvery = 2 * time.Second
+)
+
+// monitor follows a running node. It supplies the readiness probe, and decides the trial of the
+// node's settings.
+type monitor struct {
+	rpc    chains.Endpoint
+	peers  subject
+	remote bool // a remote signer has the key
+	trial  trial
+	output output
+	log    *slog.Logger
+
+	mu       sync.Mutex
+	progress progress
+	head     int64
+	proven   bool
+	stall    string
+}
+
+// run polls until ctx ends. It calls stop if the node stalls while its settings are on trial.
+func (m *monitor) run(ctx context.Context, stop func()) {
+	client := comet.New(comet.WithTimeout(askTimeout))
+	var peers sync.WaitGroup
+	defer peers.Wait()
+	peers.Go(func() { m.followPeers(ctx, client) })
+	var symptomsAt int64 // the node's height when it had logged a symptom
+	for range ticks(ctx, monitorEvery) {
+		seen := m.output.symptoms()
+		s := sample{at: time.Now()}
+		if n, err := client.Status(ctx, m.rpc); err == nil {
+			s.own = &n
+			switch {
+			case seen.kind == causeNone && !seen.migrating:
+			case symptomsAt == 0:
+				symptomsAt = n.Height
+			case n.Height > symptomsAt+1:
+				m.output.reset()
+				symptomsAt = 0
+			}
+		}
+		if m.record(s, seen) {
+			stop()
+		}
+	}
+}
+
+// record adds a sample, and reports whether the node must be stopped.
+func (m *monitor) record(s sample, seen symptoms) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s.head = m.head
+	if m.remote && s.own != nil && m.progress.startup == 0 {
+		if err := noteSigner(m.trial.c.Home, s.own.Address); err != nil {
+			m.log.Warn("the remote signer is not recorded on the volume", "error", err)
+		}
+	}
+	m.progress.add(s)
+	if m.proven || m.stall != "" {
+		return false
+	}
+	if m.proven = m.progress.proven(); m.proven {
+		if err := m.trial.succeed(m.progress.startup); err != nil {
+			m.log.Warn("the working settings are not saved", "error", err)
+		}
+		return false
+	}
+	if m.trial.changed && !seen.migrating && !m.unrelated(seen) {
+		m.stall = m.progress.stalled()
+	}
+	return m.stall != ""
+}
+
+// followPeers keeps head current. It asks one peer at a time, in turn, and all of them after a
+// peer has failed to answer.
+func (m *monitor) followPeers(ctx context.Context, client *comet.Client) {
+	if len(m.peers.hosts) == 0 {
+		return
+	}
+	heights, turn := map[string]int64{}, 0
+	for range ticks(ctx, peerEvery) {
+		p, err := statusOf(ctx, client, m.peers.hosts[turn%len(m.peers.hosts)], m.peers.chainID)
+		answered := []peer{p}
+		if turn++; err != nil {
+			clear(heights)
+			answered, _ = m.peers.survey(ctx, client) // without peers the node is judged alone
+		}
+		for _, p := range answered {
+			heights[p.name] = p.Height
+		}
+		var head int64
+		for _, height := range heights {
+			head = max(head, height)
+		}
+		m.mu.Lock()
+		m.head = head
+		m.mu.Unlock()
+	}
+}
+
+var haltHeight = regexp.MustCompile(`halt per configuration height (\d+)`)
+
+// unrelated reports whether a failure has a known cause other than the settings. The caller
+// holds mu.
+func (m *monitor) unrelated(seen symptoms) bool {
+	if seen.kind == causeHalt { // a halt is intended unless the chain has continued
+		var height int64
+		if match := haltHeight.FindStringSubmatch(seen.cause); match != nil {
+			height, _ = strconv.ParseInt(match[1], 10, 64)
+		}
+		return m.head <= max(height, m.progress.height)+syncedLag || height == 0 && m.progress.height == 0
+	}
+	return seen.kind == causeUpgrade || seen.kind == causeWrongBinary || seen.kind == causeSigner && m.remote
+}
+
+// verdict returns the failure that counts against the settings after the daemon has exited;
+// empty if there is none.
+func (m *monitor) verdict(e exit) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case m.stall != "":
+		return m.stall
+	case m.proven || e.signaled || m.unrelated(m.output.symptoms()):
+		return ""
+	}
+	return e.String()
+}
+
+// unready returns why a node that answers RPC is not ready; empty if it is. A node that has
+// halted for an upgrade stays ready until its peers continue, so that Services still reach it.
+func (m *monitor) unready() string {
+	if seen := m.output.symptoms(); seen.consensusFailed && seen.kind != causeUpgrade {
+		return "consensus has failed: " + seen.cause
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.progress.behind()
+}
+
+// ticks yields at once and then after each interval, until ctx ends.
+func ticks(ctx context.Context, interval time.Duration) func(yield func() bool) {
+	return func(yield func() bool) {
+		for ctx.Err() == nil && yield() {
+			select {
+			case <-ctx.Done():
+			case <-time.After(interval):
+			}
+		}
+	}
+}
