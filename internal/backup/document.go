@@ -3,7 +3,8 @@
 // It guarantees that a document carries no key unless the user named who may
 // read it, and then only encrypted; that one which was cut short, edited or
 // written by a newer version is refused before anything is changed; and that
-// restoring it twice is the same as once. It doesn't hold the chain's data, nor
+// restoring it twice is the same as once. A restore creates no private consensus key that is
+// known to have moved or been replaced. It doesn't hold the chain's data, nor
 // what the deployment's manifests bring along.
 package backup
 

@@ -99,17 +99,24 @@ type Restorable struct {
 	clients *kube.Clients
 	secrets secrets
 	missing []string
+	// withheld explains, by Secret, which consensus keys were removed from it.
+	withheld map[string][]string
 }
 
-// Open decrypts the keys with the text of an age identity file, and finds out
-// which Secrets don't exist yet. One that exists with other content is refused:
-// it may be the key that signs now.
-func (k *Keys) Open(ctx context.Context, c *kube.Clients, identity string) (*Restorable, error) {
-	s, err := k.decrypt(identity)
+// OpenKeys decrypts the keys with the text of an age identity file, removes the consensus keys
+// that have moved or were replaced, and finds out which Secrets don't exist yet. A Secret that
+// exists with other content is refused: it may hold the key that signs now.
+func (d *Document) OpenKeys(ctx context.Context, c *kube.Clients, identity string, now Present) (*Restorable, error) {
+	s, err := d.Keys.decrypt(identity)
 	if err != nil {
 		return nil, err
 	}
-	r := &Restorable{clients: c, secrets: s}
+	n, err := d.network()
+	if err != nil {
+		return nil, err
+	}
+	n.Namespace = d.Source.Namespace // Secret names may contain it
+	r := &Restorable{clients: c, secrets: s, withheld: withhold(s, n, now)}
 	return r, r.compare(ctx)
 }
 
@@ -124,13 +131,14 @@ func (r *Restorable) compare(ctx context.Context) error {
 			r.missing = append(r.missing, name)
 		case err != nil:
 			return kube.Explain(err, "get", "secrets", ns, name)
+		case len(r.withheld[name]) > 0: // the backup is known to be older than this Secret
 		case !maps.EqualFunc(old.Data, r.secrets[name], bytes.Equal):
 			differ = append(differ, name)
 		}
 	}
 	if len(differ) > 0 {
 		return fault.New(fault.Refused, "restore keys: %s in namespace %s differ from the backup's; a key is never overwritten", strings.Join(differ, ", "), ns).
-			Hint("find out which one signs; then restore without keys, or delete the wrong Secrets first")
+			Hint("restore without --identity to keep them; do not delete a Secret to get the backup's version, because its key may have moved or been replaced since")
 	}
 	return nil
 }
@@ -148,7 +156,13 @@ func (r *Restorable) String() string {
 	if r.Len() == 0 {
 		return ""
 	}
-	return "Secrets to create: " + strings.Join(r.missing, ", ")
+	lines := []string{"Secrets to create: " + strings.Join(r.missing, ", ")}
+	for _, name := range r.missing {
+		for _, reason := range r.withheld[name] {
+			lines = append(lines, fmt.Sprintf("Secret %s is created without %s", name, reason))
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 // Create makes the missing Secrets, and accepts an equal one that came in between.

@@ -4,7 +4,10 @@
 // It guarantees that a document of another network, an edited or a newer one
 // changes nothing; that the difference is printed before anything is written;
 // that a running operation is never overwritten; that no key is overwritten;
-// and that it can be repeated after a kill at any point.
+// and that it can be repeated after a kill at any point. It creates no private
+// consensus key that the live roster or the backup marks as remote, handed over or
+// rotated, or that a reachable chain has replaced. It cannot know of a handover
+// after the backup if the live ValidatorNetwork is lost too.
 package restorestate
 
 import (
@@ -18,9 +21,11 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/backup"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
 )
 
 // Config of the step.
@@ -68,10 +73,18 @@ func Restore(ctx context.Context, s *step.Session, c Config, out io.Writer, conf
 	if err != nil {
 		return step.Result{}, err
 	}
-	if err := sameChain(ctx, s, target); err != nil {
+	reachable, err := sameChain(ctx, s, target)
+	if err != nil {
 		return step.Result{}, err
 	}
-	keys, err := openKeys(ctx, c, s, doc)
+	now := backup.Present{Live: existing}
+	if reachable && c.IdentityFile != "" {
+		now.Replaced = replacedKeys(ctx, s, target)
+	}
+	if c.IdentityFile == "" && doc.Keys != nil {
+		s.Log.Info("the backup's keys are not restored: no identity file is given")
+	}
+	keys, err := openKeys(ctx, c, s, doc, now)
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -79,7 +92,7 @@ func Restore(ctx context.Context, s *step.Session, c Config, out io.Writer, conf
 	if err != nil {
 		return step.Result{}, err
 	}
-	for _, line := range []string{diff, keys.String()} {
+	for _, line := range []string{diff, leaving(ctx, s, target), keys.String()} {
 		if line != "" {
 			fmt.Fprintln(out, strings.TrimSpace(line))
 		}
@@ -93,33 +106,61 @@ func Restore(ctx context.Context, s *step.Session, c Config, out io.Writer, conf
 	if ok, err := confirm(); err != nil || !ok {
 		return step.Result{Message: "nothing was restored"}, err
 	}
-	return write(ctx, c, s, doc, target, keys)
+	return write(ctx, c, s, doc, target, now)
 }
 
 // sameChain refuses to restore beside nodes of another chain, as far as they
-// can be asked from here.
-func sameChain(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNetwork) error {
+// can be asked from here. It reports whether any node has answered.
+func sameChain(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNetwork) (reachable bool, err error) {
 	if err := s.Use(target); err != nil {
-		return err
+		return false, err
 	}
 	var ordinals []int
 	for o := range min(int(target.Spec.Validators), 4) {
 		ordinals = append(ordinals, o)
 	}
-	_, errs := s.Nodes(ctx, ordinals)
+	nodes, errs := s.Nodes(ctx, ordinals)
 	for _, err := range errs {
 		if fault.Is(err, fault.Config) {
-			return err
+			return false, err
 		}
 	}
-	return nil
+	return len(nodes) > 0, nil
 }
 
-func openKeys(ctx context.Context, c Config, s *step.Session, doc *backup.Document) (*backup.Restorable, error) {
-	if c.IdentityFile == "" {
-		if doc.Keys != nil {
-			s.Log.Info("the backup's keys are not restored: no identity file is given")
+// replacedKeys returns the roster's consensus addresses whose stake record names another key.
+func replacedKeys(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNetwork) (addresses []string) {
+	for _, e := range target.Status.Roster {
+		if e.Address == "" || e.Operator == "" {
+			continue
 		}
+		record, err := s.Adapter.Record(ctx, chain.Identity{Operator: e.Operator, Address: e.Address})
+		if err != nil {
+			s.Log.Warn("the chain could not confirm that the backup's keys are current", "error", step.Line(err))
+			break
+		}
+		if record.Foreign {
+			addresses = append(addresses, e.Address)
+		}
+	}
+	return addresses
+}
+
+// leaving names the validators that the restored spec would have unstaked; empty if there are none.
+func leaving(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNetwork) string {
+	order, err := s.Workload.Order(ctx)
+	if err != nil { // the StatefulSet may not exist yet
+		order = workload.OrderOf(target)
+	}
+	names := backup.Leaving(target, order)
+	if len(names) == 0 {
+		return ""
+	}
+	return "Validators that the next reconciliation or scale-down would unstake: " + strings.Join(names, ", ")
+}
+
+func openKeys(ctx context.Context, c Config, s *step.Session, doc *backup.Document, now backup.Present) (*backup.Restorable, error) {
+	if c.IdentityFile == "" {
 		return nil, nil
 	}
 	if doc.Keys == nil {
@@ -129,10 +170,10 @@ func openKeys(ctx context.Context, c Config, s *step.Session, doc *backup.Docume
 	if err != nil {
 		return nil, fault.New(fault.Config, "read the identity file: %w", err)
 	}
-	return doc.Keys.Open(ctx, s.Clients, string(b))
+	return doc.OpenKeys(ctx, s.Clients, string(b), now)
 }
 
-func write(ctx context.Context, c Config, s *step.Session, doc *backup.Document, target *v1alpha1.ValidatorNetwork, keys *backup.Restorable) (res step.Result, err error) {
+func write(ctx context.Context, c Config, s *step.Session, doc *backup.Document, target *v1alpha1.ValidatorNetwork, now backup.Present) (res step.Result, err error) {
 	l, err := s.Lock(target)
 	if err != nil {
 		return res, err
@@ -150,6 +191,14 @@ func write(ctx context.Context, c Config, s *step.Session, doc *backup.Document,
 	ctx, stop := held.Keep(ctx)
 	defer stop()
 	if err := s.Store.Create(ctx, target); err != nil {
+		return res, err
+	}
+	// A handover may have finished while this run waited for the confirmation or the lock.
+	if now.Live, err = s.Store.Get(ctx); err != nil {
+		return res, err
+	}
+	keys, err := openKeys(ctx, c, s, doc, now)
+	if err != nil {
 		return res, err
 	}
 	if err := keys.Create(ctx); err != nil {

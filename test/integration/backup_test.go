@@ -241,3 +241,30 @@ func TestARestoreThatIsKilledIsCompletedByTheNext(t *testing.T) {
 		v.must(t, "release-lock", fmt.Sprintf("after-%d", i), nil)
 	}
 }
+
+func TestARestoreDoesNotRecreateAKeyThatWasHandedOver(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	id, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	withKeys := map[string]string{"IDENTITY_FILE": save(t, id.String())}
+	file := save(t, v.backup(t, map[string]string{"BACKUP_RECIPIENTS": id.Recipient().String()}))
+	handedOver := `[{"op":"add","path":"/status/roster/2/state","value":"Elsewhere"},{"op":"add","path":"/status/roster/2/remoteSigner","value":true}]`
+	_, err = v.networks().Patch(t.Context(), "demo", types.JSONPatchType, []byte(handedOver), metav1.PatchOptions{}, "status")
+	require.NoError(t, err)
+	api := v.Admin().CoreV1().Secrets(v.NS)
+	old, err := api.Get(t.Context(), "validator-2-keys", metav1.GetOptions{})
+	require.NoError(t, err)
+	v.leavePublicHalf(t, 2)
+	v.restore(t, file, "prepared", withKeys).is(t, 0, "nothing to restore")
+
+	require.NoError(t, api.Delete(t.Context(), old.Name, metav1.DeleteOptions{}))
+	e := v.restore(t, file, "deleted", withKeys)
+	e.is(t, 0)
+	require.Contains(t, e.stdout, "Secret validator-2-keys is created without the private consensus key of validator-2: another network has it")
+	restored, err := api.Get(t.Context(), old.Name, metav1.GetOptions{})
+	require.NoError(t, err)
+	require.NotContains(t, restored.Data, keyEntry)
+	require.JSONEq(t, string(publicHalf(t, old.Data[keyEntry])), string(restored.Data[publicEntry]))
+	require.EqualValues(t, "Elsewhere", v.network(t).Status.Roster[2].State)
+}
