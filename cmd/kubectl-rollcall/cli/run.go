@@ -14,6 +14,7 @@ type runFlags struct {
 	argo        runner
 	reason      string
 	wait, ready time.Duration
+	trouble     time.Duration
 }
 
 // add adds the flags. ready is the templates' own default, and readyUsage says for what.
@@ -21,6 +22,7 @@ func (f *runFlags) add(cmd *cobra.Command, ready time.Duration, readyUsage strin
 	cmd.Flags().StringVar(&f.reason, "reason", "", "why; for people who must wait")
 	cmd.Flags().DurationVar(&f.wait, "lock-wait", 10*time.Minute, "how long to wait while another run works on the network; 0s refuses at once")
 	cmd.Flags().DurationVar(&f.ready, "ready-timeout", ready, readyUsage)
+	cmd.Flags().DurationVar(&f.trouble, "trouble-after", 45*time.Second, "how long a new pod may be in trouble that waiting can't end, such as an image that is missing")
 	f.argo.flag(cmd)
 }
 
@@ -29,6 +31,9 @@ func (f *runFlags) parameters(cmd *cobra.Command) map[string]string {
 	p := map[string]string{"reason": f.reason, "lockWait": f.wait.String()}
 	if cmd.Flags().Changed("ready-timeout") { // the templates have their own defaults
 		p["readyTimeout"] = f.ready.String()
+	}
+	if cmd.Flags().Changed("trouble-after") {
+		p["troubleAfter"] = f.trouble.String()
 	}
 	return p
 }

@@ -8,7 +8,6 @@ import (
 
 func (o *options) scale() *cobra.Command {
 	var f runFlags
-	var trouble time.Duration
 	cmd := &cobra.Command{
 		Use:   "scale N",
 		Short: "Bring the network to N validators, and follow the run",
@@ -19,18 +18,13 @@ Ctrl-C leaves; the run goes on.`,
   kubectl rollcall scale 7 --ready-timeout 30m   # machines come slowly`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			parameters := f.parameters(cmd)
-			if cmd.Flags().Changed("trouble-after") { // the templates have their own default
-				parameters["troubleAfter"] = trouble.String()
-			}
 			a, err := o.aim(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			return a.submit(cmd, f.argo, parameters)
+			return a.submit(cmd, f.argo, f.parameters(cmd))
 		},
 	}
-	cmd.Flags().DurationVar(&trouble, "trouble-after", 45*time.Second, "how long a new pod may be in trouble that waiting can't end, such as an image that is missing")
 	f.add(cmd, 10*time.Minute, "how long pods may take to become ready, machines and volumes that come late included")
 	return cmd
 }

@@ -44,6 +44,8 @@ func TestWhatACommandSubmits(t *testing.T) {
 		"scale 4 --reason=$(ROLLCALL_POD)":          "OPERATION=scale-down VALIDATORS=4 REASON=$$(ROLLCALL_POD)",
 		"plan 6":                                    "OPERATION=scale-up VALIDATORS=6 DRY_RUN=true",
 		"remove validator-1":                        "OPERATION=remove NAMES=validator-1",
+		"remove validator-1 --trouble-after=2m":     "OPERATION=remove TROUBLE_AFTER=2m0s",
+		"roll --trouble-after=2m":                   "OPERATION=roll TROUBLE_AFTER=2m0s",
 		"replace validator-1 validator-3":           "OPERATION=replace NAMES=validator-1,validator-3",
 		"roll --ready-timeout=1m":                   "OPERATION=roll NAMES= AT_ONCE=1 READY_TIMEOUT=1m0s",
 		"roll --at-once=2 --dry-run":                "OPERATION=roll AT_ONCE=2 DRY_RUN=true",
