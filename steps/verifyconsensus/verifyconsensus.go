@@ -174,8 +174,11 @@ func cantJoin(since map[int]int64, c *census.Census, v *census.Validator, wanted
 	if c.Height-since[v.Ordinal] < effective {
 		return nil
 	}
-	return fault.New(fault.TimedOut, "%s is %s for %d blocks, so it doesn't join the consensus set", c.Title(v.Ordinal), v.Record.Status, c.Height-since[v.Ordinal]).
-		Hint("find out who did that, and run scale-up again: it stakes or, if that is allowed, unjails it")
+	err := fault.New(fault.TimedOut, "%s is %s for %d blocks, so it doesn't join the consensus set", c.Title(v.Ordinal), v.Record.Status, c.Height-since[v.Ordinal])
+	if v.Record.Status == chain.Tombstoned {
+		return err.Hint("its key double-signed and can never be used again: stop the other signer, then run kubectl rollcall replace %s", c.Units.Order.Name(v.Ordinal))
+	}
+	return err.Hint("find out who did that, and run scale-up again: it stakes or, if that is allowed, unjails it")
 }
 
 // missing says what a validator's proof lacks, and how many blocks that takes at best;

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -27,6 +28,16 @@ func TestAValidatorWithoutAStakeIsNotWaitedForLong(t *testing.T) {
 	require.NoError(t, look(since, 14, chain.Bonded, 4), "staked again")
 	require.NoError(t, look(since, 15, chain.Unstaked, 4), "counted from here")
 	require.NoError(t, look(since, 30, chain.Unstaked, 5), "not wanted")
+}
+
+func TestATombstonedValidatorIsToBeReplaced(t *testing.T) {
+	t.Parallel()
+	n := &v1alpha1.ValidatorNetwork{}
+	n.Spec.Workload.StatefulSet = "validator"
+	c := &census.Census{Height: 20, Units: &workload.Units{Order: workload.OrderOf(n)}}
+	err := cantJoin(map[int]int64{1: 10}, c, &census.Validator{Ordinal: 1, Record: chain.Record{Status: chain.Tombstoned}}, workload.Wanted{0, 1})
+	require.ErrorContains(t, err, "kubectl rollcall replace validator-1")
+	require.NotContains(t, err.Error(), "scale-up")
 }
 
 func TestTheNextSetOfAnIdleChain(t *testing.T) {
