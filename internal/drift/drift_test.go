@@ -53,6 +53,7 @@ func settled(n int) *scene {
 		s.pod(o).bonded(o)
 	}
 	s.ended("scale-up", n, v1alpha1.OperationSucceeded)
+	s.c.Units.Order = workload.OrderOf(s.n)
 	return s
 }
 
@@ -224,7 +225,7 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 				k.Votes[address(4)] = chain.Absent
 			}
 		}, found: "Silent validator-4"},
-		"the state is lost": {change: func(s *scene) { s.n.Status = v1alpha1.ValidatorNetworkStatus{} }, found: "StateLost ValidatorNetwork demo", repair: "scale-up to 5 (0)"},
+		"the state is lost": {change: func(s *scene) { s.n.Status = v1alpha1.ValidatorNetworkStatus{}; s.replicas(5) }, found: "StateLost ValidatorNetwork demo", repair: "scale-up to 5 (0)"},
 		"a run died":        {change: func(s *scene) { s.ended("scale-down", 5, v1alpha1.OperationRunning).o.Dead = "Workflow x is gone" }, found: "RunDied Workflow scale-down-x", repair: "scale-up to 5 (0)"},
 		"a roll died":       {change: func(s *scene) { s.ended("roll", 5, v1alpha1.OperationRunning).o.Dead = "Workflow x is gone" }, found: "RunDied Workflow roll-x", repair: "rest of an unfinished roll to 5 (0)"},
 		"an upgrade died":   {change: func(s *scene) { s.ended("upgrade", 5, v1alpha1.OperationRunning) }, found: "RunDied Workflow upgrade-x", repair: "rest of an unfinished upgrade to 5 (0)"},

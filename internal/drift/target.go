@@ -17,6 +17,9 @@ func (f *finder) target() {
 	facts := network.Facts{Runs: int32(is), Token: f.o.Token}
 	wish := int(network.Target(f.n, facts))
 	f.Target = wish
+	if f.unverified(network.WishFor(f.n, facts), wish, is) {
+		return
+	}
 	if wish != is {
 		if f.c.Units.Set != nil {
 			f.scaled(network.WishFor(f.n, facts), wish, is)
@@ -25,6 +28,7 @@ func (f *finder) target() {
 		}
 	}
 	f.wanted = f.first(f.Target)
+	f.membership()
 	if !f.needed {
 		return
 	}

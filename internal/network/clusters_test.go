@@ -81,7 +81,7 @@ func TestEveryClusterGetsTheStateAndAMajorityIsEnough(t *testing.T) {
 			names := []string{"a", "b", "c", "d", "e"}[:n]
 			ss := newSites(t, names...)
 			st, nets, _ := ss.store(t, "a")
-			_, err := st.SetWanted(t.Context(), 7, 6, nil)
+			_, err := st.SetWanted(t.Context(), 7, firstMembers(6))
 			require.NoError(t, err)
 			_, err = st.UpdateStatus(t.Context(), 7, height(10))
 			require.NoError(t, err)
@@ -118,7 +118,7 @@ func TestTheNewestOfTheCopiesCountsAndLaggardsAreRepairedAndNamed(t *testing.T) 
 	_, err := st.UpdateStatus(t.Context(), 1, height(10))
 	require.NoError(t, err)
 	nets["c"].Set(refuse)
-	_, err = st.SetWanted(t.Context(), 2, 9, nil)
+	_, err = st.SetWanted(t.Context(), 2, firstMembers(9))
 	require.NoError(t, err)
 	_, err = st.UpdateStatus(t.Context(), 2, height(20))
 	require.NoError(t, err)
@@ -217,12 +217,11 @@ func TestAClusterThatHangsIsNotWaitedForLong(t *testing.T) {
 	ss := newSites(t, "a", "b", "c")
 	st, nets, log := ss.store(t, "a")
 	nets["b"].Set(hang)
-	ctx, cancel := context.WithTimeout(t.Context(), kube.RequestTimeout) // a read and a write at one Straggle each
-	defer cancel()
-	_, err := st.UpdateStatus(ctx, 1, height(10))
+	_, err := st.UpdateStatus(t.Context(), 1, height(10))
 	require.NoError(t, err)
 	require.Contains(t, log.String(), "member cluster doesn't have the latest record")
 	require.Contains(t, log.String(), "cluster b")
+	require.Contains(t, log.String(), "no answer within", "it was given up after the others had answered")
 }
 
 func TestTheMemberListWithTheHighestGenerationCounts(t *testing.T) {

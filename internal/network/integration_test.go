@@ -131,7 +131,7 @@ func TestAConflictIsReadAgainAndRetried(t *testing.T) {
 	s := newSite(t)
 	other := s.store(t, "other")
 	late := s.store(t, "late", kubetest.Before(http.MethodPatch, sync.OnceFunc(func() {
-		_, err := other.SetWanted(context.WithoutCancel(t.Context()), 7, 9, nil)
+		_, err := other.SetWanted(context.WithoutCancel(t.Context()), 7, firstMembers(9))
 		require.NoError(t, err)
 	})))
 	calls := 0
@@ -155,7 +155,7 @@ func TestAFencedWriterIsToldThatItLostTheLock(t *testing.T) {
 	require.NoError(t, err)
 	for what, write := range map[string]func() error{
 		"status": func() error { _, err := older.UpdateStatus(t.Context(), 7, change); return err },
-		"wish":   func() error { _, err := older.SetWanted(t.Context(), 7, 5, nil); return err },
+		"wish":   func() error { _, err := older.SetWanted(t.Context(), 7, firstMembers(5)); return err },
 	} {
 		err := write()
 		require.Equal(t, fault.LockLost, fault.CodeOf(err), "%s: %v", what, err)
@@ -381,7 +381,7 @@ func TestFieldsOfNewerVersionsSurvive(t *testing.T) {
 	s.seed(t, `{"spec":{"future":"s"},"status":{"future":"t","token":3,"roster":[{"ordinal":0,"address":"A","future":"r"}]}}`, "future")
 
 	st := s.store(t, "older version")
-	_, err := st.SetWanted(t.Context(), 4, 5, nil)
+	_, err := st.SetWanted(t.Context(), 4, firstMembers(5))
 	require.NoError(t, err)
 	_, err = st.UpdateStatus(t.Context(), 4, func(n *v1alpha1.ValidatorNetwork) bool {
 		network.Ensure(n, 0).Power = 7

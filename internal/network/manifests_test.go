@@ -232,7 +232,7 @@ func (s *stage) run(number int) {
 	}
 	token := n.Status.Token + 1
 	n.Status.LastOperation = &v1alpha1.Operation{Type: "scale-up", User: "ana", Validators: int32(number), Phase: v1alpha1.OperationSucceeded, Token: token}
-	network.Accept(n, token, int32(number), nil)
+	network.Accept(n, token, firstMembers(number))
 	s.facts = network.Facts{Runs: int32(number), Token: token}
 	s.store(n)
 }
@@ -414,4 +414,12 @@ func TestUnchangedManifestsNeverCount(t *testing.T) {
 			}
 		}
 	}
+}
+
+// firstMembers returns the membership of the first validators of the StatefulSet validator.
+func firstMembers(count int) (m network.Membership) {
+	for o := range count {
+		m.Members = append(m.Members, fmt.Sprintf("validator-%d", o))
+	}
+	return m
 }

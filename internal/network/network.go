@@ -17,6 +17,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/sethvargo/go-retry"
@@ -46,6 +47,7 @@ type Store struct {
 	name     string
 	now      func() time.Time
 	upgrades []Upgrade
+	order    atomic.Pointer[listOrder] // see KeepOrder
 
 	cluster string
 	members func() (map[string]*kube.Clients, error)
@@ -88,6 +90,25 @@ func Find(ctx context.Context, c *kube.Clients, name string) (*Store, error) {
 	}
 	return nil, fault.New(fault.Config, "find network: namespace %s has several ValidatorNetworks: %s", c.Namespace, strings.Join(names, ", ")).
 		Hint("set ROLLCALL_NETWORK")
+}
+
+// Others returns the other networks of the namespace in this cluster.
+func (s *Store) Others(ctx context.Context) (others []*v1alpha1.ValidatorNetwork, err error) {
+	l, err := s.clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(s.clients.Namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, explain(err, "list", s.clients.Namespace, "")
+	}
+	for i := range l.Items {
+		if l.Items[i].GetName() == s.name {
+			continue
+		}
+		var r replica
+		if r.set(&l.Items[i], s.upgrades); r.err != nil {
+			return nil, r.err
+		}
+		others = append(others, r.network)
+	}
+	return others, nil
 }
 
 // Name of the network.
@@ -186,7 +207,7 @@ func (s *Store) Token(ctx context.Context) (int64, error) {
 // there is nothing to write. It sends a patch of the difference only, so fields
 // that this version doesn't know stay.
 func (s *Store) UpdateStatus(ctx context.Context, token int64, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
-	return s.update(ctx, token, statusOnly, func(n *v1alpha1.ValidatorNetwork) bool {
+	return s.updateInKeptOrder(ctx, token, statusOnly, func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := mutate(n)
 		count(n)
 		n.Status.Token = token
@@ -195,23 +216,24 @@ func (s *Store) UpdateStatus(ctx context.Context, token int64, mutate func(*v1al
 	})
 }
 
-// SetWanted records the wanted number of validators, and who is out on purpose, as the run
-// with the token; and what manifests said about the number until then.
-func (s *Store) SetWanted(ctx context.Context, token int64, validators int32, retired []string) (*v1alpha1.ValidatorNetwork, error) {
-	return s.update(ctx, token, specToo, func(n *v1alpha1.ValidatorNetwork) bool { return accept(n, token, validators, retired) })
+// SetWanted records the members, their count and the retired validators as the run with the
+// token, together with the counts that manifests have specified until then.
+func (s *Store) SetWanted(ctx context.Context, token int64, m Membership) (*v1alpha1.ValidatorNetwork, error) {
+	return s.updateInKeptOrder(ctx, token, specToo, func(n *v1alpha1.ValidatorNetwork) bool { return accept(n, token, m) })
 }
 
 // Accepted reports whether SetWanted would change nothing but the token.
-func Accepted(n *v1alpha1.ValidatorNetwork, validators int32, retired []string) bool {
-	return !accept(n.DeepCopy(), n.Spec.Token, validators, retired)
+func Accepted(n *v1alpha1.ValidatorNetwork, m Membership) bool {
+	return !accept(n.DeepCopy(), n.Spec.Token, m)
 }
 
-// accept makes a number the wanted one.
-func accept(n *v1alpha1.ValidatorNetwork, token int64, validators int32, retired []string) (changed bool) {
-	before := n.DeepCopy()
-	if !slices.Equal(retired, n.Spec.Retired) || !slices.Equal(retired, n.Status.Retired) {
-		n.Spec.Retired, n.Status.Retired = slices.Clone(retired), slices.Clone(retired)
+// accept makes a membership the desired one.
+func accept(n *v1alpha1.ValidatorNetwork, token int64, m Membership) (changed bool) {
+	before, validators := n.DeepCopy(), int32(len(m.Members))
+	if !slices.Equal(m.Retired, n.Spec.Retired) || !slices.Equal(m.Retired, n.Status.Retired) {
+		n.Spec.Retired, n.Status.Retired = slices.Clone(m.Retired), slices.Clone(m.Retired)
 	}
+	n.Status.Members = slices.Clone(m.Members)
 	Note(n)
 	if len(n.Status.Manifests) == 0 || n.Status.Manifests[0].By != fieldManager || n.Status.Manifests[0].Validators != validators {
 		noteOwn(&n.Status.Manifests, validators)
@@ -231,9 +253,10 @@ func accept(n *v1alpha1.ValidatorNetwork, token int64, validators int32, retired
 // UpdateStatus. When nobody has said a new number, the accepted one is put back where a
 // tool has taken it away, and what manifests say is noted.
 func (s *Store) Settle(ctx context.Context, token int64, f Facts, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
-	return s.update(ctx, token, wantedToo, func(n *v1alpha1.ValidatorNetwork) bool {
+	return s.updateInKeptOrder(ctx, token, wantedToo, func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := settle(n, f)
 		changed = mutate(n) || changed
+		changed = adoptMembers(n) || changed // after mutate, which may record the first roster
 		n.Status.Token = token
 		n.Status.Revision++
 		return changed
@@ -257,12 +280,12 @@ func settle(n *v1alpha1.ValidatorNetwork, f Facts) (changed bool) {
 
 // Unsettled reports whether Settle would change the network by itself.
 func Unsettled(n *v1alpha1.ValidatorNetwork, f Facts) bool {
-	return settle(n.DeepCopy(), f)
+	n = n.DeepCopy()
+	return settle(n, f) || adoptMembers(n)
 }
 
 func (s *Store) update(ctx context.Context, token int64, e extent, mutate func(*v1alpha1.ValidatorNetwork) bool) (out *v1alpha1.ValidatorNetwork, err error) {
-	b := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
-	err = retry.Do(ctx, b, func(ctx context.Context) error {
+	err = s.retryConflicts(ctx, func(ctx context.Context) error {
 		r, err := s.read(ctx)
 		if err != nil {
 			return err
@@ -276,12 +299,21 @@ func (s *Store) update(ctx context.Context, token int64, e extent, mutate func(*
 			return nil
 		}
 		out, err = s.write(ctx, r, changed, e)
+		return err
+	})
+	return out, err
+}
+
+// retryConflicts repeats a read and a write while another writer gets between them.
+func (s *Store) retryConflicts(ctx context.Context, attempt func(context.Context) error) error {
+	b := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
+	return retry.Do(ctx, b, func(ctx context.Context) error {
+		err := attempt(ctx)
 		if apierrors.IsConflict(err) {
 			return retry.RetryableError(fault.New(fault.Transient, "update network %s: %w", s.name, err))
 		}
 		return err
 	})
-	return out, err
 }
 
 // EventType is Normal or Warning.

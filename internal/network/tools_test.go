@@ -167,7 +167,7 @@ func (g *team) get(t *testing.T) *v1alpha1.ValidatorNetwork {
 func (g *team) run(t *testing.T, number int) {
 	t.Helper()
 	g.token++
-	n, err := g.store.SetWanted(t.Context(), g.token, int32(number), nil)
+	n, err := g.store.SetWanted(t.Context(), g.token, firstMembers(number))
 	require.NoError(t, err)
 	g.facts = network.Facts{Runs: int32(number), Token: g.token}
 	require.EqualValues(t, number, n.Spec.Validators, "who reads the number there finds the run's")

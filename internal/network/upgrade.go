@@ -22,7 +22,7 @@ var Upgrades = []Upgrade{followNames}
 
 // followNames gives each validator of the roster the ordinal that is its name's place in
 // spec.workload.names. Who isn't listed any more comes after those who are, in the order of
-// the roster, and is left out once nothing is known of it on the chain.
+// the roster, and is left out once it has neither a stake nor a pending transition.
 func followNames(object map[string]any) (changed bool) {
 	names, _, _ := unstructured.NestedStringSlice(object, "spec", "workload", "names")
 	roster, ok, _ := unstructured.NestedSlice(object, "status", "roster")
@@ -36,7 +36,7 @@ func followNames(object map[string]any) (changed bool) {
 		name, _ := e["name"].(string)
 		place := int64(slices.Index(names, name))
 		if place < 0 {
-			if state := e["state"]; state == string(unknown) || state == string(chain.Unstaked) {
+			if state := e["state"]; e["transition"] == nil && (state == string(unknown) || state == string(chain.Unstaked)) {
 				changed = true
 				continue
 			}

@@ -50,6 +50,23 @@ func TestTheRosterFollowsTheListOfNames(t *testing.T) {
 	require.False(t, followNames(one), "a network with one StatefulSet stays as it is")
 }
 
+func TestAPendingTransitionStaysWithItsName(t *testing.T) {
+	t.Parallel()
+	transition := map[string]any{"kind": "Handover"}
+	o := map[string]any{
+		"spec": map[string]any{"workload": map[string]any{"names": []any{"bob", "alice"}}},
+		"status": map[string]any{"roster": []any{
+			map[string]any{"ordinal": int64(0), "name": "alice", "state": "Bonded", "transition": transition},
+			map[string]any{"ordinal": int64(1), "name": "carol", "state": "Unknown", "transition": transition},
+		}},
+	}
+	require.True(t, followNames(o))
+	require.Equal(t, map[string]any{"roster": []any{
+		map[string]any{"ordinal": int64(1), "name": "alice", "state": "Bonded", "transition": transition},
+		map[string]any{"ordinal": int64(2), "name": "carol", "state": "Unknown", "transition": transition},
+	}}, o["status"])
+}
+
 // Upgrades of this version must not change what this version writes.
 func TestUpgradesOfThisVersionAreIdempotent(t *testing.T) {
 	t.Parallel()

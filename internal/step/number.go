@@ -19,7 +19,7 @@ func (s *Session) Choose(ctx context.Context, f network.Facts) error {
 	if err != nil {
 		return err
 	}
-	if s.Order = now; s.Common.Operation == Remove || s.Common.Operation == Replace {
+	if s.Order = now; s.Common.retires() {
 		s.Order = leaving
 	}
 	count, err := s.Common.number(s.Network, f, func(wanted int) (leaving int) {
@@ -41,6 +41,9 @@ func (s *Session) Choose(ctx context.Context, f network.Facts) error {
 	return s.arrive(count)
 }
 
+// retires reports whether the run retires the validators that it names.
+func (c Common) retires() bool { return c.Operation == Remove || c.Operation == Replace }
+
 // arrive has the network want the validator, too, whose key comes from another one.
 func (s *Session) arrive(count int) (err error) {
 	for _, name := range s.Common.Names {
@@ -53,11 +56,12 @@ func (s *Session) arrive(count int) (err error) {
 		if _, err = c.Number(s.Network, network.Facts{}); err != nil {
 			return err
 		}
+		before := s.Wanted
 		if s.Wanted, err = s.Order.First(count + 1); err != nil {
 			return err
 		}
 		if !s.Wanted.Has(o) {
-			return fault.New(fault.Config, "%s can't be the next one here: %s is", name, s.Order.Name(s.Wanted[len(s.Wanted)-1])).Hint("name that one")
+			return fault.New(fault.Config, "%s can't be the next one here: %s is", name, fault.Several(s.Order.Names(s.Wanted.Without(before)))).Hint("name that one")
 		}
 	}
 	return nil

@@ -18,7 +18,7 @@ type Common struct {
 	Side      Side       `desc:"of a handover between two networks: in at the new one, out at the old one"`
 	Wanted    Validators `envconfig:"VALIDATORS" desc:"wanted total number of validators; the network's recorded wish when empty"`
 	DryRun    bool       `split_words:"true" desc:"true: plan only, change nothing"`
-	Resume    bool       `desc:"true: finish the roll or upgrade whose run died, and nothing beyond it; reconcile sets it"`
+	Resume    bool       `desc:"true: only finish an interrupted roll, upgrade, rotate or handover; reconcile sets it"`
 
 	RunUID        string `split_words:"true" desc:"UID of the run (Workflow, Job or Pod); a lock is re-entrant for it"`
 	RunName       string `split_words:"true" desc:"name of the run's object"`

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/rest"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -37,6 +38,8 @@ type Session struct {
 	Now    func() time.Time
 	// Way to the nodes of a chain on CometBFT; nil goes straight to their addresses.
 	Way http.RoundTripper
+	// Preview edits the network in memory when a dry run reads it; nil for none.
+	Preview func(*v1alpha1.ValidatorNetwork)
 	// MinToken is below the token of a lock that this run acquires, whatever the
 	// cluster remembers.
 	MinToken int64
@@ -99,7 +102,7 @@ func (s *Session) next(step string) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.Way, n.passed, n.part = s.Way, s.passed, s.part
+	n.Way, n.Preview, n.passed, n.part = s.Way, s.Preview, s.passed, s.part
 	return n, nil
 }
 
@@ -143,6 +146,9 @@ func (s *Session) Read(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if s.Preview != nil && s.Common.DryRun {
+		s.Preview(n)
+	}
 	return s.Use(n)
 }
 
@@ -161,6 +167,9 @@ func (s *Session) Use(n *v1alpha1.ValidatorNetwork) error {
 		return err
 	}
 	s.Network, s.Adapter, s.Workload, s.Order = n, a, workload.New(s.Clients, n), workload.OrderOf(n)
+	if s.Store != nil {
+		s.Store.KeepOrder(n)
+	}
 	return nil
 }
 
@@ -200,7 +209,11 @@ func (s *Session) within(ctx context.Context, n needs, work func(context.Context
 	case locked:
 		ctx, done, err = s.hold(ctx)
 	}
-	if err == nil && reach >= looking {
+	switch {
+	case err != nil || reach < looking:
+	case reach == locked && !n.dryLook && s.followsPlan(s.Network): // the steps of a dry run are those that decide
+		err = s.chooseAccepted(ctx)
+	default:
 		err = s.Choose(ctx, network.Facts{})
 	}
 	if err != nil {
@@ -307,7 +320,7 @@ func (s *Session) LockView(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 			Run: s.Run(), User: s.user(), Host: s.host(), Pod: s.Common.Pod,
 			Operation: string(s.Common.Operation), Step: s.Step, Reason: s.Common.Reason,
 		},
-		Floor:  s.floor,
+		Floor:  func(ctx context.Context) (int64, error) { return s.floor(ctx, n) },
 		Logger: s.Log,
 	}
 	if n.Spec.Clusters == nil {
@@ -322,18 +335,27 @@ func (s *Session) LockView(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 	return lock.New(o)
 }
 
-// floor is the highest token that anybody remembers.
-func (s *Session) floor(ctx context.Context) (int64, error) {
+// floor is the highest token that the network or one of its StatefulSets has recorded. The
+// StatefulSets outlive a network that is deleted and created again, and refuse lower tokens.
+func (s *Session) floor(ctx context.Context, n *v1alpha1.ValidatorNetwork) (int64, error) {
 	t, err := s.Store.Token(ctx)
-	if errors.Is(err, network.ErrNotFound) {
-		err = nil
+	if err != nil && !errors.Is(err, network.ErrNotFound) {
+		return 0, err
 	}
-	return max(t, s.MinToken), err
+	claims, err := workload.OrderOf(n).Claims(ctx, s.Clients)
+	// A run that may not read the StatefulSets, such as a restore, cannot change them either.
+	if err != nil && !apierrors.IsForbidden(err) {
+		return 0, err
+	}
+	for _, c := range claims {
+		t = max(t, c.Token)
+	}
+	return max(t, s.MinToken), nil
 }
 
 // Change is what pods are started and stopped with: the lock that this run holds.
 func (s *Session) Change() workload.Change {
-	return workload.Change{Token: s.Held.Token(), Check: s.Held.Check}
+	return workload.Change{Token: s.Held.Token(), Check: s.Held.Check, Network: s.Network.Name}
 }
 
 // ID is a validator in the log: its number, or its name where each has one.

@@ -32,7 +32,7 @@ func (s *Session) Steady(ctx context.Context) (*v1alpha1.ValidatorNetwork, error
 	})
 	if fault.Is(err, fault.TimedOut) {
 		s.Log.Warn("manifests change all the time", "now", said)
-		return n, nil
+		err = nil
 	}
-	return n, err
+	return s.Store.InKeptOrder(n), err
 }

@@ -2,6 +2,8 @@ package workload
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -29,11 +31,51 @@ func (w *each) copyFor(ctx context.Context, ordinal int) (*appsv1.StatefulSet, e
 	if !ok {
 		return nil, fault.New(fault.Config, "spec.workload.template %s isn't called like the other workloads, %s", source.Name, w.order.set)
 	}
-	own := func(name string) string {
-		o := Order{set: w.order.set, namespace: w.order.namespace, names: []string{name}}
-		return o.Expand(w.secret, 0)
+	theirs, err := w.order.expandFor(w.secret, from)
+	if err != nil {
+		return nil, err
 	}
-	return copied(source, w.order.StatefulSet(ordinal), w.order.Name(ordinal), own(from), own(w.order.Name(ordinal)))
+	secret := w.order.Expand(w.secret, ordinal)
+	if secret == theirs {
+		if err := w.order.selectsOwnKey(source, from, secret); err != nil {
+			return nil, err
+		}
+	}
+	return copied(source, w.order.StatefulSet(ordinal), w.order.Name(ordinal), theirs, secret)
+}
+
+// expandFor expands a pattern of spec.keys for the template's validator, which need not be listed.
+func (o Order) expandFor(pattern, name string) (string, error) {
+	if ordinal, ok := o.Ordinal(name); ok && !o.Unlisted(ordinal) {
+		return o.Expand(pattern, ordinal), nil
+	}
+	if strings.Contains(pattern, "{ordinal}") || strings.Contains(pattern, "{id}") {
+		return "", fault.New(fault.Config, "cannot tell which keys the template mounts: spec.keys uses %s, but %s is not in spec.workload.names and has no ordinal", pattern, name).
+			Hint("use {name} in spec.keys, or set spec.workload.template to the StatefulSet of a listed validator")
+	}
+	o.names = []string{name}
+	return o.Expand(pattern, 0), nil
+}
+
+// selectsOwnKey refuses a template whose copies would all load the same consensus key from a
+// shared Secret. A copy differs only in its name and ValidatorLabel, so the pod must select its
+// entry by one of those.
+func (o Order) selectsOwnKey(source *appsv1.StatefulSet, name, secret string) error {
+	entry, err := o.expandFor(o.keys.ConsensusEntry, name)
+	if err != nil {
+		return err
+	}
+	encoded, err := json.Marshal(source.Spec.Template.Spec)
+	if err != nil {
+		return fmt.Errorf("encode the pod template of StatefulSet %s: %w", source.Name, err)
+	}
+	pod := string(encoded)
+	knowsName := strings.Contains(pod, `"metadata.labels['`+ValidatorLabel+`']"`) || strings.Contains(pod, `"metadata.name"`)
+	if entry != o.keys.ConsensusEntry && knowsName && !strings.Contains(pod, entry) {
+		return nil
+	}
+	return fault.New(fault.Config, "StatefulSet %s cannot be copied: all validators share Secret %s, and a copy would sign with the template's key (entry %s)", source.Name, secret, entry).
+		Hint("give each validator its own Secret with {name} in spec.keys.secret, or select the entry by the label %s through the downward API", ValidatorLabel)
 }
 
 // nameOf is the inverse of StatefulSet for a name of any validator.

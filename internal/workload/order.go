@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,13 +23,16 @@ type Order struct {
 	names     []string // nil with one StatefulSet
 	listed    int      // of the names; those after them are in the roster only
 	retired   []string
+	members   []string // accepted by the last plan; see Members
+	preferred []string // candidates that join before the others
+	keys      v1alpha1.KeysSpec
 	first     int // lowest ordinal of the one StatefulSet
 }
 
 // OrderOf returns the order that a network describes. Where one StatefulSet's ordinals
 // begin is known to Workloads only.
 func OrderOf(n *v1alpha1.ValidatorNetwork) Order {
-	o := Order{set: n.Spec.Workload.StatefulSet, namespace: n.Namespace, retired: Retired(n)}
+	o := Order{set: n.Spec.Workload.StatefulSet, namespace: n.Namespace, retired: Retired(n), keys: n.Spec.Keys}.withMembers(n)
 	if !strings.Contains(o.set, NamePlaceholder) {
 		return o
 	}
@@ -109,7 +113,15 @@ func (o Order) Expand(template string, ordinal int) string {
 }
 
 // Unlisted reports whether a validator is in the roster, but not among the names any more.
-func (o Order) Unlisted(ordinal int) bool { return o.Named() && ordinal >= o.listed }
+func (o Order) Unlisted(ordinal int) bool { return ordinal >= o.end() }
+
+// end is the ordinal after the last one that the network describes.
+func (o Order) end() int {
+	if o.Named() {
+		return o.listed
+	}
+	return math.MaxInt
+}
 
 // IsRetired reports whether a validator is out on purpose.
 func (o Order) IsRetired(ordinal int) bool { return slices.Contains(o.retired, o.Name(ordinal)) }
@@ -151,9 +163,18 @@ func (o Order) RetiredNames() []string {
 	})
 }
 
-// Returning returns the order with these validators not retired any more.
-func (o Order) Returning(names []string) Order {
+// Clearing returns the order with these validators cleared from spec.retired: they are candidates.
+func (o Order) Clearing(names []string) Order {
 	o.retired = slices.DeleteFunc(slices.Clone(o.retired), func(name string) bool { return slices.Contains(names, name) })
+	return o
+}
+
+// Returning returns the order in which these validators are members again.
+func (o Order) Returning(names []string) Order {
+	o = o.Clearing(names)
+	if o.HasMembers() {
+		o.members = slices.Concat(o.members, names)
+	}
 	return o
 }
 
@@ -182,30 +203,4 @@ func (w Wanted) And(other Wanted) Wanted {
 // Without returns those that aren't in the other one.
 func (w Wanted) Without(other Wanted) Wanted {
 	return slices.DeleteFunc(slices.Clone(w), other.Has)
-}
-
-// First returns the validators that are wanted when so many are: the first ones that
-// aren't retired. With the error that there are fewer it returns all of them.
-func (o Order) First(count int) (Wanted, error) {
-	var w Wanted
-	for ordinal := o.first; len(w) < count; ordinal++ {
-		if o.Named() && ordinal >= o.listed {
-			return w, fault.New(fault.Config, "%d validators are wanted, but only %d of %d names aren't retired", count, len(w), o.listed).
-				Hint("add a name to spec.workload.names, or ask for fewer")
-		}
-		if !o.IsRetired(ordinal) {
-			w = append(w, ordinal)
-		}
-	}
-	return w, nil
-}
-
-// Count is how many of so many replicas of the one StatefulSet aren't retired.
-func (o Order) Count(replicas int) (n int) {
-	for ordinal := o.first; ordinal < o.first+replicas; ordinal++ {
-		if !o.IsRetired(ordinal) {
-			n++
-		}
-	}
-	return n
 }

@@ -2,7 +2,8 @@
 // network.
 //
 // It guarantees that nothing is changed, and no lock taken, with parameters
-// that can't be right; that afterwards the lock is held by this run (also when
+// that can't be right, or for StatefulSets that belong to another ValidatorNetwork;
+// that afterwards the lock is held by this run (also when
 // the step is repeated); and that the network's record says who works on it.
 // It doesn't renew the lock afterwards: every later step does while it works,
 // and the lock's TTL bridges the gaps between steps.
@@ -41,6 +42,9 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 	if err != nil {
 		return step.Result{}, err
 	}
+	if err := checkOwnership(ctx, s); err != nil {
+		return step.Result{}, err
+	}
 	if c.DryRun {
 		return step.Result{Message: "dry run: the lock is not taken"}, nil
 	}
@@ -67,7 +71,9 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 	}
 	wanted := len(s.Wanted)
 	op := s.Operation(int32(wanted), held.Token())
-	op.Plan = plan.Request{Names: c.Names, Image: c.Image, Height: c.Height}.Record(op.Type)
+	if !c.Resume { // a request without names would mean all validators
+		op.Plan = plan.Request{Names: c.Names, Image: c.Image, Height: c.Height}.Record(op.Type)
+	}
 	n, err := s.Store.UpdateStatus(ctx, held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		network.Begin(n, op, s.Now())
 		n.Status.LockHolder = fmt.Sprintf("%s: %s", op.User, op.Type)

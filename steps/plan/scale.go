@@ -2,12 +2,15 @@ package plan
 
 import (
 	"context"
+	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
 )
 
 // planScale plans an operation that changes the members: scale-up, scale-down, remove or replace.
@@ -32,6 +35,12 @@ func planScale(ctx context.Context, s *step.Session) (step.Result, error) {
 }
 
 func decide(ctx context.Context, s *step.Session, c *census.Census, power int64) (step.Result, error) {
+	if err := plan.CheckFirstPlan(c, s.Order, s.Wanted, s.Common.Wanted > 0); err != nil {
+		return step.Result{}, err
+	}
+	if err := checkOperators(ctx, s, c); err != nil {
+		return step.Result{}, err
+	}
 	p, err := plan.Make(s.Network, c, string(s.Common.Operation), s.Wanted, power)
 	if err != nil {
 		return step.Result{}, err
@@ -62,16 +71,44 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64)
 	return res, nil
 }
 
-// recordWish makes the run's number of validators the network's.
+// recordWish records the run's validators as the network's members.
 func recordWish(ctx context.Context, s *step.Session) (err error) {
 	if s.Network, err = s.Steady(ctx); err != nil {
 		return err
 	}
 	// A hand changes one cluster's copy; the run's token makes it the newest everywhere.
 	byHand := s.Network.Spec.Clusters != nil && s.Network.Spec.Token != s.Held.Token()
-	wanted, retired := int32(len(s.Wanted)), s.Order.RetiredNames()
-	if byHand || !network.Accepted(s.Network, wanted, retired) {
-		s.Network, err = s.Store.SetWanted(ctx, s.Held.Token(), wanted, retired)
+	m := network.MembershipOf(s.Order, s.Wanted)
+	if s.Common.Operation == step.Remove && s.Order.HasMembers() {
+		// SetWanted writes the spec before the status. If the run died between the two, and the
+		// name were then cleared from spec.retired, the lower count would drop another member.
+		s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+			members := workload.Members(n)
+			n.Status.Members = slices.DeleteFunc(slices.Clone(members), func(name string) bool { return slices.Contains(s.Common.Names, name) })
+			return len(n.Status.Members) < len(members)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if byHand || !network.Accepted(s.Network, m) {
+		s.Network, err = s.Store.SetWanted(ctx, s.Held.Token(), m)
 	}
 	return err
+}
+
+// checkOperators compares the operators of leaving validators with the chain when their keys are
+// in the consensus set without a stake record. Either they have just left, or their Secrets hold
+// the wrong operator keys, and then they cannot be unstaked.
+func checkOperators(ctx context.Context, s *step.Session, c *census.Census) error {
+	var ids []chain.Identity
+	for _, v := range c.Validators {
+		if !s.Wanted.Has(v.Ordinal) && v.Member != nil && v.Record.Status == chain.Unstaked {
+			ids = append(ids, v.Identity)
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	return s.Adapter.Check(ctx, ids)
 }

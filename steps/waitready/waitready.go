@@ -28,6 +28,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -62,8 +63,9 @@ func wait(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	}
 	var joining []int
 	for _, v := range p.Changes {
-		if s.Wanted.Has(v.Ordinal) {
-			joining = append(joining, v.Ordinal)
+		// By name: the ordinals change with an edit of spec.workload.names.
+		if o, ok := s.Order.Ordinal(v.Pod); ok && s.Wanted.Has(o) {
+			joining = append(joining, o)
 		}
 	}
 	late, err := Await(ctx, s, c.Patience, joining)
@@ -279,19 +281,21 @@ func bringBack(ctx context.Context, s *step.Session, p plan.Plan) error {
 		gone = fault.Several(p.Removed)
 	}
 	halt := fault.New(fault.Refused, "the chain makes no blocks since %s went", gone)
-	order := s.Order.Returning(s.Common.Names)
-	before, err := order.First(p.Replicas)
+	retired := s.Order.RetiredNames()
+	dropped := slices.DeleteFunc(slices.Clone(p.Removed), func(name string) bool { return slices.Contains(retired, name) })
+	order := s.Order.Returning(slices.Concat(s.Common.Names, dropped))
+	before, err := order.First(max(p.Replicas, len(order.Members())))
 	if err != nil || p.Replicas <= len(s.Wanted) {
 		return errors.Join(halt.Hint("look who is silent: kubectl rollcall status"), err)
 	}
 	if _, err := s.Workload.Run(ctx, before, s.Change()); err != nil {
 		return errors.Join(halt, err)
 	}
-	if _, err := s.Store.SetWanted(ctx, s.Held.Token(), int32(p.Replicas), order.RetiredNames()); err != nil {
+	if _, err := s.Store.SetWanted(ctx, s.Held.Token(), network.MembershipOf(order, before)); err != nil {
 		return errors.Join(halt, err)
 	}
-	s.Event(ctx, network.Warning, "BroughtBack", fmt.Sprintf("the chain stood still: scaled back to %d", p.Replicas))
-	return halt.Hint("they are brought back, %d in all; find out who is silent before you run again", p.Replicas)
+	s.Event(ctx, network.Warning, "BroughtBack", fmt.Sprintf("the chain stood still: scaled back to %d", len(before)))
+	return halt.Hint("they are brought back, %d in all; find out who is silent before you run again", len(before))
 }
 
 func address(s *step.Session, ordinal int) string {
@@ -316,15 +320,13 @@ func rollBack(ctx context.Context, s *step.Session, ordinal int) error {
 			return nil // part of the network: leave it to its operator
 		}
 	}
-	// Who was to make place for the new ones stays.
-	order := s.Order.Returning(s.Common.Names)
-	pods := c.Units.Asked().Below(ordinal)
-	left := 0
-	for _, o := range pods {
-		if !order.IsRetired(o) {
-			left++
-		}
+	// The new validator replaces a retired one that still has its stake. A lower count would
+	// turn that replacement into a removal.
+	if !control.Disabled("replacement-first") && slices.ContainsFunc(c.Validators, func(v census.Validator) bool { return v.Member != nil && s.Order.IsRetired(v.Ordinal) }) {
+		return nil
 	}
+	pods, members := c.Units.Asked().Below(ordinal), s.Wanted.Below(ordinal)
+	left := len(members)
 	if left < int(s.Network.Spec.Safety.MinValidators) {
 		return nil
 	}
@@ -335,7 +337,7 @@ func rollBack(ctx context.Context, s *step.Session, ordinal int) error {
 	msg := fmt.Sprintf("scaled back to %d: the new pods never started, and nothing was staked for them", left)
 	if wish := s.Network.Status.Wanted; network.Says(s.Network, wish) {
 		msg += fmt.Sprintf("; a manifest says %d, which stays wanted", wish)
-	} else if _, err := s.Store.SetWanted(ctx, s.Held.Token(), int32(left), order.RetiredNames()); err != nil {
+	} else if _, err := s.Store.SetWanted(ctx, s.Held.Token(), network.MembershipOf(s.Order, members)); err != nil {
 		return err
 	}
 	s.Log.Warn(msg)

@@ -55,10 +55,12 @@ func (a *Adapter) Check(ctx context.Context, validators []chain.Identity) error 
 			}
 		}
 		problems = append(problems, a.checkReduction(records, set)...)
-		problems = append(problems, a.checkOperators(records, validators)...)
+		hint := "correct spec.chain.options of the ValidatorNetwork"
+		if operators := a.checkOperators(records, validators); operators != nil {
+			problems, hint = append(problems, operators...), hint+", or put the operator key that owns the stake into the validator's Secret"
+		}
 		if problems != nil {
-			return fault.New(fault.Config, "the chain options don't fit chain %s: %s", a.ChainID(), strings.Join(problems, "; ")).
-				Hint("correct spec.chain.options of the ValidatorNetwork")
+			return fault.New(fault.Config, "the chain options don't fit chain %s: %s", a.ChainID(), strings.Join(problems, "; ")).Hint("%s", hint)
 		}
 		if err := a.chosen(ctx, e, records, height); err != nil {
 			return err
