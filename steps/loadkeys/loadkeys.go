@@ -3,7 +3,8 @@
 //
 // It guarantees that the Secrets of all validators concerned hold a consensus
 // key, or its public half where a remote signer has it, and an operator key that parse, that no two validators share one of them,
-// that a staked validator's consensus key is the one that the chain knows, and
+// that a staked validator's consensus key is the one that the chain knows or the target
+// of its pending rotation or handover, and
 // that the public identities are in the network's roster, so that later steps
 // that only look need no right to Secrets. If the chain answers, it also guarantees
 // that the chain's options fit it, before anything has changed. Key material never
@@ -22,9 +23,11 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/workload"
 )
@@ -53,14 +56,16 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 		err = check(ctx, s, ids)
 	}
 	if err == nil && s.Held != nil {
-		maps.DeleteFunc(ids, func(o int, _ chain.Identity) bool { return changes(s, o) && !slices.Contains(rotated, o) })
+		maps.DeleteFunc(ids, func(o int, id chain.Identity) bool {
+			return (changes(s, o) || inTransition(network.Entry(s.Network, o), id)) && !slices.Contains(rotated, o)
+		})
 		_, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 			enrolled := network.Enroll(n, ids)
 			for _, o := range anew {
 				network.TakeIn(n, o)
 				enrolled = true
 			}
-			return network.NoteSigners(n, remote(s, ks)) || enrolled
+			return network.NoteSigners(n, remote(s, ks, anew)) || enrolled
 		})
 	}
 	if err != nil {
@@ -76,23 +81,41 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 	return result(ks), nil
 }
 
-// remote are the validators by whether a remote signer has their key. Of one whose key is to
-// be handed over or changed the record stays: its pod may have the key that was in the Secret
-// before.
-func remote(s *step.Session, ks map[int]keys.Validator) map[int]bool {
-	all := map[int]bool{}
+// remote returns, for the validators whose roster entry follows their Secret, whether a remote
+// signer has the key. Only a handover changes that for a staked validator: its Secret may be
+// prepared while its pod still holds the private key.
+func remote(s *step.Session, ks map[int]keys.Validator, anew workload.Wanted) map[int]bool {
+	all, first := map[int]bool{}, firstRun(s.Network)
 	for o, k := range ks {
-		all[o] = k.Remote
-		known := network.Entry(s.Network, o)
-		if arrives(s, o) { // plan notes it
-			delete(all, o)
-			continue
-		}
-		if (s.Common.Operation == step.Handover || s.Common.Operation == step.Rotate) && known != nil && known.Address != "" && slices.Contains(s.Common.Names, s.Order.Name(o)) {
-			all[o] = known.RemoteSigner
+		e := network.Entry(s.Network, o)
+		named := (s.Common.Operation == step.Handover || s.Common.Operation == step.Rotate) && slices.Contains(s.Common.Names, s.Order.Name(o))
+		switch {
+		case arrives(s, o) || movesKey(e): // the plan or the transition records it
+		case e == nil || e.Address == "" || anew.Has(o):
+			all[o] = k.Remote
+		case named:
+		case first || !keeps(chain.Status(e.State)) || control.Disabled("only-handover-changes-signer"):
+			all[o] = k.Remote
 		}
 	}
 	return all
+}
+
+// firstRun reports whether no run has completed on the network. Its roster was then written by
+// reconcile, which does not record the signers.
+func firstRun(n *v1alpha1.ValidatorNetwork) bool {
+	return !workload.HasAcceptedPlan(n) &&
+		!slices.ContainsFunc(network.Operations(n), func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationSucceeded })
+}
+
+// movesKey reports whether a roster entry has a pending rotation or handover.
+func movesKey(e *v1alpha1.RosterEntry) bool {
+	return e != nil && e.Transition != nil && (e.Transition.Kind == v1alpha1.TransitionRotate || e.Transition.Kind == v1alpha1.TransitionHandover)
+}
+
+// inTransition reports whether an identity is the target of the entry's pending rotation or handover.
+func inTransition(e *v1alpha1.RosterEntry, id chain.Identity) bool {
+	return movesKey(e) && e.Transition.ToKey == id.Address && e.Operator == id.Operator
 }
 
 // checkTimeout bounds the comparison with a chain that may not answer.
@@ -143,6 +166,7 @@ func others(ctx context.Context, s *step.Session) (anew workload.Wanted, err err
 			continue
 		}
 		switch e := network.Entry(s.Network, o); {
+		case inTransition(e, id) && e.Transition.Side == string(step.In):
 		case e.RemoteSigner && !ks[o].Remote && id.Address == e.Address:
 			return nil, fault.New(fault.Refused, "%s holds the consensus key %s again, which another network has: the next pod of %s would sign beside it", ks[o].Source, id.Address, s.Order.Title(o)).
 				Hint("take it out; to have the validator back: kubectl rollcall handover %s --in", s.Order.Name(o))
@@ -158,34 +182,54 @@ func arrives(s *step.Session, ordinal int) bool {
 	return s.Common.Operation == step.Handover && s.Common.Side == step.In && slices.Contains(s.Common.Names, s.Order.Name(ordinal))
 }
 
-// load reads the keys of every validator that runs, is wanted or is in the roster with a
-// stake. Who has left needs none any more, nor whose key another network has, but for those
-// that are there anew.
+// load reads the keys of every validator that runs, is a member or has a stake. A validator
+// that has left needs no Secret, nor does one whose key another network has.
 func load(ctx context.Context, s *step.Session, anew workload.Wanted) (map[int]keys.Validator, error) {
 	units, err := s.Workload.List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	ordinals := map[int]bool{}
-	for _, o := range s.Wanted {
-		ordinals[o] = true
-	}
+	concerned := s.Wanted
 	if units.Set != nil { // of other workloads some may be nodes for later
-		for _, o := range units.Asked() {
-			ordinals[o] = true
-		}
+		concerned = concerned.And(units.Asked())
 	}
-	for _, r := range s.Network.Status.Roster {
-		if r.State != v1alpha1.BondState(chain.Unstaked) && r.State != v1alpha1.BondState(chain.Unstaking) {
-			ordinals[int(r.Ordinal)] = true
+	for _, e := range s.Network.Status.Roster {
+		// Power without a stake record results from a wrong operator key, which must be read again.
+		if state := chain.Status(e.State); state != chain.Unstaking && (state != chain.Unstaked || e.Power > 0) {
+			concerned = concerned.And(workload.Wanted{int(e.Ordinal)})
 		}
 	}
 	for _, o := range census.Elsewhere(s.Network) {
 		if !anew.Has(o) && !arrives(s, o) {
-			delete(ordinals, o)
+			concerned = concerned.Without(workload.Wanted{o})
 		}
 	}
-	return s.Keys(ctx, slices.Sorted(maps.Keys(ordinals)))
+	required := slices.DeleteFunc(slices.Clone(concerned), func(o int) bool { return hasLeft(s, units.Order, o) })
+	ks, err := s.Keys(ctx, required)
+	if err != nil {
+		return nil, err
+	}
+	// Their pods may still run, so a Secret that exists must not repeat a member's key.
+	for _, o := range concerned.Without(required) {
+		k, err := s.Keys(ctx, []int{o})
+		if err != nil && !fault.Is(err, fault.Config) {
+			return nil, err
+		}
+		maps.Copy(ks, k)
+	}
+	return ks, nil
+}
+
+// hasLeft reports whether an idle validator needs no transaction from this run.
+func hasLeft(s *step.Session, order workload.Order, ordinal int) bool {
+	e := network.Entry(s.Network, ordinal)
+	if e == nil || s.Wanted.Has(ordinal) || !order.IsIdle(ordinal) {
+		return false
+	}
+	state := chain.Status(e.State)
+	// Runs that unstake also withdraw what remains of a tombstoned validator's stake.
+	unstakes := s.Common.Operation != step.ScaleUp && !plan.Restarts(string(s.Common.Operation))
+	return state == chain.Unstaked || state == chain.Unstaking || state == chain.Tombstoned && !unstakes
 }
 
 // changes reports whether this run is to have a validator take another key. Until that has
@@ -199,7 +243,17 @@ func changes(s *step.Session, ordinal int) bool {
 func compare(ctx context.Context, s *step.Session, ids map[int]chain.Identity) (rotated []int, err error) {
 	for _, o := range slices.Sorted(maps.Keys(ids)) {
 		e := network.Entry(s.Network, o)
-		if e == nil || e.Address == "" || e.Address == ids[o].Address || !keeps(chain.Status(e.State)) || arrives(s, o) {
+		if e == nil || e.Address == "" || e.Address == ids[o].Address || arrives(s, o) {
+			continue
+		}
+		if inTransition(e, ids[o]) {
+			// Without an answer the entry keeps its address, and the transition records the new one.
+			if r, err := s.Adapter.Record(ctx, chain.Identity{Operator: e.Operator, Address: e.Address}); err == nil && r.Address == ids[o].Address {
+				rotated = append(rotated, o)
+			}
+			continue
+		}
+		if !keeps(chain.Status(e.State)) {
 			continue
 		}
 		is, err := isRotated(ctx, s, o, e, ids[o])
