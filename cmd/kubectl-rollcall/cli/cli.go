@@ -38,7 +38,7 @@ func Command() *cobra.Command {
 	o.flags.AddFlags(root.PersistentFlags())
 	root.PersistentFlags().StringVar(&o.network, "network", "", "ValidatorNetwork; may be left out when the namespace has exactly one")
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fault.New(fault.Config, "%w", err) })
-	root.AddCommand(o.status(), o.history(), o.scale(), o.remove(), o.replace(), o.roll(), o.upgrade(), o.handover(), o.rotate(), o.plan(), o.verify(), o.board())
+	root.AddCommand(o.status(), o.history(), o.scale(), o.remove(), o.replace(), o.reinstate(), o.roll(), o.upgrade(), o.handover(), o.rotate(), o.plan(), o.verify(), o.board())
 	root.AddCommand(o.doctor(), o.lock(), o.forceUnlock(), o.backup(), o.restore(), o.create(), o.profile())
 	return root
 }

@@ -1,0 +1,136 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+func (o *options) reinstate() *cobra.Command {
+	var f runFlags
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "reinstate NAME...",
+		Short: "Make retired validators members again, and follow the run",
+		Long: `Clears the names from spec.retired and raises the desired count in one write, so that no
+other validator is affected. Then it runs a scale-up, which stakes the validators and proves
+that they sign. The command can be repeated. Ctrl-C leaves; the run continues.`,
+		Example: `  kubectl rollcall reinstate validator-2 --reason "disk replaced"
+  kubectl rollcall reinstate bob --dry-run`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var names step.Names
+			if err := names.UnmarshalText([]byte(strings.Join(args, ","))); err != nil {
+				return fault.New(fault.Config, "names: %w", err)
+			}
+			if len(names) == 0 {
+				return fault.New(fault.Config, "no validator is named").Hint("kubectl rollcall status lists the retired validators")
+			}
+			s, n, err := o.read(cmd)
+			if err != nil {
+				return err
+			}
+			s.Common.Operation = step.ScaleUp
+			r := reinstatement{aim: aim{session: s, network: n, parameter: "validators"}, names: names}
+			if dryRun {
+				return r.preview(cmd)
+			}
+			return r.run(cmd, &f)
+		},
+	}
+	f.add(cmd, 10*time.Minute, "how long pods may take to become ready, including Kubernetes nodes and volumes that are provisioned late")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan and stop")
+	return cmd
+}
+
+// reinstatement is a scale-up that adds particular validators.
+type reinstatement struct {
+	aim
+	names []string
+}
+
+// decide computes the edit of the spec, and makes its count the target of the scale-up.
+func (r *reinstatement) decide(ctx context.Context, n *v1alpha1.ValidatorNetwork) (network.Request, error) {
+	order, err := workload.New(r.session.Clients, n).Order(ctx)
+	if err != nil {
+		return network.Request{}, err
+	}
+	request, err := network.Reinstate(n, order, r.names)
+	if err != nil {
+		return network.Request{}, err
+	}
+	r.network, r.session.Common.Wanted, r.value = n, step.Validators(request.Wanted), strconv.Itoa(int(request.Wanted))
+	r.what = fmt.Sprintf("reinstate %s: %s to %d", strings.Join(r.names, ", "), step.ScaleUp, request.Wanted)
+	return request, nil
+}
+
+// preview shows the plan that the edit would lead to, and returns its refusal. A dry run in the
+// cluster could not see the edit, so the plan needs the user's own access to the nodes.
+func (r *reinstatement) preview(cmd *cobra.Command) error {
+	ctx := cmd.Context()
+	n, err := r.session.Store.Get(ctx)
+	if err != nil {
+		return err
+	}
+	request, err := r.decide(ctx, n)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "%s; spec.retired becomes [%s]\n", r.what, strings.Join(request.Retired, ", "))
+	if missing := r.missing(ctx); missing != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "the plan is not checked against the chain in advance: %s\n", missing)
+		return nil
+	}
+	dry := *r.session // look turns its session into that of a dry run
+	dry.Preview = request.Apply
+	return (&aim{session: &dry, network: n}).look(ctx, cmd.OutOrStdout())
+}
+
+func (r *reinstatement) run(cmd *cobra.Command, f *runFlags) error {
+	ctx := cmd.Context()
+	if err := r.awaitFreeLock(ctx, f.wait); err != nil {
+		return err
+	}
+	if err := r.preview(cmd); err != nil {
+		return err
+	}
+	err := r.session.Store.Request(ctx, func(n *v1alpha1.ValidatorNetwork) (network.Request, error) { return r.decide(ctx, n) })
+	if err != nil {
+		return err
+	}
+	return r.submit(cmd, f.argo, f.parameters(cmd))
+}
+
+// awaitFreeLock waits for the run in progress, whose plan could overwrite the edit.
+func (r *reinstatement) awaitFreeLock(ctx context.Context, limit time.Duration) error {
+	l, err := r.session.LockView(r.network)
+	if err != nil {
+		return err
+	}
+	standing, err := l.Look(ctx)
+	if err == nil && standing.Busy() && limit > 0 {
+		err = r.session.Wait(ctx, "the run in progress", limit, time.Second, func(ctx context.Context) (bool, string, error) {
+			now, err := l.Look(ctx)
+			if err != nil {
+				return false, "", err
+			}
+			standing = now
+			return !standing.Busy(), standing.Line(), nil
+		})
+	}
+	if standing.Busy() && (err == nil || fault.Is(err, fault.TimedOut)) {
+		return fault.New(fault.LockBusy, "cannot reinstate %s while another run is in progress: %s", strings.Join(r.names, ", "), standing.Line()).
+			Hint("nothing was changed; run the command again later, or raise --lock-wait")
+	}
+	return err
+}
