@@ -1,12 +1,14 @@
-// Package guard has node drains wait for validators, by the PodDisruptionBudgets that drains
-// ask. By themselves these count ready pods, and a pod is ready before its validator signs.
+// Package guard closes and opens the validators' PodDisruptionBudgets, so that node drains wait for
+// consensus. A budget alone counts ready pods, and a pod is ready before its validator signs.
 //
 // It guarantees that a budget gets back exactly the setting that it had, from whichever process
-// looks next, and at once when its owner switches the guard off. It doesn't decide who has to
-// wait, and it can't keep anybody from deleting a pod, which asks no budget.
+// runs next, and at once when its owner switches the guard off; that the budgets that are open at
+// one moment were judged safe together, also when several processes run; and that budgets that
+// cannot be open together take turns. It does not prevent a pod deletion, which consults no budget.
 package guard
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,7 +20,6 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
@@ -26,6 +27,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/owners"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
 // Annotations of a PodDisruptionBudget.
@@ -63,6 +65,10 @@ type hold struct {
 	setting           // before
 	Why     string    `json:"why"`
 	Since   time.Time `json:"since"`
+	// Queued is when the budget began to wait only for its turn.
+	Queued time.Time `json:"queued,omitzero"`
+	// Claim identifies the call of Open that is about to open the budget. Any other write removes it.
+	Claim string `json:"claim,omitempty"`
 }
 
 func (h *hold) text() string {
@@ -78,62 +84,104 @@ type Guard struct {
 	Now     func() time.Time
 }
 
-// Set has each budget let nobody go for the reason that why finds for the pods that it covers,
-// or gives it its own setting back when there is none. It returns since when the first of them
-// lets nobody go; zero when all do. All problems are in one error.
-func (g Guard) Set(ctx context.Context, why func(covers labels.Selector) string) (since time.Time, err error) {
-	var errs []error
+// Close closes every budget for a reason. It returns since when the first of them is closed. All
+// problems are in one error.
+func (g Guard) Close(ctx context.Context, why string) (since time.Time, err error) {
+	var r outcome
 	for _, name := range g.Budgets {
-		held, err := g.set(ctx, name, why)
-		errs = append(errs, err)
-		if held != nil && (since.IsZero() || held.Since.Before(since)) {
-			since = held.Since
-		}
+		r.add(g.write(ctx, name, nil, g.closing(why)))
 	}
-	return since, errors.Join(errs...)
+	return r.since, errors.Join(r.errs...)
+}
+
+// budget is a PodDisruptionBudget as it was read.
+type budget struct {
+	*policyv1.PodDisruptionBudget
+	hold  *hold // nil while it has its owner's setting
+	owned plan.DisruptionBudget
+}
+
+func (b *budget) switchedOff() bool { return b.Annotations[SwitchAnnotation] == "off" }
+
+// outcome collects the results of writes.
+type outcome struct {
+	since    time.Time // of the budget that has been closed longest
+	evicting bool      // the API server has granted an eviction whose pod may still look healthy
+	errs     []error
+}
+
+func (o *outcome) add(b *budget, err error) {
+	if err != nil {
+		o.errs = append(o.errs, err)
+		return
+	}
+	o.evicting = o.evicting || len(b.Status.DisruptedPods) > 0
+	if b.hold != nil && (o.since.IsZero() || b.hold.Since.Before(o.since)) {
+		o.since = b.hold.Since
+	}
+}
+
+func (g Guard) read(ctx context.Context, name string) (*budget, error) {
+	b, err := g.Clients.Kube.PolicyV1().PodDisruptionBudgets(g.Clients.Namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return nil, g.explain(err, "get", name)
+	}
+	covers, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
+	if err != nil {
+		return nil, fault.New(fault.Config, "read the selector of PodDisruptionBudget %s: %w", name, err)
+	}
+	h, err := held(b)
+	if err != nil {
+		return nil, err
+	}
+	s := own(b, h)
+	return &budget{b, h, plan.DisruptionBudget{Name: name, Covers: covers, MinAvailable: s.MinAvailable, MaxUnavailable: s.MaxUnavailable, Pods: int(b.Status.ExpectedPods)}}, nil
+}
+
+// closing is the decision of write that closes a budget for a reason.
+func (g Guard) closing(why string) func(*budget) *hold {
+	return func(b *budget) *hold { return next(b.PodDisruptionBudget, b.hold, why, g.Now()) }
 }
 
 // tries bounds how often a budget is written: its controller writes it, too.
 const tries = 10
 
-func (g Guard) set(ctx context.Context, name string, why func(labels.Selector) string) (*hold, error) {
-	budgets := g.Clients.Kube.PolicyV1().PodDisruptionBudgets(g.Clients.Namespace)
+// write gives a budget the hold that decide returns for its present state, by compare-and-swap,
+// and returns the budget afterwards. b is the state to start from; nil reads it.
+func (g Guard) write(ctx context.Context, name string, b *budget, decide func(*budget) *hold) (_ *budget, err error) {
 	for range tries {
-		b, err := budgets.Get(ctx, name, metav1.GetOptions{})
-		if err != nil {
-			return nil, g.explain(err, "get", name)
+		if b == nil {
+			if b, err = g.read(ctx, name); err != nil {
+				return nil, err
+			}
 		}
-		covers, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
-		if err != nil {
-			return nil, fault.New(fault.Config, "read the selector of PodDisruptionBudget %s: %w", name, err)
-		}
-		before, err := held(b)
-		if err != nil {
-			return nil, err
-		}
-		now := next(b, before, why(covers), g.Now())
-		patch := change(b, before, now)
+		now := decide(b)
+		patch := change(b.PodDisruptionBudget, b.hold, now)
 		if patch == nil {
-			return now, nil
+			return b, nil
 		}
 		patch["metadata"]["resourceVersion"], patch["metadata"]["uid"] = b.ResourceVersion, b.UID
 		raw, err := json.Marshal(patch)
 		if err != nil {
 			return nil, err
 		}
-		_, err = budgets.Patch(ctx, name, types.MergePatchType, raw, metav1.PatchOptions{FieldManager: owners.Rollcall})
+		_, err = g.Clients.Kube.PolicyV1().PodDisruptionBudgets(g.Clients.Namespace).Patch(ctx, name, types.MergePatchType, raw, metav1.PatchOptions{FieldManager: owners.Rollcall})
 		if err != nil && !apierrors.IsConflict(err) {
 			return nil, g.explain(err, "patch", name)
 		}
 		if err == nil {
-			g.tell(name, before, now)
+			g.tell(name, b.hold, now)
 		}
+		b = nil
 	}
 	return nil, fault.New(fault.Transient, "patch PodDisruptionBudget %s: others change it all the time", name)
 }
 
 func (g Guard) tell(name string, before, now *hold) {
 	switch {
+	case now != nil && now.Claim != "":
+	case cmp.Or(now, before) != nil && cmp.Or(now, before).Why == whyTurn:
+		g.Log.Debug("budgets take turns", "budget", name, "open", now == nil) // several times a minute
 	case now != nil:
 		g.Log.Info("node drains have to wait", "budget", name, "why", now.Why)
 	case before != nil:
@@ -176,6 +224,12 @@ func next(b *policyv1.PodDisruptionBudget, before *hold, why string, now time.Ti
 	if before != nil {
 		h.Since = before.Since
 	}
+	if why == whyTurn {
+		h.Queued = now.UTC().Truncate(time.Second)
+		if before != nil && before.Why == whyTurn {
+			h.Queued = before.Queued
+		}
+	}
 	return h
 }
 
@@ -216,11 +270,14 @@ func disown(b *policyv1.PodDisruptionBudget) map[string]map[string]any {
 	return map[string]map[string]any{"metadata": {"managedFields": fields}}
 }
 
+// errMissing is in the error of a budget that does not exist.
+var errMissing = errors.New("doesn't exist")
+
 // explain says what to do about an error of the API server.
 func (g Guard) explain(err error, verb, name string) error {
 	switch {
 	case apierrors.IsNotFound(err):
-		return fault.New(fault.Config, "PodDisruptionBudget %s/%s doesn't exist", g.Clients.Namespace, name).
+		return fault.New(fault.Config, "PodDisruptionBudget %s/%s %w", g.Clients.Namespace, name, errMissing).
 			Hint("name the validators' own in ROLLCALL_GUARD (kubectl get pdb), or make one")
 	case apierrors.IsForbidden(err) && kube.Refusal(err.Error()) == "":
 		return fault.New(fault.Config, "%s PodDisruptionBudget %s/%s: %w", verb, g.Clients.Namespace, name, err).

@@ -61,7 +61,7 @@ func TestABudgetGetsItsOwnSettingBack(t *testing.T) {
 			h, err := held(b)
 			require.NoError(t, err)
 			if guarded {
-				require.Equal(t, hold{c.own, "validator 2 is silent", time.Date(2026, 1, 1, 0, 1, 0, 0, time.UTC)}, *h)
+				require.Equal(t, hold{setting: c.own, Why: "validator 2 is silent", Since: time.Date(2026, 1, 1, 0, 1, 0, 0, time.UTC)}, *h)
 			}
 			require.Equal(t, guarded, step(t, b, "", 4))
 			require.Equal(t, c.own, settingOf(b))

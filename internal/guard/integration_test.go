@@ -3,6 +3,7 @@
 package guard_test
 
 import (
+	"context"
 	"log/slog"
 	"os"
 	"testing"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guard"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
@@ -61,15 +63,27 @@ func (s site) get(t *testing.T, name string) *policyv1.PodDisruptionBudget {
 	return b
 }
 
-// set lets the watcher look.
-func (s site) set(t *testing.T, why string, names ...string) (since time.Time, err error) {
+// guard is the guard as the watcher's account runs it.
+func (s site) guard(t *testing.T, names ...string) guard.Guard {
 	t.Helper()
 	asWatcher := func(c *rest.Config) { c.Impersonate.UserName = "system:serviceaccount:" + s.NS + ":rollcall-watch" }
-	g := guard.Guard{Clients: s.Clients(t, "guard", asWatcher), Budgets: names, Log: slog.New(slog.DiscardHandler), Now: time.Now}
-	return g.Set(t.Context(), func(covers labels.Selector) string {
-		require.True(t, covers.Matches(labels.Set{"app": "validator"}))
-		require.False(t, covers.Matches(labels.Set{"app": "other"}))
-		return why
+	return guard.Guard{Clients: s.Clients(t, "guard", asWatcher), Budgets: names, Log: slog.New(slog.DiscardHandler), Now: time.Now}
+}
+
+// set closes the budgets for a reason, or opens them when there is none.
+func (s site) set(t *testing.T, why string, names ...string) (since time.Time, err error) {
+	t.Helper()
+	if why != "" {
+		return s.guard(t, names...).Close(t.Context(), why)
+	}
+	return s.guard(t, names...).Open(t.Context(), func(context.Context) guard.Judge {
+		return func(open ...plan.DisruptionBudget) string {
+			for _, b := range open {
+				require.True(t, b.Covers.Matches(labels.Set{"app": "validator"}))
+				require.False(t, b.Covers.Matches(labels.Set{"app": "other"}))
+			}
+			return ""
+		}
 	})
 }
 

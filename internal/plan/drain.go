@@ -1,9 +1,13 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -17,26 +21,91 @@ func Available(c *census.Census, v census.Validator) bool {
 	return c.Health(v).State == census.Healthy
 }
 
-// RefuseDrain says why a node drain may take none of the validators whose pods are covered;
-// empty when it may take one. The words stay the same as long as the reason does, since each
-// change of them is written down. The pods are those of now, which may be newer than the census.
-func RefuseDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workload.Units, covered labels.Selector) string {
-	blocks := min(int(n.Spec.Safety.SignedBlocks), census.Window)
-	some, spare := false, false
-	for _, v := range c.Validators {
-		if v.Member == nil {
-			continue
+// DisruptionBudget is a PodDisruptionBudget with the setting that its owner gave it.
+type DisruptionBudget struct {
+	Name                         string
+	Covers                       labels.Selector
+	MinAvailable, MaxUnavailable *intstr.IntOrString
+	// Pods is how many pods its controller has counted, which may include other than validators.
+	Pods int
+}
+
+// evictions is how many pods the budget lets go at once when all are ready. Like the disruption
+// controller, it rounds percentages up, and allows no eviction without a setting.
+func (b DisruptionBudget) evictions(validators int) int {
+	setting, pods := cmp.Or(b.MaxUnavailable, b.MinAvailable), max(b.Pods, validators)
+	if setting == nil {
+		return 0
+	}
+	n, err := intstr.GetScaledValueFromIntOrPercent(setting, pods, true)
+	switch {
+	case err != nil:
+		return pods
+	case b.MaxUnavailable != nil:
+		return n
+	}
+	return max(pods-n, 0)
+}
+
+// RefuseDrain returns why the budgets must not be open together; empty when they may. An eviction
+// asks only its pod's budget, and only for a count, so each open budget is assumed to lose its
+// strongest validators at the same moment. The pods in now may be newer than the census. The text
+// is the same for as long as the reason is, because each change of it is written.
+func RefuseDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workload.Units, open ...DisruptionBudget) string {
+	if why := refuseEveryDrain(n, c, now); why != "" {
+		return why
+	}
+	var lost int64
+	for _, b := range open {
+		members, pods := b.members(c, now)
+		members = members[:min(len(members), b.evictions(pods))]
+		for _, v := range members {
+			if !c.Power.MayStop(v.Power()) {
+				return fmt.Sprintf("the chain would halt without %s", c.Title(v.Ordinal))
+			}
+			lost += v.Power()
 		}
-		pod := now.Each[v.Ordinal].Pod
-		if !workload.Ready(pod) || !c.Proven(v.Identity.Address, workload.Started(pod), blocks) {
+	}
+	switch {
+	case lost == 0 || c.Power.MayStop(lost):
+		return ""
+	case len(open) == 1:
+		return "the budget allows more evictions at once than the chain can tolerate: set its maxUnavailable to 1"
+	}
+	return "the chain would halt if all open budgets were used at once"
+}
+
+// refuseEveryDrain returns why no validator may be evicted at all.
+func refuseEveryDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workload.Units) string {
+	if c.Halted() {
+		return "the chain is halted"
+	}
+	for _, e := range n.Status.Roster {
+		if e.Transition != nil {
+			return fmt.Sprintf("%s has a pending %s", c.Title(int(e.Ordinal)), strings.ToLower(string(e.Transition.Kind)))
+		}
+	}
+	blocks := min(int(n.Spec.Safety.SignedBlocks), census.Window)
+	for _, v := range c.Validators {
+		v.Pod = now.Each[v.Ordinal].Pod
+		if v.Member != nil && (!Available(c, v) || !c.Proven(v.Identity.Address, workload.Started(v.Pod), blocks)) {
 			return fmt.Sprintf("%s hasn't signed %s since its pod started", c.Title(v.Ordinal), Count(blocks, "block"))
 		}
-		if covered.Matches(labels.Set(pod.Labels)) {
-			some, spare = true, spare || c.Power.MayStop(v.Power())
-		}
-	}
-	if some && !spare {
-		return "the chain would stop without any of them"
 	}
 	return ""
+}
+
+// members returns the members of the consensus set whose pods the budget covers, the strongest
+// first, and how many validators' pods it covers in all.
+func (b DisruptionBudget) members(c *census.Census, now *workload.Units) (members []census.Validator, pods int) {
+	for _, v := range c.Validators {
+		if pod := now.Each[v.Ordinal].Pod; pod != nil && b.Covers.Matches(labels.Set(pod.Labels)) {
+			pods++
+			if v.Member != nil {
+				members = append(members, v)
+			}
+		}
+	}
+	slices.SortStableFunc(members, func(a, b census.Validator) int { return cmp.Compare(b.Power(), a.Power()) })
+	return members, pods
 }

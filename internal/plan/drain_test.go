@@ -9,7 +9,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/workload"
@@ -46,34 +49,69 @@ func (f facts) ending(o int) facts {
 	return f
 }
 
+func (f facts) haltedChain() facts {
+	f.Progress = census.Stopped
+	return f
+}
+
+// budgetsFor returns a budget of maxUnavailable 1 for each of the ordinals.
+func budgetsFor(ordinals ...string) (all []plan.DisruptionBudget) {
+	for _, o := range ordinals {
+		all = append(all, plan.DisruptionBudget{Covers: labels.SelectorFromSet(labels.Set{"validator": o}), MaxUnavailable: new(intstr.FromInt32(1))})
+	}
+	return all
+}
+
 func TestWhoMayBeDrained(t *testing.T) {
 	t.Parallel()
-	const stops = "the chain would stop without any of them"
+	const tooWide, together = "allows more evictions at once", "if all open budgets were used at once"
+	unavailable := func(n string) []plan.DisruptionBudget {
+		return []plan.DisruptionBudget{{Covers: labels.Everything(), MaxUnavailable: new(intstr.Parse(n))}}
+	}
+	available := func(n string, pods int) []plan.DisruptionBudget {
+		return []plan.DisruptionBudget{{Covers: labels.Everything(), MinAvailable: new(intstr.Parse(n)), Pods: pods}}
+	}
+	unequal := func() facts { return running(4).add(4, chain.Bonded).in(4, 200).ready() }
 	for name, c := range map[string]struct {
-		facts  facts
-		covers string // ordinal; all when empty
-		want   string
+		facts      facts
+		open       []plan.DisruptionBudget // one of maxUnavailable 1 for all when nil
+		transition bool
+		want       string
 	}{
 		"one of four":                                   {facts: running(4).ready()},
-		"none of three":                                 {facts: running(3).ready(), want: stops},
+		"none of three":                                 {facts: running(3).ready(), want: "the chain would halt without validator 0"},
 		"nobody while another one is silent":            {facts: running(7).ready().silent(2), want: "validator 2 hasn't signed 5 blocks since its pod started"},
 		"nobody while another one goes":                 {facts: running(7).ready().ending(6), want: "validator 6 hasn't signed 5 blocks since its pod started"},
 		"nobody until the last one has signed enough":   {facts: running(7).ready().restarted(1, 4), want: "validator 1 hasn't signed 5 blocks since its pod started"},
 		"the next one when the last one signs again":    {facts: running(7).ready().restarted(1, 5)},
 		"one that isn't in the set can go without harm": {facts: running(4).add(4, chain.Unstaked).ready().ending(4)},
-		"a weak one beside a strong one":                {facts: running(4).add(4, chain.Bonded).in(4, 200).ready()},
-		"the strong one has a budget of its own":        {facts: running(4).add(4, chain.Bonded).in(4, 200).ready(), covers: "4", want: stops},
-		"a budget without validators of the set":        {facts: running(3).add(3, chain.Unstaked).ready(), covers: "3"},
+		"one budget for weak ones and a strong one":     {facts: unequal(), want: "the chain would halt without validator 4"},
+		"the strong one has a budget of its own":        {facts: unequal(), open: budgetsFor("4"), want: "the chain would halt without validator 4"},
+		"a weak one has a budget of its own":            {facts: unequal(), open: budgetsFor("0")},
+		"a budget without validators of the set":        {facts: running(3).add(3, chain.Unstaked).ready(), open: budgetsFor("3")},
+		"two budgets of four":                           {facts: running(4).ready(), open: budgetsFor("0", "1"), want: together},
+		"two budgets of seven":                          {facts: running(7).ready(), open: budgetsFor("0", "1")},
+		"three budgets of seven":                        {facts: running(7).ready(), open: budgetsFor("0", "1", "2"), want: together},
+		"two of seven under one budget":                 {facts: running(7).ready(), open: unavailable("2")},
+		"a percentage that rounds up to two of four":    {facts: running(4).ready(), open: unavailable("33%"), want: tooWide},
+		"three of four must stay":                       {facts: running(4).ready(), open: available("3", 0)},
+		"three must stay, and other pods count":         {facts: running(4).ready(), open: available("3", 6), want: tooWide},
+		"nobody on a halted chain":                      {facts: running(7).ready().haltedChain(), want: "the chain is halted"},
+		"nobody during a transition":                    {facts: running(7).ready(), transition: true, want: "validator 3 has a pending rotate"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			covered := labels.Everything()
-			if c.covers != "" {
-				covered = labels.SelectorFromSet(labels.Set{"validator": c.covers})
-			}
 			n := network()
 			n.Spec.Safety.SignedBlocks = 5
-			require.Equal(t, c.want, plan.RefuseDrain(n, c.facts.Census, c.facts.Units, covered))
+			if c.transition {
+				n.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 3, Transition: &v1alpha1.Transition{Kind: v1alpha1.TransitionRotate}}}
+			}
+			if c.open == nil {
+				c.open = unavailable("1")
+			}
+			why := plan.RefuseDrain(n, c.facts.Census, c.facts.Units, c.open...)
+			require.Equal(t, c.want == "", why == "", why)
+			require.Contains(t, why, c.want)
 		})
 	}
 }

@@ -2,14 +2,10 @@ package reconcile
 
 import (
 	"context"
-	"sync"
-
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rollcall-dev/rollcall/internal/guard"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/workload"
 )
 
 // guard has node drains wait while they must not take a validator, if there are budgets to do
@@ -19,19 +15,19 @@ func (o *Outcome) guard(ctx context.Context, s *step.Session, budgets []string, 
 		return
 	}
 	g := guard.Guard{Clients: s.Clients, Budgets: budgets, Log: s.Log, Now: s.Now}
-	// The nodes may have taken seconds to answer: a pod that has gone meanwhile counts.
-	units := sync.OnceValues(func() (*workload.Units, error) { return s.Workload.List(ctx) })
-	o.Waits, o.Unguarded = g.Set(ctx, func(covers labels.Selector) string {
-		switch {
-		case atWork || o.Ending == Busy:
-			return "a run is at work"
-		case o.found == nil:
-			return "nobody can tell who signs"
-		}
-		now, err := units()
-		if err != nil {
-			return "nobody can tell which pods run"
-		}
-		return plan.RefuseDrain(s.Network, o.found, now, covers)
-	})
+	switch {
+	case atWork || o.Ending == Busy:
+		o.Waits, o.Unguarded = g.Close(ctx, "a run is at work")
+	case o.found == nil:
+		o.Waits, o.Unguarded = g.Close(ctx, "nobody can tell who signs")
+	default:
+		o.Waits, o.Unguarded = g.Open(ctx, func(ctx context.Context) guard.Judge {
+			// The census may be seconds old: a pod that has gone since then counts.
+			now, err := s.Workload.List(ctx)
+			if err != nil {
+				return func(...plan.DisruptionBudget) string { return "the validators' pods cannot be listed" }
+			}
+			return func(open ...plan.DisruptionBudget) string { return plan.RefuseDrain(s.Network, o.found, now, open...) }
+		})
+	}
 }

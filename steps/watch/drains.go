@@ -5,7 +5,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rollcall-dev/rollcall/internal/guard"
 )
@@ -25,7 +24,7 @@ func (w *watcher) holdDrains(ctx context.Context, g guard.Guard) {
 		case <-ctx.Done():
 			return
 		case <-w.stopped:
-			_, _ = g.Set(ctx, func(labels.Selector) string { return "a pod has just stopped" }) // the look tells what fails
+			_, _ = g.Close(ctx, "a pod has just stopped") // the look tells what fails
 			w.touch()
 		}
 	}
