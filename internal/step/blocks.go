@@ -31,13 +31,14 @@ type Pulse struct {
 
 	mu       sync.Mutex
 	blocks   int64
+	counted  int64 // the highest block among them
 	interval time.Duration
 	stands   bool
 	idle     bool
 	heard    time.Time // when a node answered last
 }
 
-// Blocks is how many blocks came so far, as one node told them.
+// Blocks is how many blocks were produced so far.
 func (p *Pulse) Blocks() int64 { return read(p, func() int64 { return p.blocks }) }
 
 // Interval is how long the last block took; 0 until one came.
@@ -125,7 +126,9 @@ func (p *Pulse) note(before told, n chain.Node) {
 	interval := n.BlockTime.Sub(before.BlockTime) / time.Duration(blocks)
 	p.passed.note(before.Height, before.at, interval)
 	p.mu.Lock()
-	p.blocks, p.interval = p.blocks+blocks, interval
+	// The nodes take turns, and each reports the blocks that the others have reported since.
+	p.blocks += max(0, n.Height-max(before.Height, p.counted))
+	p.counted, p.interval = max(p.counted, n.Height), interval
 	p.mu.Unlock()
 	select {
 	case p.made <- struct{}{}:

@@ -137,3 +137,23 @@ func TestAWaitForBlocksFollowsTheChainsPace(t *testing.T) {
 		})
 	}
 }
+
+func TestBlocksCountOnceWhenTheNodesTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		// Every fourth proposer is absent, and its turn takes six seconds.
+		a := &beating{begin: time.Now()}
+		for i, at := 0, time.Duration(0); i < 1000; i++ {
+			if at += time.Second; i%4 == 3 {
+				at += 5 * time.Second
+			}
+			a.times = append(a.times, at)
+		}
+		s := &step.Session{Now: time.Now, Log: slog.New(slog.DiscardHandler), Taker: census.Taker{Adapter: a}}
+		err := s.WaitBlocks(t.Context(), "proof", step.Limit{Blocks: 100, Floor: time.Second}, time.Second, func(context.Context, *step.Pulse) (bool, string, error) {
+			return false, "ever", nil
+		})
+		require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
+		require.InDelta(t, 102, a.made(), 2)
+	})
+}
