@@ -96,6 +96,7 @@ func New(c *rest.Config, namespace string) (*Clients, error) {
 	if c.UserAgent == "" {
 		c.UserAgent = "rollcall"
 	}
+	c.Wrap(func(next http.RoundTripper) http.RoundTripper { return &accessLog{next: next} })
 	h, err := rest.HTTPClientFor(c)
 	if err != nil {
 		return nil, fault.New(fault.Config, "configure the cluster's client: %w", err)

@@ -8,17 +8,23 @@ import (
 	"github.com/sethvargo/go-retry"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
 // progressEvery is how often an unchanged wait says that it still waits.
 const progressEvery = 10 * time.Second
+
+// denialGrace is how long a wait tolerates 401 and 403 for a request that has succeeded before.
+// An API server that is starting answers requests before it has loaded the RBAC rules.
+const denialGrace = time.Minute
 
 // errWaiting is the retryable "not yet".
 var errWaiting = errors.New("not yet")
 
 // Wait asks cond every so often until it is done, for at most limit. cond
 // returns what it is waiting for; a change of it is logged. Transient errors
-// and time-outs of single questions are waited out, any other error ends the
+// and time-outs of single questions are waited out, and for a minute so is a denial of
+// an API request that has succeeded before. Any other error ends the
 // wait. When the time is up, the last word of cond is in the error.
 func (s *Session) Wait(ctx context.Context, what string, limit, every time.Duration, cond func(context.Context) (done bool, waitingFor string, err error)) error {
 	return s.WaitOn(ctx, nil, what, limit, every, cond)
@@ -71,6 +77,8 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 	start := s.Now()
 	var last, said string
 	var saidAt time.Time
+	var denied error // the last result of cond, if that is a tolerated denial
+	var deniedAt time.Time
 	asked := false
 	waited := func() time.Duration { return s.Now().Sub(start) }
 	// The pause is taken before a question, since a backoff's own can't be cut short.
@@ -85,10 +93,17 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 			}
 		}
 		asked = true
-		done, now, err := cond(ctx)
+		asking, wasAllowed := kube.TraceDenials(ctx)
+		done, now, err := cond(asking)
+		if denied == nil {
+			deniedAt = s.Now()
+		}
+		denied = nil
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return context.Cause(ctx)
+		case wasAllowed(err) && s.Now().Sub(deniedAt) < denialGrace:
+			denied, now = err, Line(err)
 		case err != nil:
 			if c := fault.CodeOf(err); c != fault.Transient && c != fault.TimedOut {
 				return err
@@ -107,6 +122,8 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, errWaiting) && denied != nil:
+		return denied
 	case errors.Is(err, errWaiting):
 		after := w.limit.Floor
 		if w.limit.Blocks > 0 {
