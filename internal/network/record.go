@@ -43,6 +43,23 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	count(n)
 	f := Facts{Runs: int32(c.Running())}
 	observe(n, f)
+	judge(n, c, f)
+}
+
+// Recheck updates only who signs and Ready from a census. Unlike Record it accepts no validator,
+// key or stake into the roster, which a run that has failed must not do.
+func Recheck(n *v1alpha1.ValidatorNetwork, c *census.Census) {
+	for i := range n.Status.Roster {
+		e := &n.Status.Roster[i]
+		v := c.Get(int(e.Ordinal))
+		e.Signing = v != nil && v.Identity.Address == e.Address && c.Signs(*v)
+	}
+	count(n)
+	judge(n, c, Facts{})
+}
+
+// judge sets Ready, once the roster and the counters are those of the census.
+func judge(n *v1alpha1.ValidatorNetwork, c *census.Census, f Facts) {
 	if h := c.ChainHealth(); h.State == census.Down {
 		SetReady(n, false, string(h.Reason), h.Message)
 		return

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/network"
 )
@@ -19,6 +20,25 @@ func (s *Session) Event(ctx context.Context, t network.EventType, reason, note s
 // noteTimeout bounds the recording of a failure after the step's context ended.
 const noteTimeout = 8 * time.Second
 
+// censusTimeout bounds the census after a failure, during which the lock is still held.
+const censusTimeout = 5 * time.Second
+
+// censusAfterFailure returns the facts on which Ready rests after a failed run; nil when there
+// are none, and Ready then becomes false.
+func (s *Session) censusAfterFailure(ctx context.Context) *census.Census {
+	if ctx.Err() != nil || s.Adapter == nil || s.Network.Status.Bonded == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, censusTimeout)
+	defer cancel()
+	found, err := s.Take(ctx, census.Options{})
+	if err != nil {
+		s.Log.Debug("no census after the failure", "error", Line(err))
+		return nil
+	}
+	return found
+}
+
 // noteFailure records in the network that this run's step failed, if the run
 // still holds the lock; whoever took over writes its own story. The lock is given back
 // when the run ends with that: when another try wouldn't help, or when ctx, the process'
@@ -29,11 +49,15 @@ func (s *Session) noteFailure(ctx context.Context, err error) {
 		return
 	}
 	over := ctx.Err() != nil || code != fault.Transient
+	found := s.censusAfterFailure(ctx)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noteTimeout)
 	defer cancel()
 	line := Line(err)
 	n, uerr := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := network.Fail(n, s.Common.RunUID, s.Step, code.String(), line, s.Now())
+		if changed && found != nil {
+			network.Recheck(n, found)
+		}
 		if over && n.Status.LockHolder != "" {
 			n.Status.LockHolder, changed = "", true
 		}
