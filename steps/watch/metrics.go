@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -9,26 +10,30 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/drift"
 	"github.com/rollcall-dev/rollcall/steps/reconcile"
 )
 
 // metrics of one watcher.
 type metrics struct {
-	registry *prometheus.Registry
-	leader   prometheus.Gauge
-	events   prometheus.Counter
-	looks    *prometheus.CounterVec
-	repairs  *prometheus.CounterVec
-	drift    *prometheus.GaugeVec
-	took     prometheus.Histogram
-	lastGood prometheus.Gauge
-	height   prometheus.Gauge
-	power    *prometheus.GaugeVec
-	faults   prometheus.Gauge
-	wanted   prometheus.Gauge
-	waits    prometheus.Gauge
-	told     atomic.Bool // this leader has looked at the network
+	registry   *prometheus.Registry
+	leader     prometheus.Gauge
+	events     prometheus.Counter
+	looks      *prometheus.CounterVec
+	repairs    *prometheus.CounterVec
+	drift      *prometheus.GaugeVec
+	took       prometheus.Histogram
+	lastGood   prometheus.Gauge
+	height     prometheus.Gauge
+	power      *prometheus.GaugeVec
+	faults     prometheus.Gauge
+	wanted     prometheus.Gauge
+	waits      prometheus.Gauge
+	halted     prometheus.Gauge
+	unprepared prometheus.Gauge
+	judged     atomic.Bool // this leader has taken a census, or found that no node responds
+	told       atomic.Bool // this leader has looked at the network
 }
 
 // fact is a metric about the network. Only a leader that has looked exports it: a
@@ -49,7 +54,15 @@ func (f fact) Collect(to chan<- prometheus.Metric) {
 // lead says that this process leads now, or doesn't any more.
 func (m *metrics) lead(leads bool) {
 	m.told.Store(false)
-	m.leader.Set(map[bool]float64{true: 1}[leads])
+	m.judged.Store(false)
+	m.leader.Set(one(leads))
+}
+
+func one(is bool) float64 {
+	if is {
+		return 1
+	}
+	return 0
 }
 
 func newMetrics() *metrics {
@@ -72,9 +85,11 @@ func newMetrics() *metrics {
 		height:   gauge("chain_height", "Height of the chain at the last look."),
 		power: prometheus.NewGaugeVec(prometheus.GaugeOpts{Namespace: "rollcall", Name: "consensus_power",
 			Help: "Voting power at the last look: total of the set, and live, of those who signed the last commits."}, []string{"kind"}),
-		faults: gauge("consensus_faults_tolerated", "How many of the strongest live validators may fail before the chain stops, at the last look."),
-		wanted: gauge("validators_wanted", "Number of validators that the network should have."),
-		waits:  gauge("drains_wait_timestamp_seconds", "Unix time since when node drains have to wait for the validators; 0 while they may go on."),
+		faults:     gauge("consensus_faults_tolerated", "How many of the strongest live validators may fail before the chain stops, at the last look."),
+		wanted:     gauge("validators_wanted", "Number of validators that the network should have."),
+		waits:      gauge("drains_wait_timestamp_seconds", "Unix time since when node drains have to wait for the validators; 0 while they may go on."),
+		halted:     gauge("chain_halted", "1 while the chain is halted or no node reports its state, 0 otherwise."),
+		unprepared: gauge("upgrade_unprepared", "1 while the chain plans an upgrade that Rollcall cannot carry out, 0 otherwise."),
 	}
 	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	m.registry.MustRegister(m.own()...)
@@ -86,8 +101,8 @@ func newMetrics() *metrics {
 
 // own are the metrics that tell about the network and the watcher.
 func (m *metrics) own() []prometheus.Collector {
-	all := []prometheus.Collector{m.leader, m.events, m.looks, m.repairs, m.took, m.lastGood}
-	for _, c := range []prometheus.Collector{m.drift, m.height, m.power, m.faults, m.wanted, m.waits} {
+	all := []prometheus.Collector{m.leader, m.events, m.looks, m.repairs, m.took, m.lastGood, fact{m.halted, &m.judged}}
+	for _, c := range []prometheus.Collector{m.drift, m.height, m.power, m.faults, m.wanted, m.waits, m.unprepared} {
 		all = append(all, fact{c, &m.told})
 	}
 	return all
@@ -96,6 +111,10 @@ func (m *metrics) own() []prometheus.Collector {
 // seen counts one look.
 func (m *metrics) seen(r result, took time.Duration) {
 	m.took.Observe(took.Seconds())
+	if errors.Is(r.err, census.ErrNoWitness) {
+		m.halted.Set(1)
+		m.judged.Store(true)
+	}
 	if r.err != nil {
 		m.looks.WithLabelValues("error").Inc()
 		return
@@ -121,7 +140,11 @@ func (m *metrics) seen(r result, took time.Duration) {
 	for _, k := range drift.Kinds {
 		m.drift.WithLabelValues(string(k)).Set(float64(count[k]))
 	}
-	if p := r.Report.Repair; p != nil {
+	// A report without a height was made without a census.
+	m.halted.Set(one(count[drift.Halted] > 0 || r.Report.Height == 0))
+	m.judged.Store(true)
+	m.unprepared.Set(one(r.unprepared))
+	if p := r.Report.Repair; p != nil && (r.Ending == reconcile.Repaired || r.Ending == reconcile.Failed) {
 		m.repairs.WithLabelValues(p.Operation, string(r.Ending)).Inc()
 	}
 	m.told.Store(true)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/drift"
 	"github.com/rollcall-dev/rollcall/steps/reconcile"
 )
@@ -41,19 +42,38 @@ func TestADrainThatWaitsIsInTheMetrics(t *testing.T) {
 	t.Parallel()
 	m := newMetrics()
 	since := func(r reconcile.Outcome) int {
-		m.seen(result{Outcome: r}, time.Second)
-		families, err := m.registry.Gather()
-		require.NoError(t, err)
-		for _, f := range families {
-			if f.GetName() == "rollcall_drains_wait_timestamp_seconds" {
-				return int(f.GetMetric()[0].GetGauge().GetValue())
-			}
-		}
-		require.Fail(t, "there is no such metric")
-		return 0
+		return gaugeAfter(t, m, result{Outcome: r}, "rollcall_drains_wait_timestamp_seconds")
 	}
 	start := time.Unix(1000, 0)
 	require.Zero(t, since(reconcile.Outcome{Ending: reconcile.AsWanted}))
 	require.Equal(t, 1000, since(reconcile.Outcome{Ending: reconcile.Busy, Waits: start}), "also while a run is at work")
 	require.Zero(t, since(reconcile.Outcome{Ending: reconcile.AsWanted}))
+}
+
+// gaugeAfter returns the value of a gauge after a reconciliation.
+func gaugeAfter(t *testing.T, m *metrics, r result, name string) int {
+	t.Helper()
+	m.seen(r, time.Second)
+	families, err := m.registry.Gather()
+	require.NoError(t, err)
+	for _, f := range families {
+		if f.GetName() == name {
+			return int(f.GetMetric()[0].GetGauge().GetValue())
+		}
+	}
+	require.Fail(t, "there is no such metric", name)
+	return 0
+}
+
+func TestAHaltAndAnUnpreparedUpgradeAreInTheMetrics(t *testing.T) {
+	t.Parallel()
+	const halted, unprepared = "rollcall_chain_halted", "rollcall_upgrade_unprepared"
+	m := newMetrics()
+	healthy := reconcile.Outcome{Ending: reconcile.AsWanted, Report: drift.Report{Height: 9}}
+	stopped := reconcile.Outcome{Ending: reconcile.Reported, Report: drift.Report{Height: 9, Differences: []drift.Difference{{Kind: drift.Halted}}}}
+	require.Equal(t, 1, gaugeAfter(t, m, result{err: census.ErrNoWitness}, halted), "no node has responded since the start")
+	require.Zero(t, gaugeAfter(t, m, result{Outcome: healthy}, halted))
+	require.Equal(t, 1, gaugeAfter(t, m, result{Outcome: stopped}, halted))
+	require.Equal(t, 1, gaugeAfter(t, m, result{Outcome: healthy, unprepared: true}, unprepared))
+	require.Zero(t, gaugeAfter(t, m, result{Outcome: healthy}, unprepared))
 }

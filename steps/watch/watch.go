@@ -7,7 +7,8 @@
 // restart or a list made anew does nothing by itself; that of several replicas one
 // works (leader election); and that it rides out an API server that is away. A
 // repair that failed is tried again after a pause that grows, or as soon as
-// something else has drifted. Installed before there is a network, it waits for
+// something else has drifted; an upgrade or a pending transition waits ten seconds at most.
+// Installed before there is a network, it waits for
 // one. What no event tells, such as a validator that was jailed, it finds by looking
 // every so often. The CronJob guarantees the repair; the watcher makes it fast.
 package watch
@@ -23,6 +24,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	coordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
@@ -30,11 +32,13 @@ import (
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/drift"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/guard"
 	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/reconcile"
 )
@@ -263,13 +267,17 @@ func (w *watcher) look(ctx context.Context, again *retrying) time.Duration {
 // result is one look.
 type result struct {
 	reconcile.Outcome
-	err error
+	err        error
+	unprepared bool // the condition UpgradeUnprepared
 }
 
 // once looks; a repair of the drift that failed before is left out.
 func (w *watcher) once(ctx context.Context, failed string) (r result) {
 	start := time.Now()
 	r.Outcome, r.err = w.reconcile(ctx, reconcile.Options{Settings: w.c.Settings, Skip: failed, Show: w.show})
+	if n := w.s.Network; n != nil {
+		r.unprepared = meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
+	}
 	w.metrics.seen(r, time.Since(start))
 	return r
 }
@@ -288,11 +296,20 @@ func (w *watcher) done(ctx context.Context, again *retrying, r result, next time
 	case ctx.Err() != nil:
 		return next
 	case r.err != nil:
-		next = again.fail("", time.Now())
+		// No node may answer because the chain has halted for an upgrade.
+		next = again.fail("", urgentPause, time.Now())
 		log.Warn("could not look", "error", step.Line(r.err), "again", next.String())
 	case r.Ending == reconcile.Failed:
-		next = again.fail(r.Report.Summary(), time.Now())
-		log.Warn(r.Message, "again", next.String())
+		limit := maxPause
+		if urgent(r.Report.Repair) {
+			limit = urgentPause
+		}
+		pause := again.fail(r.Report.Summary(), limit, time.Now())
+		log.Warn(r.Message, "again", pause.String())
+		next = min(pause, reportedPause) // only the repair pauses: no event announces an upgrade's height
+	case r.Ending == reconcile.Reported && urgent(r.Report.Repair) && again.left(time.Now()) > urgentPause:
+		again.clear() // the pause is that of another repair, for the same differences
+		w.touch()
 	case r.Ending == reconcile.Busy:
 		next = min(next, busyPause)
 		log.Debug(r.Message)
@@ -336,14 +353,19 @@ type retrying struct {
 
 const (
 	firstPause = 2 * time.Second
-	maxPause   = 5 * time.Minute
+	// urgentPause is the limit where a delay can keep the chain halted or have a validator jailed.
+	urgentPause = 10 * time.Second
+	maxPause    = 5 * time.Minute
 )
 
-func (r *retrying) fail(what string, now time.Time) time.Duration {
+// urgent reports whether a repair deploys an upgrade, or completes or reverts unfinished work.
+func urgent(r *drift.Repair) bool { return r != nil && (r.Resume || r.Operation == plan.Upgrade) }
+
+func (r *retrying) fail(what string, limit time.Duration, now time.Time) time.Duration {
 	if what != r.failed {
 		r.pause = 0
 	}
-	r.failed, r.pause = what, min(max(2*r.pause, firstPause), maxPause)
+	r.failed, r.pause = what, min(max(2*r.pause, firstPause), limit)
 	r.until = now.Add(r.pause)
 	return r.pause
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/drift"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/reconcile"
 )
@@ -33,7 +35,11 @@ func looks(t *testing.T, lasts time.Duration, answer func(n int) (reconcile.Outc
 		w := newWatcher(&step.Session{Log: slog.New(slog.DiscardHandler)}, Config{Debounce: 200 * time.Millisecond, Resync: 20 * time.Second},
 			func(_ context.Context, o reconcile.Options) (reconcile.Outcome, error) {
 				all = append(all, seen{time.Since(start), o.Skip})
-				return answer(len(all))
+				out, err := answer(len(all))
+				if o.Skip != "" && o.Skip == out.Report.Summary() {
+					out.Ending = reconcile.Reported
+				}
+				return out, err
 			})
 		for _, at := range events {
 			time.AfterFunc(at, w.touch)
@@ -92,9 +98,9 @@ func TestWhenTheWatcherLooks(t *testing.T) {
 			},
 			want: []time.Duration{200 * ms, 10_200 * ms},
 		},
-		"nothing answers: after pauses that double": {
+		"nothing answers: after pauses that double up to ten seconds": {
 			lasts: 31 * time.Second, answer: func(int) (reconcile.Outcome, error) { return reconcile.Outcome{}, errors.New("no route to host") },
-			want: []time.Duration{200 * ms, 2200 * ms, 6200 * ms, 14_200 * ms, 30_200 * ms},
+			want: []time.Duration{200 * ms, 2200 * ms, 6200 * ms, 14_200 * ms, 24_200 * ms},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -132,9 +138,52 @@ func TestAnotherDriftDoesntWaitForTheFailedOne(t *testing.T) {
 	require.Equal(t, []seen{{200 * ms, ""}, {1200 * ms, one}, {3200 * ms, ""}}, all)
 }
 
+// tries are the reconciliations that were allowed to repair.
+func tries(all []seen) []seen {
+	return slices.DeleteFunc(slices.Clone(all), func(s seen) bool { return s.Skip != "" })
+}
+
+func longestGap(all []seen) (gap time.Duration) {
+	for i := 1; i < len(all); i++ {
+		gap = max(gap, all[i].At-all[i-1].At)
+	}
+	return gap
+}
+
 func TestPausesAfterFailuresAreBounded(t *testing.T) {
 	t.Parallel()
-	at := times(looks(t, 2*time.Hour, func(int) (reconcile.Outcome, error) { return failed("validator-4"), nil }))
-	require.Equal(t, 5*time.Minute, at[len(at)-1]-at[len(at)-2])
-	require.Greater(t, len(at), 24)
+	for name, c := range map[string]struct {
+		repair drift.Repair
+		pause  time.Duration
+	}{
+		"a scale-up":           {drift.Repair{Operation: plan.ScaleUp}, 5 * time.Minute},
+		"an upgrade":           {drift.Repair{Operation: plan.Upgrade}, 10 * time.Second},
+		"a pending transition": {drift.Repair{Operation: plan.Roll, Resume: true}, 10 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			all := looks(t, 2*time.Hour, func(int) (reconcile.Outcome, error) {
+				o := failed("validator-4")
+				o.Report.Repair = &c.repair
+				return o, nil
+			})
+			require.Equal(t, c.pause, longestGap(tries(all)))
+			require.Equal(t, 10*time.Second, longestGap(all), "the network is checked during the pause")
+		})
+	}
+}
+
+func TestAnUpgradeDoesNotWaitForThePauseOfAnotherRepair(t *testing.T) {
+	t.Parallel()
+	const due = 40 // the reconciliation that finds the upgrade's height near, during a long pause
+	all := looks(t, time.Hour, func(n int) (reconcile.Outcome, error) {
+		o := failed("validator-4")
+		o.Report.Repair = &drift.Repair{Operation: plan.ScaleUp}
+		if n >= due {
+			o.Report.Repair.Operation = plan.Upgrade
+		}
+		return o, nil
+	})
+	require.NotEmpty(t, all[due-1].Skip)
+	require.Equal(t, seen{At: all[due-1].At + 200*ms}, all[due])
 }

@@ -32,6 +32,9 @@ components:
   - ../components/cronjob
   - ../components/watcher
   - ../components/own-workloads
+  - ../components/drain-guard
+  - ../components/monitoring
+  - ../components/prometheus-operator
 `)))
 	requireSelected(t, false, []byte(kustomize(t, "namespace: net\ncomponents: [../components/demo, ../components/demo-genesis]\n")))
 

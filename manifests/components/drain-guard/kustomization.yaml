@@ -7,6 +7,8 @@ resources:
 configMapGenerator:
   - name: rollcall-guard
     literals: [budgets=validator]
+    options:
+      labels: {app.kubernetes.io/name: rollcall}
 patches:
   # The drain may take the watcher, too: another one is there at once, on another node.
   - target: {kind: Deployment, name: rollcall-watch}

@@ -2,6 +2,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: rollcall-guard
+  labels: {app.kubernetes.io/name: rollcall}
 rules:
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
@@ -12,6 +13,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: rollcall-guard
+  labels: {app.kubernetes.io/name: rollcall}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role

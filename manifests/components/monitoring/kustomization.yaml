@@ -14,3 +14,4 @@ configMapGenerator:
     files: [config.yaml=kube-state-metrics.yaml]
 generatorOptions:
   disableNameSuffixHash: true
+  labels: {app.kubernetes.io/name: rollcall}

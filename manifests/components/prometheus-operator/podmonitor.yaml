@@ -2,6 +2,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: rollcall-watch
+  labels: {app.kubernetes.io/name: rollcall}
 spec:
   selector:
     matchLabels: {rollcall.dev/component: watch}

@@ -3,13 +3,14 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: rollcall
+  labels: {app.kubernetes.io/name: rollcall}
 spec:
   groups:
     - name: rollcall-record
       rules:
         - alert: RollcallDrifted
-          # A template may wait on purpose, for an upgrade's height for example.
-          expr: max by (namespace, network, reason) (rollcall_network_condition{type="Drifted",reason!="TemplateWaits"}) == 1
+          # A template or an upgrade may wait on purpose, for the upgrade's height for example.
+          expr: max by (namespace, network, reason) (rollcall_network_condition{type="Drifted",reason!~"TemplateWaits|UpgradePending"}) == 1
           for: 15m
           labels: {severity: warning}
           annotations:
@@ -67,3 +68,23 @@ spec:
           annotations:
             summary: "Node drains have to wait for the validators for {{ $value | humanizeDuration }}."
             runbook: kubectl get pdb -o yaml says why; docs/operations.md, "Node drains"
+    - name: rollcall-chain
+      rules:
+        - alert: RollcallChainHalted
+          expr: >-
+            max by (namespace, network) (rollcall_network_condition{type="Ready",reason=~"ChainHalted|ChainUnreachable"}) == 0
+            or on (namespace) rollcall_chain_halted == 1
+          for: 2m
+          labels: {severity: critical}
+          annotations:
+            summary: "The chain in namespace {{ $labels.namespace }} is halted, or none of its nodes responds."
+            runbook: kubectl rollcall status; kubectl rollcall doctor
+        - alert: RollcallUpgradeUnprepared
+          expr: >-
+            max by (namespace, network) (rollcall_network_condition{type="UpgradeUnprepared"}) == 1
+            or on (namespace) rollcall_upgrade_unprepared == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "The chain in namespace {{ $labels.namespace }} plans an upgrade that Rollcall cannot carry out, and will halt at its height."
+            runbook: kubectl rollcall status shows the cause; kubectl rollcall upgrade IMAGE adds the image to spec.upgrades
