@@ -12,10 +12,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/workload"
 )
 
@@ -121,7 +123,7 @@ func (r *roll) bringBack(f *Facts) Advice {
 		what = fmt.Sprintf("Bring back %d of %s", need, list(names, "and"))
 	}
 	trouble := f.trouble(missing)
-	return Advice{what, trouble + " Until blocks come again, nobody can be staked or unstaked.", f.inspect(missing, trouble)}
+	return Advice{what, trouble + " Until blocks come again, nobody can be staked or unstaked.", f.inspect(missing)}
 }
 
 // awaken is about those who are missing while blocks come, by what their pods tell.
@@ -148,7 +150,7 @@ func (r *roll) awaken(f *Facts) (all []Advice) {
 			all = append(all, Advice{list(namesOf(ms), "and") + " " + is + " not in the set", why, f.Plugin + " verify"})
 			continue
 		}
-		all = append(all, Advice{list(namesOf(ms), "and") + " " + is + " silent", why, f.inspect(ms, why)})
+		all = append(all, Advice{list(namesOf(ms), "and") + " " + is + " silent", why, f.inspect(ms)})
 	}
 	const most = 4 // more wouldn't be read
 	return all[:min(len(all), most)]
@@ -170,48 +172,56 @@ func (f *Facts) why(m member) string {
 	return f.trouble([]member{m})
 }
 
-// trouble says what is wrong with the pods of validators.
-func (f *Facts) trouble(ms []member) string {
-	if f.Pods == nil {
-		return "Pods and the nodes’ logs tell why."
-	}
-	var gone, unready int
-	for _, m := range ms {
-		p := f.Pods[m.ordinal]
-		if t := workload.Trouble(p); t != "" {
-			return "P" + strings.TrimPrefix(sentence(t), "p") // each begins with "pod"
-		}
-		switch {
-		case p == nil:
-			gone++
-		case !workload.Ready(p):
-			unready++
-		}
-	}
-	switch {
-	case gone > 0:
-		return "There is no pod, and Kubernetes has not started one."
-	case unready > 0:
-		return "The pod is not ready."
-	}
-	return "The pod is ready, so the node’s log must tell."
+// podProblems are the reasons that census.PodProblem gives, the most informative first.
+var podProblems = []census.Reason{
+	census.ReasonPodOverdue, census.ReasonPodCrashing, census.ReasonPodStuck,
+	census.ReasonPodMissing, census.ReasonPodTerminating, census.ReasonPodNotReady,
 }
 
-// inspect is the command that shows more of validators with a trouble.
-func (f *Facts) inspect(ms []member, trouble string) string {
-	pod := ms[0].pod
-	switch {
-	case strings.HasPrefix(trouble, "There is no pod"):
-		return f.Kubectl + " describe statefulset " + workload.OrderOf(f.Network).StatefulSet(ms[0].ordinal)
-	case strings.Contains(trouble, "CrashLoopBackOff"):
-		return f.Kubectl + " logs " + pod + " --previous"
-	case strings.HasPrefix(trouble, "The pod is ready"):
-		return f.Kubectl + " logs " + pod
+// worst returns the validator whose pod explains most, with its problem; no reason when all pods
+// are ready or were not read.
+func (f *Facts) worst(ms []member) (member, census.Reason, string) {
+	for _, want := range podProblems {
+		for _, m := range ms {
+			if reason, message := census.PodProblem(f.Pods[m.ordinal], f.Now); f.Pods != nil && reason == want {
+				return m, reason, message
+			}
+		}
 	}
-	for _, m := range ms[1:min(len(ms), 3)] {
-		pod += " " + m.pod
+	return ms[0], "", ""
+}
+
+// trouble says what is wrong with the pods of validators.
+func (f *Facts) trouble(ms []member) string {
+	switch _, reason, message := f.worst(ms); {
+	case f.Pods == nil:
+		return "Pods and the nodes’ logs tell why."
+	case reason == "":
+		return "The pod is ready, so the node’s log must tell."
+	case reason == census.ReasonPodMissing:
+		return "There is no pod, and Kubernetes has not started one."
+	case reason == census.ReasonPodNotReady, reason == census.ReasonPodTerminating:
+		return "The pod is not ready."
+	default:
+		return "P" + strings.TrimPrefix(sentence(message), "p") // each begins with "pod"
 	}
-	return f.Kubectl + " describe pod " + pod
+}
+
+// inspect is the command that shows more about validators that do not sign.
+func (f *Facts) inspect(ms []member) string {
+	switch m, reason, _ := f.worst(ms); {
+	case reason == census.ReasonPodMissing:
+		return f.Kubectl + " describe statefulset " + workload.OrderOf(f.Network).StatefulSet(m.ordinal)
+	case reason == census.ReasonPodCrashing:
+		return f.Kubectl + " logs " + m.pod + " --previous"
+	case reason == "" && f.Pods != nil:
+		return f.Kubectl + " logs " + m.pod
+	}
+	command := f.Kubectl + " describe pod"
+	for _, m := range ms[:min(len(ms), 3)] {
+		command += " " + m.pod
+	}
+	return command
 }
 
 // resume is about a run that failed, if nobody is at work now.
@@ -220,11 +230,13 @@ func (f *Facts) resume() []Advice {
 	if op == nil || op.Phase != v1alpha1.OperationFailed || stalled == nil || stalled.Status != metav1.ConditionTrue || f.Lock != nil && f.Lock.Busy() {
 		return nil
 	}
-	a := Advice{fmt.Sprintf("The %s to %d has failed", op.Type, op.Validators), sentence(op.Message), f.Plugin + " history"}
+	a := Advice{"The " + plan.Title(op) + " has failed", sentence(op.Message), f.Plugin + " history"}
 	// The condition's reason is the name of the exit code: after these, running again helps.
 	if slices.Contains([]string{fault.TimedOut.String(), fault.Transient.String(), fault.Unexpected.String()}, stalled.Reason) {
 		a.Why += " Run it again: it goes on from there."
-		a.Run = fmt.Sprintf("%s scale %d", f.Plugin, op.Validators)
+		if args := plan.RetryArgs(op, workload.OrderOf(f.Network)); args != "" {
+			a.Run = f.Plugin + " " + args
+		}
 	}
 	return []Advice{a}
 }

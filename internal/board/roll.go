@@ -117,11 +117,7 @@ func (r *roll) place(e *v1alpha1.RosterEntry, retired bool) (place, int64) {
 	return left, 0
 }
 
-// unproven reports whether a validator is new in the set, and hasn't signed as many blocks in
-// a row as a run waits for.
-func (r *roll) unproven(address string) bool {
-	return r.census.Joined(address) && r.census.Streak(address) < r.proof
-}
+func (r *roll) unproven(address string) bool { return r.census.Unproven(address, r.proof) }
 
 // are counts the validators that stand somewhere.
 func (r *roll) are(p ...place) (n int) {

@@ -50,18 +50,35 @@ func Outside(s *step.Session) Source {
 		if kind := n.Spec.Chain.Adapter; !adapters.OnCometBFT(kind) {
 			return nil, nil, "The nodes of a chain with adapter " + kind + " are asked inside of the cluster only.", nil
 		}
-		var es []chain.Endpoint
-		for _, o := range ordinals {
-			e, err := throughPod(n, o)
-			if err != nil {
-				return nil, nil, "", err
-			}
-			es = append(es, e)
+		t, err := ThroughAPIServer(s.Clients, n, ordinals)
+		if err != nil {
+			return nil, nil, "", err
 		}
-		a, err := adapters.New(n.Spec.Chain, es, comet.Through(kube.ToPods{Clients: s.Clients}))
-		return a, es, "", err
+		return t.Adapter, t.Adapter.Endpoints(), "", nil
 	}
 	return all
+}
+
+// ThroughAPIServer returns a census taker that reaches the nodes of a chain on CometBFT only
+// through the API server's proxy to their pods. Its adapter queries the nodes of the ordinals.
+func ThroughAPIServer(c *kube.Clients, n *v1alpha1.ValidatorNetwork, ordinals []int) (*census.Taker, error) {
+	var es []chain.Endpoint
+	for _, o := range ordinals {
+		e, err := throughPod(n, o)
+		if err != nil {
+			return nil, err
+		}
+		es = append(es, e)
+	}
+	a, err := adapters.New(n.Spec.Chain, es, comet.Through(kube.ToPods{Clients: c}))
+	if err != nil {
+		return nil, err
+	}
+	route := func(ordinal int) chain.Endpoint {
+		e, _ := throughPod(n, ordinal) // the template is the one that was just parsed
+		return e
+	}
+	return &census.Taker{Clients: c, Network: n, Workload: workload.New(c, n), Order: workload.OrderOf(n), Adapter: a, Route: route}, nil
 }
 
 // throughPod is a validator's RPC as kube.ToPods takes it. A password is for a proxy in

@@ -103,6 +103,7 @@ func conditions(n *v1alpha1.ValidatorNetwork) (all []Condition) {
 		{v1alpha1.ConditionStalled, "Stalled", ""},
 		{v1alpha1.ConditionDrifted, "Drifted", ""},
 		{v1alpha1.ConditionOverridden, "Overridden", ""},
+		{v1alpha1.ConditionUpgradeUnprepared, "Upgrade unprepared", ""},
 	} {
 		found := meta.FindStatusCondition(n.Status.Conditions, c.kind)
 		if found == nil {
@@ -132,7 +133,7 @@ func history(f *Facts) (all []Past) {
 		if op.FinishedAt == nil || len(all) == shown {
 			continue
 		}
-		p := Past{What: fmt.Sprintf("%s to %d", op.Type, op.Validators), Who: plain(op.User), When: age(f.Now.Sub(op.FinishedAt.Time)) + " ago"}
+		p := Past{What: plan.Title(&op), Who: plain(op.User), When: age(f.Now.Sub(op.FinishedAt.Time)) + " ago"}
 		if op.Phase == v1alpha1.OperationFailed {
 			p.Failed, p.Said = true, sentence("Failed in step "+cmp.Or(op.Step, "unknown")+": "+op.Message)
 			all = append(all, p)
@@ -142,9 +143,9 @@ func history(f *Facts) (all []Past) {
 			p.Said = "Took " + age(op.FinishedAt.Sub(op.StartedAt.Time)) + ". "
 		}
 		// The operation's own name begins its message; that is the heading here.
-		_, ending, ok := strings.Cut(op.Message, " validators done ")
+		_, ending, ok := strings.Cut(op.Message, " done at ")
 		if ok {
-			ending = "Done " + ending
+			ending = "Done at " + ending
 		}
 		p.Said += sentence(cmp.Or(ending, op.Message))
 		all = append(all, p)

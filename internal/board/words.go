@@ -8,8 +8,11 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/lock"
 )
 
 // Say makes the picture of the facts. It is pure: every sentence about a network comes
@@ -48,6 +51,17 @@ func Say(f *Facts) Picture {
 	p.Power = r.bar(f, s)
 	register(&p, f, r, s)
 	return p
+}
+
+// Of makes the picture of a census, for a caller that shows more of the same census beside it.
+func Of(n *v1alpha1.ValidatorNetwork, c *census.Census, l *lock.Standing) Picture {
+	return Say(&Facts{
+		Now: c.Taken, Since: c.Taken, Network: n, NetworkAt: c.Taken, Lock: l, Pods: c.Units.Pods(),
+		Chain: Chain{
+			HeardAt: c.Taken, Height: c.Height, GrewAt: c.BlockTime, Interval: c.Interval,
+			Stands: c.Progress != census.Producing, Idle: c.Progress == census.AwaitingTx, Set: c.Set, Commits: c.Commits,
+		},
+	})
 }
 
 // block says where the chain is.

@@ -143,6 +143,8 @@ type Taker struct {
 	Workload workload.Workloads
 	Order    workload.Order
 	Adapter  chain.Adapter
+	// Route returns the endpoint of a validator's node; nil uses spec.chain.rpc.
+	Route func(ordinal int) chain.Endpoint
 }
 
 // askEach asks about every ordinal, at most parallel at a time, and returns for each the answer

@@ -101,7 +101,7 @@ func (t *Taker) progressByPhase(ctx context.Context, c *Census, witnesses []int)
 	phases, _ := askEach(witnesses, func(o int) (chain.Phase, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		return phased.Phase(ctx, Endpoint(t.Network, o))
+		return phased.Phase(ctx, t.endpoint(o))
 	})
 	count := map[chain.Phase]int{}
 	for _, p := range phases {

@@ -30,12 +30,19 @@ func Endpoint(n *v1alpha1.ValidatorNetwork, ordinal int) chain.Endpoint {
 	return chain.Endpoint(rpc)
 }
 
+func (t *Taker) endpoint(ordinal int) chain.Endpoint {
+	if t.Route != nil {
+		return t.Route(ordinal)
+	}
+	return Endpoint(t.Network, ordinal)
+}
+
 // Nodes asks the nodes of the ordinals about themselves.
 func (t *Taker) Nodes(ctx context.Context, ordinals []int) (map[int]chain.Node, map[int]error) {
 	return askEach(ordinals, func(o int) (chain.Node, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		return t.Adapter.Node(ctx, Endpoint(t.Network, o))
+		return t.Adapter.Node(ctx, t.endpoint(o))
 	})
 }
 
@@ -87,7 +94,7 @@ func (t *Taker) Lone(ctx context.Context, ordinal int, n *chain.Node) (chain.Set
 	if n == nil || n.Peers > 0 || n.CatchingUp || n.Height == 0 {
 		return chain.Set{}, false
 	}
-	set, err := t.Adapter.Set(ctx, Endpoint(t.Network, ordinal), n.Height)
+	set, err := t.Adapter.Set(ctx, t.endpoint(ordinal), n.Height)
 	return set, err == nil && len(set.Members) == 1 && n.Runs(set.Members[0].Address)
 }
 

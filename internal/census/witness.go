@@ -105,7 +105,7 @@ func (t *Taker) witnessesOf(ctx context.Context, c *Census, subjects []int) []in
 func (t *Taker) testify(ctx context.Context, c *Census, witnesses []int, next bool) (err error) {
 	best := -1
 	for _, o := range witnesses {
-		e, at := Endpoint(t.Network, o), c.Get(o).Node.Height
+		e, at := t.endpoint(o), c.Get(o).Node.Height
 		commits, failed := t.Last(ctx, o, at-1, Window)
 		decides := at
 		if next {
@@ -147,14 +147,14 @@ func (t *Taker) Idle(ctx context.Context, c *Census) bool {
 	if !ok || len(witnesses) == 0 {
 		return false
 	}
-	p, err := phased.Phase(ctx, Endpoint(t.Network, witnesses[0]))
+	p, err := phased.Phase(ctx, t.endpoint(witnesses[0]))
 	return err == nil && p == chain.Idle
 }
 
 // Last returns the last n commits up to a height, or those of them that a validator's
 // node has.
 func (t *Taker) Last(ctx context.Context, ordinal int, to int64, n int) ([]chain.Commit, error) {
-	e, from := Endpoint(t.Network, ordinal), max(1, to-int64(n)+1)
+	e, from := t.endpoint(ordinal), max(1, to-int64(n)+1)
 	if to < from {
 		return []chain.Commit{}, nil
 	}
@@ -205,7 +205,7 @@ func (t *Taker) confirm(ctx context.Context, c *Census, second *Validator) error
 	if i < 0 {
 		return nil // too far behind to testify; Synced allows 2 blocks
 	}
-	got, err := t.Adapter.Commits(ctx, Endpoint(t.Network, second.Ordinal), h, h)
+	got, err := t.Adapter.Commits(ctx, t.endpoint(second.Ordinal), h, h)
 	if errors.Is(err, chain.ErrPruned) {
 		return nil // it was synced after that block
 	}

@@ -22,8 +22,8 @@ func (o *options) doctor() *cobra.Command {
 		Short: "Find what keeps Rollcall from working here, and say how to mend it",
 		Long: `Looks at the custom resources, the network, its StatefulSet, pods and keys, the
 service account's rights, Argo, the templates, whether this cluster lets Rollcall's
-pods start, the nodes' RPC, the lock and the record. It changes nothing. What you may
-not look at is said, not failed. On a new cluster it tells what is still missing.`,
+pods start, the nodes' RPC, consensus, the lock and the record. It changes nothing. What you
+may not look at is said, not failed. On a new cluster it tells what is still missing.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := o.connect(cmd, "")
@@ -64,6 +64,7 @@ type examination struct {
 	account  string
 	n        *v1alpha1.ValidatorNetwork
 	order    workload.Order
+	units    *workload.Units // nil until the pods are listed
 	findings []finding
 }
 

@@ -11,10 +11,22 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	runstep "github.com/rollcall-dev/rollcall/steps/run"
 )
 
 // staleAfter is when a new workflow without a phase means that no controller works.
 const staleAfter = 20 * time.Second
+
+// templateNames are the WorkflowTemplates that runs need: one for each operation, and repair.
+func templateNames() []string {
+	names := []string{"repair"}
+	for operation := range runstep.Chains {
+		names = append(names, string(operation))
+	}
+	slices.Sort(names)
+	return names
+}
 
 func (x *examination) argo(ctx context.Context) {
 	ns := x.d.Clients.Namespace
@@ -28,7 +40,7 @@ func (x *examination) argo(ctx context.Context) {
 		return schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: name}
 	}
 	var problems []string
-	for _, name := range []string{"scale-up", "scale-down", "repair"} {
+	for _, name := range templateNames() {
 		t, err := x.d.Clients.Dynamic.Resource(resource("workflowtemplates")).Namespace(ns).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			problems = append(problems, fmt.Sprintf("WorkflowTemplate %s: %v", name, err))
@@ -38,7 +50,7 @@ func (x *examination) argo(ctx context.Context) {
 			images[image] = append(images[image], "WorkflowTemplate "+name)
 		}
 	}
-	x.addProblems("workflow templates", "scale-up, scale-down and repair are there", "kubectl apply -f install-argo.yaml, or your overlay with manifests/base of this version", problems)
+	x.addProblems("workflow templates", fmt.Sprintf("all %d are there", len(templateNames())), "kubectl apply -f install-argo.yaml, or your overlay with manifests/base of this version", problems)
 
 	if l, err := x.d.Clients.Dynamic.Resource(resource("workflows")).Namespace(ns).List(ctx, metav1.ListOptions{}); err != nil {
 		x.add("Argo", unknown, "install Argo Workflows, or use Jobs", "workflows can't be listed: %v", err)

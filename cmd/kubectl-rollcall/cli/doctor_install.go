@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -93,10 +94,13 @@ func (x *examination) rights(ctx context.Context) {
 		{"rollcall.dev", "deploymentlocks", "", "", "get"}, {"rollcall.dev", "deploymentlocks", "", "", "create"}, {"rollcall.dev", "deploymentlocks", "", "", "update"},
 		{"apps", "statefulsets", "", "", "get"}, {"apps", "statefulsets", "", "", "patch"}, {"", "pods", "", "", "list"},
 		{"argoproj.io", "workflows", "", "", "get"}, {"batch", "jobs", "", "", "get"}, {"events.k8s.io", "events", "", "", "create"},
-		{"argoproj.io", "workflowtaskresults", "", "", "create"},
+		{"argoproj.io", "workflowtaskresults", "", "", "create"}, {"apps", "controllerrevisions", "", "", "get"},
 	}
 	for _, o := range x.ordinals() {
 		rights = append(rights, right{"", "secrets", "", census.SecretName(x.n, o), "get"})
+	}
+	for _, pod := range x.restartable() {
+		rights = append(rights, right{"", "pods", "", pod, "delete"}, right{"", "pods", "log", pod, "get"})
 	}
 	ns := x.d.Clients.Namespace
 	if _, err := x.d.Clients.Kube.CoreV1().ServiceAccounts(ns).Get(ctx, x.account, metav1.GetOptions{}); apierrors.IsNotFound(err) {
@@ -127,7 +131,21 @@ func (x *examination) rights(ctx context.Context) {
 		problems = []string{fmt.Sprintf("ServiceAccount %s may not %s", x.account, strings.Join(problems, ", "))}
 	}
 	x.addProblems(check, fmt.Sprintf("ServiceAccount %s has all %d", x.account, len(rights)),
-		"compare Role rollcall with manifests/base/rbac.yaml; its resourceNames list the validators' Secrets", problems)
+		"compare Role rollcall with manifests/base/rbac.yaml; its resourceNames list the validators' Secrets and pods", problems)
+}
+
+// restartable are the pods that a roll or an upgrade deletes: those of the desired validators, and
+// any other that runs, such as that of a retired validator.
+func (x *examination) restartable() (pods []string) {
+	ordinals := x.ordinals()
+	if x.units != nil {
+		ordinals = slices.AppendSeq(ordinals, maps.Keys(x.units.Pods()))
+	}
+	slices.Sort(ordinals)
+	for _, o := range slices.Compact(ordinals) {
+		pods = append(pods, x.order.Pod(o))
+	}
+	return pods
 }
 
 // withoutAccount says what to do where the runs' account is missing.

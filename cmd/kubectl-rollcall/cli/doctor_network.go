@@ -1,13 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
-	"slices"
-	"strings"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -15,7 +13,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -65,6 +62,7 @@ func (x *examination) workload(ctx context.Context) {
 		x.add(check, wrong, "", "%v", err)
 		return
 	}
+	x.units = units
 	var problems []string
 	if _, err := x.order.First(x.wanted()); err != nil {
 		problems = append(problems, err.Error())
@@ -77,15 +75,12 @@ func (x *examination) workload(ctx context.Context) {
 		}
 	}
 	for _, o := range x.ordinals() {
-		switch p := units.Each[o].Pod; {
-		case p == nil && units.Each[o].Lacks != "":
-			problems = append(problems, units.Each[o].Lacks)
-		case p == nil:
-			problems = append(problems, x.order.Pod(o)+" doesn't exist")
-		case workload.Trouble(p) != "":
-			problems = append(problems, workload.Trouble(p))
-		case !workload.Ready(p):
-			problems = append(problems, p.Name+" isn't ready")
+		switch reason, message := census.PodProblem(units.Each[o].Pod, time.Now()); reason {
+		case "":
+		case census.ReasonPodMissing:
+			problems = append(problems, cmp.Or(units.Each[o].Lacks, x.order.Pod(o)+" doesn't exist"))
+		default:
+			problems = append(problems, message)
 		}
 	}
 	x.addProblems(check, fmt.Sprintf("%d of %s are ready", len(units.Pods()), kind),
@@ -130,62 +125,6 @@ func (x *examination) keys(ctx context.Context) {
 		"create what is missing from your backup; see docs/install.md, \"Keys\"", problems)
 }
 
-// nodes asks the nodes themselves, through the API server.
-func (x *examination) nodes(ctx context.Context) {
-	const check = "nodes' RPC"
-	if a := x.n.Spec.Chain.Adapter; a != "cosmos" && a != "cometbft" {
-		return
-	}
-	var problems []string
-	var top int64
-	heights := map[string]int64{}
-	for _, o := range x.ordinals() {
-		pod := x.order.Pod(o)
-		at, err := url.Parse(strings.ReplaceAll(string(census.Endpoint(x.n, o)), chain.Password, "")) // the API server's proxy takes none
-		if err != nil {
-			x.add(check, wrong, "correct spec.chain.rpc", "%v", err)
-			return
-		}
-		raw, err := x.d.Clients.Kube.CoreV1().Pods(x.n.Namespace).ProxyGet(at.Scheme, pod, at.Port(), at.Path+"/status", nil).DoRaw(ctx)
-		if apierrors.IsForbidden(err) {
-			x.add(check, unknown, "", "you may not use the API server's proxy to pods")
-			return
-		}
-		if err != nil {
-			problems = append(problems, fmt.Sprintf("%s doesn't answer on port %s: %v", pod, at.Port(), err))
-			continue
-		}
-		var s struct {
-			Result struct {
-				Node struct{ Network string } `json:"node_info"`
-				Sync struct {
-					Height     int64 `json:"latest_block_height,string"`
-					CatchingUp bool  `json:"catching_up"`
-				} `json:"sync_info"`
-			}
-		}
-		switch err := json.Unmarshal(raw, &s); {
-		case err != nil:
-			problems = append(problems, fmt.Sprintf("%s: the answer isn't that of a CometBFT node", pod))
-		case s.Result.Node.Network != x.n.Spec.Chain.ChainID:
-			problems = append(problems, fmt.Sprintf("%s is a node of chain %q, not of %q", pod, s.Result.Node.Network, x.n.Spec.Chain.ChainID))
-		case s.Result.Sync.CatchingUp:
-			problems = append(problems, fmt.Sprintf("%s is catching up, at height %d", pod, s.Result.Sync.Height))
-		default:
-			heights[pod] = s.Result.Sync.Height
-			top = max(top, s.Result.Sync.Height)
-		}
-	}
-	const maxLag = 5 // the nodes are asked one after the other
-	for pod, h := range heights {
-		if top-h > maxLag {
-			problems = append(problems, fmt.Sprintf("%s is at height %d of %d", pod, h, top))
-		}
-	}
-	slices.Sort(problems)
-	x.addProblems(check, fmt.Sprintf("%d nodes answer, at height %d", len(heights), top), "check spec.chain.rpc and the pods' logs", problems)
-}
-
 func (x *examination) lock(ctx context.Context) {
 	const check = "lock"
 	l, err := x.d.LockView(x.n)
@@ -209,7 +148,7 @@ func (x *examination) lock(ctx context.Context) {
 func (x *examination) record() {
 	const check = "record"
 	var problems []string
-	for _, t := range []string{v1alpha1.ConditionStalled, v1alpha1.ConditionDrifted} {
+	for _, t := range []string{v1alpha1.ConditionStalled, v1alpha1.ConditionDrifted, v1alpha1.ConditionUpgradeUnprepared} {
 		if c := meta.FindStatusCondition(x.n.Status.Conditions, t); c != nil && c.Status == metav1.ConditionTrue {
 			problems = append(problems, fmt.Sprintf("%s: %s", t, c.Message))
 		}

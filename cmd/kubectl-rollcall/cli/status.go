@@ -13,17 +13,15 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
 	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/board"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/lock"
-	"github.com/rollcall-dev/rollcall/internal/network"
-	"github.com/rollcall-dev/rollcall/internal/workload"
 )
 
 // picture is what status shows.
@@ -31,6 +29,10 @@ type picture struct {
 	Network *v1alpha1.ValidatorNetwork `json:"network"`
 	// Lock is nil when it can't be read.
 	Lock *lock.Info `json:"lock,omitempty"`
+
+	// census has the live facts; nil when none could be taken, for the reason in unread.
+	census *census.Census
+	unread error
 }
 
 func (o *options) status() *cobra.Command {
@@ -38,7 +40,7 @@ func (o *options) status() *cobra.Command {
 	var watch bool
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show who signs now, and what is recorded: validators, lock, last operation and drift",
+		Short: "Show who signs now, and what is recorded: lock, last operation, drift, transitions and upgrades",
 		Example: `  kubectl rollcall status
   kubectl rollcall status -w           # until Ctrl-C
   kubectl rollcall status -o json`,
@@ -60,17 +62,26 @@ func (o *options) status() *cobra.Command {
 					return err
 				}
 				p := picture{Network: n}
-				if output == "" || output == "wide" {
-					if now == nil {
-						now = o.boardOf(d, n)
-					}
-					writeHeadline(ctx, cmd.OutOrStdout(), now)
-				}
+				var standing *lock.Standing
 				if l, err := d.LockView(n); err == nil {
 					if info, err := l.Inspect(ctx); err == nil {
-						p.Lock = &info
+						p.Lock, standing = &info, &lock.Standing{Info: info, Alive: info.Held}
 					}
 				}
+				if output == "json" || output == "yaml" {
+					return p.write(cmd.OutOrStdout(), output)
+				}
+				if p.census, p.unread = liveCensus(ctx, d, n); p.unread == nil {
+					writeHeadline(cmd.OutOrStdout(), p.headline(standing))
+					return p.write(cmd.OutOrStdout(), output)
+				}
+				// The board needs fewer permissions than a census, and only one node.
+				if now == nil {
+					now = o.boardOf(d, n)
+				}
+				ctx, cancel := context.WithTimeout(ctx, headlineLimit)
+				defer cancel()
+				writeHeadline(cmd.OutOrStdout(), now.Look(ctx))
 				return p.write(cmd.OutOrStdout(), output)
 			}
 			if !watch {
@@ -88,10 +99,7 @@ func (o *options) status() *cobra.Command {
 const headlineLimit = 3 * time.Second
 
 // writeHeadline begins with what the board's page begins with.
-func writeHeadline(ctx context.Context, w io.Writer, b *board.Board) {
-	ctx, cancel := context.WithTimeout(ctx, headlineLimit)
-	defer cancel()
-	p := b.Look(ctx)
+func writeHeadline(w io.Writer, p board.Picture) {
 	colour := cmp.Or(map[board.Mood]string{board.Fine: green, board.Bad: red}[p.Mood], yellow)
 	fmt.Fprintf(w, "%s. %s\n", paint(w, colour, p.Headline), p.Detail)
 }
@@ -144,15 +152,6 @@ func paint(w io.Writer, colour, text string) string {
 	return "\x1b[" + colour + "m" + text + "\x1b[0m"
 }
 
-// wish is how many validators the network should have.
-func (p picture) wish() network.Wish {
-	f := network.Facts{Runs: p.Network.Status.Validators}
-	if p.Lock != nil {
-		f.Token = p.Lock.Token
-	}
-	return network.WishFor(p.Network, f)
-}
-
 func (p picture) write(w io.Writer, output string) error {
 	switch output {
 	case "json":
@@ -167,59 +166,7 @@ func (p picture) write(w io.Writer, output string) error {
 		_, err = w.Write(b)
 		return err
 	}
-	n, s := p.Network, p.Network.Status
-	fmt.Fprintf(w, "Network %s/%s on chain %s, at height %d\n", n.Namespace, n.Name, n.Spec.Chain.ChainID, s.Height)
-	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
-	wish := p.wish()
-	fmt.Fprintf(t, "  Validators\t%d wanted, %d run, %d in consensus, %d sign, %d jailed\n", wish.Wanted, s.Validators, s.Bonded, s.Signing, s.Jailed)
-	if retired := workload.Retired(n); len(retired) > 0 {
-		fmt.Fprintf(t, "  Retired\t%s\n", strings.Join(retired, ", "))
-	}
-	if wish.Overridden != nil {
-		fmt.Fprintf(t, "  Overridden\t%s\n", paint(w, yellow, wish.Advice(n)))
-	}
-	if c := meta.FindStatusCondition(s.Conditions, v1alpha1.ConditionReady); c != nil {
-		fmt.Fprintf(t, "  Ready\t%s\n", mood(w, c, green, yellow))
-	}
-	if c := meta.FindStatusCondition(s.Conditions, v1alpha1.ConditionDrifted); c != nil && c.Status == metav1.ConditionTrue {
-		fmt.Fprintf(t, "  Drifted\t%s\n", mood(w, c, yellow, green))
-	}
-	if c := meta.FindStatusCondition(s.Conditions, v1alpha1.ConditionStalled); c != nil && c.Status == metav1.ConditionTrue {
-		fmt.Fprintf(t, "  Stalled\t%s\n", mood(w, c, red, green))
-	}
-	fmt.Fprintf(t, "  Lock\t%s\n", p.lock())
-	if op := s.LastOperation; op != nil {
-		fmt.Fprintf(t, "  Last operation\t%s to %d by %s (%s %s, token %d): %s in step %s%s\n", op.Type, op.Validators, op.User, op.Run.Kind, op.Run.Name, op.Token, op.Phase, op.Step, ago(op))
-		if op.Message != "" && op.Phase == v1alpha1.OperationFailed {
-			fmt.Fprintf(t, "  \t%s\n", paint(w, red, op.Message))
-		}
-	}
-	if err := t.Flush(); err != nil {
-		return err
-	}
-	if len(s.Roster) == 0 {
-		return nil
-	}
-	fmt.Fprintln(w)
-	t = tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
-	head := "VALIDATOR\tSTATE\tSIGNS\tPOWER\tJOINED\tLEFT\tADDRESS"
-	if output == "wide" {
-		head += "\tOPERATOR\tTX"
-	}
-	fmt.Fprintln(t, head)
-	order := workload.OrderOf(n)
-	for _, r := range s.Roster {
-		signs := "no"
-		if r.Signing {
-			signs = "yes"
-		}
-		row := fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\t%s", order.Name(int(r.Ordinal)), r.State, signs, r.Power, dash(r.JoinedHeight), dash(r.LeftHeight), r.Address)
-		if output == "wide" {
-			row += "\t" + r.Operator + "\t" + r.Tx
-		}
-		fmt.Fprintln(t, row)
-	}
-	return t.Flush()
+	return p.writeText(w, output == "wide")
 }
 
 // mood shows a condition: its word in the colour of its status.

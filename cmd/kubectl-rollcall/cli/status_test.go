@@ -49,15 +49,15 @@ func TestStatusForPeople(t *testing.T) {
 	require.NoError(t, free.write(&out, ""))
 	text := out.String()
 	for _, want := range []string{
-		"Network chain/demo on chain demo-1, at height 42",
+		"Network chain/demo on chain demo-1, as recorded at height 42",
 		"2 wanted, 2 run, 2 in consensus, 1 sign, 0 jailed",
 		"False: validator-1 doesn't sign",
 		"True: Silent: validator-1",
 		"free (last token 2)",
 		"scale-down to 1 by ann (Workflow scale-down-x, token 2): Failed in step plan, ",
 		"below the minimum",
-		"validator-0  Bonded  yes    100    7       -     AA\n",
-		"validator-1  Bonded  no     100    -       -     BB\n",
+		"validator-0  Bonded  yes     100    7       -     AA\n",
+		"validator-1  Bonded  no      100    -       -     BB\n",
 	} {
 		require.Contains(t, text, want)
 	}

@@ -1,0 +1,112 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+const (
+	checkNodes     = "nodes' RPC"
+	checkConsensus = "consensus"
+	fixNodes       = "check spec.chain.rpc and the pods' logs"
+)
+
+// nodes takes a census through the API server, and reports the nodes and consensus.
+func (x *examination) nodes(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*censusLimit)
+	defer cancel()
+	n := x.n.DeepCopy()
+	for i := range n.Status.Roster {
+		n.Status.Roster[i].Signing = false // a census queries only some of the nodes known to sign
+	}
+	t, err := outsideTaker(ctx, x.d, n)
+	switch {
+	case errors.Is(err, errInsideOnly):
+		return
+	case apierrors.IsForbidden(err):
+		x.add(checkNodes, unknown, "", "%v", err)
+		return
+	case err != nil:
+		x.add(checkNodes, wrong, fixNodes, "%s", step.Line(err))
+		return
+	}
+	c, err := t.Take(ctx, census.Options{})
+	if err != nil {
+		x.withoutCensus(ctx, t, err)
+		return
+	}
+	var problems []string
+	synced := 0
+	for _, v := range c.Validators {
+		switch ok, why := c.Synced(&v); {
+		case !slices.Contains(x.ordinals(), v.Ordinal), v.Elsewhere():
+		case ok:
+			synced++
+		case v.NodeErr != nil:
+			problems = append(problems, x.unanswered(t, v.Ordinal, v.NodeErr))
+		default:
+			problems = append(problems, x.order.Pod(v.Ordinal)+" "+why)
+		}
+	}
+	x.addProblems(checkNodes, fmt.Sprintf("%d nodes answer, at height %d", synced, c.Height), fixNodes, problems)
+	x.consensus(c)
+}
+
+// withoutCensus reports the nodes one by one, to explain why a census has failed.
+func (x *examination) withoutCensus(ctx context.Context, t *census.Taker, cause error) {
+	nodes, errs := t.Nodes(ctx, x.ordinals())
+	var problems []string
+	for _, o := range slices.Sorted(maps.Keys(errs)) {
+		if apierrors.IsForbidden(errs[o]) {
+			x.add(checkNodes, unknown, "", "you may not use the API server's proxy to pods")
+			return
+		}
+		problems = append(problems, x.unanswered(t, o, errs[o]))
+	}
+	x.addProblems(checkNodes, fmt.Sprintf("%d nodes answer", len(nodes)), fixNodes, problems)
+	switch {
+	case len(nodes) == 0:
+	case errors.Is(cause, census.ErrNoWitness):
+		x.add(checkConsensus, wrong, "read the nodes' logs", "%s", step.Line(cause))
+	default:
+		x.add(checkConsensus, unknown, "", "%s", step.Line(cause))
+	}
+}
+
+func (x *examination) unanswered(t *census.Taker, ordinal int, err error) string {
+	at, unparsed := url.Parse(string(t.Route(ordinal)))
+	if unparsed != nil || fault.Is(err, fault.Config) { // for example, a node of another chain
+		return x.order.Pod(ordinal) + ": " + step.Line(err)
+	}
+	return fmt.Sprintf("%s doesn't answer on port %s: %s", x.order.Pod(ordinal), at.Port(), step.Line(err))
+}
+
+// consensus reports the health verdicts on the chain and on the desired validators.
+func (x *examination) consensus(c *census.Census) {
+	var problems []string
+	chain := c.ChainHealth()
+	if chain.State == census.Down {
+		problems = append(problems, chain.Message)
+	}
+	for _, v := range c.Validators {
+		if h := c.Health(v); slices.Contains(x.ordinals(), v.Ordinal) && needsAttention(h) {
+			problems = append(problems, x.order.Name(v.Ordinal)+" does not sign: "+h.Message)
+		}
+	}
+	x.addProblems(checkConsensus, chain.Message, "kubectl rollcall status shows who signs; the nodes' logs show why the others do not", problems)
+}
+
+// needsAttention reports whether a validator has stopped signing for a reason of its own.
+func needsAttention(h census.Verdict) bool {
+	return h.State == census.Down && h.Reason != census.ReasonHalted || h.Reason == census.ReasonJailed || h.Reason == census.ReasonTombstoned
+}

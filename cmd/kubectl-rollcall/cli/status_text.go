@@ -1,0 +1,201 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/board"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/lock"
+	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+// shown is the network as a reconciliation would record it now; without a census, as it is stored.
+func (p picture) shown() *v1alpha1.ValidatorNetwork {
+	if p.census == nil {
+		return p.Network
+	}
+	n := p.Network.DeepCopy()
+	network.Record(n, p.census)
+	return n
+}
+
+// headline is the board's summary of the census. The stored roster shows who is missing from the
+// consensus set, unless no run has recorded any member yet.
+func (p picture) headline(l *lock.Standing) board.Picture {
+	if p.Network.Status.Bonded == 0 {
+		return board.Of(p.shown(), p.census, l)
+	}
+	return board.Of(p.Network, p.census, l)
+}
+
+// writeText prints the status for a terminal. Every value that is not live is marked as recorded.
+func (p picture) writeText(w io.Writer, wide bool) error {
+	n := p.shown()
+	at := fmt.Sprintf("at height %d", n.Status.Height)
+	if p.census == nil {
+		at = p.recordAge()
+	}
+	fmt.Fprintf(w, "Network %s/%s on chain %s, %s\n", n.Namespace, n.Name, n.Spec.Chain.ChainID, at)
+	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
+	row := func(label, text string) { fmt.Fprintf(t, "  %s\t%s\n", label, text) }
+	if p.unread != nil {
+		row("Not live", paint(w, yellow, fault.Clip(step.Line(step.InWordsOf(step.Plugin, p.unread)), 300)))
+	}
+	p.validatorRows(w, n, row)
+	p.conditionRows(w, n, row)
+	pendingRows(w, n, row)
+	row("Lock", p.lock())
+	if op := n.Status.LastOperation; op != nil {
+		row("Last operation", fmt.Sprintf("%s by %s (%s %s, token %d): %s in step %s%s", plan.Title(op), op.User, op.Run.Kind, op.Run.Name, op.Token, op.Phase, op.Step, ago(op)))
+		if op.Message != "" && op.Phase == v1alpha1.OperationFailed {
+			row("", paint(w, red, op.Message))
+		}
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	return p.writeRoster(w, n, wide)
+}
+
+// recordAge states how old the stored facts are. They were read no later than the last write of
+// the status, whose time the API server keeps.
+func (p picture) recordAge() string {
+	if p.Network.Status.Height == 0 {
+		return "of which nothing is recorded yet"
+	}
+	var written time.Time
+	for _, m := range p.Network.ManagedFields {
+		if m.Subresource == "status" && m.Time != nil && m.Time.After(written) {
+			written = m.Time.Time
+		}
+	}
+	text := fmt.Sprintf("as recorded at height %d", p.Network.Status.Height)
+	if written.IsZero() {
+		return text
+	}
+	return text + ", at least " + duration.HumanDuration(time.Since(written)) + " ago"
+}
+
+func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
+	s, f := n.Status, network.Facts{Runs: n.Status.Validators}
+	if p.Lock != nil {
+		f.Token = p.Lock.Token
+	}
+	wish := network.WishFor(n, f)
+	counts := fmt.Sprintf("%d wanted", wish.Wanted)
+	if s.Height > 0 {
+		counts += fmt.Sprintf(", %d run, %d in consensus, %d sign, %d jailed", s.Validators, s.Bonded, s.Signing, s.Jailed)
+	}
+	row("Validators", counts)
+	retired := workload.Retired(n)
+	if len(retired) > 0 {
+		row("Retired", strings.Join(retired, ", "))
+	}
+	if wish.Overridden != nil {
+		row("Overridden", paint(w, yellow, wish.Advice(n)))
+	}
+	if p.census == nil {
+		return
+	}
+	for _, v := range p.census.Validators {
+		name := workload.OrderOf(n).Name(v.Ordinal)
+		if h := p.census.Health(v); needsAttention(h) && !slices.Contains(retired, name) {
+			row("Not signing", paint(w, yellow, name+": "+h.Message))
+		}
+	}
+}
+
+func (p picture) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
+	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); c != nil {
+		row("Ready", mood(w, c, green, yellow))
+		stored := meta.FindStatusCondition(p.Network.Status.Conditions, v1alpha1.ConditionReady)
+		if stored != nil && stored.Status != c.Status {
+			row("", fmt.Sprintf("the ValidatorNetwork still has Ready=%s (%s), %s", stored.Status, stored.Reason, p.recordAge()))
+		}
+	}
+	for _, kind := range []struct{ name, colour string }{
+		{v1alpha1.ConditionDrifted, yellow}, {v1alpha1.ConditionStalled, red}, {v1alpha1.ConditionUpgradeUnprepared, red},
+	} {
+		c := meta.FindStatusCondition(n.Status.Conditions, kind.name)
+		if c == nil || c.Status != metav1.ConditionTrue {
+			continue
+		}
+		age := " (recorded)"
+		if !c.LastTransitionTime.IsZero() {
+			age = " (recorded; true for " + duration.HumanDuration(time.Since(c.LastTransitionTime.Time)) + ")"
+		}
+		row(kind.name, mood(w, c, kind.colour, green)+age)
+	}
+}
+
+// pendingRows lists accepted work that is not finished: transitions, and the entries of spec.upgrades.
+func pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
+	for _, e := range n.Status.Roster {
+		t := e.Transition
+		if t == nil {
+			continue
+		}
+		text := fmt.Sprintf("%s of %s since height %d", strings.ToLower(string(t.Kind)), workload.OrderOf(n).Name(int(e.Ordinal)), t.Height)
+		if t.JailHeight > 0 {
+			text += fmt.Sprintf("; jailed at height %d unless it signs", t.JailHeight)
+		}
+		row("Transition", text)
+		if t.Stalled != "" {
+			row("", paint(w, red, "stalled: "+t.Stalled))
+		}
+	}
+	for _, u := range n.Spec.Upgrades {
+		state := "not started"
+		if i := slices.IndexFunc(n.Status.Upgrades, func(s v1alpha1.UpgradeStatus) bool { return s.Name == u.Name }); i >= 0 {
+			state = fmt.Sprintf("in progress at height %d", n.Status.Upgrades[i].Height)
+			if n.Status.Upgrades[i].Applied {
+				state = fmt.Sprintf("applied at height %d", n.Status.Upgrades[i].Height)
+			}
+		}
+		row("Upgrade", fmt.Sprintf("%s with %s: %s", u.Name, cmp.Or(u.Image, "the pod template"), state))
+	}
+}
+
+func (p picture) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork, wide bool) error {
+	if len(n.Status.Roster) == 0 {
+		return nil
+	}
+	fmt.Fprintln(w)
+	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
+	signs := "SIGNS"
+	if p.census == nil {
+		signs = "SIGNED"
+	}
+	head := "VALIDATOR\tSTATE\t" + signs + "\tPOWER\tJOINED\tLEFT\tADDRESS"
+	if wide {
+		head += "\tOPERATOR\tTX"
+	}
+	fmt.Fprintln(t, head)
+	order := workload.OrderOf(n)
+	for _, r := range n.Status.Roster {
+		signing := "no"
+		if r.Signing {
+			signing = "yes"
+		}
+		row := fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\t%s", order.Name(int(r.Ordinal)), r.State, signing, r.Power, dash(r.JoinedHeight), dash(r.LeftHeight), r.Address)
+		if wide {
+			row += "\t" + r.Operator + "\t" + r.Tx
+		}
+		fmt.Fprintln(t, row)
+	}
+	return t.Flush()
+}

@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+)
+
+func statusText(t *testing.T, p picture) string {
+	t.Helper()
+	var out bytes.Buffer
+	require.NoError(t, p.write(&out, ""))
+	return out.String()
+}
+
+func TestRecordedValuesCarryTheirAge(t *testing.T) {
+	t.Parallel()
+	n := recorded()
+	written := metav1.NewTime(time.Now().Add(-30*24*time.Hour - time.Minute))
+	n.ManagedFields = []metav1.ManagedFieldsEntry{{Time: new(metav1.Now())}, {Subresource: "status", Time: &written}}
+	n.Status.Conditions[1].LastTransitionTime = written
+	text := statusText(t, picture{Network: n, unread: errors.New("no node responds")})
+	require.Contains(t, text, "as recorded at height 42, at least 30d ago")
+	require.Regexp(t, `Not live +no node responds`, text)
+	require.Contains(t, text, "Silent: validator-1 (recorded; true for 30d)")
+	require.Contains(t, text, "SIGNED")
+}
+
+func TestAnEmptyStatusIsNotShownAsAnEmptyNetwork(t *testing.T) {
+	t.Parallel()
+	n := recorded()
+	n.Status = v1alpha1.ValidatorNetworkStatus{}
+	text := statusText(t, picture{Network: n})
+	require.Contains(t, text, "nothing is recorded yet")
+	require.NotContains(t, text, "height 0")
+	require.NotContains(t, text, "0 run")
+}
+
+func TestStatusShowsUnfinishedWork(t *testing.T) {
+	t.Parallel()
+	n := recorded()
+	n.Status.LastOperation.Type = "rotate"
+	n.Status.Roster[1].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRotate, Height: 40, JailHeight: 90, Stalled: "restore the Secret"}
+	n.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "v2", Image: "chain:v2"}, {Name: "v3", Image: "chain:v3"}, {Name: "v4"}}
+	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v3", Height: 30}, {Name: "v2", Height: 20, Applied: true}}
+	text := statusText(t, picture{Network: n})
+	for _, want := range []string{
+		"rotate of validator-1 since height 40; jailed at height 90 unless it signs", "stalled: restore the Secret",
+		"v2 with chain:v2: applied at height 20", "v3 with chain:v3: in progress at height 30", "v4 with the pod template: not started",
+		"rotate by ann",
+	} {
+		require.Contains(t, text, want)
+	}
+}
+
+func TestDoctorChecksTheTemplateOfEveryOperation(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, []string{"handover", "remove", "repair", "replace", "roll", "rotate", "scale-down", "scale-up", "upgrade"}, templateNames())
+}

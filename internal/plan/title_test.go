@@ -1,0 +1,51 @@
+package plan_test
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+func TestEachOperationHasItsTitleAndItsRetryCommand(t *testing.T) {
+	t.Parallel()
+	swap := []plan.Change{{Ordinal: 4, Transaction: "stake"}, {Ordinal: 2, Transaction: "unstake"}}
+	for name, c := range map[string]struct {
+		operation    string
+		plan         *plan.Plan
+		title, retry string
+	}{
+		"a scale-up":                 {plan.ScaleUp, nil, "scale-up to 4", "scale 4"},
+		"a scale-down":               {plan.ScaleDown, nil, "scale-down to 4", "scale 4"},
+		"a removal":                  {plan.Remove, &plan.Plan{Changes: swap[1:]}, "remove", "remove validator-2"},
+		"a removal without a plan":   {plan.Remove, nil, "remove", ""},
+		"a replacement":              {plan.Replace, &plan.Plan{Changes: swap}, "replace", "replace validator-2"},
+		"a roll of all":              {plan.Roll, &plan.Plan{Wanted: 2, Rolling: &plan.Rolling{Ordinals: workload.Wanted{0, 1}}}, "roll", "roll"},
+		"a roll of one":              {plan.Roll, &plan.Plan{Wanted: 4, Rolling: &plan.Rolling{Ordinals: workload.Wanted{1}}}, "roll", "roll validator-1"},
+		"a roll before its plan":     {plan.Roll, &plan.Plan{Asked: &plan.Request{Names: []string{"validator-3"}}}, "roll", "roll validator-3"},
+		"a roll without any record":  {plan.Roll, nil, "roll", ""},
+		"an upgrade":                 {plan.Upgrade, &plan.Plan{Rolling: &plan.Rolling{Upgrade: &plan.Upgrading{Image: "chain:v2"}}}, "upgrade", "upgrade chain:v2"},
+		"an upgrade before its plan": {plan.Upgrade, &plan.Plan{Asked: &plan.Request{Image: "chain:v2"}}, "upgrade", "upgrade chain:v2"},
+		"a rotation":                 {plan.Rotate, &plan.Plan{Changes: []plan.Change{{Ordinal: 1}}}, "rotate", "rotate validator-1"},
+		"a handover":                 {plan.Handover, &plan.Plan{Moving: &plan.Moving{Ordinal: 1, Floor: 9}}, "handover", "handover validator-1"},
+		"a handover to this network": {plan.Handover, &plan.Plan{Moving: &plan.Moving{Ordinal: 1, Side: plan.In, Floor: 9}}, "handover", "handover validator-1 --in --floor 9"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			op := &v1alpha1.Operation{Type: c.operation, Validators: 4}
+			if c.plan != nil {
+				raw, err := json.Marshal(c.plan)
+				require.NoError(t, err)
+				op.Plan = string(raw)
+			}
+			n := &v1alpha1.ValidatorNetwork{}
+			n.Spec.Workload.StatefulSet = "validator"
+			require.Equal(t, c.title, plan.Title(op))
+			require.Equal(t, c.retry, plan.RetryArgs(op, workload.OrderOf(n)))
+		})
+	}
+}
