@@ -36,7 +36,7 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 		if e.Signing || (v.Member == nil && e.LeftHeight > 0) {
 			e.Tx = "" // proven
 		}
-		if v.Pod != nil && !c.Units.Order.IsRetired(v.Ordinal) {
+		if v.Pod != nil && !c.Units.Order.IsIdle(v.Ordinal) {
 			st.Validators++
 		}
 	}

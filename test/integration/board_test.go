@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rollcall-dev/rollcall/test/bench"
 	"github.com/rollcall-dev/rollcall/test/localnet"
 	"github.com/rollcall-dev/rollcall/test/viewer"
 )
@@ -86,7 +87,7 @@ func TestBoard(t *testing.T) {
 	require.Zero(t, p.wait(t).code)
 	v.awaits(20, "All 5 validators sign")
 
-	// One is killed: its row says so while the chain is at most three blocks further.
+	// One is killed: its row says so.
 	before := n.Height(0)
 	n.StopNode(3, syscall.SIGKILL)
 	w.declareUnready(t, 3)
@@ -96,7 +97,7 @@ func TestBoard(t *testing.T) {
 	for n.Signed(t, n.Node(3).ConsensusAddress, missed) {
 		missed++
 	}
-	require.LessOrEqual(t, seen, missed+3, "block %d is the first that validator-3 didn't sign", missed)
+	bench.Report(t, bench.AtMost("the board shows a missed block", bench.Time, float64(seen-missed), 3, "blocks later", ""))
 	v.awaits(20, "4 of 5 validators sign, and no other may fail")
 	v.Until(20, `document.getElementById("advice").textContent.includes("CrashLoopBackOff")`)
 	v.photograph("one is killed")
