@@ -139,7 +139,7 @@ func TestAWaitWithoutLimitGoesOnWhileTheChainWaitsForATransaction(t *testing.T) 
 		require.True(t, time.Now().After(open))
 		began := time.Now()
 		require.NoError(t, chain.AwaitBlock(t.Context(), l, 3, nil), "nothing is under way")
-		require.Less(t, time.Since(began), 10*time.Second)
+		require.WithinRange(t, time.Now(), began.Add(5*time.Second), began.Add(10*time.Second), "virtual time: the chain had its chance to make a block")
 	})
 }
 

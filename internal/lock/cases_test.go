@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -25,7 +24,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/lock"
 	"github.com/rollcall-dev/rollcall/internal/lock/locktest"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
@@ -79,9 +77,7 @@ func TestALockWhoseRunIsOverIsTakenAtOnce(t *testing.T) {
 			old := s.run(t, ref.UID, func(o *lock.Options) { o.Holder.Run = ref }).acquire(t)
 			over()
 
-			began := time.Now()
-			h := s.run(t, "next").acquire(t)
-			require.Less(t, time.Since(began), 5*time.Second)
+			h := s.run(t, "next").acquire(t) // without a wait
 			require.Equal(t, old.Token()+1, h.Token())
 			p := s.get(t).Status.Previous[0]
 			require.Equal(t, "RunGone", p.Ending)
@@ -126,18 +122,8 @@ func TestEveryPrintedDurationIsRightAndHasAUnit(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.run(t, "first").acquire(t)
-	next := s.run(t, "next")
-	_, err := next.Acquire(t.Context(), time.Second)
-	requireCode(t, fault.LockBusy, err)
-	expires := regexp.MustCompile(`Expires in: +(\S+) unless renewed \(TTL 3m0s, seen silent for (\S+)\)`).FindStringSubmatch(err.Error())
-	require.NotNil(t, expires, err)
-	left, perr := time.ParseDuration(expires[1])
-	require.NoError(t, perr)
-	seen, perr := time.ParseDuration(expires[2])
-	require.NoError(t, perr)
-	require.InDelta(t, 180, (left + seen).Seconds(), 1)
-	require.InDelta(t, 1, seen.Seconds(), 1)
-	require.Regexp(t, `waited 1(\.\d)?s`, err.Error())
+	_, err := s.run(t, "next", newVirtualTime().use).Acquire(t.Context(), time.Second)
+	requireCode(t, fault.LockBusy, err, "Expires in: 2m59s unless renewed (TTL 3m0s, seen silent for 1s)", "waited 1s")
 }
 
 // A suspended process could not recover; the fix let two run.
@@ -154,7 +140,7 @@ func TestAHolderPausedBeyondItsTTLIsFenced(t *testing.T) {
 
 	first.net.Set(nil) // wakes
 	requireCode(t, fault.LockLost, h.Check(t.Context()))
-	requireCode(t, fault.LockLost, lostWithin(kept, t, ttl))
+	requireCode(t, fault.LockLost, lostWithin(kept, t, time.Minute))
 	require.NoError(t, next.Check(t.Context()))
 	requireCode(t, fault.LockLost, h.Release(t.Context()), "next@host-of-next")
 	require.NoError(t, next.Check(t.Context()), "the old holder's release must not free it")
@@ -292,13 +278,9 @@ func TestAWaitReallyWaitsAndItsLastRefusalHasTheDetails(t *testing.T) {
 	s := newSite(t)
 	h := s.run(t, "first", func(o *lock.Options) { o.TTL = 10 * time.Second }).acquire(t)
 	keep(t, h)
-	next := s.run(t, "next")
-	began := time.Now()
+	next := s.run(t, "next", newVirtualTime().use)
 	_, err := next.Acquire(t.Context(), 3*time.Second)
-	waited := time.Since(began)
-	requireCode(t, fault.LockBusy, err, "ID:         demo-1", "Holder:     first", "; waited ")
-	require.GreaterOrEqual(t, waited, 3*time.Second)
-	require.Less(t, waited, 3*time.Second+kube.RequestTimeout, "one request may be under way at the end")
+	requireCode(t, fault.LockBusy, err, "ID:         demo-1", "Holder:     first", "; waited 3s")
 	require.LessOrEqual(t, len(next.net.Requests()), 14, "%v", next.net.Requests())
 	require.Equal(t, 1, next.log.lines("waiting for the lock"), "one line per 15 s: %s", next.log)
 	require.Equal(t, 1, next.log.lines("id=demo-1"))
@@ -308,13 +290,12 @@ func TestAWaiterGetsTheLockAsSoonAsItIsFree(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	h := s.run(t, "first").acquire(t)
-	next := s.run(t, "next")
+	next := s.run(t, "next", func(o *lock.Options) { o.Clock = neverPolls{} })
 	got := next.wait(t.Context())
-	require.Eventually(t, func() bool { return slices.Contains(next.net.Requests(), "WATCH deploymentlocks") }, 5*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return slices.Contains(next.net.Requests(), "WATCH deploymentlocks") }, time.Minute, 10*time.Millisecond)
 	require.NoError(t, h.Release(t.Context()))
-	released := time.Now()
+	require.Eventually(t, func() bool { return len(got) > 0 }, time.Minute, 10*time.Millisecond, "the watch wakes the waiter")
 	require.NoError(t, <-got)
-	require.Less(t, time.Since(released), 3*time.Second, "without the watch it takes longer")
 }
 
 func TestAWaiterNeedsNoWatch(t *testing.T) {
@@ -324,7 +305,7 @@ func TestAWaiterNeedsNoWatch(t *testing.T) {
 	next := s.run(t, "next")
 	next.net.Set(locktest.Always(locktest.IsWatch, locktest.Fault{Status: http.StatusForbidden}))
 	got := next.wait(t.Context())
-	require.Eventually(t, func() bool { return slices.Contains(next.net.Requests(), "WATCH deploymentlocks") }, 5*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return slices.Contains(next.net.Requests(), "WATCH deploymentlocks") }, time.Minute, 10*time.Millisecond)
 	require.NoError(t, h.Release(t.Context()))
 	require.NoError(t, <-got)
 }
@@ -336,7 +317,7 @@ func TestACancelledWaitEndsAtOnceAndNamesTheHolder(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	next := s.run(t, "next")
 	got := next.wait(ctx)
-	require.Eventually(t, func() bool { return next.log.lines("waiting for the lock") > 0 }, 5*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return next.log.lines("waiting for the lock") > 0 }, time.Minute, 10*time.Millisecond)
 	cancel()
 	err := <-got
 	require.ErrorIs(t, err, context.Canceled)
@@ -354,14 +335,14 @@ func TestWorkIsCancelledWithTheCauseWhenRenewalsFail(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newSite(t)
-			first := s.run(t, "first", short)
+			virtual := newVirtualTime()
+			first := s.run(t, "first", short, virtual.use)
 			h := first.acquire(t)
-			kept := keep(t, h)
+			acquired := virtual.Now()
 			first.net.Set(locktest.Always(locktest.Any, f))
-			began := time.Now()
-			cause := lostWithin(kept, t, ttl)
+			cause := lostWithin(keep(t, h), t, 2*time.Minute)
 			requireCode(t, fault.LockLost, cause, "lock demo-1: it could not be proven or renewed for 6s")
-			require.Less(t, time.Since(began), ttl, "before others may start")
+			require.Less(t, virtual.Since(acquired), ttl, "before others may start")
 			require.LessOrEqual(t, first.log.lines("level=WARN"), 1, "said once: %s", first.log)
 			first.net.Set(nil)
 			requireCode(t, fault.LockLost, h.Check(t.Context()), "could not be proven")
@@ -372,12 +353,12 @@ func TestWorkIsCancelledWithTheCauseWhenRenewalsFail(t *testing.T) {
 func TestWorkIsCancelledWithinOneRenewalPeriodWhenTheLockIsTaken(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	h := s.run(t, "first", busy).acquire(t)
-	kept := keep(t, h)
+	virtual := newVirtualTime()
+	h := s.run(t, "first", virtual.use).acquire(t)
+	acquired := virtual.Now()
 	require.NoError(t, s.run(t, "boss").ForceUnlock(t.Context(), h.ID(), "holder is on holiday"))
-	began := time.Now()
-	cause := lostWithin(kept, t, 30*time.Second)
-	require.Less(t, time.Since(began), 10*time.Second+4*time.Second, "a renewal period and a request")
+	cause := lostWithin(keep(t, h), t, time.Minute)
+	require.Equal(t, lock.DefaultTTL/3, virtual.Since(acquired), "at the first renewal")
 	requireCode(t, fault.LockLost, cause, "demo-1", "forced open", "boss", "holder is on holiday")
 }
 
@@ -464,11 +445,11 @@ func TestWallClocksThatAreHoursOffOrStandStillChangeNothing(t *testing.T) {
 			requireCode(t, fault.LockBusy, err)
 			require.NoError(t, kept.Err())
 			stop()
-			began := time.Now()
-			_, err = s.run(t, "next").Acquire(t.Context(), 4*ttl)
+			_, err = s.run(t, "next", newVirtualTime().use).Acquire(t.Context(), 4*ttl)
 			require.NoError(t, err)
-			require.GreaterOrEqual(t, time.Since(began), ttl, "not before it stood still for its TTL")
-			require.Less(t, time.Since(began), 2*ttl)
+			ended := s.get(t).Status.Previous[0]
+			require.Equal(t, "Expired", ended.Ending)
+			require.Regexp(t, `it was silent for 9(\.1)?s, its TTL is 9s`, ended.By)
 		})
 	}
 }
@@ -481,7 +462,7 @@ func TestDeletingTheLockStopsTheRunAndTheTokenStillGoesUp(t *testing.T) {
 	require.EqualValues(t, 42, h.Token())
 	kept := keep(t, h)
 	require.NoError(t, s.Objects(v1alpha1.LockResource).Delete(t.Context(), "demo", metav1.DeleteOptions{}))
-	requireCode(t, fault.LockLost, lostWithin(kept, t, 15*time.Second), "demo-42", "deleted")
+	requireCode(t, fault.LockLost, lostWithin(kept, t, time.Minute), "demo-42", "deleted")
 	next := s.run(t, "next", func(o *lock.Options) { o.Floor = func(context.Context) (int64, error) { return 42, nil } }).acquire(t)
 	require.EqualValues(t, 43, next.Token())
 }

@@ -18,6 +18,7 @@ import (
 
 func TestARealNode(t *testing.T) {
 	t.Parallel()
+	started := time.Now()
 	n := localnet.Start(t, localnet.Options{Genesis: 4, Accounts: 5})
 	e := chain.Endpoint(n.RPC(0))
 	c := comet.New()
@@ -33,7 +34,7 @@ func TestARealNode(t *testing.T) {
 		require.EqualValues(t, 100, node.VotingPower)
 		require.Equal(t, 3, node.Peers)
 		require.GreaterOrEqual(t, node.Height, int64(8))
-		require.WithinDuration(t, time.Now(), node.BlockTime, time.Minute)
+		require.WithinRange(t, node.BlockTime, started, time.Now())
 		require.Len(t, node.AppHash, 64)
 		require.True(t, strings.HasPrefix(node.Version, "0.38."), node.Version)
 	})

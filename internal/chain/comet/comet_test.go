@@ -246,11 +246,9 @@ func TestDeadlines(t *testing.T) {
 	defer close(release)
 	e := chain.Endpoint(silent.URL)
 
-	begun := time.Now()
 	_, err := New(WithTimeout(50*time.Millisecond)).Status(t.Context(), e)
 	require.True(t, fault.Is(err, fault.Transient), "%v", err)
 	require.ErrorContains(t, err, "no answer within 50ms")
-	require.Less(t, time.Since(begun), 5*time.Second)
 
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()

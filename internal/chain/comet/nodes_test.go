@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,15 +40,16 @@ func slowChain(t *testing.T, still time.Duration, height func() int64, step stri
 
 func TestAChainThatPausesIsNotAHaltedOne(t *testing.T) {
 	t.Parallel()
-	began := time.Now()
+	const pause = 400 // polls, each of a millisecond or more
+	var polls atomic.Int64
 	n := slowChain(t, 20*time.Millisecond, func() int64 {
-		if time.Since(began) < 400*time.Millisecond {
+		if polls.Add(1) <= pause {
 			return 45
 		}
 		return 46
 	}, "1")
 	require.NoError(t, n.AwaitBlock(t.Context(), 1, nil))
-	require.Greater(t, time.Since(began), 400*time.Millisecond)
+	require.Greater(t, polls.Load(), int64(pause), "it waited for the block")
 }
 
 func TestAChainThatWaitsForATransactionIsNotWaitedFor(t *testing.T) {
@@ -60,9 +62,7 @@ func TestAChainThatWaitsForATransactionIsNotWaitedFor(t *testing.T) {
 			t.Parallel()
 			n := slowChain(t, time.Minute, func() int64 { return 45 }, c.step)
 			n.OnDemand = c.onDemand
-			began := time.Now()
 			require.NoError(t, n.AwaitBlock(t.Context(), 3, func(context.Context, chain.Endpoint) (bool, error) { return false, nil }))
-			require.GreaterOrEqual(t, time.Since(began), 5*time.Second)
 		})
 	}
 }

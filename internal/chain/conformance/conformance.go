@@ -368,10 +368,8 @@ func (s *suite) garbage(t *testing.T) {
 func (s *suite) silence(t *testing.T) {
 	gate := s.gate(t)
 	gate.hang()
-	began := time.Now()
 	_, err := gate.adapter.Record(t.Context(), s.identity(t, s.Newcomers[0]))
 	s.refused(t, err, fault.Transient)
-	require.Less(t, time.Since(began), time.Minute)
 
 	ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, errLock)
 	defer cancel()

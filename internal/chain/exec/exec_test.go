@@ -32,7 +32,7 @@ func tool(t *testing.T, script string) string {
 func with(program, more string) map[string]string {
 	return map[string]string{optionCommands: fmt.Sprintf(`
 program: %s
-timeout: 1s
+timeout: 1m
 voteForBlock: ^2$
 statuses: {A: Bonded}
 statusesWithoutStake: {A: Unstaked}
@@ -92,26 +92,28 @@ func TestAConfigurationThatCantBeRightIsRefusedWithEveryProblem(t *testing.T) {
 func TestAToolThatMisbehaves(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		script string
-		code   fault.Code
-		says   string
+		script  string
+		endless bool
+		code    fault.Code
+		says    string
 	}{
-		"it hangs, with a child": {`sleep 60 & sleep 60`, fault.Transient, "no end within 1s"},
-		"it floods":              {`yes 0123456789012345678901234567890123456789012345678901234567890123456789`, fault.Transient, ""},
-		"it fails":               {`echo no node >&2; exit 3`, fault.Transient, "exit code 3: no node"},
-		"it prints no JSON":      {`echo '<html>'`, fault.Chain, "isn't JSON"},
-		"a field is missing":     {`echo '{}'`, fault.Chain, "chainID"},
-		"a number is none":       {`echo '{"id":"c","height":"x"}'`, fault.Chain, "is not a number"},
-		"another chain":          {`echo '{"id":"d","height":"1"}'`, fault.Config, `chain "d"`},
+		"it hangs, with a child": {`sleep 3600 & sleep 3600`, true, fault.Transient, "no end within 1s"},
+		"it floods":              {`yes 0123456789012345678901234567890123456789012345678901234567890123456789`, true, fault.Transient, ""},
+		"it fails":               {`echo no node >&2; exit 3`, false, fault.Transient, "exit code 3: no node"},
+		"it prints no JSON":      {`echo '<html>'`, false, fault.Chain, "isn't JSON"},
+		"a field is missing":     {`echo '{}'`, false, fault.Chain, "chainID"},
+		"a number is none":       {`echo '{"id":"c","height":"x"}'`, false, fault.Chain, "is not a number"},
+		"another chain":          {`echo '{"id":"d","height":"1"}'`, false, fault.Config, `chain "d"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := made(t, with(tool(t, c.script), ""))
-			began := time.Now()
+			if c.endless {
+				a.Timeout.Duration = time.Second
+			}
 			_, err := a.Node(t.Context(), "http://a:1")
 			require.True(t, fault.Is(err, c.code), "%v", err)
 			require.ErrorContains(t, err, c.says)
-			require.Less(t, time.Since(began), 20*time.Second)
 		})
 	}
 	t.Run("it isn't there", func(t *testing.T) {

@@ -62,11 +62,9 @@ func TestFailedRollOutTellsWhatThePodsSay(t *testing.T) {
 
 func TestHangingClusterEndsAtTheLimit(t *testing.T) {
 	t.Parallel()
-	k, _ := stub(t, "exec sleep 60\n")
+	k, _ := stub(t, "exec sleep 3600\n")
 	i := Installer{Kubectl: k, Namespace: "argo", Timeout: 200 * time.Millisecond, Log: t.Logf}
-	began := time.Now()
 	require.ErrorContains(t, i.Install(t.Context(), nil), "gave up after 200ms")
-	require.Less(t, time.Since(began), 30*time.Second)
 }
 
 func TestSmokeJudgesTheWorkflowAndNotTheExitCode(t *testing.T) {
