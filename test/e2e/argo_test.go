@@ -32,11 +32,9 @@ type report struct {
 	Reason   string
 	Outputs  map[string]string
 
-	pod, container    string
-	podStart          time.Time
-	started, finished time.Time
-	order             time.Time // the pod's creation
-	code              int32     // as Kubernetes saw it
+	pod, container string
+	order          time.Time // the pod's creation
+	code           int32     // as Kubernetes saw it
 }
 
 // outcome is how a run ended.
@@ -161,10 +159,6 @@ func (d *demo) reports(t *testing.T, selector string) (out []report) {
 			}
 			r := report{
 				pod: p.Name, container: c.Name, order: p.CreationTimestamp.Time, code: s.State.Terminated.ExitCode,
-				started: s.State.Terminated.StartedAt.Time, finished: s.State.Terminated.FinishedAt.Time,
-			}
-			if p.Status.StartTime != nil {
-				r.podStart = p.Status.StartTime.Time
 			}
 			if json.Unmarshal([]byte(s.State.Terminated.Message), &r) == nil && r.Step != "" {
 				if r.code != codeKilled { // which may be after its report

@@ -6,11 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"iter"
-	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -65,26 +62,18 @@ func cells(operation step.Operation) (all []crash) {
 	return all
 }
 
-// TestCrash ends every step in every way. Without -whole it does one cell, which
-// the commit picks, of the operation that leads to or stays near base.
+// TestCrash ends every step in every way. Without -whole it kills only the step that has just
+// sent a transaction, in the operation that leads to or stays near base.
 func TestCrash(t *testing.T) {
 	d := connect(t)
 	up, down := cells(step.ScaleUp), cells(step.ScaleDown)
 	require.Len(t, up, len(down))
-	commit, err := exec.CommandContext(t.Context(), "git", "-C", d.root, "rev-parse", "HEAD").Output()
-	require.NoError(t, err)
-	h := fnv.New64a()
-	_, _ = h.Write(commit)
-	r := rand.New(rand.NewPCG(h.Sum64(), 0))
-	for _, cs := range [][]crash{up, down} {
-		r.Shuffle(len(cs), func(i, j int) { cs[i], cs[j] = cs[j], cs[i] })
-	}
 	from := d.chain().heightNow(t)
 	if !*whole {
 		if n := int(*d.set(t).Spec.Replicas); n > base {
-			d.crashScene(t, down[0], n, n-1)
+			d.crashScene(t, crash{string(step.ScaleDown), "unstake", true, killed}, n, n-1)
 		} else {
-			d.crashScene(t, up[0], n, n+1)
+			d.crashScene(t, crash{string(step.ScaleUp), "stake", true, killed}, n, n+1)
 		}
 	} else {
 		d.outsideParts(t)
@@ -96,22 +85,7 @@ func TestCrash(t *testing.T) {
 			d.crashScene(t, up[i], 4, 5)
 		}
 	}
-	d.wentOn(t, from, maxPause)
-}
-
-// wentOn checks that the chain made blocks all the time since a height, and that no key signed
-// twice.
-func (d *demo) wentOn(t *testing.T, from int64, longest time.Duration) {
-	t.Helper()
-	d.scene(t, "the chain went on", func(t *testing.T) string {
-		blocks := d.chain().blocks(t, from, d.chain().heightNow(t))
-		pause := longestPause(blocks)
-		require.Less(t, pause, longest)
-		for _, b := range blocks {
-			require.False(t, b.Evidence, "block %d has evidence of double signing", b.Height)
-		}
-		return fmt.Sprintf("longest pause %.1f s in %d blocks; no evidence of double signing", pause.Seconds(), len(blocks))
-	})
+	d.wentOn(t, from)
 }
 
 func (d *demo) crashScene(t *testing.T, c crash, from, to int) {

@@ -66,7 +66,11 @@ func TestDrift(t *testing.T) {
 		require.Equal(t, before, d.network(t, networkName).ResourceVersion)
 		return r.Message
 	})
-	d.wentOn(t, from, maxHalt)
+	// The random changes stop pods too, so the chain may have lost its quorum for a while.
+	d.scene(t, "no key signed twice, and the chain produces blocks", func(t *testing.T) string {
+		d.settledChain(t, int(d.network(t, networkName).Spec.Validators))
+		return d.requireNoDoubleSignature(t, from)
+	})
 }
 
 // watched installs the schedule and the watcher, and takes them away at the end.

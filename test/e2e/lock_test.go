@@ -84,18 +84,12 @@ func locks(t *testing.T, d *demo) {
 			held := d.untilHeld(t, dead, c.steps)
 			d.ok(t, "argo", "terminate", "-n", namespace, dead.name)
 			next := d.submit(t, c.operation, c.to, "lockWait=2m")
-			o := next.wait(t).succeeded(t)
-			got := o.step(t, "acquire-lock")
-			delay := got.finished.Sub(got.started)
-			killed := dead.wait(t)
-			require.Equal(t, "Failed", killed.phase)
-			// A busy machine starts programs slowly: what counts is what the dead
-			// run's lock adds to the time that a free lock takes here.
-			free := killed.step(t, "acquire-lock")
-			require.LessOrEqual(t, delay, free.finished.Sub(free.started)+5*time.Second, "acquire-lock took this long")
-			seen := d.requireSigning(t, c.to)
-			return fmt.Sprintf("terminated in %s with token %d; lock taken %.0f s after the container's start (a free one: %.0f s), %.0f s after the pod's; %s; %s",
-				held.Spec.Holder.Step, held.Spec.Token, delay.Seconds(), free.finished.Sub(free.started).Seconds(), got.finished.Sub(got.podStart).Seconds(), seen, d.sent(t, height, 1))
+			next.wait(t).succeeded(t)
+			require.Equal(t, "Failed", dead.wait(t).phase)
+			ending := d.endingOf(t, dead)
+			require.Contains(t, []string{"RunGone", "Released"}, ending, "the next run did not wait for the lock to expire")
+			return fmt.Sprintf("terminated in %s with token %d; its lock ended as %s; %s; %s",
+				held.Spec.Holder.Step, held.Spec.Token, ending, d.requireSigning(t, c.to), d.sent(t, height, 1))
 		})
 	}
 }
@@ -116,6 +110,17 @@ func (d *demo) untilHeld(t *testing.T, w workflow, steps []string) (l *v1alpha1.
 		return h.Run.UID == w.uid && (len(steps) == 0 || slices.Contains(steps, h.Step)), fmt.Sprintf("held by %s in %s", h.Run.Name, h.Step)
 	})
 	return l
+}
+
+// endingOf returns how a workflow's holding of the lock ended. A terminated step releases the
+// lock itself unless it is killed first.
+func (d *demo) endingOf(t *testing.T, w workflow) string {
+	t.Helper()
+	l, err := d.lock(request(t), networkName)
+	require.NoError(t, err)
+	i := slices.IndexFunc(l.Status.Previous, func(p v1alpha1.PreviousHolder) bool { return p.Run.UID == w.uid })
+	require.GreaterOrEqual(t, i, 0, "%s is not among the previous holders: %+v", w.name, l.Status.Previous)
+	return l.Status.Previous[i].Ending
 }
 
 // requireApart checks in the lock's own record that two runs held it one after

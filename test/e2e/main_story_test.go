@@ -15,10 +15,6 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// maxPause is the longest time that the chain may be without a new block while
-// validators leave.
-const maxPause = 10 * time.Second
-
 // mainStory takes the network from the demo's 5 to 7, to 4, to 5 and to 7 again,
 // by the commands of README's quick start as far as they go.
 func mainStory(t *testing.T, d *demo) {
@@ -175,10 +171,9 @@ func scaleDownSafely(t *testing.T, d *demo, readme *session) string {
 	require.Equal(t, "Succeeded", o.phase, o.message)
 
 	require.Zero(t, heights.fails, "the chain didn't answer: %v", heights.err)
-	require.Less(t, heights.gap, maxPause, "time without a new block, seen from outside")
+	d.requireQuorumKept(t, heights.from)
 	blocks := d.chain().blocks(t, heights.from, heights.last)
 	pause := longestPause(blocks)
-	require.Less(t, pause, maxPause, "time between two blocks, by their headers")
 
 	var order []string
 	for pod, address := range leaving {

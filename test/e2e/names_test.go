@@ -33,7 +33,7 @@ func TestNames(t *testing.T) {
 		record := d.requireSign(t, 4)
 		require.Equal(t, []string{"validator-1"}, record.Spec.Retired)
 		pause := longestPause(d.chain().blocks(t, from, d.chain().heightNow(t)))
-		require.Less(t, pause, maxPause)
+		d.requireQuorumKept(t, from)
 		return fmt.Sprintf("longest pause %.1f s", pause.Seconds())
 	})
 

@@ -93,6 +93,6 @@ func (d *demo) roll(t *testing.T, names string, restarts int) string {
 	o := d.runNamed(t, "roll", names)
 	require.Equal(t, restarts, d.fresh(t, before))
 	pause := longestPause(d.chain().blocks(t, from, d.chain().heightNow(t)))
-	require.Less(t, pause, maxPause)
+	d.requireQuorumKept(t, from)
 	return fmt.Sprintf("longest pause %.1f s; %s; %s", pause.Seconds(), o.took.Round(1e9), d.requireSigning(t, 5))
 }

@@ -42,14 +42,21 @@ func (d *demo) restarted(t *testing.T, before map[types.UID]bool) (bool, string)
 // takes away takes its log with it. Other pods' logs can still be read at the
 // end. It also notes when each pod was asked to go.
 type logKeeper struct {
-	mu      sync.Mutex
-	logs    map[string]*observe.Output // by pod, its UID and container
-	stopped map[string]time.Time       // by pod name: the last deletion request
+	mu    sync.Mutex
+	logs  map[string]*observe.Output // by pod, its UID and container
+	stops []stop                     // in the order in which they were seen
+}
+
+// stop is the request to delete a validator's pod.
+type stop struct {
+	pod string
+	uid types.UID
+	at  time.Time // rounded down to a second
 }
 
 func keepLogs(t *testing.T, d *demo) *logKeeper {
 	t.Helper()
-	k := &logKeeper{logs: map[string]*observe.Output{}, stopped: map[string]time.Time{}}
+	k := &logKeeper{logs: map[string]*observe.Output{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -72,13 +79,13 @@ func keepLogs(t *testing.T, d *demo) *logKeeper {
 func (k *logKeeper) see(ctx context.Context, d *demo, wg *sync.WaitGroup, p corev1.Pod) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if at := p.DeletionTimestamp; at != nil {
+	if at := p.DeletionTimestamp; at != nil && !slices.ContainsFunc(k.stops, func(s stop) bool { return s.uid == p.UID }) {
 		// The API adds the grace period to the moment of the request.
 		var grace int64
 		if p.DeletionGracePeriodSeconds != nil {
 			grace = *p.DeletionGracePeriodSeconds
 		}
-		k.stopped[p.Name] = at.Add(-time.Duration(grace) * time.Second)
+		k.stops = append(k.stops, stop{p.Name, p.UID, at.Add(-time.Duration(grace) * time.Second)})
 	}
 	for _, c := range append(slices.Clone(p.Status.InitContainerStatuses), p.Status.ContainerStatuses...) {
 		id := p.Name + " " + string(p.UID) + " " + c.Name
@@ -109,14 +116,25 @@ func (k *logKeeper) all() map[string]string {
 	return out
 }
 
+// stopsSince returns the deletions from a moment on, oldest first.
+func (k *logKeeper) stopsSince(since time.Time) []stop {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	stops := slices.DeleteFunc(slices.Clone(k.stops), func(s stop) bool { return s.at.Before(since) })
+	slices.SortStableFunc(stops, func(a, b stop) int { return a.at.Compare(b.at) })
+	return stops
+}
+
 // stoppedAt is when a pod was last asked to go.
 func (k *logKeeper) stoppedAt(t *testing.T, pod string) time.Time {
 	t.Helper()
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	at, ok := k.stopped[pod]
-	require.True(t, ok, "pod %s was never seen to be stopped", pod)
-	return at
+	for _, s := range slices.Backward(k.stopsSince(time.Time{})) {
+		if s.pod == pod {
+			return s.at
+		}
+	}
+	require.FailNow(t, "pod "+pod+" was never seen to be stopped")
+	return time.Time{}
 }
 
 // log reads what a container has written so far.

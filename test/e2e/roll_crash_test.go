@@ -24,7 +24,7 @@ func TestRollCrashes(t *testing.T) {
 			d.scene(t, fmt.Sprintf("roll: %s after its effect, %s", step, way), func(t *testing.T) string { return d.crashRoll(t, step, way) })
 		}
 	}
-	d.wentOn(t, from, maxPause)
+	d.wentOn(t, from)
 }
 
 func (d *demo) crashRoll(t *testing.T, step, way string) string {

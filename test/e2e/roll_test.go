@@ -73,7 +73,7 @@ func TestRoll(t *testing.T) {
 		require.Equal(t, typedReason, d.lastReason(t))
 		return d.requireSigning(t, 7)
 	})
-	d.wentOn(t, from, maxPause)
+	d.wentOn(t, from)
 }
 
 // silence makes a validator one that is ready, and doesn't sign: its volume says that it has

@@ -19,11 +19,6 @@ import (
 // soak is how long hands change the network at random.
 var soak = flag.Duration("soak", 3*time.Minute, "how long TestDrift changes the network at random")
 
-// maxHalt is the longest time without a block that hands at random may cause: one
-// that deletes a pod while another validator joins leaves too little power until
-// the pod is back. A chain that stands still for longer is halted.
-const maxHalt = 30 * time.Second
-
 // soakScene lets hands change the network at random, and looks what is left.
 func (d *demo) soakScene(t *testing.T) string {
 	seed := uint64(time.Now().UnixNano())

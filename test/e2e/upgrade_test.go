@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -16,7 +17,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 )
 
 // TestUpgrade has the demo's chain vote for an upgrade, and brings it to the validators.
@@ -38,7 +41,7 @@ func TestUpgrade(t *testing.T) {
 		d.ok(t, "argo", "terminate", "-n", namespace, "@latest")
 		d.requireUnchanged(t, before)
 
-		out := d.ok(t, "kubectl", "rollcall", "-n", namespace, "upgrade", image)
+		out := d.upgradeDuringDrains(t, image)
 		t.Log(out)
 		require.Regexp(t, `try-image +`+image+` runs on machine `, out)
 		require.Contains(t, out, "5 validators sign with the new program")
@@ -59,8 +62,53 @@ func TestUpgrade(t *testing.T) {
 }
 
 // voteBlocks is how far ahead an upgrade is proposed, in blocks of a second: 10 seconds are the
-// vote, and on a busy machine nine commands take their time before.
-const voteBlocks = 120
+// vote, and on a busy machine nine commands and three evictions take their time before.
+const voteBlocks = 180
+
+// upgradeDuringDrains runs an upgrade that must succeed, and returns the plugin's output. The node
+// is cordoned for the image's trial, and the pod that waits for the height is deleted three times.
+func (d *demo) upgradeDuringDrains(t *testing.T, image string) string {
+	t.Helper()
+	const upgrades = "rollcall.dev/operation=upgrade"
+	old := map[types.UID]bool{}
+	for _, p := range d.pods(t, upgrades) {
+		old[p.UID] = true
+	}
+	// next waits for a new pod of the workflow that has the container and is in the state.
+	next := func(container string, state func(corev1.Pod) bool) (found corev1.Pod) {
+		eventually(t, runLimit, "a pod with container "+container, func(context.Context) (bool, string) {
+			for _, p := range d.pods(t, upgrades) {
+				if !old[p.UID] && state(p) && slices.ContainsFunc(p.Spec.Containers, func(c corev1.Container) bool { return c.Name == container }) {
+					found, old[p.UID] = p, true
+					return true, ""
+				}
+			}
+			return false, "no such pod"
+		})
+		return found
+	}
+	var out string
+	var code int
+	ended := make(chan error, 1)
+	go func() {
+		var err error
+		out, code, err = d.try(t.Context(), "kubectl", pluginArgs("upgrade", image)...)
+		ended <- err
+	}()
+
+	node := next("main", func(p corev1.Pod) bool { return p.Spec.NodeName != "" }).Spec.NodeName // find-machines
+	d.kubectl(t, "cordon", node)
+	t.Cleanup(func() { d.kubectl(t, "uncordon", node) })
+	next("try-image", func(p corev1.Pod) bool { return p.Status.Phase == corev1.PodSucceeded })
+	d.kubectl(t, "uncordon", node)
+	for range 3 {
+		waiting := next("run", func(p corev1.Pod) bool { return p.Status.Phase == corev1.PodRunning })
+		d.kubectl(t, "delete", "pod", waiting.Name, "--wait=false")
+	}
+	require.NoError(t, <-ended)
+	require.Zero(t, code, out)
+	return out
+}
 
 // release brings the image of a program to the machine that is the one for these upgrades.
 func (d *demo) release(t *testing.T, upgrades string) (image string) {
