@@ -4,9 +4,8 @@
 # version turns nothing on by itself.
 version: "2"
 run:
-  timeout: 10m
   # Files behind tags are code too.
-  build-tags: [bench, browser, chain, daemons, e2e, integration, record]
+  build-tags: [bench, browser, chain, daemons, e2e, integration, record, sim]
   modules-download-mode: readonly
 linters:
   default: none

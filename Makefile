@@ -7,8 +7,20 @@ GO ?= go
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -buildvcs=false -gcflags=all=-dwarf=false
 
-help: ## list the targets
-	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:[^#]*## /\t/' | awk -F'\t' '{printf "  %-18s %s\n", $$1, $$2}'
+# `make help` lists the targets marked ##, and `make help-all` also those marked ###.
+targets = @sed -nE 's/^([a-z0-9-]+):[^\#]* \#{$(1)} /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{printf "  %-18s %s\n", $$1, $$2}'
+say = @printf '\n==> %(%H:%M:%S)T %s\n' -1 "$(1)"
+# $(call need,COMMAND,PACKAGES) installs the Debian packages if the command is missing.
+need = @command -v $(1) >/dev/null || { apt-get update -qq && apt-get install -qq -y --no-install-recommends $(2); }
+# $(call tagged,TAG) lists the packages that have tests behind exactly that build tag.
+tagged = $(sort $(patsubst %/,./%,$(dir $(shell grep -rlx --include='*_test.go' '//go:build $(1)' api cmd internal steps test tools))))
+
+help: ## list the main targets
+	$(call targets,2)
+
+help-all: ## list all targets, with the single suites and the long ones
+	$(call targets,2$(comma)3)
+comma := ,
 
 demo: ## start the embedded cluster with a chain of 4 validators and scale it to 5; CHAIN=cosmos, cometbft or exec; WORKLOADS=each
 	@test/demo/demo.sh demo
@@ -25,27 +37,30 @@ env: ## print shell settings for eval: KUBECONFIG and PATH
 build: ## build programs and images into bin/ and out/
 	@test/demo/demo.sh build
 
-# What a change needs; SAMPLES=yes, as in CI, adds every end-to-end scene, with some of the
-# drifts, crashes and bad input, and a sample of the lock histories. Crashes are judged by the
-# chain's pauses, so other chains aren't run beside them.
+# The suites that need a responsive API server or chain run alone, one after another. SAMPLES=yes,
+# as in CI, adds bad input, reapplied manifests and a sample of the lock histories.
 SAMPLES ?=
-test: prepare ## run the tests: unit, API server, chain, end to end (4 to 7 to 4 validators); SAMPLES=yes adds the long suites' samples
-	@$(MAKE) --no-print-directory test-lock-timing test-steps $(if $(SAMPLES),test-chain)
-	$(call say,end to end; beside it: the other tests one after another; fuzzing)
-	@BESIDE="$(MAKE) --no-print-directory test-fuzz & \
-		$(MAKE) --no-print-directory test-api $(if $(SAMPLES),,test-chain) test-unit docs-check $(if $(SAMPLES),test-lock-sample) && wait \$$!" \
-		$(MAKE) --no-print-directory test-e2e ONLY='$(if $(SAMPLES),,TestDemo/(main_story|without_Argo|plugin|lock|secrets))'
+SCENES = TestDemo/(main_story|without_Argo|plugin|lock|secrets$(if $(SAMPLES),|bad_input|machines))$(if $(SAMPLES),|TestManifests)
+test: prepare ## run the tests that every change needs: unit, API server, chain, all operations, end to end
+	@$(MAKE) --no-print-directory test-lock-timing test-steps test-chain
+	$(call say,end to end; beside it: the other tests one after another)
+	@BESIDE="$(MAKE) --no-print-directory test-api test-unit docs-check $(if $(SAMPLES),test-lock-sample)" \
+		$(MAKE) --no-print-directory test-e2e ONLY='$(SCENES)'
 
-prepare: ## build what the tests need (Kubernetes, Argo, the demo chain); quick when cached
+prepare: ### build what the tests need (Kubernetes, Argo, the demo chain); quick when cached
 	@test/demo/demo.sh prepare
 
+MODULES = . images/build images/demo-chain test/argo test/cluster
 test-unit: ## unit tests of every module
 	$(call say,unit tests)
-	@$(GO) test ./...
-	@for m in images/build images/demo-chain test/argo test/cluster; do \
-		echo "--- $$m"; $(GO) -C $$m test ./...; done
+	@for m in $(MODULES); do echo "--- $$m"; $(GO) -C $$m test ./...; done
 
-test-integration: test-lock-timing test-api test-steps ## tests against real API servers
+test-race: ## unit tests with the race detector
+	$(call say,unit tests with the race detector)
+	$(call need,gcc,gcc libc6-dev)
+	@for m in $(filter-out images/demo-chain,$(MODULES)); do echo "--- $$m"; CGO_ENABLED=1 $(GO) -C $$m test -race ./...; done
+
+test-integration: test-lock-timing test-api test-steps ### tests against real API servers
 
 # A lock that is renewed in time needs an API server that answers in time, and a
 # validator that signs every block a processor: `make test` leaves the machine to
@@ -57,36 +72,34 @@ test-lock-timing:
 test-api:
 	$(call say,integration tests on real API servers)
 	@$(GO) test -tags integration -count=1 -p 2 -timeout 20m \
-		./api/... ./cmd/kubectl-rollcall/cli ./internal/guard ./internal/network ./internal/runs ./internal/workload ./steps/makegenesis ./test/kubetest ./test/manifests ./tools/dist
+		$(filter-out ./internal/lock ./test/integration ./test/lock,$(call tagged,integration))
 
-# Of the suites with a target of their own it has one, which the commit picks.
-OWN = TestRoll TestADisturbedRoll TestUpgrade TestRemoteSigners TestAKeyMovesToAnotherNetwork TestValidatorsByName
-picked = $(word $(shell echo $$((0x$$(git rev-parse --short=7 HEAD) % $(words $(OWN)) + 1))),$(OWN))
-blank := $(subst ,, )
+# PARALLEL is how many tests, each with its own chain, run at once.
+PARALLEL ?= 3
 test-steps:
-	$(call say,the steps as processes on a real API server and a real chain; $(picked))
-	@$(GO) test -tags integration -count=1 -timeout 20m -skip '^($(subst $(blank),|,$(filter-out $(picked),$(OWN))))$$' ./test/integration/...
+	$(call say,the steps as processes on a real API server and a real chain: every operation)
+	@$(GO) test -tags integration -count=1 -parallel $(PARALLEL) -timeout 40m ./test/integration
 
-test-chain: ## the chain adapters on real chains; of the conformance suite only CometBFT's run
+test-chain: ### the chain adapters on real chains; of the conformance suite only CometBFT's run
 	$(call say,chain adapters on real chains)
-	@$(GO) test -tags chain -count=1 -p 1 -parallel 3 -timeout 20m -skip TestConformance ./internal/chain/... ./test/localnet/...
+	@$(GO) test -tags chain -count=1 -p 1 -parallel 3 -timeout 20m -skip TestConformance $(call tagged,chain)
 	@$(GO) test -tags chain -count=1 -timeout 10m -run TestConformance ./internal/chain/cometbft
 
-test-chains: ## the conformance suite on every adapter: a table of cases and adapters
+test-chains: ### the conformance suite on every adapter: a table of cases and adapters
 	$(call say,conformance of every chain adapter)
 	@test/chains.sh
 
-test-browser: ## the board's page in a browser, on a real chain; pictures of it in out/board/
+test-browser: ### the board's page in a browser, on a real chain; pictures of it in out/board/
 	$(call say,the board in a browser)
-	@command -v chromium >/dev/null || apt-get install -qq -y --no-install-recommends chromium fonts-dejavu-core
+	$(call need,chromium,chromium fonts-dejavu-core)
 	@rm -rf out/board
 	@$(GO) test -tags browser -count=1 -timeout 10m -run 'TestThePage' ./internal/board
 	@$(GO) test -tags integration,browser -count=1 -timeout 15m -run '^TestBoard$$' ./test/integration
 
 DAEMONS ?=
-test-daemons: ## chains that others wrote, such as pocketd: the conformance suite, a scale-up and a scale-down on each, then test-devnet; builds them the first time, 5 to 30 minutes each
+test-daemons: ### chains that others wrote, such as pocketd: the conformance suite, a scale-up and a scale-down on each, then test-devnet; builds them the first time, 5 to 30 minutes each
 	$(call say,building the daemons)
-	@command -v gcc >/dev/null || apt-get install -qq -y --no-install-recommends gcc libc6-dev
+	$(call need,gcc,gcc libc6-dev)
 	@$(GO) run ./test/daemons/cmd/daemon-binary $(DAEMONS) || echo "the table will say which is missing"
 	@mkdir -p bin && $(GO) test -c -tags integration,daemons -o bin/daemons.test ./test/integration
 	$(call say,the daemons$(and $(DAEMONS),: $(DAEMONS)))
@@ -96,14 +109,14 @@ test-daemons: ## chains that others wrote, such as pocketd: the conformance suit
 # These need no library of the machine, which an image with nothing else hasn't got.
 STATIC = pocketd celestia-appd atomoned
 CHAINS ?= $(if $(DAEMONS),$(filter $(STATIC),$(DAEMONS)),$(STATIC))
-test-devnet: ## a devnet of CHAINS' own programs on the embedded cluster, in images without a shell: 4 validators, 5, 4
+test-devnet: ### a devnet of CHAINS' own programs on the embedded cluster, in images without a shell: 4 validators, 5, 4
 	$(call say,new devnets: $(CHAINS))
 	@test/devnet/run.sh $(CHAINS)
 
-test-wasmd: ## test-daemons with wasmd alone
+test-wasmd: ### test-daemons with wasmd alone
 	@$(MAKE) --no-print-directory test-daemons DAEMONS=wasmd
 
-test-lock: ## lock histories in full: at least 10,000 operations, checked for linearizability
+test-lock: ### lock histories in full: at least 10,000 operations, checked for linearizability
 	$(call say,lock histories in full)
 	@LOCK_OPS=10000 $(GO) test -tags integration -timeout 120m -count=1 -v ./test/lock/... ./internal/lock/...
 
@@ -111,46 +124,46 @@ test-lock-sample:
 	$(call say,a sample of the lock histories)
 	@$(GO) test -tags integration -count=1 -timeout 20m ./test/lock/...
 
-test-e2e: ## the demo, then 5 to 7 to 4 to 7 validators, bad input, lock, secrets, drift, a crash, and make down
+test-e2e: ### the demo, then 5 to 7 to 4 to 7 validators, bad input, lock, secrets, drift, a crash, and make down
 	$(call say,end to end on the embedded cluster)
 	@test/e2e/run.sh -run '$(or $(ONLY),TestCrash|TestDemo|TestDrift|TestManifests)'
 
-test-e2e-all: ## the same with every scene but those of test-names, and the embedded cluster's own tests
+test-e2e-all: ### the same with every scene but those of test-names, and the embedded cluster's own tests
 	$(call say,end to end on the embedded cluster: every scene)
 	@test/e2e/run.sh -whole -test.skip '^TestNames$$' -test.timeout 5h
 	@$(GO) -C test/cluster test -tags e2e -count=1 -timeout 30m ./e2e
 
-test-state: ## the state: definitions, conflicts, kills, member clusters, upgrades, backup and restore
+test-state: ### the state: definitions, conflicts, kills, member clusters, upgrades, backup and restore
 	$(call say,the state on real API servers)
-	@$(GO) test -tags integration -count=1 -timeout 20m ./api/... ./internal/network/... ./internal/backup/... ./test/integration
+	@$(GO) test -tags integration -count=1 -timeout 40m ./api/... ./internal/network/... ./internal/backup/... ./test/integration
 	$(call say,the loss of the namespace on the embedded cluster)
 	@test/e2e/run.sh -run TestSurvival -whole
 
-test-versions: ## the main story and a drift on the oldest and the newest Kubernetes, and on each Argo Workflows
+test-versions: ### the main story and a drift on the oldest and the newest Kubernetes, and on each Argo Workflows
 	@$(GO) run ./test/versions
 
 SOAK ?= 30m
-test-drift: ## every kind of drift, the watcher against a hand, and SOAK of random changes: takes an hour
+test-drift: ### every kind of drift, the watcher against a hand, and SOAK of random changes: takes an hour
 	$(call say,drift on the embedded cluster)
 	@test/e2e/run.sh -run TestDrift -whole -soak $(SOAK)
 
-test-crash: ## every step killed at its start and after its effect, by SIGKILL and with its pod: takes more than an hour
+test-crash: ### every step killed at its start and after its effect, by SIGKILL and with its pod: takes more than an hour
 	$(call say,crash matrix on the embedded cluster)
 	@test/e2e/run.sh -run 'TestCrash|TestRollCrashes' -whole
 
-test-safety: ## who may be staked, unstaked, started and stopped: rules, plans, and refusals with their numbers on a real chain
+test-safety: ### who may be staked, unstaked, started and stopped: rules, plans, and refusals with their numbers on a real chain
 	$(call say,safety: the rules)
 	@$(GO) test -count=1 -v ./internal/chain/... ./internal/plan ./internal/census ./internal/step ./internal/keys ./steps/...
 	$(call say,safety: on a real chain)
-	@$(GO) test -tags chain -count=1 -p 1 -parallel 3 -timeout 20m -v -run 'Refusals|Jail|Withdrawal|Slashed|Fail|KeyInUse|Settings' ./internal/chain/cosmos ./test/localnet
+	@$(GO) test -tags chain -count=1 -p 1 -parallel 3 -timeout 20m -v -skip TestConformance ./internal/chain/cosmos ./test/localnet
 	@$(GO) test -tags integration -count=1 -timeout 20m -v -run 'TestStepsOnARealChain|TestOnlyRollcall' ./test/integration ./test/manifests
 
-test-names: ## validators by name: a workload for each, remove and replace, on a real chain
+test-names: ### validators by name: a workload for each, remove and replace, on a real chain
 	$(call say,validators by name)
 	@$(GO) test -tags integration -count=1 -timeout 20m -v -run 'TestValidatorsByName|TestAWorkloadIsDeleted' ./test/integration ./test/manifests
 	@WORKLOADS=each test/e2e/run.sh -run '^TestNames$$'
 
-test-roll: ## restarts and upgrades with proof, on a real chain: killed in between, a template that doesn't sign, a vote
+test-roll: ### restarts and upgrades with proof, on a real chain: killed in between, a template that doesn't sign, a vote
 	$(call say,restarts with proof)
 	@$(GO) test -tags integration -count=1 -timeout 20m -v -run '^Test(WhichTemplateARestartedPodGets|ANewImageComesToNoPodByItself)$$' ./internal/workload
 	@$(GO) test -tags chain -count=1 -timeout 10m -v -run '^TestUpgrade$$' ./test/localnet
@@ -158,17 +171,17 @@ test-roll: ## restarts and upgrades with proof, on a real chain: killed in betwe
 	$(call say,restarts and two node drains and an upgrade by a vote on the embedded cluster)
 	@test/e2e/run.sh -run '^Test(Guard|Roll|Upgrade)$$'
 
-test-keys: ## keys with CometBFT's remote signer and new ones, on real chains: stake, hand over, rotate, killed in between; no double signature
+test-keys: ### keys with CometBFT's remote signer and new ones, on real chains: stake, hand over, rotate, killed in between; no double signature
 	$(call say,keys with remote signers)
 	@$(GO) test -count=1 ./internal/keys ./steps/loadkeys ./steps/handover
 	@$(GO) test -tags integration -count=1 -timeout 20m -v -run '^Test(RemoteSigners|AKeyMovesToAnotherNetwork)$$' ./test/integration
 	$(call say,the chain on an SDK that changes keys and one with Ethereum accounts; they take 10 minutes to build the first time)
-	@command -v gcc >/dev/null || apt-get install -qq -y --no-install-recommends gcc libc6-dev
+	$(call need,gcc,gcc libc6-dev)
 	@$(GO) run ./test/daemons/cmd/daemon-binary demo-chain evmd
 	@$(GO) test -tags integration,daemons -count=1 -timeout 20m -v -run '^Test(Rotate|TheChainsOwnToolMakesTheSameAddresses)$$|^TestDaemons$$/^evmd$$' ./test/integration
 
 PACE ?= 1m
-test-pace: ## a scale-up on a real chain that makes a block in PACE (1m), without a setting that says so
+test-pace: ### a scale-up on a real chain that makes a block in PACE (1m), without a setting that says so
 	$(call say,a chain with $(PACE) between blocks)
 	@PACE=$(PACE) $(GO) test -tags integration -count=1 -timeout 60m -v -run '^TestPace$$' ./test/integration
 
@@ -177,14 +190,14 @@ bench: ## measure times, counts and sizes against their goals; 40 minutes with R
 	$(call say,benchmarks)
 	@test/bench.sh -rounds $(ROUNDS)
 
-bench-cold: ## where the time of a first `make demo` goes, on a machine that has nothing of it: a quarter of an hour
+bench-cold: ### where the time of a first `make demo` goes, on a machine that has nothing of it: a quarter of an hour
 	@test/bench-cold.sh
 
-session: ## run README's quick start on the embedded cluster and record it in docs/session.txt
+session: ### run README's quick start on the embedded cluster and record it in docs/session.txt
 	@test/e2e/run.sh -run TestDemo/main_story -record
 
 FUZZTIME ?= 20s
-test-fuzz: ## every parser of outside input for FUZZTIME each
+test-fuzz: ### every parser of outside input for FUZZTIME each
 	@nice test/fuzz.sh $(FUZZTIME)
 
 dist: ## make what a release consists of, in dist/
@@ -197,21 +210,26 @@ generate: ## make the CRDs, deep copies, workflow templates and the reference fr
 	@manifests/components/monitoring/operator.sh
 	@docs/generate.sh
 
-docs-check: ## fail if the reference is not current
+docs-check: ### fail if the reference is not current
 	@docs/generate.sh --check
 
-lint: docs-check ## gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lint, the overlays against a real API server
+lint: docs-check lint-static ## all linters, and the overlays against a real API server
+	@$(GO) test -tags integration -count=1 ./test/manifests
+
+# Every build tag of a test suite. .golangci.yml has the same list.
+LINT_TAGS = bench,browser,chain,daemons,e2e,integration,record,sim
+lint-static: ### gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lint
 	$(call say,lint)
-	@test -z "$$(gofmt -l api cmd internal steps test images tools)" || { gofmt -l api cmd internal steps test images tools; exit 1; }
-	@$(GO) vet -tags integration,e2e,chain ./...
+	@test -z "$$(gofmt -l api cmd internal steps test images tools workflows)" || { gofmt -l api cmd internal steps test images tools workflows; exit 1; }
+	@$(GO) vet -tags $(LINT_TAGS) ./...
+	@$(GO) vet -tags controls ./internal/control
 	@mkdir -p bin && $(GO) -C tools/lint build -o $(CURDIR)/bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
-	@CGO_ENABLED=0 bin/golangci-lint run ./...
-	@{ command -v shellcheck && command -v yamllint; } >/dev/null || apt-get install -qq -y --no-install-recommends shellcheck yamllint
+	@bin/golangci-lint run ./...
+	$(call need,shellcheck,shellcheck)
+	$(call need,yamllint,yamllint)
 	@shellcheck $$(git ls-files '*.sh' .ci/run)
 	@yamllint -c .yamllint manifests workflows
 	@test/manifests/argo-lint.sh
-	@$(GO) test -tags integration -count=1 ./test/manifests
 
-say = @printf '\n==> %(%H:%M:%S)T %s\n' -1 "$(1)"
-
-.PHONY: help demo up down env build test prepare test-unit test-integration test-lock-timing test-api test-steps test-browser test-chain test-chains test-daemons test-devnet test-wasmd test-lock test-lock-sample test-e2e test-e2e-all test-state test-versions test-drift test-crash test-safety test-names test-roll test-keys test-pace test-fuzz bench bench-cold session dist generate docs-check lint
+# No target makes a file of its name.
+.PHONY: $(shell sed -nE 's/^([a-z0-9-]+):.*/\1/p' $(MAKEFILE_LIST))

@@ -6,15 +6,15 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-argo=$(command -v "${ARGO:-argo}" || true)
-if [ -z "$argo" ]; then
-	mkdir -p bin
-	CGO_ENABLED=0 go -C test/argo build -trimpath -buildvcs=false -o "$PWD/bin/argo-testbed" ./cmd/argo-testbed
-	bin/argo-testbed build >/dev/null
-	argo=$(bin/argo-testbed paths argo)
-fi
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
+argo=$(command -v "${ARGO:-argo}" || true)
+if [ -z "$argo" ]; then
+	# Not into bin/: in CI the tests use that copy at the same time.
+	CGO_ENABLED=0 go -C test/argo build -trimpath -buildvcs=false -o "$tmp/argo-testbed" ./cmd/argo-testbed
+	"$tmp/argo-testbed" build >/dev/null
+	argo=$("$tmp/argo-testbed" paths argo)
+fi
 
 kubectl kustomize manifests/base >"$tmp/base.yaml"
 "$argo" lint --offline --strict --no-color "$tmp/base.yaml" workflows/*.yaml
