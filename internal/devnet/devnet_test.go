@@ -1,6 +1,7 @@
 package devnet
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -208,7 +209,8 @@ func TestAStatefulSetForEach(t *testing.T) {
 	require.NotContains(t, all, "StatefulSet validator-4-node", "Rollcall makes those of the others")
 	require.Equal(t, sets, as[rbacv1.Role](t, all["Role genesis"]).Rules[1].ResourceNames)
 	rules := as[rbacv1.Role](t, all["Role rollcall"]).Rules
-	require.Contains(t, rules[len(rules)-1].ResourceNames, "validator-5-node-0", "pods that it may restart")
+	deleting := slices.IndexFunc(rules, func(r rbacv1.PolicyRule) bool { return slices.Contains(r.Verbs, "delete") })
+	require.Contains(t, rules[deleting].ResourceNames, "validator-5-node-0", "pods that it may restart")
 	require.Contains(t, all, "Role rollcall-own-workloads")
 }
 

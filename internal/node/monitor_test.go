@@ -37,6 +37,7 @@ func TestTheMonitorsVerdicts(t *testing.T) {
 		"a node that falls behind is stopped":         {own: func(s int64) *chains.Node { return at(1000+s/5, false) }, head: advancing, stoppedAt: 22, unready: true},
 		"a slow block sync continues":                 {own: func(s int64) *chains.Node { return at(10+s/10, true) }, head: advancing, unready: true},
 		"a node that gains on its peers continues":    {own: func(s int64) *chains.Node { return at(500+2*s, false) }, head: advancing, unready: true},
+		"so does one whose peers answer late":         {own: func(s int64) *chains.Node { return at(500+2*s, false) }, head: func(s int64) int64 { return min(s, 1) * advancing(s) }, unready: true},
 		"a node that never answers is stopped":        {own: silent, head: advancing, usualStartup: 2 * time.Second, stoppedAt: 28},
 		"a node that always loads for long continues": {own: silent, head: advancing, usualStartup: time.Minute},
 		"a migration continues":                       {own: silent, head: advancing, log: `INF applying upgrade "v2" at height: 1000`},

@@ -38,7 +38,7 @@ var causeForms = []struct {
 }{
 	{causeUpgrade, regexp.MustCompile(`UPGRADE \\*".*" NEEDED at`)},
 	{causeWrongBinary, regexp.MustCompile(`BINARY UPDATED BEFORE TRIGGER|(wrong app version \d+, )?upgrade handler is missing`)},
-	{causeHalt, regexp.MustCompile(`halt per configuration`)},
+	{causeHalt, regexp.MustCompile(`halt(ing node)? per configuration`)},
 	{causeSigner, regexp.MustCompile(`can't get pubkey|error with private validator socket client`)},
 	{causeConsensus, regexp.MustCompile(`CONSENSUS FAILURE`)},
 	{causePanic, regexp.MustCompile(`^(panic|fatal error): `)},
@@ -49,7 +49,7 @@ var (
 	colorCodes = regexp.MustCompile("\x1b\\[[0-9;]*m")
 	stackField = regexp.MustCompile(`[ ,]"?stack"?[=:].*`)
 	// causeWords spares the regular expressions for nearly all lines of a busy node.
-	causeWords = []string{"UPGRADE", "BINARY", "upgrade", "halt per", "pubkey", "socket client", "FAILURE", "panic: ", "fatal error: ", "Error: "}
+	causeWords = []string{"UPGRADE", "BINARY", "upgrade", "per configuration", "pubkey", "socket client", "FAILURE", "panic: ", "fatal error: ", "Error: "}
 )
 
 // symptoms are what the daemon has logged since it last committed a block.

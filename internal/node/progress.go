@@ -53,7 +53,8 @@ type progress struct {
 
 func (p *progress) add(s sample) {
 	p.latest = s
-	if p.advanced.head == 0 { // peers' progress counts from their first answer
+	unmeasured := p.advanced.head == 0
+	if unmeasured { // peers' progress counts from their first answer
 		p.advanced = s
 	}
 	if s.own == nil {
@@ -63,7 +64,7 @@ func (p *progress) add(s sample) {
 	if first {
 		p.startup = max(s.at.Sub(p.started), time.Millisecond)
 	}
-	if first || lag <= syncedLag || lag < p.lag || s.own.CatchingUp && s.own.Height > p.height {
+	if first || unmeasured || lag <= syncedLag || lag < p.lag || s.own.CatchingUp && s.own.Height > p.height {
 		p.advanced, p.lag = s, lag
 	}
 	p.height = max(p.height, s.own.Height)

@@ -141,6 +141,10 @@ func TestKilledAfterEachWriteItGoesOn(t *testing.T) {
 	// Five Secrets, the genesis, the end of the pod that waited for it, and the start.
 	require.Equal(t, 8, kills)
 	require.Len(t, p.secrets(t), 5)
+	for name, secret := range p.secrets(t) {
+		require.Nil(t, secret.Immutable, "every pod mounts %s, so no kubelet would refresh it", name)
+		require.NotContains(t, secret.Labels, "app.kubernetes.io/part-of", "uninstalling Rollcall keeps %s", name)
+	}
 	set := p.set(t)
 	require.EqualValues(t, 4, *set.Spec.Replicas)
 	require.Equal(t, "4", set.Annotations["rollcall.dev/replicas"])
