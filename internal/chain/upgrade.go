@@ -21,4 +21,13 @@ type Upgrader interface {
 	// the block at Height on, which the new program makes, it is planned no more. A chain
 	// that can't plan any returns ErrNoUpgrades.
 	PlannedUpgrade(ctx context.Context) (Upgrade, error)
+	// PlannedUpgradeAt returns the plan in one node's last committed state. A node that has
+	// halted for an upgrade has the block at its Height, and still returns the plan.
+	PlannedUpgradeAt(ctx context.Context, e Endpoint) (Upgrade, error)
+}
+
+// UpgradeHistory is an Upgrader whose chain remembers the upgrades that it has applied.
+type UpgradeHistory interface {
+	// AppliedUpgrade returns the height at which a node applied the named upgrade; 0 if it has not.
+	AppliedUpgrade(ctx context.Context, e Endpoint, name string) (height int64, err error)
 }

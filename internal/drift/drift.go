@@ -19,6 +19,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -45,10 +47,19 @@ const (
 	StateLost     Kind = "StateLost"        // the record lacks validators that are in consensus
 	RunDied       Kind = "RunDied"          // an operation ended without a word
 	TemplateWaits Kind = "TemplateWaits"    // pods lack their StatefulSet's present template, and it is parked
+
+	TransitionPending  Kind = "TransitionPending"  // a restart or key change is not proven, and no run continues it
+	MixedRevisions     Kind = "MixedRevisions"     // a lost pod would be recreated from an earlier revision
+	StrategyOverridden Kind = "StrategyOverridden" // a StatefulSet still has the OnDelete that a run has set
+	UpgradePending     Kind = "UpgradePending"     // the height of an entry of spec.upgrades is near
+	UpgradeIncomplete  Kind = "UpgradeIncomplete"  // a node lacks the binary of a started upgrade, or would lose it
 )
 
 // Kinds lists every kind.
-var Kinds = []Kind{Wish, Replicas, OutOfBounds, Unstaked, Staked, Jailed, Tombstoned, Waiting, Silent, PodMissing, PodStuck, Foreign, StateLost, RunDied, TemplateWaits}
+var Kinds = []Kind{
+	Wish, Replicas, OutOfBounds, Unstaked, Staked, Jailed, Tombstoned, Waiting, Silent, PodMissing, PodStuck, Foreign, StateLost, RunDied, TemplateWaits,
+	OrderChanged, OrderContradicted, Halted, TransitionPending, MixedRevisions, StrategyOverridden, UpgradePending, UpgradeIncomplete,
+}
 
 // Options of a comparison.
 type Options struct {
@@ -58,9 +69,8 @@ type Options struct {
 	// Dead says how the run that holds the lock ended; empty when nobody holds it.
 	Dead string
 	// Token is the highest one that the lock remembers.
-	Token int64
-	// Upgrade is what a new template has to wait for; empty when the chain plans no upgrade.
-	Upgrade string
+	Token    int64
+	Upgrades Upgrades
 }
 
 // finder makes one report.
@@ -77,6 +87,8 @@ type finder struct {
 	needed bool
 	// stops are reasons why a scale-up can't succeed.
 	stops []string
+	// stalled is true when a transition waits for a user.
+	stalled bool
 }
 
 // Find compares the network with the facts. The caller has made sure that no run
@@ -84,14 +96,9 @@ type finder struct {
 func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 	f := &finder{n: n, c: c, o: o, order: c.Units.Order, up: map[int]bool{}, down: map[int]bool{}}
 	f.Height, f.Interval, f.Power = c.Height, c.Interval, c.Power
-	var live []int64
-	for _, m := range c.Set.Members {
-		if c.Alive(m.Address) {
-			live = append(live, m.Power)
-		}
-	}
-	f.Faults = c.Power.Faults(live)
+	f.Faults = c.Faults(int(n.Spec.Safety.SignedBlocks))
 	f.target()
+	f.chain()
 	for i := range c.Validators {
 		f.validator(&c.Validators[i])
 	}
@@ -102,9 +109,22 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 		f.add(Foreign, m.Address, fmt.Sprintf("has power %d of %d in consensus and no place in this deployment", m.Power, c.Power.Total), "left alone: it isn't ours")
 	}
 	f.record()
+	accepted := f.accepted()
 	f.decide()
-	f.template() // last: a network whose only difference this is works as it should
+	// Accepted work comes first. A halted chain may need its pods back before anything can be proven.
+	if accepted != nil && (f.Repair == nil || !c.Halted() || accepted.Operation == plan.Upgrade) {
+		f.Repair, f.Blocked = accepted, ""
+	}
+	// Last: a network with only these differences works as it should, and the first one is the reason.
+	f.template()
+	f.upgradeDue()
 	return f.Report
+}
+
+func (f *finder) upgradeDue() {
+	if u := f.o.Upgrades; u.Due {
+		f.add(UpgradePending, u.Planned, "is near, and no run waits for it", "deployed when the nodes halt")
+	}
 }
 
 // ofOthers ends a summary that has validators of others which were told before.
@@ -148,10 +168,7 @@ func (f *finder) record() {
 
 // died tells of an operation whose run ended without a word.
 func (f *finder) died(op *v1alpha1.Operation) {
-	what := fmt.Sprintf("%s to %d", op.Type, op.Validators)
-	if plan.Restarts(op.Type) {
-		what = op.Type
-	}
+	what := plan.Title(op)
 	found := fmt.Sprintf("%s by %s ended without a word in step %s", what, op.User, op.Step)
 	if f.o.Dead != "" {
 		found += ": " + f.o.Dead + ", and still holds the lock"
@@ -163,17 +180,18 @@ func (f *finder) died(op *v1alpha1.Operation) {
 // resumes reports whether an operation's run died, and its own kind is to finish it.
 func resumes(op *v1alpha1.Operation) bool { return network.Died(op) && plan.Resumes(op.Type) }
 
-// Resume reports an upgrade whose run died, for when no node answers: at the upgrade's height
-// the old program may not even start. ok is false when there is none, or it may not be finished.
+// Resume reports the work that must continue although no census can be taken: at an upgrade's
+// height the previous binary may not even start, and a restarted validator may be the only node.
+// ok is false when there is none.
 func Resume(n *v1alpha1.ValidatorNetwork, o Options) (r Report, ok bool) {
-	op := n.Status.LastOperation
-	if !resumes(op) || op.Type != plan.Upgrade || n.Spec.Drift.Policy == v1alpha1.DriftReport {
-		return Report{}, false
+	f := &finder{n: n, o: o, Report: Report{Target: int(network.Target(n, network.Facts{}))}}
+	if op := n.Status.LastOperation; resumes(op) && op.Type == plan.Upgrade && n.Spec.Drift.Policy != v1alpha1.DriftReport {
+		f.died(op)
+		f.Repair = rest(op)
 	}
-	f := &finder{n: n, o: o, Report: Report{Target: int(op.Validators)}}
-	f.died(op)
-	f.Repair = rest(op)
-	return f.Report, true
+	f.Repair = cmp.Or(f.accepted(), f.Repair)
+	f.upgradeDue()
+	return f.Report, f.Repair != nil
 }
 
 // rest is the repair that finishes an operation whose run died.
@@ -213,16 +231,18 @@ func (f *finder) decide() {
 // else to repair.
 func (f *finder) template() {
 	lack, pods := map[string]int{}, 0 // by StatefulSet
-	for o, unit := range f.c.Units.Each {
-		if f.wanted.Has(o) && unit.Old && unit.Parked {
+	var waiting workload.Wanted
+	for _, o := range plan.Covered(f.c, f.wanted) {
+		// A pod from before an upgrade is reported with that upgrade.
+		if unit := f.c.Units.Each[o]; unit.Old && unit.Parked && plan.PodPredates(f.n, unit) == nil {
 			lack[f.order.StatefulSet(o)]++
-			pods++
+			pods, waiting = pods+1, append(waiting, o)
 		}
 	}
 	if pods == 0 {
 		return
 	}
-	answer, rolls := f.mayRoll()
+	answer, rolls := f.mayRoll(waiting)
 	for _, set := range slices.Sorted(maps.Keys(lack)) {
 		f.add(TemplateWaits, "StatefulSet "+set, "has a new template that waits for "+plan.Count(lack[set], "pod"), answer)
 	}
@@ -236,23 +256,38 @@ func (f *finder) template() {
 }
 
 // mayRoll says what is done about a template that waits, and whether that is a roll.
-func (f *finder) mayRoll() (answer string, rolls bool) {
+func (f *finder) mayRoll(waiting workload.Wanted) (answer string, rolls bool) {
+	var refusal error
+	for _, o := range waiting {
+		refusal = cmp.Or(refusal, plan.RefuseRevision(f.n, f.c.Units, o, f.c.Units.Each[o].Template, chain.Upgrade{}))
+	}
 	switch {
+	case refusal != nil && len(f.n.Status.Upgrades)+len(f.n.Spec.Upgrades) > 0:
+		return "left alone: " + refusal.Error(), false
 	case f.n.Spec.Drift.Policy == v1alpha1.DriftReport:
 		return f.answer(""), false
 	case !f.n.Spec.Drift.Roll:
 		return "left alone: bring it by kubectl rollcall roll, or set spec.drift.roll", false
-	case f.o.Upgrade != "":
-		return "waits for " + f.o.Upgrade, false
-	case f.failed():
+	case f.o.Upgrades.Planned != "":
+		return "waits for " + f.o.Upgrades.Planned, false
+	case f.halted() || f.stalled:
+		return "waits until all validators sign", false
+	case f.failed(waiting):
 		return "left alone: a roll has failed with it; mend it, or run kubectl rollcall roll", false
 	}
 	return "brought to one validator after another", true
 }
 
-// failed reports whether a validator didn't sign with these templates in the last run. Tried
-// again and again, that would have it jailed.
-func (f *finder) failed() bool {
+// failed reports whether a validator did not sign with one of the waiting templates. Tried again
+// and again, that would have it jailed.
+func (f *finder) failed(waiting workload.Wanted) bool {
+	if control.Disabled("failed-revisions") {
+		return false
+	}
+	if plan.FailedBefore(f.n, f.c.Units, waiting) {
+		return true
+	}
+	// Earlier releases recorded a failed template only in the last operation.
 	op, stalled := f.n.Status.LastOperation, meta.FindStatusCondition(f.n.Status.Conditions, v1alpha1.ConditionStalled)
 	if op == nil || op.Type != plan.Roll || op.Phase != v1alpha1.OperationFailed || stalled == nil || stalled.Reason != fault.TimedOut.String() {
 		return false

@@ -254,8 +254,8 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 			s.waits(2).rolls().c.Units.Each[0] = workload.Unit{Asked: true}
 			s.c.Units.Each[1] = workload.Unit{Asked: true, Old: true}
 		}},
-		"a template of one that is retired": {change: func(s *scene) { s.retired(2).out(2, chain.Unstaked).old(2) }},
-		"a template before an upgrade": {change: func(s *scene) { s.waits(5).rolls().o.Upgrade = `upgrade "v2" at height 500` },
+		"a template of one that is retired": {change: func(s *scene) { s.retired(2).out(2, chain.Unstaked).old(2) }, found: "TemplateWaits StatefulSet validator"},
+		"a template before an upgrade": {change: func(s *scene) { s.waits(5).rolls().o.Upgrades.Planned = `upgrade "v2" at height 500` },
 			found: "TemplateWaits StatefulSet validator", held: `waits for upgrade "v2" at height 500`},
 		"a template that is only told": {change: func(s *scene) { s.waits(5).rolls().n.Spec.Drift.Policy = "report" },
 			found: "TemplateWaits StatefulSet validator", held: "reported only (policy report)"},

@@ -24,12 +24,12 @@ type Difference struct {
 
 // Repair is the operation that brings the network to where it should be.
 type Repair struct {
-	Operation string // scale-up, scale-down, roll or upgrade
+	Operation string // scale-up, scale-down, roll, upgrade, handover or rotate
 	Wanted    int
 	// Changes is how many validators are started, stopped, staked or unstaked; by a roll,
 	// restarted.
 	Changes int
-	// Resume: only what is left of an operation whose run died.
+	// Resume: only work that was accepted before and that no run continues.
 	Resume bool
 }
 

@@ -32,7 +32,9 @@ func Begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
 		} else {
 			// The facts alone don't tell whether a validator was restarted, or a key let go, nor,
 			// afterwards, at which height an upgrade was: the plan does.
-			if plan.Restarts(op.Type) && last.Type == op.Type && last.Phase != v1alpha1.OperationSucceeded {
+			// A run without a request of its own, as reconcile starts it, continues only a run that died.
+			continues := op.Plan != "" || !plan.Resumes(op.Type) || Died(last)
+			if plan.Restarts(op.Type) && last.Type == op.Type && last.Phase != v1alpha1.OperationSucceeded && continues {
 				op.Plan = last.Plan
 			}
 			archive(n, now, wordless+last.Step)
@@ -120,13 +122,30 @@ func Succeed(n *v1alpha1.ValidatorNetwork, uid, step, message string, now time.T
 		end(op, v1alpha1.OperationSucceeded, step, message, now)
 	}
 	condition(n, v1alpha1.ConditionReconciling, false, "Succeeded", message)
-	condition(n, v1alpha1.ConditionStalled, false, "Succeeded", message)
+	if !stallForTransitions(n) {
+		condition(n, v1alpha1.ConditionStalled, false, "Succeeded", message)
+	}
+}
+
+// stallForTransitions sets the Stalled condition if a transition waits for a user, and reports
+// whether one does.
+func stallForTransitions(n *v1alpha1.ValidatorNetwork) bool {
+	why := stalledTransitions(n)
+	if why != "" {
+		condition(n, v1alpha1.ConditionStalled, true, "TransitionStalled", why)
+	}
+	return why != ""
+}
+
+// clip shortens a message to the CRD's limit. A character that is cut in two would become a
+// longer replacement.
+func clip(message string) string {
+	return strings.ToValidUTF8(message[:min(len(message), maxMessage)], "")
 }
 
 func end(op *v1alpha1.Operation, p v1alpha1.OperationPhase, step, message string, now time.Time) {
 	t := metav1.NewTime(now)
-	// A character that is cut in two would become a longer replacement.
-	op.Phase, op.FinishedAt, op.Message = p, &t, strings.ToValidUTF8(message[:min(len(message), maxMessage)], "")
+	op.Phase, op.FinishedAt, op.Message = p, &t, clip(message)
 	if step != "" {
 		op.Step = step
 	}
@@ -141,12 +160,12 @@ func SetReady(n *v1alpha1.ValidatorNetwork, ready bool, reason, message string) 
 // it says so already. A network as it should be isn't stalled either, however the
 // last operation ended.
 func SetDrifted(n *v1alpha1.ValidatorNetwork, drifted bool, reason, message string) bool {
-	// A character that is cut in two would become a longer replacement.
-	message = strings.ToValidUTF8(message[:min(len(message), maxMessage)], "")
+	message = clip(message)
 	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionDrifted)
 	if drifted {
+		stalls := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && stallForTransitions(n)
 		if c != nil && c.Status == metav1.ConditionTrue && c.Reason == reason && c.Message == message {
-			return false
+			return stalls
 		}
 		condition(n, v1alpha1.ConditionDrifted, true, reason, message)
 		return true

@@ -124,6 +124,28 @@ func Without(fields []metav1.ManagedFieldsEntry, path ...string) (out []metav1.M
 	return out, changed
 }
 
+// Release removes the fields at and below the paths from what runs own, and reports whether a run
+// owned any of them.
+func Release(fields []metav1.ManagedFieldsEntry, paths ...[]string) (out []metav1.ManagedFieldsEntry, changed bool) {
+	below := fieldpath.NewSet()
+	for _, path := range paths {
+		below.Insert(fieldPath(path))
+	}
+	for _, e := range fields {
+		if s, ok := fieldSet(e); ok && Of(e).Kind == Run {
+			if rest := s.RecursiveDifference(below); !rest.Equals(s) {
+				raw, err := rest.ToJSON()
+				if err != nil {
+					return fields, false
+				}
+				e.FieldsV1, changed = metav1.NewFieldsV1(string(raw)), true
+			}
+		}
+		out = append(out, e)
+	}
+	return out, changed
+}
+
 // Cluster is the suffix that tells whose managed fields they are; empty for the only one.
 func Cluster(fields []metav1.ManagedFieldsEntry) string {
 	if len(fields) == 0 {

@@ -34,7 +34,7 @@ func TestWhoseKeyMayBeHandedOver(t *testing.T) {
 			t.Parallel()
 			n := network()
 			n.Spec.Safety.SignedBlocks = 5
-			p, err := plan.MakeHandover(n, c.facts.Census, c.moving, c.old)
+			p, err := plan.MakeHandover(n, c.facts.serving().Census, c.moving, c.old)
 			if c.refusal != "" {
 				require.True(t, fault.Is(err, fault.Refused), "%v", err)
 				require.ErrorContains(t, err, c.refusal)

@@ -5,13 +5,15 @@ import (
 	"fmt"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/workload"
 )
 
 // Request is what a run was told to restart, or to upgrade to.
 type Request struct {
-	Names  []string `json:"names,omitempty"`
-	Image  string   `json:"image,omitempty"`
-	Height int      `json:"height,omitempty"`
+	Names      []string `json:"names,omitempty"`
+	Image      string   `json:"image,omitempty"`
+	Height     int      `json:"height,omitempty"`
+	NoRollback bool     `json:"noRollback,omitempty"`
 }
 
 // Record is the plan of a roll or an upgrade before it is made, for whoever finishes it if its
@@ -29,6 +31,15 @@ func (r Request) Record(operation string) string {
 
 // MaxRecord is the CRD's limit for a recorded plan, in bytes.
 const MaxRecord = 8192
+
+// Subject returns the validator of a rotation or a handover. The plan's name counts, because an
+// edit of spec.workload.names changes ordinals.
+func (p *Plan) Subject(order workload.Order) int {
+	if o, ok := order.Ordinal(p.Changes[0].Pod); ok {
+		return o
+	}
+	return p.Changes[0].Ordinal
+}
 
 // Recorded returns the plan that an operation has recorded; an empty one without any.
 func Recorded(op *v1alpha1.Operation) (p Plan, err error) {

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/workload"
 )
@@ -21,6 +22,8 @@ type Rolling struct {
 	Ordinals workload.Wanted `json:"ordinals"`
 	// Fresh: the pods are to get the present template. Otherwise they are only restarted.
 	Fresh bool `json:"fresh"`
+	// NoRollback keeps the template on a validator that does not sign with it.
+	NoRollback bool `json:"noRollback,omitempty"`
 	// Template stands for the templates that Fresh pods are to get.
 	Template string `json:"template,omitempty"`
 	// Since is when the newest pod was made before the first restart, by the cluster's clock.
@@ -46,6 +49,12 @@ func (r Rolling) Left(c *census.Census) (left workload.Wanted) {
 	return left
 }
 
+// Plain returns the roll as one that keeps each pod's revision.
+func (r Rolling) Plain() Rolling {
+	r.Fresh, r.Template = false, ""
+	return r
+}
+
 // Rest is what is left of a roll whose run died: nobody else is restarted.
 func (r Rolling) Rest(c *census.Census) Rolling {
 	if r.Fresh {
@@ -55,12 +64,25 @@ func (r Rolling) Rest(c *census.Census) Rolling {
 	return r
 }
 
-// StartRoll decides who is to be restarted: those that are named; else those that lack the
-// present template; else all. before is what an unfinished roll has recorded.
+// Covered returns the validators that a new template must reach: the desired ones, and every
+// other pod of a shared StatefulSet or with a stake. Kubernetes advances a StatefulSet's current
+// revision only when all of its pods are updated.
+func Covered(c *census.Census, wanted workload.Wanted) workload.Wanted {
+	var others workload.Wanted
+	for _, v := range c.Validators {
+		if c.Units.Each[v.Ordinal].Asked && (c.Units.Set != nil || v.Staked()) && !control.Disabled("roll-idle-pods") {
+			others = append(others, v.Ordinal)
+		}
+	}
+	return wanted.And(others)
+}
+
+// StartRoll decides which validators are restarted: the named ones; else those that lack the
+// template; else all desired ones. before is what an unfinished roll has recorded.
 func StartRoll(c *census.Census, wanted, named workload.Wanted, before *Rolling) Rolling {
 	r := Rolling{Ordinals: named}
 	var old workload.Wanted
-	for _, o := range wanted {
+	for _, o := range Covered(c, wanted) {
 		if c.Units.Each[o].Old {
 			old = append(old, o)
 		}
@@ -86,24 +108,23 @@ func StartRoll(c *census.Census, wanted, named workload.Wanted, before *Rolling)
 	return r
 }
 
-// NextRestart returns who may be restarted now, of those that are left, or what must be
-// waited for first. Silent ones go first, one at a time, since they take no power away; then
-// those outside of the set; then the others, the weakest first, and of equal ones those that
-// joined first: later ones often know the network through them. Nobody who signs goes while
-// another one of this deployment is silent.
+// NextRestart returns the validators that may be restarted now, of those that are left, or what
+// must be waited for. Members that do not sign go first, one at a time, since they take no power
+// away; then those outside of the set; then the others, the weakest first, and of equal ones
+// those that joined first: later ones often know the network through them. No validator that
+// signs is restarted while another member of this deployment is not Available.
 func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left workload.Wanted, atOnce int) (batch []census.Validator, waitFor string, refusal error) {
-	var silent, outside, signing []census.Validator
+	var silent, outside, signing, unavailable []census.Validator
 	for _, v := range c.Validators {
-		quiet := v.Member != nil && !c.Alive(v.Identity.Address)
 		switch {
-		case quiet && left.Has(v.Ordinal):
-			silent = append(silent, v)
-		case quiet:
-			waitFor = c.Title(v.Ordinal) + " to sign: another one that stops could halt the chain"
-		case !left.Has(v.Ordinal):
-		case v.Member == nil:
+		case v.Member == nil && left.Has(v.Ordinal):
 			outside = append(outside, v)
-		default:
+		case v.Member == nil:
+		case !c.Alive(v.Identity.Address) && left.Has(v.Ordinal):
+			silent = append(silent, v)
+		case !Available(c, v) && !control.Disabled("restart-quorum"):
+			unavailable = append(unavailable, v)
+		case left.Has(v.Ordinal):
 			signing = append(signing, v)
 		}
 	}
@@ -112,10 +133,12 @@ func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left workload.W
 		return silent[:1], "", nil
 	case len(outside) > 0:
 		return outside, "", nil
-	case len(signing) == 0:
+	case len(unavailable) == 1 && left.Has(unavailable[0].Ordinal): // it signs from a pod that is not ready
+		signing = unavailable
+	case len(signing) == 0 && !slices.ContainsFunc(unavailable, func(v census.Validator) bool { return left.Has(v.Ordinal) }):
 		return nil, "", nil
-	case waitFor != "":
-		return nil, waitFor, nil
+	case len(unavailable) > 0:
+		return nil, c.Title(unavailable[0].Ordinal) + " to sign from a ready pod: another one that stops could halt the chain", nil
 	}
 	slices.SortStableFunc(signing, func(a, b census.Validator) int {
 		return cmp.Or(cmp.Compare(a.Power(), b.Power()), cmp.Compare(a.Ordinal, b.Ordinal))
@@ -125,6 +148,31 @@ func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left workload.W
 		return nil, "", refuseStop(c.Power, signing[0], c)
 	}
 	return signing[:k], "", nil
+}
+
+// RefuseRestart returns why the chain cannot spare one validator now.
+func RefuseRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, ordinal int) error {
+	_, waitFor, err := NextRestart(n, c, workload.Wanted{ordinal}, 1)
+	if waitFor != "" {
+		return fault.New(fault.Refused, "%s cannot be spared: waited for %s", c.Title(ordinal), waitFor).Hint("see why: kubectl rollcall status")
+	}
+	return err
+}
+
+// RestartsWhileHalted returns the validators that may be restarted on a halted chain: those whose
+// pods are not ready. They go together, since no block can prove one of them alone. A ready node
+// may be one that the chain needs to continue.
+func RestartsWhileHalted(c *census.Census, left workload.Wanted) (batch []census.Validator, refusal error) {
+	for _, v := range c.Validators {
+		if left.Has(v.Ordinal) && v.Pod != nil && !workload.Ready(v.Pod) {
+			batch = append(batch, v)
+		}
+	}
+	if len(batch) == 0 {
+		return nil, fault.New(fault.Refused, "the chain is halted at height %d, so no restart of a ready validator can be proven", c.Height).
+			Hint("find the cause with kubectl rollcall doctor; if all nodes need the pod template, set the StatefulSet's updateStrategy to OnDelete and delete its pods")
+	}
+	return batch, nil
 }
 
 // mayStop is how many of those that sign may be stopped at once, in order.
@@ -162,6 +210,14 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce 
 		if left.Has(v.Ordinal) {
 			p.change(c, v, what, v.Power())
 		}
+	}
+	if c.Halted() && len(left) > 0 {
+		batch, err := RestartsWhileHalted(c, left)
+		if err != nil {
+			return nil, err
+		}
+		p.batch(c, batch, c.Power, c.Power, c.Power)
+		return p, nil
 	}
 	for most := 1; len(left) > 0; most = atOnce {
 		batch, waitFor, err := NextRestart(n, c, left, most)

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -26,6 +27,20 @@ func (f facts) born(minutes ...int) facts {
 	return f
 }
 
+// serving makes the validators' pods ready.
+func (f facts) serving() facts {
+	for _, v := range f.Validators {
+		v.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	}
+	return f
+}
+
+// deleted deletes a validator's pod; the last commits still have its signatures.
+func (f facts) deleted(o int) facts {
+	f.Get(o).Pod.DeletionTimestamp = new(metav1.Now())
+	return f
+}
+
 func TestWhoIsRestarted(t *testing.T) {
 	t.Parallel()
 	done := &plan.Rolling{Ordinals: workload.Wanted{0, 1, 2, 3}, Since: time.Date(2026, 1, 1, 0, 5, 0, 0, time.UTC)}
@@ -38,6 +53,7 @@ func TestWhoIsRestarted(t *testing.T) {
 	}{
 		"all":                             {facts: running(4).born(1, 2, 3, 4), left: workload.Wanted{0, 1, 2, 3}},
 		"those without the new template":  {facts: running(4).born(1, -2, 3, -4), left: workload.Wanted{1, 3}, fresh: true},
+		"an idle pod, too":                {facts: running(4).add(4, chain.Unstaked).born(1, 2, 3, -4, -5), left: workload.Wanted{3, 4}, fresh: true},
 		"one that is named":               {facts: running(4).born(1, 2, 3, 4), named: workload.Wanted{2}, left: workload.Wanted{2}},
 		"those that a killed run left":    {facts: running(4).born(1, 2, 6, 7), before: done, left: workload.Wanted{0, 1}},
 		"all again when nothing was left": {facts: running(4).born(6, 7, 8, 9), before: done, left: workload.Wanted{0, 1, 2, 3}},
@@ -94,11 +110,12 @@ func TestTheNextRestart(t *testing.T) {
 		"several, if the others can spare them":  {facts: running(10), left: all, atOnce: 9, want: "0 1"},
 		"one, if they can't":                     {facts: running(7), left: all, atOnce: 9, want: "0"},
 		"none of three":                          {facts: running(3), left: all, refused: "restarting validator 0 (power 100) would stop the chain meanwhile: without it 200 of 300 power signs, and more than 200 is needed"},
+		"none while another pod is ending":       {facts: running(5).deleted(4), left: all[:4], waits: "validator 4 to sign from a ready pod"},
 		"nobody is left":                         {facts: running(4)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			batch, waits, err := plan.NextRestart(network(), c.facts.Census, c.left, c.atOnce)
+			batch, waits, err := plan.NextRestart(network(), c.facts.serving().Census, c.left, c.atOnce)
 			var got []string
 			for _, v := range batch {
 				got = append(got, fmt.Sprint(v.Ordinal))
@@ -117,7 +134,7 @@ func TestTheNextRestart(t *testing.T) {
 
 func TestThePlanOfARollBeginsWithOneAlone(t *testing.T) {
 	t.Parallel()
-	c := running(7).born(1, 2, 3, 4, 5, 6, 7).Census
+	c := running(7).born(1, 2, 3, 4, 5, 6, 7).serving().Census
 	p, err := plan.MakeRoll(network(budget(0)), c, plan.StartRoll(c, workload.Wanted{0, 1, 2, 3, 4, 5, 6}, nil, nil), 2)
 	require.NoError(t, err)
 	var batches []string
@@ -125,4 +142,18 @@ func TestThePlanOfARollBeginsWithOneAlone(t *testing.T) {
 		batches = append(batches, fmt.Sprint(b.Ordinals))
 	}
 	require.Equal(t, []string{"[0]", "[1 2]", "[3 4]", "[5 6]"}, batches)
+}
+
+func TestOnAHaltedChainOnlyPodsThatAreNotReadyAreRestarted(t *testing.T) {
+	t.Parallel()
+	f, all := running(4).born(-1, -2, -3, -4).serving(), workload.Wanted{0, 1, 2, 3}
+	f.Progress = census.Stopped
+	_, err := plan.MakeRoll(network(), f.Census, plan.StartRoll(f.Census, all, nil, nil), 1)
+	require.True(t, fault.Is(err, fault.Refused), "%v", err)
+
+	f.Get(1).Pod.Status.Conditions, f.Get(3).Pod.Status.Conditions = nil, nil
+	p, err := plan.MakeRoll(network(), f.Census, plan.StartRoll(f.Census, all, nil, nil), 1)
+	require.NoError(t, err)
+	require.Len(t, p.Batches, 1)
+	require.Equal(t, []int{1, 3}, p.Batches[0].Ordinals)
 }

@@ -20,7 +20,8 @@ const Outage = 15 * time.Second
 // before it is jailed; negative when nobody tells.
 func MakeRotation(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, key string, remote bool, mayMiss int64) (*Plan, error) {
 	v := c.Get(r.Ordinals[0])
-	if v == nil || v.Member == nil {
+	// Once the chain has the key, only the restart is left, even if the validator was jailed since.
+	if v == nil || v.Member == nil && v.Record.Address != key {
 		return nil, fault.New(fault.Refused, "%s isn't in consensus, so that no key of it signs", c.Title(r.Ordinals[0])).
 			Hint("a validator without a stake joins with whatever key its Secret holds: kubectl rollcall scale")
 	}

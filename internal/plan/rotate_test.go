@@ -21,7 +21,7 @@ func TestForHowLongAValidatorIsSilentWithANewKey(t *testing.T) {
 		"while its pod restarts":       {false, 20},
 		"while people swap its signer": {true, 40},
 	} {
-		f := running(4)
+		f := running(4).serving()
 		r := plan.StartRoll(f.Census, first(t, 4), workload.Wanted{1}, nil)
 		p, err := plan.MakeRotation(n, f.Census, r, "NEW", c.remote, c.needs)
 		require.NoError(t, err, name)

@@ -60,6 +60,9 @@ func (p *Plan) rollArgs(order workload.Order) []string {
 			args = append(args, order.Name(o))
 		}
 	}
+	if p.Asked != nil && p.Asked.NoRollback || p.Rolling != nil && p.Rolling.NoRollback {
+		args = append(args, "--no-rollback")
+	}
 	return args
 }
 

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -25,6 +26,10 @@ type Upgrading struct {
 	// Image to bring into the template; empty when the template has it already.
 	Image string `json:"image,omitempty"`
 	From  string `json:"from,omitempty"` // the template's image before
+	// Requested is the image of the entry in spec.upgrades, and Entered is true when the release
+	// that made the plan writes such entries.
+	Requested string `json:"requested,omitempty"`
+	Entered   bool   `json:"entered,omitempty"`
 	// Itself: the programs change by themselves, and no pod is replaced.
 	Itself bool  `json:"itself,omitempty"`
 	Ours   int64 `json:"ours"`  // power of the validators here
@@ -58,39 +63,41 @@ func (a Asked) Next() (chain.Upgrade, error) {
 		Hint("wait until the vote has passed; a template that needs no height is brought by: kubectl rollcall roll")
 }
 
-// MakeUpgrade plans an upgrade of the wanted validators: all of them, or, when the template has
-// the image already, those that lack the template. from is the template's image now, and image
-// the new one. begun: a run that follows another one has only to prove what is left.
-func MakeUpgrade(c *census.Census, wanted workload.Wanted, u chain.Upgrade, begun bool, from, image string) (*Plan, error) {
-	if s := c.Units.Set; s != nil && len(wanted) > 1 && s.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {
+// MakeUpgrade plans an upgrade of the pods in scope that lack the image or, without an image, the
+// template. begun is true when an earlier run has started it.
+func MakeUpgrade(c *census.Census, scope workload.Wanted, u chain.Upgrade, begun bool, image string) (*Plan, error) {
+	if s := c.Units.Set; s != nil && len(scope) > 1 && s.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {
 		return nil, fault.New(fault.Config, "StatefulSet %s starts its pods one after another, and on a chain that stands none may become ready", s.Name).
 			Hint("make it again with podManagementPolicy: Parallel; kubectl delete --cascade=orphan lets its pods run on meanwhile")
 	}
-	if image == from {
-		image = ""
-	}
+	up := &Upgrading{Upgrade: u, Requested: image, Entered: true, Total: c.Power.Total}
 	p := &Plan{
-		Operation: Upgrade, Wanted: len(wanted), Replicas: len(wanted), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(),
-		Rolling: &Rolling{Fresh: true, Upgrade: &Upgrading{Upgrade: u, Image: image, From: from, Total: c.Power.Total}},
+		Operation: Upgrade, Wanted: len(scope), Replicas: len(scope), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(),
+		Rolling: &Rolling{Ordinals: scope, Fresh: true, Upgrade: up},
 	}
 	var itself []census.Validator
-	for _, v := range c.Validators {
-		if !wanted.Has(v.Ordinal) {
-			continue
+	for _, o := range scope {
+		unit, v := c.Units.Each[o], census.Validator{Ordinal: o}
+		if found := c.Get(o); found != nil {
+			v = *found
 		}
-		p.Rolling.Ordinals = append(p.Rolling.Ordinals, v.Ordinal)
-		p.Rolling.Upgrade.Ours += v.Power()
-		if unit := c.Units.Each[v.Ordinal]; image == "" && !unit.Old {
+		up.Ours, up.From = up.Ours+v.Power(), cmp.Or(up.From, unit.Image)
+		lacks := image != "" && unit.Image != image
+		if lacks {
+			up.Image, up.From = image, unit.Image
+		}
+		switch {
+		case !unit.Asked:
+		case !lacks && !unit.Old:
 			if unit.Switches && c.Height <= u.Height {
 				itself = append(itself, v)
 			}
-			continue
-		}
-		if v.Node != nil && v.Node.Height > u.Height {
-			return nil, fault.New(fault.Config, "%s is at height %d, and has passed the upgrade at height %d already", c.Title(v.Ordinal), v.Node.Height, u.Height).
+		case v.Node == nil || v.Node.Height <= u.Height:
+			p.change(c, v, "new program", v.Power())
+		case !begun:
+			return nil, fault.New(fault.Config, "%s is at height %d, and has passed the upgrade at height %d already", c.Title(o), v.Node.Height, u.Height).
 				Hint("a new template after that is brought by: kubectl rollcall roll")
 		}
-		p.change(c, v, "new program", v.Power())
 	}
 	if p.Empty() && len(itself) > 0 {
 		p.Rolling.Upgrade.Itself = true
@@ -99,7 +106,7 @@ func MakeUpgrade(c *census.Census, wanted workload.Wanted, u chain.Upgrade, begu
 		}
 	}
 	if p.Empty() && !begun && c.Height <= u.Height {
-		return nil, fault.New(fault.Config, "nothing new waits for upgrade %s at height %d: all pods have the present template, with image %s", strconv.Quote(u.Name), u.Height, from).
+		return nil, fault.New(fault.Config, "nothing new waits for upgrade %s at height %d: all pods have the present template, with image %s", strconv.Quote(u.Name), u.Height, up.From).
 			Hint("name the new image, or put it into the template now: the pods stay as they are until then; where cosmovisor changes the program, the template has to set DAEMON_NAME")
 	}
 	if left := u.Height - c.Height; left > 0 && c.Interval > 0 {

@@ -1,6 +1,7 @@
 package plan_test
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -10,7 +11,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
-	"github.com/rollcall-dev/rollcall/internal/workload"
 )
 
 func TestWhichUpgradeARunIsFor(t *testing.T) {
@@ -56,6 +56,14 @@ func (f facts) switching() facts {
 	return f
 }
 
+// image sets the image in one validator's template.
+func (f facts) image(o int, image string) facts {
+	u := f.Units.Each[o]
+	u.Image = image
+	f.Units.Each[o] = u
+	return f
+}
+
 // parallel starts the pods of the one StatefulSet all at once.
 func (f facts) parallel() facts {
 	f.Units.Set.Spec.PodManagementPolicy = appsv1.ParallelPodManagement
@@ -64,7 +72,7 @@ func (f facts) parallel() facts {
 
 func TestThePlanOfAnUpgrade(t *testing.T) {
 	t.Parallel()
-	v2, all := chain.Upgrade{Name: "v2", Height: 500}, workload.Wanted{0, 1, 2, 3}
+	v2 := chain.Upgrade{Name: "v2", Height: 500}
 	at := func(f facts, height int64) facts {
 		f.Height = height
 		f.Validators[0].Node = &chain.Node{Height: height}
@@ -102,6 +110,10 @@ func TestThePlanOfAnUpgrade(t *testing.T) {
 			"Image: chain:1, with the template that waits; 3 pods are replaced at once, and there is no way back after that block",
 			"Power: 400 of 1200 is ours; the chain goes on when more than 800 runs the new version",
 		}},
+		"templates that differ": {facts: running(4).born(1, 2, 3, 4).parallel().image(0, "chain:2"), image: "chain:2", want: []string{
+			`Plan: upgrade "v2" at height 500, in 400 blocks, about 7 min`,
+			"Image: chain:1 -> chain:2; 3 pods are replaced at once, and there is no way back after that block",
+		}},
 		"nothing new": {facts: running(4).born(1, 2, 3, 4).parallel(), image: "chain:1",
 			refused: `nothing new waits for upgrade "v2" at height 500: all pods have the present template, with image chain:1`},
 		"all have it from a killed run":      {facts: at(running(4).born(1, 2, 3, 4).parallel(), 500), image: "chain:1", begun: true, want: []string{`Plan: upgrade "v2" at height 500, where the chain is`, "Nothing to do."}},
@@ -111,7 +123,11 @@ func TestThePlanOfAnUpgrade(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p, err := plan.MakeUpgrade(c.facts.Census, all, v2, c.begun, "chain:1", c.image)
+			for o, u := range c.facts.Units.Each {
+				u.Image = cmp.Or(u.Image, "chain:1")
+				c.facts.Units.Each[o] = u
+			}
+			p, err := plan.MakeUpgrade(c.facts.Census, c.facts.Units.Asked(), v2, c.begun, c.image)
 			if c.refused != "" {
 				require.True(t, fault.Is(err, fault.Config))
 				require.ErrorContains(t, err, c.refused)

@@ -48,7 +48,7 @@ func (o Order) Claims(ctx context.Context, c *kube.Clients) (map[string]Claim, e
 
 func (o Order) existingSets(ctx context.Context, c *kube.Clients) (map[string]*appsv1.StatefulSet, error) {
 	if o.Named() {
-		return (&each{clients: c}).sets(ctx)
+		return (&each{clients: c}).list(ctx)
 	}
 	s, err := c.Kube.AppsV1().StatefulSets(c.Namespace).Get(ctx, o.set, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {

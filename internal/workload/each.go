@@ -19,8 +19,8 @@ import (
 // each is a StatefulSet of one pod for every validator. Others make and stop them, as a
 // Helm release for each does, unless the network names a template.
 type each struct {
+	sets
 	clients  *kube.Clients
-	order    Order
 	template string // a StatefulSet to copy; empty when others make the workloads
 	secret   string // spec.keys.secret
 }
@@ -30,12 +30,12 @@ func (w *each) Order(context.Context) (Order, error) { return w.order, nil }
 
 // List implements Workloads.
 func (w *each) List(ctx context.Context) (*Units, error) {
-	sets, err := w.sets(ctx)
+	sets, err := w.list(ctx)
 	if err != nil {
 		return nil, err
 	}
 	u := &Units{Order: w.order, Each: map[int]Unit{}, foreign: w.template == ""}
-	owner, owned := map[types.UID]int{}, map[int]*appsv1.StatefulSet{}
+	owner := map[types.UID]int{}
 	for ordinal := range w.order.names {
 		name := w.order.StatefulSet(ordinal)
 		s := sets[name]
@@ -46,12 +46,12 @@ func (w *each) List(ctx context.Context) (*Units, error) {
 		case Replicas(s) > 1:
 			return nil, fault.New(fault.Refused, "StatefulSet %s/%s has %d replicas: two processes with one key double-sign", w.clients.Namespace, name, Replicas(s)).
 				Hint("scale %s to 1", name)
-		case Replicas(s) == 0:
-			u.Each[ordinal] = Unit{Lacks: "StatefulSet " + name + " is scaled to 0"}
-		default:
-			u.Each[ordinal] = asked(s)
 		}
-		owner[s.UID], owned[ordinal] = ordinal, s
+		unit := unitOf(s, 0)
+		if !unit.Asked {
+			unit.Lacks = "StatefulSet " + name + " is scaled to 0"
+		}
+		u.Each[ordinal], owner[s.UID] = unit, ordinal
 	}
 	// Pods of releases have no label in common.
 	return u, eachPod(ctx, w.clients, "", func(p *corev1.Pod) {
@@ -60,13 +60,13 @@ func (w *each) List(ctx context.Context) (*Units, error) {
 			return
 		}
 		if ordinal, ok := owner[c.UID]; ok {
-			u.has(ordinal, owned[ordinal], p)
+			u.has(ordinal, p)
 		}
 	})
 }
 
-// sets are the namespace's StatefulSets by name, without what nobody here reads.
-func (w *each) sets(ctx context.Context) (map[string]*appsv1.StatefulSet, error) {
+// list returns the namespace's StatefulSets by name, with only the node container of each template.
+func (w *each) list(ctx context.Context) (map[string]*appsv1.StatefulSet, error) {
 	sets := map[string]*appsv1.StatefulSet{}
 	return sets, pages(func(o metav1.ListOptions) (string, error) {
 		l, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).List(ctx, o)
@@ -75,7 +75,10 @@ func (w *each) sets(ctx context.Context) (map[string]*appsv1.StatefulSet, error)
 		}
 		for i := range l.Items {
 			s := &l.Items[i]
-			s.Spec.Template, s.ManagedFields = corev1.PodTemplateSpec{}, nil
+			s.Spec.Template = corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{templateNode(s)}}}
+			if !onDelete(s) { // otherwise they show who chose the strategy
+				s.ManagedFields = nil
+			}
 			sets[s.Name] = s
 		}
 		return l.Continue, nil
@@ -98,7 +101,7 @@ func (w *each) Run(ctx context.Context, wanted Wanted, c Change) (changed bool, 
 		if missing != nil {
 			err = w.create(ctx, missing, c)
 		} else {
-			did, err = w.set(name).Scale(ctx, replicas, c.Token, c.Check)
+			did, err = w.set(name).scale(ctx, c, func(*appsv1.StatefulSet) int { return replicas })
 		}
 		changed = changed || did && err == nil
 		return err
@@ -126,7 +129,7 @@ func (w *each) set(name string) *statefulSet { return &statefulSet{clients: w.cl
 // toChange calls do for each StatefulSet that isn't as wanted: with the replicas that it
 // needs, or with the copy that is to be made. All problems are in one error.
 func (w *each) toChange(ctx context.Context, wanted Wanted, do func(name string, replicas int, missing *appsv1.StatefulSet) error) error {
-	sets, err := w.sets(ctx)
+	sets, err := w.list(ctx)
 	if err != nil {
 		return err
 	}
@@ -175,7 +178,7 @@ func ownedBy(s *appsv1.StatefulSet) string {
 }
 
 func (w *each) create(ctx context.Context, s *appsv1.StatefulSet, c Change) error {
-	s.Annotations = map[string]string{TokenAnnotation: strconv.FormatInt(c.Token, 10), OrderAnnotation: "1"}
+	s.Annotations = map[string]string{TokenAnnotation: strconv.FormatInt(c.Token, 10), OrderAnnotation: "1", NetworkAnnotation: c.Network}
 	if err := c.Check(ctx); err != nil {
 		return err
 	}

@@ -1,76 +1,88 @@
 package workload
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/control"
 )
 
-// Image implements Workloads.
-func (w *Single) Image(ctx context.Context, _ int) (string, error) { return w.image(ctx) }
+const (
+	defaultContainerAnnotation = "kubectl.kubernetes.io/default-container"
+	// rpcPort and p2pPort are CometBFT's defaults.
+	rpcPort, p2pPort = 26657, 26656
+	// cosmovisorVariable names the binary that cosmovisor runs. Cosmovisor requires it.
+	cosmovisorVariable = "DAEMON_NAME"
+)
 
-// Image implements Workloads.
-func (w *each) Image(ctx context.Context, ordinal int) (string, error) {
-	return w.set(w.order.StatefulSet(ordinal)).image(ctx)
-}
-
-// SetImage implements Workloads.
-func (w *Single) SetImage(ctx context.Context, _ Wanted, image string, c Change) error {
-	return w.setImage(ctx, image, c)
-}
-
-// SetImage implements Workloads.
-func (w *each) SetImage(ctx context.Context, wanted Wanted, image string, c Change) error {
-	for _, ordinal := range wanted {
-		if err := w.set(w.order.StatefulSet(ordinal)).setImage(ctx, image, c); err != nil {
-			return err
+// nodeContainer returns the container that runs the chain node: the default container of
+// kubectl, else one with a CometBFT port, else the first. A patch puts a new sidecar first.
+func nodeContainer(annotations map[string]string, all []corev1.Container) corev1.Container {
+	if len(all) == 0 {
+		return corev1.Container{}
+	}
+	if control.Disabled("node-container") {
+		return all[0]
+	}
+	listens := func(port int32) func(corev1.Container) bool {
+		return func(c corev1.Container) bool {
+			return slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool { return p.ContainerPort == port })
 		}
 	}
-	return nil
+	isDefault := func(c corev1.Container) bool { return c.Name == annotations[defaultContainerAnnotation] }
+	for _, matches := range []func(corev1.Container) bool{isDefault, listens(p2pPort), listens(rpcPort)} {
+		if i := slices.IndexFunc(all, matches); i >= 0 {
+			return all[i]
+		}
+	}
+	return all[0]
 }
 
-func (w *statefulSet) image(ctx context.Context) (string, error) {
-	s, err := w.Get(ctx)
+// NodeContainer returns the container of a pod that runs the chain node; the zero value for nil.
+func NodeContainer(p *corev1.Pod) corev1.Container {
+	if p == nil {
+		return corev1.Container{}
+	}
+	return nodeContainer(p.Annotations, p.Spec.Containers)
+}
+
+func templateNode(s *appsv1.StatefulSet) corev1.Container {
+	return nodeContainer(s.Spec.Template.Annotations, s.Spec.Template.Spec.Containers)
+}
+
+// runsCosmovisor reports whether cosmovisor starts the chain node.
+func runsCosmovisor(c corev1.Container) bool {
+	return slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == cosmovisorVariable })
+}
+
+// Image implements Workloads.
+func (w sets) Image(ctx context.Context, ordinal int) (string, error) {
+	s, err := w.of(ordinal).Get(ctx)
 	if err != nil {
 		return "", err
 	}
-	return imageOf(s)
+	return templateNode(s).Image, nil
 }
 
-// imageOf is the image of the program that validates, which comes first by convention.
-func imageOf(s *appsv1.StatefulSet) (string, error) {
-	if len(s.Spec.Template.Spec.Containers) == 0 {
-		return "", fault.New(fault.Config, "StatefulSet %s has no containers", s.Name)
-	}
-	return s.Spec.Template.Spec.Containers[0].Image, nil
-}
-
-// cosmovisorVariable names the program that cosmovisor is to run. It doesn't start without.
-const cosmovisorVariable = "DAEMON_NAME"
-
-// switches reports whether cosmovisor runs the program that validates.
-func switches(s *appsv1.StatefulSet) bool {
-	all := s.Spec.Template.Spec.Containers
-	return len(all) > 0 && slices.ContainsFunc(all[0].Env, func(e corev1.EnvVar) bool { return e.Name == cosmovisorVariable })
+// SetImage implements Workloads.
+func (w sets) SetImage(ctx context.Context, ordinals Wanted, image string, c Change) error {
+	return w.forEach(w.namesOf(ordinals), func(s *statefulSet) error { return s.setImage(ctx, image, c) })
 }
 
 func (w *statefulSet) setImage(ctx context.Context, image string, c Change) error {
-	var none error
-	_, failed := w.change(ctx, "update", c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string) {
-		var old string
-		if old, none = imageOf(s); none != nil || old == image {
+	_, err := w.update(ctx, c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string) {
+		old := templateNode(s).Image
+		if old == image {
 			return nil, nil
 		}
-		// Others, such as one that prepares the volume, often are the same program.
-		renew := func(all []corev1.Container) (changed []map[string]any) {
+		// Other containers, such as one that prepares the volume, often run the same binary.
+		renew := func(all []corev1.Container) (changed []map[string]string) {
 			for _, c := range all {
 				if c.Image == old {
-					changed = append(changed, map[string]any{"name": c.Name, "image": image})
+					changed = append(changed, map[string]string{"name": c.Name, "image": image})
 				}
 			}
 			return changed
@@ -79,10 +91,11 @@ func (w *statefulSet) setImage(ctx context.Context, image string, c Change) erro
 		if first := renew(s.Spec.Template.Spec.InitContainers); first != nil {
 			pod["initContainers"] = first
 		}
-		return map[string]any{"template": map[string]any{"spec": pod}}, nil
+		spec := map[string]any{"template": map[string]any{"spec": pod}}
+		if !paused(s) { // a manifest was applied since the last pause
+			spec["updateStrategy"] = map[string]any{"rollingUpdate": map[string]int{"partition": pausePartition}}
+		}
+		return spec, nil
 	})
-	if err := cmp.Or(failed, none); err != nil {
-		return err
-	}
-	return w.awaitObserved(ctx)
+	return err
 }

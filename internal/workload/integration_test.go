@@ -208,12 +208,15 @@ func TestWhatKeepsAPodsVolumesIsInItsEvents(t *testing.T) {
 	require.Equal(t, workload.Lasting, workload.Preparing(t.Context(), c, p).Outlook)
 }
 
+// both are the ordinals of the tests' StatefulSet.
+var both = workload.Wanted{0, 1}
+
 func TestANewImageComesToNoPodByItself(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	w := s.workload(t, "imager")
 	c := workload.Change{Token: 7, Check: allowed}
-	require.NoError(t, w.Park(t.Context(), nil, c))
+	require.NoError(t, w.Pause(t.Context(), both, c))
 	_, err := s.Admin().AppsV1().StatefulSets(s.NS).Patch(t.Context(), "validator", types.StrategicMergePatchType, []byte(`{"spec":{"template":{"spec":{
 		"initContainers":[{"name":"first","image":"none"}],
 		"containers":[{"name":"node","env":[{"name":"A","value":"1"}]},{"name":"beside","image":"other"}]}}}}`), metav1.PatchOptions{})
@@ -226,7 +229,7 @@ func TestANewImageComesToNoPodByItself(t *testing.T) {
 	}
 	before := pods()
 
-	require.NoError(t, w.SetImage(t.Context(), nil, "chain:2", c))
+	require.NoError(t, w.SetImage(t.Context(), both, "chain:2", c))
 	image, err := w.Image(t.Context(), 0)
 	require.NoError(t, err)
 	require.Equal(t, "chain:2", image)
@@ -236,7 +239,7 @@ func TestANewImageComesToNoPodByItself(t *testing.T) {
 	require.Equal(t, []corev1.EnvVar{{Name: "A", Value: "1"}}, pod.Containers[0].Env)
 	require.Equal(t, before, pods())
 
-	err = w.SetImage(t.Context(), nil, "chain:3", workload.Change{Token: 6, Check: allowed})
+	err = w.SetImage(t.Context(), both, "chain:3", workload.Change{Token: 6, Check: allowed})
 	require.Equal(t, fault.LockLost, fault.CodeOf(err), "%v", err)
 }
 
@@ -303,9 +306,14 @@ func TestWhichTemplateARestartedPodGets(t *testing.T) {
 			restart := func(w *workload.Single, ordinal int, fresh bool, c workload.Change) error {
 				p, err := s.Admin().CoreV1().Pods(s.NS).Get(t.Context(), workload.PodName("validator", ordinal), metav1.GetOptions{})
 				require.NoError(t, err)
-				return w.Restart(t.Context(), []*corev1.Pod{p}, fresh, c)
+				set := s.StatefulSet(t, "validator")
+				revision := set.Status.CurrentRevision
+				if fresh {
+					revision = set.Status.UpdateRevision
+				}
+				return w.Recreate(t.Context(), []workload.Replacement{{Pod: p, Revision: revision}}, c)
 			}
-			require.NoError(t, w.Park(t.Context(), nil, c))
+			require.NoError(t, w.Pause(t.Context(), both, c))
 			s.template(t, "2")
 			require.Equal(t, [2]string{"", ""}, s.versions(t), "parked, nobody moves")
 
@@ -315,7 +323,7 @@ func TestWhichTemplateARestartedPodGets(t *testing.T) {
 			require.Equal(t, fault.LockLost, fault.CodeOf(restart(w, 0, true, workload.Change{Token: 6, Check: allowed})))
 			require.Equal(t, [2]string{"", ""}, s.versions(t), "an older run restarts nobody")
 
-			meddler := kubetest.Before(http.MethodDelete, func() { require.NoError(t, w.Park(context.Background(), nil, c)) })
+			meddler := kubetest.Before(http.MethodDelete, func() { require.NoError(t, w.Pause(context.Background(), both, c)) })
 			require.NoError(t, restart(s.workload(t, "meddled", meddler), 0, true, c))
 			require.Equal(t, [2]string{"", ""}, s.versions(t), "somebody parked it again too early")
 

@@ -26,7 +26,7 @@ func pages(list func(metav1.ListOptions) (next string, err error)) error {
 }
 
 // eachPod shows the namespace's pods with a selector, those that are ending included,
-// without their specifications.
+// with only the Kubernetes node and the chain node's container left of their specifications.
 func eachPod(ctx context.Context, c *kube.Clients, selector string, see func(*corev1.Pod)) error {
 	return pages(func(o metav1.ListOptions) (string, error) {
 		o.LabelSelector = selector
@@ -36,7 +36,9 @@ func eachPod(ctx context.Context, c *kube.Clients, selector string, see func(*co
 		}
 		for i := range l.Items {
 			p := &l.Items[i]
-			p.Spec, p.ManagedFields = corev1.PodSpec{}, nil
+			node := NodeContainer(p)
+			p.Spec = corev1.PodSpec{NodeName: p.Spec.NodeName, Containers: []corev1.Container{{Name: node.Name, Image: node.Image, Command: node.Command}}}
+			p.ManagedFields = nil
 			see(p)
 		}
 		return l.Continue, nil

@@ -3,6 +3,8 @@ package workload
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,102 +18,130 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// A StatefulSet restarts pods by itself when its template changes, and goes by readiness, not
-// by signatures. So Rollcall parks it: with a partition above every ordinal nobody moves, and
-// a pod that dies comes back as it was. To bring the new template to some pods, it lets a
-// pod that is deleted come back new for a moment, and parks it again.
-
-// parked is a partition above the ordinal of every validator.
-const parked = 1000
-
-// Park keeps Kubernetes from restarting the validators by itself.
-func (w *Single) Park(ctx context.Context, _ Wanted, c Change) error { return w.park(ctx, c) }
-
-// Restart implements Workloads.
-func (w *Single) Restart(ctx context.Context, pods []*corev1.Pod, fresh bool, c Change) error {
-	return w.restart(ctx, pods, fresh, c)
+// Replacement is a pod to delete, and the revision that its successor must have.
+type Replacement struct {
+	Pod      *corev1.Pod
+	Revision string
 }
 
-// Park implements Workloads.
-func (w *each) Park(ctx context.Context, wanted Wanted, c Change) error {
-	for _, ordinal := range wanted {
-		if err := w.set(w.order.StatefulSet(ordinal)).park(ctx, c); err != nil {
-			return err
-		}
+// Revision returns the StatefulSet revision of a pod; empty for nil.
+func Revision(p *corev1.Pod) string {
+	if p == nil {
+		return ""
 	}
-	return nil
+	return p.Labels[appsv1.ControllerRevisionHashLabelKey]
 }
 
-// Restart implements Workloads.
-func (w *each) Restart(ctx context.Context, pods []*corev1.Pod, fresh bool, c Change) error {
-	// Side by side, as those of one StatefulSet: each may take its time to end.
+// sets changes the StatefulSets of a network, whether there is one or one for each validator.
+type sets struct {
+	client *kube.Clients
+	order  Order
+}
+
+func (w sets) of(ordinal int) *statefulSet {
+	return &statefulSet{w.client, w.order.StatefulSet(ordinal)}
+}
+
+// concurrentSets bounds the StatefulSets that are changed concurrently.
+const concurrentSets = 32
+
+// forEach calls do once for each of the named StatefulSets, concurrently: each change waits for
+// the controller, and a pod may take its whole grace period to stop.
+func (w sets) forEach(names []string, do func(*statefulSet) error) error {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	var all sync.WaitGroup
-	errs := make([]error, len(pods))
-	for i, p := range pods {
-		all.Go(func() { errs[i] = w.set(metav1.GetControllerOf(p).Name).restart(ctx, []*corev1.Pod{p}, fresh, c) })
+	errs, slots := make([]error, len(names)), make(chan struct{}, concurrentSets)
+	for i, name := range names {
+		slots <- struct{}{}
+		all.Go(func() {
+			defer func() { <-slots }()
+			errs[i] = do(&statefulSet{w.client, name})
+		})
 	}
 	all.Wait()
 	return errors.Join(errs...)
 }
 
-// outdated reports whether a pod lacks the present template of its StatefulSet.
-func outdated(s *appsv1.StatefulSet, p *corev1.Pod) bool {
-	return p != nil && s.Status.UpdateRevision != "" && s.Status.ObservedGeneration >= s.Generation &&
-		p.Labels[appsv1.ControllerRevisionHashLabelKey] != s.Status.UpdateRevision
+func (w sets) namesOf(ordinals Wanted) (names []string) {
+	for _, o := range ordinals {
+		names = append(names, w.order.StatefulSet(o))
+	}
+	return names
 }
 
-// isParked reports whether Kubernetes restarts no pod by itself when the template changes.
-func isParked(u appsv1.StatefulSetUpdateStrategy) bool {
-	r := u.RollingUpdate
-	return u.Type == appsv1.RollingUpdateStatefulSetStrategyType && r != nil && r.Partition != nil && *r.Partition >= parked
+// Pause implements Workloads.
+func (w sets) Pause(ctx context.Context, ordinals Wanted, c Change) error {
+	return w.forEach(w.namesOf(ordinals), func(s *statefulSet) error { return s.pause(ctx, c) })
 }
 
-func (w *statefulSet) park(ctx context.Context, c Change) error {
-	return w.strategy(ctx, c, func(u appsv1.StatefulSetUpdateStrategy) map[string]any {
-		if isParked(u) {
-			return nil
+// Pin implements Workloads.
+func (w sets) Pin(ctx context.Context, ordinals Wanted, c Change) error {
+	return w.forEach(w.namesOf(ordinals), func(s *statefulSet) error { return s.pin(ctx, c) })
+}
+
+// Recreate implements Workloads.
+func (w sets) Recreate(ctx context.Context, all []Replacement, c Change) error {
+	pods := map[string]map[string][]*corev1.Pod{} // by StatefulSet and revision
+	for _, r := range all {
+		set := metav1.GetControllerOf(r.Pod).Name
+		if pods[set] == nil {
+			pods[set] = map[string][]*corev1.Pod{}
 		}
-		return map[string]any{"type": appsv1.RollingUpdateStatefulSetStrategyType, "rollingUpdate": map[string]any{"partition": parked}}
+		pods[set][r.Revision] = append(pods[set][r.Revision], r.Pod)
+	}
+	return w.forEach(slices.Collect(maps.Keys(pods)), func(s *statefulSet) error {
+		revisions := slices.Sorted(maps.Keys(pods[s.name]))
+		for i, revision := range revisions {
+			if err := s.recreate(ctx, pods[s.name][revision], revision, i < len(revisions)-1, c); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 }
 
-// strategy writes how pods are updated, if need be, and waits until Kubernetes goes by it.
-func (w *statefulSet) strategy(ctx context.Context, c Change, to func(appsv1.StatefulSetUpdateStrategy) map[string]any) error {
-	if _, err := w.change(ctx, "update", c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string) {
-		u := to(s.Spec.UpdateStrategy)
-		if u == nil {
-			return nil, nil
-		}
-		return map[string]any{"updateStrategy": u}, nil
-	}); err != nil {
+// restoreLimit bounds the restoration of the update strategy after the run was interrupted.
+const restoreLimit = 10 * time.Second
+
+// recreate deletes pods under the strategy that gives their successors the revision. With more,
+// the strategy changes next, so the successors must exist before it returns.
+func (w *statefulSet) recreate(ctx context.Context, pods []*corev1.Pod, revision string, more bool, c Change) (err error) {
+	s, err := w.awaitObserved(ctx)
+	if err != nil {
 		return err
 	}
-	return w.awaitObserved(ctx)
-}
-
-// controllerLimit is how long Kubernetes' own controller may take for one step.
-const controllerLimit = time.Minute
-
-func (w *statefulSet) awaitObserved(ctx context.Context) error {
-	return retry.Do(ctx, retry.WithMaxDuration(controllerLimit, retry.NewConstant(100*time.Millisecond)), func(ctx context.Context) error {
-		s, err := w.Get(ctx)
-		if err != nil || s.Status.ObservedGeneration >= s.Generation {
-			return err
-		}
-		return retry.RetryableError(fault.New(fault.TimedOut, "StatefulSet %s: its controller doesn't see the change", w.name).
-			Hint("look whether the controller manager runs"))
-	})
-}
-
-func (w *statefulSet) restart(ctx context.Context, pods []*corev1.Pod, fresh bool, c Change) error {
-	if fresh {
-		err := w.strategy(ctx, c, func(appsv1.StatefulSetUpdateStrategy) map[string]any {
-			return map[string]any{"type": appsv1.OnDeleteStatefulSetStrategyType, "rollingUpdate": nil}
-		})
-		if err != nil {
-			return err
-		}
+	if err := w.fenced(s, "restart pods of", c); err != nil {
+		return err
 	}
+	var needed Override
+	switch {
+	case paused(s) && revision == nextRevision(s, 0):
+		return w.replace(ctx, pods, more || override(s) == OverrideRestart, c)
+	case revision == s.Status.CurrentRevision && (!onDelete(s) || override(s) != ""):
+	case revision == s.Status.UpdateRevision:
+		needed = OverrideRestart
+	default:
+		return fault.New(fault.Refused, "StatefulSet %s cannot create a pod with revision %s: its pod template has revision %s", w.name, revision, s.Status.UpdateRevision).
+			Hint("deploy the pod template first: kubectl rollcall roll")
+	}
+	var after Override
+	if override(s) == OverridePinned {
+		after = OverridePinned
+	}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreLimit)
+		defer cancel()
+		_, restored := w.setStrategy(ctx, after, c)
+		err = errors.Join(err, restored)
+	}()
+	if _, err := w.setStrategy(ctx, needed, c); err != nil {
+		return err
+	}
+	return w.replace(ctx, pods, true, c)
+}
+
+// replace deletes pods and, with wait, returns only when their successors exist.
+func (w *statefulSet) replace(ctx context.Context, pods []*corev1.Pod, wait bool, c Change) error {
 	for _, p := range pods {
 		if err := c.Check(ctx); err != nil {
 			return err
@@ -120,18 +150,18 @@ func (w *statefulSet) restart(ctx context.Context, pods []*corev1.Pod, fresh boo
 			return err
 		}
 	}
-	if !fresh {
+	if !wait {
 		return nil
 	}
 	for _, p := range pods {
-		if err := w.awaitNext(ctx, p); err != nil {
+		if err := w.awaitSuccessor(ctx, p); err != nil {
 			return err
 		}
 	}
-	return w.park(ctx, c)
+	return nil
 }
 
-// deletePod deletes this very pod, with its own time to end; one that is gone already is fine.
+// deletePod deletes exactly this pod, with its own grace period. A pod that is gone is no error.
 func (w *statefulSet) deletePod(ctx context.Context, p *corev1.Pod, dryRun []string) error {
 	err := w.clients.Kube.CoreV1().Pods(w.clients.Namespace).Delete(ctx, p.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &p.UID}, DryRun: dryRun})
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
@@ -141,32 +171,44 @@ func (w *statefulSet) deletePod(ctx context.Context, p *corev1.Pod, dryRun []str
 }
 
 // MayRestart implements Workloads.
-func (w *Single) MayRestart(ctx context.Context, p *corev1.Pod) error {
-	return w.deletePod(ctx, p, []string{metav1.DryRunAll})
+func (w sets) MayRestart(ctx context.Context, p *corev1.Pod) error {
+	return (&statefulSet{clients: w.client}).deletePod(ctx, p, []string{metav1.DryRunAll})
 }
 
-// MayRestart implements Workloads.
-func (w *each) MayRestart(ctx context.Context, p *corev1.Pod) error {
-	return w.set(metav1.GetControllerOf(p).Name).deletePod(ctx, p, []string{metav1.DryRunAll})
+// terminationSlack is how long a pod may exist after its grace period has ended.
+const terminationSlack = 2 * time.Minute
+
+// StuckTerminating is the error for a pod that outlives its grace period, as one on an
+// unreachable node does.
+func StuckTerminating(p *corev1.Pod) error {
+	return fault.New(fault.TimedOut, "pod %s on node %s is still terminating after its grace period", p.Name, p.Spec.NodeName).
+		Hint("do not force-delete the pod, which may still sign; only if the node is powered off: kubectl taint node %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute", p.Spec.NodeName)
 }
 
-// endLimit is how long a pod may take to end beyond its own time for that.
-const endLimit = 2 * time.Minute
-
-// awaitNext waits until a pod's successor exists.
-func (w *statefulSet) awaitNext(ctx context.Context, p *corev1.Pod) error {
-	limit := endLimit
-	if s := p.DeletionGracePeriodSeconds; s != nil {
-		limit += time.Duration(*s) * time.Second
-	}
-	return retry.Do(ctx, retry.WithMaxDuration(limit, retry.NewConstant(200*time.Millisecond)), func(ctx context.Context) error {
+// awaitSuccessor waits until a deleted pod's successor exists.
+func (w *statefulSet) awaitSuccessor(ctx context.Context, p *corev1.Pod) error {
+	began, limit := time.Now(), terminationSlack
+	return retry.Do(ctx, retry.NewConstant(200*time.Millisecond), func(ctx context.Context) error {
 		now, err := w.clients.Kube.CoreV1().Pods(w.clients.Namespace).Get(ctx, p.Name, metav1.GetOptions{})
 		switch {
-		case err != nil && !apierrors.IsNotFound(err):
-			return kube.Explain(err, "get", "pods", w.clients.Namespace, p.Name)
-		case err == nil && now.UID != p.UID:
+		case apierrors.IsNotFound(err):
+			err = fault.New(fault.TimedOut, "StatefulSet %s has not recreated pod %s", w.name, p.Name).Hint("kubectl describe statefulset %s", w.name)
+		case err != nil:
+			if err = kube.Explain(err, "get", "pods", w.clients.Namespace, p.Name); !fault.Is(err, fault.Transient) {
+				return err
+			}
+		case now.UID != p.UID:
 			return nil
+		default:
+			// The API server sets the grace period only when the pod is deleted.
+			if s := now.DeletionGracePeriodSeconds; s != nil {
+				limit = terminationSlack + time.Duration(*s)*time.Second
+			}
+			err = StuckTerminating(now)
 		}
-		return retry.RetryableError(fault.New(fault.TimedOut, "pod %s doesn't end", p.Name).Hint("if its node is gone for good, delete the node, and run again"))
+		if time.Since(began) > limit {
+			return err
+		}
+		return retry.RetryableError(err)
 	})
 }

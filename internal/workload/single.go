@@ -3,7 +3,6 @@ package workload
 import (
 	"context"
 	"encoding/json"
-	"maps"
 	"strconv"
 	"strings"
 	"time"
@@ -42,7 +41,7 @@ const conflictRetries = 8
 // Single is one StatefulSet that runs all validators of a network.
 type Single struct {
 	statefulSet
-	order Order
+	sets
 }
 
 // statefulSet is one that runs validators.
@@ -115,7 +114,7 @@ func (w *Single) List(ctx context.Context) (*Units, error) {
 	}
 	u := UnitsOf(w.order, s)
 	for o, p := range pods {
-		u.has(o, s, p)
+		u.has(o, p)
 	}
 	return u, nil
 }
@@ -125,7 +124,7 @@ func UnitsOf(o Order, s *appsv1.StatefulSet) *Units {
 	u := &Units{Order: o, Set: s, Each: map[int]Unit{}}
 	u.Order.first = start(s)
 	for ordinal := start(s); ordinal < start(s)+Replicas(s); ordinal++ {
-		u.Each[ordinal] = asked(s)
+		u.Each[ordinal] = unitOf(s, ordinal-start(s))
 	}
 	return u
 }
@@ -281,8 +280,8 @@ func (w *statefulSet) change(ctx context.Context, verb string, c Change, to func
 		if err != nil {
 			return err
 		}
-		if last, err := strconv.ParseInt(s.Annotations[TokenAnnotation], 10, 64); err == nil && last > c.Token {
-			return fault.New(fault.LockLost, "%s StatefulSet %s: a run with token %d has changed it since, this run has %d", verb, w.name, last, c.Token)
+		if err := w.fenced(s, verb, c); err != nil {
+			return err
 		}
 		spec, annotations := to(s)
 		if now = nil; spec == nil {
@@ -291,11 +290,15 @@ func (w *statefulSet) change(ctx context.Context, verb string, c Change, to func
 		if err := c.Check(ctx); err != nil {
 			return err
 		}
-		all := map[string]string{TokenAnnotation: strconv.FormatInt(c.Token, 10)}
+		all := map[string]any{TokenAnnotation: strconv.FormatInt(c.Token, 10)}
 		if c.Network != "" {
 			all[NetworkAnnotation] = c.Network
 		}
-		maps.Copy(all, annotations)
+		for key, value := range annotations {
+			if all[key] = value; value == "" {
+				all[key] = nil // removes the annotation
+			}
+		}
 		patch, err := json.Marshal(map[string]any{
 			"metadata": map[string]any{"resourceVersion": s.ResourceVersion, "uid": string(s.UID), "annotations": all}, "spec": spec,
 		})
@@ -315,6 +318,14 @@ func (w *statefulSet) change(ctx context.Context, verb string, c Change, to func
 	return now, nil
 }
 
+// fenced refuses a run whose token is older than that of the StatefulSet's last change.
+func (w *statefulSet) fenced(s *appsv1.StatefulSet, verb string, c Change) error {
+	if last, err := strconv.ParseInt(s.Annotations[TokenAnnotation], 10, 64); err == nil && last > c.Token {
+		return fault.New(fault.LockLost, "%s StatefulSet %s: a run with token %d has changed it since, this run has %d", verb, w.name, last, c.Token)
+	}
+	return nil
+}
+
 func (w *statefulSet) patch(ctx context.Context, kind types.PatchType, patch []byte) (*appsv1.StatefulSet, error) {
 	return w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).Patch(ctx, w.name, kind, patch, metav1.PatchOptions{FieldManager: owners.Rollcall})
 }
@@ -324,26 +335,12 @@ func (w *statefulSet) patch(ctx context.Context, kind types.PatchType, patch []b
 // Without the policy that conflict is what saves the pods. A failure means no more than
 // the conflict.
 func (w *statefulSet) leaveToManifests(ctx context.Context, s *appsv1.StatefulSet, token int64) {
-	for range conflictRetries {
+	_ = w.setManagers(ctx, s, func(s *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
 		if s.Annotations[KeptAnnotation] != strconv.FormatInt(token, 10) {
-			return
+			return nil, false
 		}
-		fields, owned := owners.Without(s.ManagedFields, "spec", "replicas")
-		if !owned {
-			return
-		}
-		patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": s.ResourceVersion, "uid": string(s.UID), "managedFields": fields}})
-		if err != nil {
-			return
-		}
-		// The StatefulSet's controller writes its status meanwhile.
-		if _, err = w.patch(ctx, types.MergePatchType, patch); !apierrors.IsConflict(err) {
-			return
-		}
-		if s, err = w.Get(ctx); err != nil {
-			return
-		}
-	}
+		return owners.Without(s.ManagedFields, "spec", "replicas")
+	})
 }
 
 func (w *statefulSet) mayScale(ctx context.Context, replicas int) error {

@@ -33,16 +33,22 @@ type Workloads interface {
 	// MayRun asks the API server whether it would let this run do that, by its rights and the
 	// admission rules. It changes nothing.
 	MayRun(ctx context.Context, wanted Wanted) error
-	// Park keeps Kubernetes from restarting validators by itself when their template changes.
-	Park(ctx context.Context, wanted Wanted, c Change) error
-	// Restart replaces pods: by ones of the present template where fresh is set, else by ones
-	// like them. It needs Park before.
-	Restart(ctx context.Context, pods []*corev1.Pod, fresh bool, c Change) error
-	// Image is that of a validator's program in its workload's present template.
+	// Pause leaves the validators' StatefulSets with an update strategy that restarts no pod
+	// when the template changes. A pinned StatefulSet stays pinned until it is rolled out.
+	Pause(ctx context.Context, ordinals Wanted, c Change) error
+	// Pin is Pause for StatefulSets whose current revision must not run again: every recreated
+	// pod gets the template.
+	Pin(ctx context.Context, ordinals Wanted, c Change) error
+	// Recreate deletes pods so that their successors get the given revisions, which their units
+	// must be able to create. The caller verifies the result: another writer may interfere.
+	Recreate(ctx context.Context, pods []Replacement, c Change) error
+	// RestoreTemplate writes the pod template of an earlier revision into a validator's
+	// StatefulSet, and returns the revision that it has now. It restarts no pod.
+	RestoreTemplate(ctx context.Context, ordinal int, revision string, c Change) (string, error)
+	// Image is that of the node container in a validator's pod template.
 	Image(ctx context.Context, ordinal int) (string, error)
-	// SetImage changes the image in the templates of validators, which brings it to no pod by
-	// itself. It needs Park before.
-	SetImage(ctx context.Context, wanted Wanted, image string, c Change) error
+	// SetImage changes that image. It restarts no pod.
+	SetImage(ctx context.Context, ordinals Wanted, image string, c Change) error
 	// MayRestart asks the API server whether it would let this run restart a pod.
 	MayRestart(ctx context.Context, p *corev1.Pod) error
 	// Changes says that a pod has changed, until ctx ends: there is something in the channel
@@ -64,13 +70,13 @@ type Change struct {
 func New(c *kube.Clients, n *v1alpha1.ValidatorNetwork) Workloads {
 	o := OrderOf(n)
 	if o.Named() {
-		return &each{clients: c, order: o, template: n.Spec.Workload.Template, secret: n.Spec.Keys.Secret}
+		return &each{clients: c, sets: sets{c, o}, template: n.Spec.Workload.Template, secret: n.Spec.Keys.Secret}
 	}
 	return NewSingle(c, o)
 }
 
 // NewSingle returns the workloads of a network with one StatefulSet.
-func NewSingle(c *kube.Clients, o Order) *Single { return &Single{statefulSet{c, o.set}, o} }
+func NewSingle(c *kube.Clients, o Order) *Single { return &Single{statefulSet{c, o.set}, sets{c, o}} }
 
 // Unit is what runs one validator.
 type Unit struct {
@@ -78,17 +84,39 @@ type Unit struct {
 	Pod   *corev1.Pod // nil when there is none; it may be ending
 	Old   bool        // the pod lacks its workload's present template
 	Lacks string      // what somebody has to do before there can be a pod; empty when nothing
-	// Template names the present template of its workload.
-	Template string
-	// Parked: Kubernetes brings a new template to the pod only when Rollcall has it do so.
+	// Revision is that of the pod, Template that of its StatefulSet's pod template, and Next the
+	// one that the pod gets if it is recreated now.
+	Revision, Template, Next string
+	// Current is the revision that a partition gives a pod; empty under the owner's OnDelete.
+	Current string
+	// Image of the node container in the pod template; empty without a StatefulSet.
+	Image string
+	// Unobserved is true while the revisions describe an earlier spec of the StatefulSet.
+	Unobserved bool
+	// Parked is true when a template change restarts no pod.
 	Parked bool
-	// Switches: the program changes to that of an upgrade by itself.
+	// Override is why Rollcall has set OnDelete; Unpinnable is true once a pin can end.
+	Override   Override
+	Unpinnable bool
+	// Switches is true when cosmovisor changes the binary at an upgrade.
 	Switches bool
 }
 
-// asked is a unit whose StatefulSet asks for a pod.
-func asked(s *appsv1.StatefulSet) Unit {
-	return Unit{Asked: true, Template: s.Status.UpdateRevision, Parked: isParked(s.Spec.UpdateStrategy), Switches: switches(s)}
+// CanCreate reports whether Recreate can give the pod a revision.
+func (u Unit) CanCreate(revision string) bool { return revision == u.Template || revision == u.Current }
+
+// unitOf is the unit at an index of a StatefulSet, counted from its first ordinal.
+func unitOf(s *appsv1.StatefulSet, index int) Unit {
+	node := templateNode(s)
+	u := Unit{
+		Asked: index < Replicas(s), Template: s.Status.UpdateRevision, Next: nextRevision(s, index), Image: node.Image,
+		Unobserved: !observed(s), Parked: paused(s), Override: override(s), Switches: runsCosmovisor(node),
+	}
+	u.Unpinnable = u.Override == OverridePinned && rolledOut(s)
+	if !onDelete(s) || u.Override != "" {
+		u.Current = s.Status.CurrentRevision
+	}
+	return u
 }
 
 // Units are what runs the validators at one moment.
@@ -126,11 +154,23 @@ func (u *Units) After(w Wanted) (after Wanted) {
 	return after
 }
 
-// has notes the pod that a StatefulSet has made for a validator.
-func (u *Units) has(ordinal int, s *appsv1.StatefulSet, p *corev1.Pod) {
+// has records a validator's pod.
+func (u *Units) has(ordinal int, p *corev1.Pod) {
 	unit := u.Each[ordinal]
-	unit.Pod, unit.Old = p, outdated(s, p)
+	unit.Pod, unit.Revision = p, Revision(p)
+	unit.Old = unit.Template != "" && unit.Revision != unit.Template
 	u.Each[ordinal] = unit
+}
+
+// Unobserved reports whether the controller has yet to observe a StatefulSet's spec. The
+// revisions of its units are unknown until then.
+func (u *Units) Unobserved() bool {
+	for _, unit := range u.Each {
+		if unit.Unobserved {
+			return true
+		}
+	}
+	return false
 }
 
 // Templates stands for the present templates of validators: it is another text when one of

@@ -30,6 +30,7 @@ import (
 type Config struct {
 	step.Common
 	awaitheight.Target
+	NoRollback bool          `split_words:"true" desc:"of a roll: true keeps a new pod template on a validator that does not sign with it, for releases that migrate data"`
 	LockWait   time.Duration `split_words:"true" default:"0s" desc:"how long to wait for a busy lock; 0s: one try"`
 	AfterToken int64         `split_words:"true" desc:"token of the last run that this one was decided upon; refused (3) if another run had the lock since"`
 }
@@ -72,7 +73,7 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 	wanted := len(s.Wanted)
 	op := s.Operation(int32(wanted), held.Token())
 	if !c.Resume { // a request without names would mean all validators
-		op.Plan = plan.Request{Names: c.Names, Image: c.Image, Height: c.Height}.Record(op.Type)
+		op.Plan = plan.Request{Names: c.Names, Image: c.Image, Height: c.Height, NoRollback: c.NoRollback}.Record(op.Type)
 	}
 	n, err := s.Store.UpdateStatus(ctx, held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		network.Begin(n, op, s.Now())

@@ -5,11 +5,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/workload"
 )
 
 func TestHowFarAnUpgradeIs(t *testing.T) {
@@ -53,35 +51,6 @@ func TestWhatTheLastRunLeft(t *testing.T) {
 			got, err := unfinished(c.last)
 			require.NoError(t, err)
 			require.Equal(t, c.want, got)
-		})
-	}
-}
-
-func TestNobodyCanGoOn(t *testing.T) {
-	t.Parallel()
-	begun := chain.Upgrade{Name: "v2", Height: 5000}
-	broken := &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodPending, ContainerStatuses: []corev1.ContainerStatus{
-		{Name: "node", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull"}}},
-	}}}
-	runs := &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodRunning}}
-	for name, c := range map[string]struct {
-		pods  []*corev1.Pod
-		nodes map[int]chain.Node
-		want  bool
-	}{
-		"all have a wrong image":                     {[]*corev1.Pod{broken, broken}, nil, true},
-		"one has the right one already":              {[]*corev1.Pod{runs, broken}, map[int]chain.Node{0: {Height: 5000, CatchingUp: true}}, true},
-		"one is only starting":                       {[]*corev1.Pod{runs, broken}, nil, false},
-		"one catches up with a chain that goes on":   {[]*corev1.Pod{runs, broken}, map[int]chain.Node{0: {Height: 5200, CatchingUp: true}}, false},
-		"one is in sync: it can tell of the upgrade": {[]*corev1.Pod{runs, broken}, map[int]chain.Node{0: {Height: 5000}}, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			u := &workload.Units{Each: map[int]workload.Unit{}}
-			for o, p := range c.pods {
-				u.Each[o] = workload.Unit{Pod: p}
-			}
-			require.Equal(t, c.want, stopped(u, workload.Wanted{0, 1}, c.nodes, begun))
 		})
 	}
 }

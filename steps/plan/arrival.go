@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 )
 
 // judgeArrival plans what the new network does in a handover between two. Without a floor the
@@ -24,7 +25,9 @@ func judgeArrival(ctx context.Context, s *step.Session, k keys.Validator, floor 
 	}
 	m := plan.Moving{Ordinal: k.Ordinal, Side: plan.In, Floor: floor}
 	if floor > 0 {
-		m, err = mayTakeIn(ctx, s, k, id, m)
+		if m, err = mayTakeIn(ctx, s, k, id, m); err == nil && m.Pod != "" {
+			err = s.RefuseStaleKey(ctx, k.Ordinal)
+		}
 	} else {
 		err = mayRunWithout(ctx, s, k, id)
 	}
@@ -49,6 +52,9 @@ func judgeArrival(ctx context.Context, s *step.Session, k keys.Validator, floor 
 		network.NoteSigners(n, map[int]bool{m.Ordinal: k.Remote})
 		if floor > 0 {
 			network.TakeIn(n, m.Ordinal)
+			t := transition.Start(v1alpha1.TransitionHandover, floor, u.Each[m.Ordinal])
+			t.Pod, t.ToKey, t.RemoteSigner, t.Side, t.MinSigningHeight = m.Pod, id.Address, k.Remote, plan.In, floor
+			network.SetTransition(n, m.Ordinal, t)
 		} else {
 			network.SendAway(n, m.Ordinal)
 		}
@@ -139,11 +145,14 @@ func mayTakeIn(ctx context.Context, s *step.Session, k keys.Validator, id chain.
 	if b := before.Moving; err == nil && taken && b != nil && b.Ordinal == m.Ordinal && b.Side == m.Side && b.Floor == m.Floor {
 		m.Pod = b.Pod
 	}
+	if t := network.Transition(s.Network, k.Ordinal); t != nil && t.Side == plan.In && t.Stalled == "" {
+		m.Pod = t.Pod
+	}
 	if v.Node != nil && v.Node.Address == id.Address {
 		m.Pod = "" // it has the key
 		return m, err
 	}
-	if since := min(sinceFloor(c, m.Floor), freshBlocks); !silent(ctx, s, c, id.Address, since) {
+	if since := min(sinceFloor(c, m.Floor), freshBlocks); !transition.Silent(ctx, s, c, id.Address, since) {
 		return m, fault.New(fault.Refused, "the key of %s isn't shown to be silent since block %d: starting it here could double-sign", title, m.Floor).
 			Hint("find the process that signs, and stop it; then have the old network tell a new floor: kubectl rollcall handover NAME --out")
 	}

@@ -3,12 +3,13 @@ package plan
 import (
 	"context"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 )
 
 // judgeHandover plans the move of one validator's key to another signer, or network.
@@ -40,22 +41,32 @@ func judgeHandover(ctx context.Context, s *step.Session, cfg Config) (step.Resul
 	if err != nil {
 		return step.Result{}, err
 	}
-	v := c.Get(o)
+	v, pending := c.Get(o), network.Transition(s.Network, o)
+	if pending != nil && pending.Kind == v1alpha1.TransitionHandover {
+		before.Moving = &plan.Moving{Ordinal: o, Side: pending.Side, Floor: pending.MinSigningHeight}
+	}
 	switch b := before.Moving; {
 	case v == nil: // refused below
 	case v.Elsewhere() && m.Side != plan.Out:
 		return step.Result{}, fault.New(fault.Refused, "another network has the key of %s", c.Title(o)).
 			Hint("to have it back, let go of it there, and run here: kubectl rollcall handover %s --in", s.Order.Name(o))
-	case v.Elsewhere() && !silent(ctx, s, c, v.Identity.Address, plan.Silence):
-		return step.Result{Message: "nothing to do: another network signs with the key of " + c.Title(o)}, nil
+	case v.Elsewhere() && !transition.Silent(ctx, s, c, v.Identity.Address, plan.Silence):
+		return nothingToDo(ctx, s, "another network signs with the key of "+c.Title(o))
 	case v.Elsewhere():
 		m.Floor = c.Height // whoever lost the number gets a new one
 	case b != nil && b.Ordinal == o && b.Side == m.Side && b.Floor > 0 && goesOn(ctx, s, c, *b):
 		m = *b
 	}
 	known := network.Entry(s.Network, o)
-	old := plan.Old{Remote: known == nil || known.RemoteSigner, Stopped: cfg.OldIsStopped, MayMiss: mayMiss(ctx, s, v)}
+	old := plan.Old{Remote: known == nil || known.RemoteSigner, Stopped: cfg.OldIsStopped, MayMiss: transition.MayMiss(ctx, s, v)}
 	p, err := plan.MakeHandover(s.Network, c, m, old)
+	if err == nil && !old.Remote && pending == nil {
+		err = refuseKeyRestart(ctx, s, c, o)
+	}
+	if err == nil && !old.Remote && len(c.Observers(o)) == 0 {
+		err = fault.New(fault.Refused, "no other synced node of this network could prove that the key of %s is silent", c.Title(o)).
+			Hint("add a node without a stake to the network, and run again")
+	}
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -87,7 +98,7 @@ func goesOn(ctx context.Context, s *step.Session, c *census.Census, m plan.Movin
 		return v != nil
 	}
 	since := sinceFloor(c, m.Floor)
-	return since <= freshBlocks && silent(ctx, s, c, v.Identity.Address, since)
+	return since <= freshBlocks && transition.Silent(ctx, s, c, v.Identity.Address, since)
 }
 
 // sinceFloor is how many commits there are above a height.
@@ -96,34 +107,4 @@ func sinceFloor(c *census.Census, floor int64) int {
 		return 0
 	}
 	return max(0, int(c.Commits[len(c.Commits)-1].Height-floor))
-}
-
-// silent reports whether a key voted for none of the last blocks, as a node tells that has all
-// of them.
-func silent(ctx context.Context, s *step.Session, c *census.Census, address string, blocks int) bool {
-	witnesses := c.Observers()
-	if len(witnesses) == 0 || len(c.Commits) == 0 {
-		return false
-	}
-	commits, err := s.Last(ctx, witnesses[0], c.Commits[len(c.Commits)-1].Height, blocks)
-	for _, k := range commits {
-		if k.Voted(address) {
-			return false
-		}
-	}
-	return err == nil && len(commits) == blocks
-}
-
-// mayMiss is how many blocks a validator may still miss; negative when nobody tells.
-func mayMiss(ctx context.Context, s *step.Session, v *census.Validator) int64 {
-	a, ok := s.Adapter.(chain.Jailer)
-	if !ok || v == nil {
-		return -1
-	}
-	blocks, err := a.MayMiss(ctx, v.Identity)
-	if err != nil {
-		s.Log.Warn("the chain doesn't say after how many missed blocks it jails", "error", step.Line(err))
-		return -1
-	}
-	return blocks
 }

@@ -1,9 +1,10 @@
 // Package plan is the step that says what an operation will do, and refuses one
 // that would endanger the network, before anything is changed.
 //
-// It guarantees that a refused plan changed nothing, and that an accepted one
-// is recorded as the network's wish. With dryRun it works without the lock and
-// records nothing.
+// Under the lock it first completes or reverts the restarts and key changes that earlier runs
+// have left unfinished. Apart from that, a refused plan changes nothing, and an accepted one is
+// recorded as the network's desired state. With dryRun it works without the lock and records
+// nothing.
 package plan
 
 import (
@@ -16,14 +17,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/workload"
 	"github.com/rollcall-dev/rollcall/steps/awaitheight"
+	"github.com/rollcall-dev/rollcall/steps/internal/transition"
+	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
 
 // Config of the step.
 type Config struct {
 	step.Common
 	awaitheight.Target
+	waitready.Patience
+	NoRollback   bool `split_words:"true" desc:"of a roll: true keeps a new pod template on a validator that does not sign with it, for releases that migrate data"`
 	AtOnce       int  `split_words:"true" default:"1" desc:"of a roll: most validators to restart at once"`
 	OldIsStopped bool `split_words:"true" desc:"of a handover: true when a remote signer had the key, and you made sure that it never signs again"`
 	Floor        int  `desc:"of a handover to this network: the height that all signatures of the old one are below, as it has told; the node runs without the key when empty"`
@@ -33,21 +37,38 @@ type Config struct {
 var Step = step.New("plan", "say what the operation will do, and refuse it if it endangers the network", judge, step.UnderLockOrDry)
 
 func judge(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	switch s.Common.Operation {
-	case step.Roll:
-		return judgeRoll(ctx, s, cfg.AtOnce)
-	case step.Upgrade:
-		p, err := awaitheight.Plan(ctx, s, cfg.Target)
-		if err != nil {
+	if s.Common.Operation == step.Upgrade {
+		return planUpgrade(ctx, s, cfg)
+	}
+	var reverted error
+	if s.Held != nil {
+		var err error
+		if reverted, err = transition.FinishPending(ctx, s, cfg.Patience); err != nil {
 			return step.Result{}, err
 		}
-		return accept(ctx, s, p)
-	case step.Handover:
+	}
+	switch op := s.Common.Operation; {
+	case op == step.Roll:
+		return planRoll(ctx, s, cfg, reverted)
+	case s.Common.Resume && plan.Restarts(string(op)):
+		if reverted != nil {
+			return step.Result{}, reverted
+		}
+		return nothingToDo(ctx, s, "no transition is pending")
+	case op == step.Handover:
 		return judgeHandover(ctx, s, cfg)
-	case step.Rotate:
+	case op == step.Rotate:
 		return judgeRotation(ctx, s)
 	}
 	return planScale(ctx, s)
+}
+
+// nothingToDo records an empty plan, so that the later steps do not act on an earlier run's.
+func nothingToDo(ctx context.Context, s *step.Session, why string) (res step.Result, err error) {
+	if s.Held != nil {
+		err = recordPlan(ctx, s, &plan.Plan{Operation: string(s.Common.Operation)})
+	}
+	return step.Result{Message: "nothing to do: " + why}, err
 }
 
 // show prints a plan.
@@ -62,62 +83,30 @@ func show(p *plan.Plan) (step.Result, error) {
 	return step.Result{Message: summary(p), Outputs: map[string]string{"plan": string(b)}}, nil
 }
 
-// judgeRoll plans the restart of validators, which changes nobody's stake.
-func judgeRoll(ctx context.Context, s *step.Session, atOnce int) (step.Result, error) {
-	c, err := look(ctx, s)
-	if err != nil {
-		return step.Result{}, err
-	}
-	before, err := plan.Recorded(s.Network.Status.LastOperation)
-	if err != nil {
-		return step.Result{}, err
-	}
-	var r plan.Rolling
-	if b := before.Rolling; b != nil && (s.Common.Resume || b.Run == s.Common.RunUID) {
-		r = b.Rest(c) // another pod of this run may have restarted some already
-	} else {
-		names := s.Common.Names
-		if s.Common.Resume && before.Asked != nil {
-			names = before.Asked.Names
-		}
-		var named workload.Wanted
-		for _, name := range names {
-			o, _ := s.Order.Ordinal(name) // it is there: see Session.Choose
-			named = named.And(workload.Wanted{o})
-		}
-		r = plan.StartRoll(c, s.Wanted, named, b)
-	}
-	r.Run = s.Common.RunUID
-	p, err := plan.MakeRoll(s.Network, c, r, atOnce)
-	if err != nil {
-		return step.Result{}, err
-	}
-	return accept(ctx, s, p)
-}
-
-// accept shows a plan of restarts and, under the lock, records it, unless this run may restart
-// nobody.
+// accept prints a plan of restarts. Under the lock it checks the permission to delete each pod,
+// and records the plan.
 func accept(ctx context.Context, s *step.Session, p *plan.Plan) (step.Result, error) {
 	res, err := show(p)
-	if err != nil || s.Held == nil || p.Empty() {
+	if err != nil || s.Held == nil {
 		return res, err
 	}
 	u, err := s.Workload.List(ctx)
 	if err != nil {
 		return step.Result{}, err
 	}
-	for _, o := range p.Rolling.Ordinals {
-		if pod := u.Each[o].Pod; pod != nil {
+	for _, change := range p.Changes {
+		if pod := u.Each[change.Ordinal].Pod; pod != nil && (p.Rolling.Upgrade == nil || !p.Rolling.Upgrade.Itself) {
 			if err := s.Workload.MayRestart(ctx, pod); err != nil {
 				return step.Result{}, err
 			}
-			break
 		}
 	}
 	if err := recordPlan(ctx, s, p); err != nil {
 		return step.Result{}, err
 	}
-	s.Event(ctx, network.Normal, "Planned", res.Message)
+	if !p.Empty() {
+		s.Event(ctx, network.Normal, "Planned", res.Message)
+	}
 	return res, nil
 }
 

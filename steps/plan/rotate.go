@@ -3,13 +3,16 @@ package plan
 import (
 	"context"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 )
 
 // judgeRotation plans a new consensus key for one validator: the one that its Secret holds.
@@ -27,20 +30,40 @@ func judgeRotation(ctx context.Context, s *step.Session) (step.Result, error) {
 	if err != nil {
 		return step.Result{}, err
 	}
+	key := keys.Address(ks[o].Consensus)
+	if t := network.Transition(s.Network, o); t != nil && t.Kind == v1alpha1.TransitionRotate {
+		return continueRotation(ctx, s, o, key, t)
+	}
 	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
 	if err != nil {
 		return step.Result{}, err
 	}
-	v, key := c.Get(o), keys.Address(ks[o].Consensus)
-	if v.Record.Address == key && v.Node != nil && v.Node.Address == key {
-		return step.Result{Message: "nothing to do: " + c.Title(o) + " runs with the key that its Secret holds; a new one has to be put there first"}, nil
+	v := c.Get(o)
+	if v != nil && v.Record.Address == key && v.Node != nil && v.Node.Address == key {
+		return nothingToDo(ctx, s, c.Title(o)+" runs with the key that its Secret holds; a new one has to be put there first")
+	}
+	if err := refuseKeyRestart(ctx, s, c, o); err != nil {
+		return step.Result{}, err
 	}
 	if err := rotator.PreflightRotate(ctx, chain.UnstakeRequest{Keys: ks[o]}); err != nil {
 		return step.Result{}, err
 	}
-	p, err := plan.MakeRotation(s.Network, c, plan.StartRoll(c, s.Wanted, workload.Wanted{o}, nil), key, ks[o].Remote, mayMiss(ctx, s, v))
+	p, err := plan.MakeRotation(s.Network, c, plan.StartRoll(c, s.Wanted, workload.Wanted{o}, nil).Plain(), key, ks[o].Remote, transition.MayMiss(ctx, s, v))
 	if err != nil {
 		return step.Result{}, err
 	}
 	return accept(ctx, s, p)
+}
+
+// continueRotation plans the rest of a rotation that an earlier run has started. The validator may
+// be silent or jailed by now, and its node may be the only one.
+func continueRotation(ctx context.Context, s *step.Session, ordinal int, key string, t *v1alpha1.Transition) (step.Result, error) {
+	if key != t.ToKey {
+		return step.Result{}, fault.New(fault.Refused, "the rotation of %s to key %s is unfinished, but its Secret holds %s", s.Order.Title(ordinal), t.ToKey, key).
+			Hint("put that key into the Secret, and run again")
+	}
+	return accept(ctx, s, &plan.Plan{
+		Operation: plan.Rotate, Wanted: len(s.Wanted), Replicas: len(s.Wanted), Height: t.Height, Key: key, Rolling: &plan.Rolling{Ordinals: workload.Wanted{ordinal}},
+		Changes: []plan.Change{{Ordinal: ordinal, Pod: s.Order.Name(ordinal), Address: t.FromKey, State: string(network.Entry(s.Network, ordinal).State), Transaction: "new key"}},
+	})
 }

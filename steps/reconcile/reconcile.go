@@ -18,11 +18,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strconv"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/drift"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/lock"
@@ -143,18 +141,14 @@ func look(ctx context.Context, s *step.Session, c Options) (o Outcome, err error
 		return o, err
 	}
 	wanted, _ := order.First(int(network.Target(s.Network, network.Facts{}))) // too few names are told as drift
+	s.Order, s.Wanted = order, wanted
 	o.found, err = s.Take(ctx, census.Options{Wanted: wanted})
-	var upgrade string
-	if err == nil {
-		upgrade, err = plannedUpgrade(ctx, s)
-	}
 	if err != nil {
-		var resumes bool
-		if o.Report, resumes = drift.Resume(s.Network, drift.Options{Dead: before.Over, Token: before.Info.Token}); !resumes {
-			return o, err
-		}
-		s.Log.Warn("the nodes don't tell how the chain is", "error", step.Line(err))
-		return toRepair(s, c, o, before)
+		return withoutCensus(ctx, s, c, o, before, err)
+	}
+	upgrades, err := checkUpgrades(ctx, s, o.found)
+	if err != nil {
+		return o, err
 	}
 	// A run that worked meanwhile makes what was read a mixture of two states.
 	after, err := lockStanding(ctx, s)
@@ -164,7 +158,7 @@ func look(ctx context.Context, s *step.Session, c Options) (o Outcome, err error
 	if after.Busy() || after.Info.Token != before.Info.Token || after.Info.Held != before.Info.Held {
 		return busy(after.Line()), nil
 	}
-	o.Report = drift.Find(s.Network, o.found, drift.Options{Budget: c.Budget, Dead: after.Over, Token: after.Info.Token, Upgrade: upgrade})
+	o.Report = drift.Find(s.Network, o.found, drift.Options{Budget: c.Budget, Dead: after.Over, Token: after.Info.Token, Upgrades: upgrades})
 	if err := recordDrift(ctx, s, o.found, o.Report, after.Info.Token); err != nil {
 		if fault.Is(err, fault.LockLost) {
 			return busy("another run has begun"), nil
@@ -199,19 +193,20 @@ func toRepair(s *step.Session, c Options, o Outcome, is lock.Standing) (Outcome,
 	return o, nil
 }
 
-// plannedUpgrade is what a new template has to wait for, if it comes to the validators by
-// itself: before the height the new program can't run.
-func plannedUpgrade(ctx context.Context, s *step.Session) (string, error) {
-	a, ok := s.Adapter.(chain.Upgrader)
-	if !ok || !s.Network.Spec.Drift.Roll {
-		return "", nil
+// withoutCensus records that the nodes do not show the chain's state, and finds the accepted work
+// that must continue regardless.
+func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, is lock.Standing, cause error) (Outcome, error) {
+	if err := recordUnreachable(ctx, s, cause); err != nil {
+		return o, errors.Join(cause, err)
 	}
-	u, err := a.PlannedUpgrade(ctx)
-	switch {
-	case errors.Is(err, chain.ErrNoUpgrades):
-		return "", nil
-	case err != nil || u.Height == 0:
-		return "", err
+	upgrades, err := checkUpgrades(ctx, s, nil)
+	if err != nil {
+		s.Log.Warn("the state of upgrades is unknown", "error", step.Line(err))
 	}
-	return fmt.Sprintf("upgrade %s at height %d", strconv.Quote(u.Name), u.Height), nil
+	var resumes bool
+	if o.Report, resumes = drift.Resume(s.Network, drift.Options{Dead: is.Over, Token: is.Info.Token, Upgrades: upgrades}); !resumes {
+		return o, cause
+	}
+	s.Log.Warn("no census could be taken", "error", step.Line(cause))
+	return toRepair(s, c, o, is)
 }

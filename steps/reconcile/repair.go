@@ -15,14 +15,21 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/runs"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/roll"
 	"github.com/rollcall-dev/rollcall/steps/run"
 )
 
 // repair has the operation run, and waits for its end.
 func repair(ctx context.Context, s *step.Session, c Settings, o *Outcome) error {
-	ctx, cancel := context.WithTimeout(ctx, c.RepairTimeout.At(o.Report.Interval))
-	defer cancel()
 	r, token := *o.Report.Repair, o.token
+	limit := c.RepairTimeout.At(o.Report.Interval)
+	if r.Operation == plan.Upgrade {
+		c.ReadyTimeout = cmp.Or(c.ReadyTimeout, roll.MigrationLimit)
+		limit = max(limit, upgrade.Near+c.ReadyTimeout)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	user := cmp.Or(s.Common.User, "reconcile")
 	reason := "drift: " + o.Report.Reason()
 	what := r.String()
@@ -36,13 +43,10 @@ func repair(ctx context.Context, s *step.Session, c Settings, o *Outcome) error 
 	if r.Resume {
 		parameters["resume"] = "true"
 	}
-	if r.Operation == plan.Upgrade {
-		parameters["readyTimeout"] = migrationLimit.String()
-	}
 	name, fresh, err := client.Submit(ctx, request(s.Network.Name, c, token, parameters))
 	if errors.Is(err, runs.ErrNoArgo) {
 		s.Log.Info("no Argo here: the repair runs in this process", "repair", what, "reason", reason)
-		return repairHere(ctx, s, token, what, reason, o)
+		return repairHere(ctx, s, c, token, what, reason, o)
 	}
 	if err != nil {
 		return err
@@ -62,7 +66,7 @@ func repair(ctx context.Context, s *step.Session, c Settings, o *Outcome) error 
 		}
 		s.Log.Warn("the repair runs in this process; the workflow is refused if a controller takes it later", "repair", what, "why", step.Line(err))
 		o.Workflow = ""
-		return repairHere(ctx, s, token, what, reason, o)
+		return repairHere(ctx, s, c, token, what, reason, o)
 	}
 	phase := wfv1.WorkflowUnknown
 	end, err := client.Follow(ctx, name, func(w *wfv1.Workflow) {
@@ -90,9 +94,6 @@ func repair(ctx context.Context, s *step.Session, c Settings, o *Outcome) error 
 	return nil
 }
 
-// migrationLimit is how long the new program may take to its first blocks, as in a run by hand.
-const migrationLimit = time.Hour
-
 // untakenLimit is how long a repair's workflow may be without a controller.
 const untakenLimit = 15 * time.Second
 
@@ -119,10 +120,10 @@ func afterToken(token int64) string {
 }
 
 // repairHere runs the repair's steps in this process.
-func repairHere(ctx context.Context, s *step.Session, token int64, what, reason string, o *Outcome) error {
+func repairHere(ctx context.Context, s *step.Session, c Settings, token int64, what, reason string, o *Outcome) error {
 	s.Event(ctx, network.Normal, "Repairing", what+": run by reconcile itself")
 	r := o.Report.Repair
-	_, err := run.Operate(ctx, s, run.Decision{Operation: step.Operation(r.Operation), Wanted: r.Wanted, AfterToken: token, Reason: reason, Resume: r.Resume})
+	_, err := run.Operate(ctx, s, run.Decision{Operation: step.Operation(r.Operation), Wanted: r.Wanted, AfterToken: token, Reason: reason, Resume: r.Resume, ReadyTimeout: c.ReadyTimeout})
 	switch {
 	case fault.Is(err, fault.LockBusy):
 		o.Ending, o.Message = Busy, "nothing done: another run was faster: "+step.Line(err)

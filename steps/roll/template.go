@@ -9,13 +9,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/owners"
-	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// templateChanged reports whether the validators' template is another one than the roll was
-// planned with. An upgrade and a new key don't ask: there the pod has to go.
+// templateChanged reports whether the validators' template differs from the one that the roll was
+// planned with.
 func (r *roller) templateChanged(c *census.Census) bool {
-	return r.s.Common.Operation == step.Roll && c.Units.Templates(r.Ordinals) != r.Template
+	if r.Template == "" { // the plan of a plain restart names none
+		r.Template = c.Units.Templates(r.Ordinals)
+	}
+	return c.Units.Templates(r.Ordinals) != r.Template
 }
 
 // refuseTemplate ends a roll that would bring a template which no plan has shown.

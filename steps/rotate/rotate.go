@@ -2,8 +2,8 @@
 //
 // It guarantees that the transaction is sent once, for the key that the validator's Secret
 // holds, and that the old key's last block is there before the step ends: the pod may get the
-// new key then. It restarts nobody; roll does, and proves that the new key signs. Killed
-// anywhere, it goes on by what the chain says.
+// new key then. It restarts nobody; roll does, and proves that the new key signs. The
+// rotation is recorded in the roster before the transaction, so that any later run can finish it.
 //
 // Where a remote signer has the key, people swap the signers when this step says so, and it ends
 // when the new key signs: the chain counts no vote of the old one from then on, so it doesn't
@@ -11,15 +11,15 @@
 package rotate
 
 import (
+	"cmp"
 	"context"
-	"fmt"
-	"time"
 
-	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
 
@@ -38,57 +38,43 @@ func rotate(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 	if err != nil {
 		return step.Result{}, err
 	}
-	a, ok := s.Adapter.(chain.Rotator)
-	if p.Key == "" || !ok {
+	if p.Key == "" {
 		return step.Result{Message: "no key is to be changed"}, nil
 	}
-	o := p.Rolling.Ordinals[0]
-	ks, err := s.Keys(ctx, []int{o})
+	o, gate := p.Subject(s.Order), transition.NewGate(s, c.Patience)
+	t, err := intend(ctx, s, gate, o, p.Key)
+	if err == nil {
+		err = gate.Begin(ctx, map[int]*v1alpha1.Transition{o: t})
+	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	r, err := a.Rotate(ctx, chain.UnstakeRequest{Keys: ks[o], Origin: s.Origin(o)})
-	if err != nil {
-		return step.Result{}, err
-	}
-	msg := r.Detail
-	if r.Sent {
-		msg = fmt.Sprintf("%s signs with key %s from height %d on", s.Order.Title(o), p.Key, r.Effective)
-		s.Event(ctx, network.Normal, "KeyRotated", fmt.Sprintf("%s: the chain takes its key %s from height %d on (transaction %s)", s.Order.Title(o), p.Key, r.Effective, r.Hash))
-		if err := lastBlock(ctx, s, c, r.Effective-1); err != nil {
-			return step.Result{}, err
-		}
-	}
-	// A node that has a key of its own doesn't listen to a signer before it is restarted.
-	if e := network.Entry(s.Network, o); ks[o].Remote && e != nil && e.RemoteSigner {
-		err = swapSigners(ctx, s, c, o, p.Key)
+	msg, err := gate.RotateOnChain(ctx, o, c.RotateTimeout)
+	if err == nil && network.Transition(s.Network, o) == nil {
+		err = fault.New(fault.Refused, "the Secret of %s changed during the run, so its key was not rotated", s.Order.Title(o)).Hint("check the Secret, and run again")
 	}
 	return step.Result{Message: msg, Outputs: map[string]string{"key": p.Key}}, err
 }
 
-// lastBlock waits until the old key has signed its last one.
-func lastBlock(ctx context.Context, s *step.Session, c Config, last int64) error {
-	return s.WaitBlocks(ctx, "the old key's last block", c.RotateTimeout, time.Second, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
-		nodes, _ := s.Nodes(ctx, s.Wanted)
-		for _, n := range nodes {
-			if n.Height >= last {
-				return true, "", nil
-			}
-		}
-		return false, fmt.Sprintf("block %d", last), nil
-	})
-}
-
-// swapSigners waits until people have put the signer with the new key in the old one's place.
-func swapSigners(ctx context.Context, s *step.Session, c Config, ordinal int, key string) error {
-	title := s.Order.Title(ordinal)
-	s.Event(ctx, network.Normal, "SwapSigners", fmt.Sprintf("%s: stop the signer with the old key for good, and start the one with key %s", title, key))
-	err := s.WaitBlocks(ctx, "the new signer", step.Limit{Blocks: 1, Floor: c.ReadyTimeout}, c.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
-		found, err := s.Take(ctx, census.Options{Wanted: s.Wanted, Subjects: []int{ordinal}})
-		if err != nil {
-			return false, "", err
-		}
-		return found.Streak(key) > 0, fmt.Sprintf("%s to sign with key %s: stop its old signer for good, and start the one that has this key", title, key), nil
-	})
-	return s.AskForSigners(err, []int{ordinal})
+// intend returns the transition of the rotation: a new one, or the one that an earlier run left.
+func intend(ctx context.Context, s *step.Session, gate *transition.Gate, ordinal int, key string) (*v1alpha1.Transition, error) {
+	if t := network.Transition(s.Network, ordinal); t != nil && t.Kind == v1alpha1.TransitionRotate && t.ToKey == key {
+		t.Stalled, t.JailHeight = "", 0
+		return t, nil
+	}
+	ks, err := s.Keys(ctx, []int{ordinal})
+	if err != nil {
+		return nil, err
+	}
+	c, err := gate.Census(ctx)
+	if err != nil {
+		return nil, err
+	}
+	v := c.Get(ordinal)
+	t := transition.Start(v1alpha1.TransitionRotate, c.Height, c.Units.Each[ordinal])
+	t.FromKey, t.ToKey, t.RemoteSigner = cmp.Or(v.Retired, v.Identity.Address), key, ks[ordinal].Remote
+	if blocks := transition.MayMiss(ctx, s, v); blocks >= 0 && !t.RemoteSigner && c.Alive(v.Identity.Address) {
+		t.JailHeight = c.Height + blocks
+	}
+	return t, nil
 }

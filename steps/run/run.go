@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/acquirelock"
 	"github.com/rollcall-dev/rollcall/steps/awaitheight"
 	"github.com/rollcall-dev/rollcall/steps/handover"
+	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/loadkeys"
 	"github.com/rollcall-dev/rollcall/steps/plan"
 	"github.com/rollcall-dev/rollcall/steps/releaselock"
@@ -34,7 +35,7 @@ import (
 // Chains are the steps of each operation, in order. Up: a node is synced before
 // it is staked. Down: a validator leaves consensus before its pod goes. Replace: others have
 // joined before the first one leaves. Rotate: the chain takes the new key before the pod does.
-// Upgrade: the lock is taken only when the height is near.
+// Upgrade: the lock is taken only when the height is near, and no key is needed.
 var Chains = map[step.Operation][]step.Step{
 	step.ScaleUp: {acquirelock.Step, loadkeys.Step, plan.Step, scale.Step, waitready.Step,
 		stake.Step, verifyconsensus.Step, savestate.Step, releaselock.Step},
@@ -46,7 +47,7 @@ var Chains = map[step.Operation][]step.Step{
 	step.Roll:     slices.Concat([]step.Step{acquirelock.Step, loadkeys.Step, plan.Step, roll.Step}, end),
 	step.Handover: slices.Concat([]step.Step{acquirelock.Step, loadkeys.Step, plan.Step, handover.Step}, end),
 	step.Rotate:   slices.Concat([]step.Step{acquirelock.Step, loadkeys.Step, plan.Step, rotate.Step, roll.Step}, end),
-	step.Upgrade:  slices.Concat([]step.Step{awaitheight.Step, acquirelock.Step, loadkeys.Step, plan.Step, roll.Step}, end),
+	step.Upgrade:  slices.Concat([]step.Step{awaitheight.Step, acquirelock.Step, plan.Step, roll.Step}, end),
 }
 
 // The parts that operations have in common.
@@ -62,7 +63,7 @@ type Config struct{ step.Common }
 var Step = step.New("run", "run all the steps of an operation in one process", run)
 
 func run(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
-	return inOrder(ctx, s.Together(), Chains[s.Common.Operation])
+	return operate(ctx, s.Together(), Chains[s.Common.Operation])
 }
 
 // Decision is an operation that a caller has decided upon itself.
@@ -72,6 +73,8 @@ type Decision struct {
 	AfterToken int64 // that of acquire-lock
 	Reason     string
 	Resume     bool // only to finish what a run that died has begun
+	// ReadyTimeout replaces the default of an upgrade; 0 keeps it.
+	ReadyTimeout time.Duration
 }
 
 // Operate runs an operation's steps in this process.
@@ -81,8 +84,27 @@ func Operate(ctx context.Context, s *step.Session, d Decision) (step.Result, err
 		if steps[i].Name() == acquirelock.Step.Name() {
 			steps[i] = acquirelock.Step.With(acquirelock.Config{AfterToken: d.AfterToken})
 		}
+		if steps[i].Name() == roll.Step.Name() && d.Operation == step.Upgrade && d.ReadyTimeout > 0 {
+			steps[i] = roll.WithReadyTimeout(d.ReadyTimeout)
+		}
 	}
-	return inOrder(ctx, s.For(d.Operation, d.Wanted, d.Reason, d.Resume), steps)
+	return operate(ctx, s.For(d.Operation, d.Wanted, d.Reason, d.Resume), steps)
+}
+
+// operate runs the steps, and again for as long as the chain postpones an upgrade.
+func operate(ctx context.Context, run *step.Session, steps []step.Step) (step.Result, error) {
+	if run.Common.Resume {
+		// An unrelated Secret must not keep a rollback from finishing. The gate checks the keys
+		// of the validators that it restarts.
+		steps = slices.DeleteFunc(slices.Clone(steps), func(s step.Step) bool { return s.Name() == loadkeys.Step.Name() })
+	}
+	for {
+		res, err := inOrder(ctx, run, steps)
+		if !errors.Is(err, upgrade.ErrPostponed) || run.Common.Resume {
+			return res, err
+		}
+		run.Log.Info("waiting without the lock", "reason", step.Line(err))
+	}
 }
 
 func inOrder(ctx context.Context, run *step.Session, steps []step.Step) (total step.Result, err error) {

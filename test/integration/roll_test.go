@@ -227,7 +227,7 @@ func TestRoll(t *testing.T) {
 		w.annotate(t, "broken", "yes")
 		before := w.pods(t, 4)
 		e := w.run(t, "run", "broken", map[string]string{"OPERATION": "roll", "READY_TIMEOUT": "10s"})
-		e.is(t, 6, "didn't sign with the new template, and has the old one again")
+		e.is(t, 6, "did not sign with the new pod template and was rolled back")
 		require.Equal(t, 1, changed(before, w.pods(t, 4)), "the others are untouched")
 		for i := range 4 {
 			require.Empty(t, w.pod(t, i).Annotations["broken"])

@@ -14,10 +14,11 @@ func (o *options) upgrade() *cobra.Command {
 	var t awaitheight.Target
 	cmd := &cobra.Command{
 		Use:   "upgrade [IMAGE]",
-		Short: "Bring a new program to all validators at the height of the chain's upgrade, and follow the run",
-		Long: `Waits for the height that the chain has planned. When the chain has stopped there, all
-validators get the new program together, and each has to sign. Without an image they get
-the template that waits. Ctrl-C leaves; the run goes on.`,
+		Short: "Deploy a new binary to all validators at the height of the chain's upgrade, and follow the run",
+		Long: `Adds the image to spec.upgrades for the upgrade that the chain plans, and waits for its
+height. Each node that halts there gets the image, and must sign above the height. Without
+an image the pods get their current pod template. If the run is lost, the watcher or the
+reconcile CronJob carries out the upgrade. Ctrl-C stops following the run; the run continues.`,
 		Example: `  kubectl rollcall upgrade registry.example.com/chain:v2
   kubectl rollcall upgrade --dry-run`,
 		Args: cobra.MaximumNArgs(1),

@@ -10,7 +10,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-const pathUpgrade = "/cosmos.upgrade.v1beta1.Query/CurrentPlan"
+const (
+	pathUpgrade = "/cosmos.upgrade.v1beta1.Query/CurrentPlan"
+	pathApplied = "/cosmos.upgrade.v1beta1.Query/AppliedPlan"
+)
 
 // PlannedUpgrade implements chain.Upgrader by x/upgrade's plan, of which there is one at most.
 func (a *Adapter) PlannedUpgrade(ctx context.Context) (u chain.Upgrade, err error) {
@@ -18,11 +21,35 @@ func (a *Adapter) PlannedUpgrade(ctx context.Context) (u chain.Upgrade, err erro
 		u, _, err = ask(ctx, a, e, pathUpgrade, nil, 0, parseUpgrade)
 		return err
 	})
+	return u, a.explainUpgrade(err)
+}
+
+// PlannedUpgradeAt implements chain.Upgrader.
+func (a *Adapter) PlannedUpgradeAt(ctx context.Context, e chain.Endpoint) (chain.Upgrade, error) {
+	u, _, err := ask(ctx, a, e, pathUpgrade, nil, 0, parseUpgrade)
+	return u, a.explainUpgrade(err)
+}
+
+// AppliedUpgrade implements chain.UpgradeHistory.
+func (a *Adapter) AppliedUpgrade(ctx context.Context, e chain.Endpoint, name string) (int64, error) {
+	height, _, err := ask(ctx, a, e, pathApplied, message(nil).str(1, name), 0, func(raw []byte) (height int64, err error) {
+		err = fields(raw, func(f field) error {
+			if f.is(1, protowire.VarintType) {
+				height = int64(f.varint)
+			}
+			return nil
+		})
+		return height, err
+	})
+	return height, a.explainUpgrade(err)
+}
+
+func (a *Adapter) explainUpgrade(err error) error {
 	if isUnknownPath(err) {
-		return u, fault.New(fault.Config, "chain %s has %w, so there is no upgrade to wait for", a.ChainID(), chain.ErrNoUpgrades).
+		return fault.New(fault.Config, "chain %s has %w, so there is no upgrade to wait for", a.ChainID(), chain.ErrNoUpgrades).
 			Hint("if both versions can run side by side, change the template, then: kubectl rollcall roll")
 	}
-	return u, err
+	return err
 }
 
 func parseUpgrade(raw []byte) (u chain.Upgrade, err error) {

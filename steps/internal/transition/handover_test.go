@@ -1,4 +1,4 @@
-package handover
+package transition
 
 import (
 	"testing"
@@ -48,7 +48,5 @@ func TestTheFirstLookCountsOnlyWhatItSees(t *testing.T) {
 
 func TestSigningStateIsCometBFTs(t *testing.T) {
 	t.Parallel()
-	state, err := signingState(48231)
-	require.NoError(t, err)
-	require.JSONEq(t, `{"height":"48231","round":0,"step":3}`, state)
+	require.JSONEq(t, `{"height":"48231","round":0,"step":3}`, SigningState(48231))
 }

@@ -1,0 +1,72 @@
+package network
+
+import (
+	"context"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+)
+
+// The CRD's limits for spec.upgrades and status.upgrades.
+const (
+	maxUpgradeEntries = 64
+	maxUpgradeRecords = 8
+)
+
+// SetUpgradeEntry adds an entry to spec.upgrades, or changes its image. Like an edit by a user it
+// needs no lock: a run that holds the lock follows the entry.
+func (s *Store) SetUpgradeEntry(ctx context.Context, entry v1alpha1.UpgradeSpec) (*v1alpha1.ValidatorNetwork, error) {
+	before, err := s.Get(ctx)
+	if err != nil {
+		return nil, err
+	}
+	n, err := s.update(ctx, max(before.Status.Token, before.Spec.Token), specToo, func(n *v1alpha1.ValidatorNetwork) bool {
+		if e := plan.UpgradeEntry(n, entry.Name); e != nil {
+			changed := *e != entry
+			*e = entry
+			return changed
+		}
+		n.Spec.Upgrades = append(n.Spec.Upgrades, entry)
+		n.Spec.Upgrades = n.Spec.Upgrades[max(0, len(n.Spec.Upgrades)-maxUpgradeEntries):]
+		return true
+	})
+	if fault.Is(err, fault.LockLost) {
+		return nil, fault.New(fault.Transient, "another run started while spec.upgrades was written")
+	}
+	if err == nil && plan.UpgradeEntry(n, entry.Name) == nil { // the API server prunes unknown fields
+		return nil, fault.New(fault.Config, "the ValidatorNetwork CRD has no field spec.upgrades").
+			Hint("update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -")
+	}
+	return n, err
+}
+
+// SetUpgradeRecord adds an upgrade to status.upgrades, or replaces the record with its name.
+func SetUpgradeRecord(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus) {
+	if r := plan.UpgradeRecord(n, record.Name); r != nil {
+		*r = *record.DeepCopy()
+		return
+	}
+	n.Status.Upgrades = slices.Insert(n.Status.Upgrades, 0, *record.DeepCopy())
+	n.Status.Upgrades = n.Status.Upgrades[:min(len(n.Status.Upgrades), maxUpgradeRecords)]
+}
+
+// SetUpgradeUnprepared sets the condition of that name; an empty reason clears it. It reports
+// whether the condition changed.
+func SetUpgradeUnprepared(n *v1alpha1.ValidatorNetwork, reason, message string) bool {
+	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
+	was := c != nil && c.Status == metav1.ConditionTrue
+	switch {
+	case reason == "" && !was, was && c.Reason == reason && c.Message == clip(message):
+		return false
+	case reason == "":
+		condition(n, v1alpha1.ConditionUpgradeUnprepared, false, "Prepared", "the chain plans no upgrade that Rollcall cannot carry out")
+	default:
+		condition(n, v1alpha1.ConditionUpgradeUnprepared, true, reason, clip(message))
+	}
+	return true
+}

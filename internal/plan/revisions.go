@@ -1,0 +1,105 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+// UpgradeEntry returns the entry of spec.upgrades with a name, or nil.
+func UpgradeEntry(n *v1alpha1.ValidatorNetwork, name string) *v1alpha1.UpgradeSpec {
+	if i := slices.IndexFunc(n.Spec.Upgrades, func(u v1alpha1.UpgradeSpec) bool { return u.Name == name }); i >= 0 {
+		return &n.Spec.Upgrades[i]
+	}
+	return nil
+}
+
+// UpgradeRecord returns the record of status.upgrades with a name, or nil.
+func UpgradeRecord(n *v1alpha1.ValidatorNetwork, name string) *v1alpha1.UpgradeStatus {
+	if i := slices.IndexFunc(n.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool { return u.Name == name }); i >= 0 {
+		return &n.Status.Upgrades[i]
+	}
+	return nil
+}
+
+// FutureUpgrades returns the entries of spec.upgrades that have not started. An entry that
+// precedes a started one is past, although its record may have been dropped.
+func FutureUpgrades(n *v1alpha1.ValidatorNetwork) (future []v1alpha1.UpgradeSpec) {
+	for _, entry := range n.Spec.Upgrades {
+		if UpgradeRecord(n, entry.Name) == nil {
+			future = append(future, entry)
+		} else if len(n.Status.Upgrades) >= maxRecords {
+			future = nil
+		}
+	}
+	return future
+}
+
+// maxRecords is how many upgrades the status keeps.
+const maxRecords = 8
+
+// Predates returns the upgrade above whose height a revision or an image cannot run, or nil.
+func Predates(n *v1alpha1.ValidatorNetwork, revision, image string) *v1alpha1.UpgradeStatus {
+	for i, u := range n.Status.Upgrades {
+		if revision != "" && slices.Contains(u.PreviousRevisions, revision) || image != "" && slices.Contains(u.PreviousImages, image) {
+			return &n.Status.Upgrades[i]
+		}
+	}
+	return nil
+}
+
+// PodPredates is Predates for a unit's pod.
+func PodPredates(n *v1alpha1.ValidatorNetwork, u workload.Unit) *v1alpha1.UpgradeStatus {
+	return Predates(n, u.Revision, workload.NodeContainer(u.Pod).Image)
+}
+
+// NextPredates is Predates for the pod that replaces a unit's pod if it is lost now.
+func NextPredates(n *v1alpha1.ValidatorNetwork, u workload.Unit) *v1alpha1.UpgradeStatus {
+	if u.Next == u.Template {
+		return Predates(n, u.Template, u.Image)
+	}
+	return Predates(n, u.Next, "")
+}
+
+// FailedBefore reports whether a validator lacks a template that has failed before.
+func FailedBefore(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinals workload.Wanted) bool {
+	return slices.ContainsFunc(ordinals, func(o int) bool {
+		return units.Each[o].Old && slices.Contains(n.Status.FailedRevisions, units.Each[o].Template)
+	})
+}
+
+// RefuseRevision returns why a validator must not be restarted with a revision outside of an
+// upgrade. planned is the chain's next upgrade; zero if there is none.
+func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal int, revision string, planned chain.Upgrade) error {
+	u, title := units.Each[ordinal], units.Order.Title(ordinal)
+	if !u.CanCreate(revision) {
+		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s: StatefulSet %s would create the pod from another pod template", title, revision, units.Order.StatefulSet(ordinal)).
+			Hint("deploy the pod template first: kubectl rollcall roll %s", units.Order.Name(ordinal))
+	}
+	if control.Disabled("upgrade-revisions") {
+		return nil
+	}
+	if r := PodPredates(n, u); r != nil {
+		return fault.New(fault.Refused, "%s still runs the binary from before upgrade %q, and gets the new one when its node halts at height %d", title, r.Name, r.Height).
+			Hint("check its node's log, then run: kubectl rollcall upgrade")
+	}
+	if revision == u.Revision {
+		return nil
+	}
+	if r := Predates(n, revision, u.Image); r != nil {
+		return fault.New(fault.Refused, "the pod template of %s, with image %s, predates upgrade %q and cannot run above height %d", title, u.Image, r.Name, r.Height).
+			Hint("put the upgraded image into the manifest of StatefulSet %s, and apply it", units.Order.StatefulSet(ordinal))
+	}
+	for _, entry := range FutureUpgrades(n) {
+		staged := entry.Image == "" && entry.Name == planned.Name && !u.Switches
+		if staged || entry.Image == u.Image && entry.Image != workload.NodeContainer(u.Pod).Image {
+			return fault.New(fault.Refused, "the pod template of %s, with image %s, belongs to upgrade %q and cannot run before its height", title, u.Image, entry.Name).
+				Hint("wait for the upgrade; if it was cancelled, remove its entry from spec.upgrades: kubectl -n %s edit vnet %s", n.Namespace, n.Name)
+		}
+	}
+	return nil
+}

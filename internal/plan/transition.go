@@ -1,0 +1,73 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+// Finisher is the operation whose steps finish a transition of a kind.
+func Finisher(kind v1alpha1.TransitionKind) string {
+	switch kind {
+	case v1alpha1.TransitionUpgrade:
+		return Upgrade
+	case v1alpha1.TransitionRotate:
+		return Rotate
+	case v1alpha1.TransitionHandover:
+		return Handover
+	}
+	return Roll
+}
+
+// Noun names a kind of transition in a sentence.
+func Noun(kind v1alpha1.TransitionKind) string {
+	if kind == v1alpha1.TransitionRotate {
+		return "key rotation"
+	}
+	return strings.ToLower(string(kind))
+}
+
+// Unpinned returns the validators whose StatefulSet has its template in every pod, and would
+// still create a lost pod from an earlier revision: one of its pods is not ready.
+func Unpinned(n *v1alpha1.ValidatorNetwork, u *workload.Units) (ordinals workload.Wanted) {
+	unproven := map[int]bool{}
+	for _, e := range n.Status.Roster {
+		unproven[int(e.Ordinal)] = e.Transition != nil
+	}
+	for _, o := range u.Asked() {
+		switch unit := u.Each[o]; {
+		case unit.Old || unit.Pod == nil || unproven[o] || slices.Contains(n.Status.FailedRevisions, unit.Template):
+			if u.Set != nil {
+				return nil
+			}
+		case unit.Parked && unit.Next != unit.Template:
+			ordinals = append(ordinals, o)
+		}
+	}
+	return ordinals
+}
+
+// Unblocked reports whether a stalled transition can continue, because its validator works again
+// or is gone.
+func Unblocked(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
+	v, unit := c.Get(ordinal), c.Units.Each[ordinal]
+	switch {
+	case v == nil:
+		return false
+	case !unit.Asked && unit.Pod == nil:
+		return v.Member == nil && !v.Staked()
+	case t.Kind == v1alpha1.TransitionHandover && t.MinSigningHeight == 0:
+		return false // the key signs although it must not
+	case t.Kind == v1alpha1.TransitionRotate && c.Streak(t.ToKey) > 0:
+		return true
+	case !workload.Ready(unit.Pod) || string(unit.Pod.UID) == t.Pod:
+		return false
+	case v.Member != nil:
+		return Available(c, *v)
+	}
+	synced, _ := c.Synced(v)
+	return synced
+}

@@ -1,0 +1,57 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/rollcall-dev/rollcall/internal/kube"
+)
+
+// LastExit returns how a pod's node container ended last; nil if it has never ended.
+func LastExit(p *corev1.Pod) *corev1.ContainerStateTerminated {
+	if p == nil {
+		return nil
+	}
+	name := NodeContainer(p).Name
+	i := slices.IndexFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.Name == name })
+	switch {
+	case i < 0:
+		return nil
+	case p.Status.ContainerStatuses[i].State.Terminated != nil:
+		return p.Status.ContainerStatuses[i].State.Terminated
+	}
+	return p.Status.ContainerStatuses[i].LastTerminationState.Terminated
+}
+
+// Bounds of a read of a container's log.
+const (
+	logBytes  int64 = 256 << 10
+	tailLines int64 = 200
+)
+
+// LogHead returns the beginning of the node container's log.
+func LogHead(ctx context.Context, c *kube.Clients, p *corev1.Pod) (string, error) {
+	return readLog(ctx, c, p, nil)
+}
+
+// LogTail returns the end of the node container's log. For a container in CrashLoopBackOff the
+// kubelet serves the log of its last run.
+func LogTail(ctx context.Context, c *kube.Clients, p *corev1.Pod) (string, error) {
+	return readLog(ctx, c, p, new(tailLines))
+}
+
+// ErrNoLogs is the error for a service account without the permission to get pods/log.
+var ErrNoLogs = errors.New("no permission to get pods/log")
+
+func readLog(ctx context.Context, c *kube.Clients, p *corev1.Pod, tail *int64) (string, error) {
+	o := &corev1.PodLogOptions{Container: NodeContainer(p).Name, TailLines: tail, LimitBytes: new(logBytes)}
+	raw, err := c.Kube.CoreV1().Pods(c.Namespace).GetLogs(p.Name, o).DoRaw(ctx)
+	if apierrors.IsForbidden(err) {
+		return "", ErrNoLogs
+	}
+	return string(raw), kube.Explain(err, "get", "pods/log", c.Namespace, p.Name)
+}

@@ -1,0 +1,197 @@
+package transition
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/steps/waitready"
+)
+
+// The limits of the steps rotate and handover, for transitions that another run finishes.
+var (
+	lastBlockLimit = step.Limit{Blocks: 10, Floor: time.Minute}
+	releaseLimit   = step.Limit{Blocks: 40, Floor: 3 * time.Minute}
+)
+
+// FinishPending completes or reverts the transitions that earlier runs have left, except those
+// that this run's own steps continue. It refuses the run if one remains that is in its way.
+// reverted is the error of a restart that it had to roll back.
+func FinishPending(ctx context.Context, s *step.Session, p waitready.Patience) (reverted, err error) {
+	pending := slices.DeleteFunc(network.InTransition(s.Network), func(o int) bool { return continues(s, o) })
+	if len(pending) == 0 || control.Disabled("finish-transitions") {
+		return nil, nil
+	}
+	g := &Gate{s: s, patience: p, inherited: true}
+	c, err := g.Census(ctx, pending...)
+	if err != nil && !fault.Is(err, fault.Transient) {
+		return nil, err
+	}
+	failures := map[int]error{}
+	for _, batch := range batches(s.Network, pending) {
+		switch err := g.finish(ctx, c, batch); {
+		case err == nil:
+		case ctx.Err() != nil || fault.Is(err, fault.LockLost):
+			return nil, err
+		case errors.Is(err, ErrRolledBack) && !slices.ContainsFunc(batch, func(o int) bool { return g.pending(o) != nil }):
+			reverted = err
+		default:
+			for _, o := range batch {
+				failures[o] = err
+			}
+		}
+	}
+	for _, o := range pending {
+		if t := g.pending(o); t != nil && blocks(s, c, o, t) {
+			return reverted, obstacle(s, o, t, failures[o])
+		}
+	}
+	return reverted, nil
+}
+
+// continues reports whether this run's own steps take over a validator's transition.
+func continues(s *step.Session, ordinal int) bool {
+	t := network.Transition(s.Network, ordinal)
+	if t.Kind == v1alpha1.TransitionUpgrade {
+		return s.Common.Operation == step.Upgrade
+	}
+	op := step.Operation(plan.Finisher(t.Kind))
+	return op != step.Roll && op == s.Common.Operation && !s.Common.Resume && named(s, ordinal)
+}
+
+func named(s *step.Session, ordinal int) bool {
+	return slices.Contains(s.Common.Names, s.Order.Name(ordinal))
+}
+
+// batches groups restarts, which share a deadline; every other transition is finished alone.
+func batches(n *v1alpha1.ValidatorNetwork, pending workload.Wanted) (all []workload.Wanted) {
+	together := map[v1alpha1.TransitionKind]workload.Wanted{}
+	for _, o := range pending {
+		if t := network.Transition(n, o); t.Stalled == "" && t.Kind != v1alpha1.TransitionRotate && t.Kind != v1alpha1.TransitionHandover {
+			together[t.Kind] = append(together[t.Kind], o)
+		} else {
+			all = append(all, workload.Wanted{o})
+		}
+	}
+	for _, kind := range []v1alpha1.TransitionKind{v1alpha1.TransitionUpgrade, v1alpha1.TransitionRestart, v1alpha1.TransitionRollback} {
+		if len(together[kind]) > 0 {
+			all = slices.Insert(all, 0, together[kind])
+		}
+	}
+	return all
+}
+
+// finish continues a batch of transitions of one kind. c is nil when no census could be taken.
+func (g *Gate) finish(ctx context.Context, c *census.Census, batch workload.Wanted) error {
+	first := batch[0]
+	if t := g.pending(first); t.Stalled != "" {
+		if c == nil || !plan.Unblocked(c, first, t) {
+			return nil
+		}
+		err := g.edit(ctx, batch, func(t *v1alpha1.Transition) {
+			if t.Stalled, t.JailHeight = "", 0; t.Kind == v1alpha1.TransitionRollback {
+				t.Kind, t.NoRollback = v1alpha1.TransitionRestart, true // a user has chosen what runs
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	u, err := g.Pause(ctx)
+	if err != nil {
+		return err
+	}
+	t := g.pending(first)
+	g.s.Log.Info("finishing the "+plan.Noun(t.Kind)+" of "+g.names(batch), "since", t.Height)
+	if unit := u.Each[first]; len(batch) == 1 && !unit.Asked && unit.Pod == nil && c != nil && plan.Unblocked(c, first, t) {
+		return g.drop(ctx, first) // the validator was removed
+	}
+	switch t.Kind {
+	case v1alpha1.TransitionRollback:
+		return g.rollBack(ctx, batch, errors.New("an earlier run found that it did not sign"))
+	case v1alpha1.TransitionRotate:
+		if _, err := g.RotateOnChain(ctx, first, lastBlockLimit); err != nil || g.pending(first) == nil {
+			return err
+		}
+		return g.RotatePod(ctx, first)
+	case v1alpha1.TransitionHandover:
+		return g.finishHandover(ctx, first, u.Each[first])
+	}
+	var started workload.Wanted
+	for _, o := range batch {
+		switch {
+		case t.Kind == v1alpha1.TransitionUpgrade && plan.PodPredates(g.s.Network, u.Each[o]) != nil: // only an upgrade replaces it
+		case !untouched(u.Each[o], g.pending(o)):
+			started = append(started, o)
+		case t.Kind == v1alpha1.TransitionRestart:
+			if err := g.drop(ctx, o); err != nil {
+				return err
+			}
+		}
+	}
+	if len(started) == 0 {
+		return nil
+	}
+	return g.conclude(ctx, started)
+}
+
+func (g *Gate) finishHandover(ctx context.Context, ordinal int, unit workload.Unit) error {
+	t := g.pending(ordinal)
+	switch {
+	case untouched(unit, t) && t.Side == plan.In: // the check that the key is silent is out of date
+		return g.Stall(ctx, workload.Wanted{ordinal}, fault.New(fault.Refused, "%s has not been restarted with its key", g.s.Order.Title(ordinal)).
+			Hint("run: kubectl rollcall handover %s --in --floor %d", g.s.Order.Name(ordinal), t.MinSigningHeight))
+	case untouched(unit, t): // it still signs, and no user is there to start the new signer
+		return g.drop(ctx, ordinal)
+	case t.MinSigningHeight == 0:
+		if _, err := g.ReleaseKey(ctx, ordinal, releaseLimit, func(*v1alpha1.ValidatorNetwork, int64) {}); err != nil || t.Side == plan.Out {
+			return err
+		}
+	}
+	return g.AwaitSigner(ctx, ordinal)
+}
+
+// blocks reports whether a transition that remains is in the way of this run.
+func blocks(s *step.Session, c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
+	op := s.Common.Operation
+	switch {
+	case op == step.Upgrade: // the chain halts for it in any case
+		return false
+	case s.Common.Resume:
+		return true
+	case !s.Wanted.Has(ordinal), op == step.ScaleDown, op == step.Remove: // a silent validator keeps no other from leaving
+		return false
+	case op == step.ScaleUp, op == step.Replace: // on a halted chain they bring missing pods back
+		return c != nil && !c.Halted() && (t.Stalled != "" || t.Kind != v1alpha1.TransitionRestart)
+	case op == step.Roll && named(s, ordinal): // its restart supersedes the transition
+		return false
+	}
+	return op != step.Roll || len(s.Common.Names) > 0 || plan.Finisher(t.Kind) != plan.Roll
+}
+
+// obstacle is the error for a transition that is in the way of this run.
+func obstacle(s *step.Session, ordinal int, t *v1alpha1.Transition, failure error) error {
+	code := fault.Refused
+	if s.Common.Resume {
+		code = fault.TimedOut
+	}
+	what := plan.Noun(t.Kind) + " of " + s.Order.Title(ordinal)
+	switch {
+	case fault.Is(failure, fault.Transient):
+		return fault.New(fault.Transient, "the %s is unfinished: %w", what, failure)
+	case t.Stalled != "":
+		return fault.New(code, "the %s is unfinished: %s", what, t.Stalled)
+	case failure != nil:
+		return fault.New(code, "the %s is unfinished: %w", what, failure)
+	}
+	return fault.New(code, "the %s is unfinished", what).Hint("run: kubectl rollcall %s", plan.Finisher(t.Kind))
+}

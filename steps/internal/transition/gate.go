@@ -1,0 +1,226 @@
+// Package transition restarts validators and changes their keys, in a way that any later run can
+// finish.
+//
+// Every pod deletion passes the Gate. Before the deletion the validator's roster entry records a
+// transition with the intended revision and key. Only proof or a rollback removes it. A transition
+// that needs a user is marked as stalled, with the command to run.
+//
+// The gate does not check that the scheduler can place the new pod.
+package transition
+
+import (
+	"context"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/steps/waitready"
+)
+
+// Gate carries out the transitions of a run that holds the lock.
+type Gate struct {
+	s        *step.Session
+	patience waitready.Patience
+	// inherited is true for transitions of an earlier run. No user follows them, so the gate
+	// does not wait for a user's action or for a halted chain.
+	inherited bool
+	// Gap is the longest time between two blocks that the gate has seen.
+	Gap time.Duration
+}
+
+// NewGate returns the gate for a run's own transitions.
+func NewGate(s *step.Session, p waitready.Patience) *Gate { return &Gate{s: s, patience: p} }
+
+// Census takes a census in which the subjects' own nodes are no witnesses.
+func (g *Gate) Census(ctx context.Context, subjects ...int) (*census.Census, error) {
+	c, err := g.s.Take(ctx, census.Options{Wanted: g.s.Wanted, Subjects: subjects})
+	if err != nil {
+		return nil, err
+	}
+	for i := 1; i < len(c.Commits); i++ {
+		g.Gap = max(g.Gap, c.Commits[i].Time.Sub(c.Commits[i-1].Time))
+	}
+	return c, nil
+}
+
+// Record changes the status under the run's token.
+func (g *Gate) Record(ctx context.Context, change func(*v1alpha1.ValidatorNetwork)) error {
+	n, err := g.s.Store.UpdateStatus(ctx, g.s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		change(n)
+		return true
+	})
+	if err == nil {
+		g.s.Network = n
+	}
+	return err
+}
+
+// Begin records transitions, and replaces any that the validators had.
+func (g *Gate) Begin(ctx context.Context, all map[int]*v1alpha1.Transition) error {
+	err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		for o, t := range all {
+			network.SetTransition(n, o, t)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for o := range all {
+		if g.pending(o) == nil { // the API server prunes unknown fields
+			return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.roster.transition, so an interrupted restart could not be finished").
+				Hint("update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -")
+		}
+	}
+	return nil
+}
+
+func (g *Gate) pending(ordinal int) *v1alpha1.Transition {
+	return network.Transition(g.s.Network, ordinal)
+}
+
+// edit changes the pending transitions of validators.
+func (g *Gate) edit(ctx context.Context, ordinals workload.Wanted, change func(*v1alpha1.Transition)) error {
+	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		for _, o := range ordinals {
+			if t := network.Transition(n, o); t != nil {
+				change(t)
+				network.SetTransition(n, o, t)
+			}
+		}
+	})
+}
+
+// Stall records that transitions need a user, and returns the cause.
+func (g *Gate) Stall(ctx context.Context, ordinals workload.Wanted, cause error) error {
+	if len(ordinals) == 0 {
+		return cause
+	}
+	if err := g.edit(ctx, ordinals, func(t *v1alpha1.Transition) { t.Stalled = step.Line(cause) }); err != nil {
+		return err
+	}
+	return cause
+}
+
+// drop removes a transition that had no effect.
+func (g *Gate) drop(ctx context.Context, ordinal int) error {
+	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetTransition(n, ordinal, nil) })
+}
+
+// Units lists the workloads once the controller has observed every StatefulSet's spec.
+func (g *Gate) Units(ctx context.Context) (u *workload.Units, err error) {
+	err = g.s.Wait(ctx, "the StatefulSet controller", time.Minute, 100*time.Millisecond, func(ctx context.Context) (_ bool, _ string, err error) {
+		u, err = g.s.Workload.List(ctx)
+		return err == nil && !u.Unobserved(), "the revisions of the current spec", err
+	})
+	return u, err
+}
+
+// Pause stops Kubernetes from restarting the network's validators when a template changes.
+func (g *Gate) Pause(ctx context.Context) (*workload.Units, error) {
+	u, err := g.Units(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var open workload.Wanted
+	for _, o := range u.Asked() {
+		unit := u.Each[o]
+		if (g.s.Wanted.Has(o) || network.Entry(g.s.Network, o) != nil) && !unit.Parked || unit.Override == workload.OverrideRestart || unit.Unpinnable {
+			open = append(open, o)
+		}
+	}
+	if len(open) == 0 {
+		return u, nil
+	}
+	if err := g.s.Workload.Pause(ctx, open, g.s.Change()); err != nil {
+		return nil, err
+	}
+	return g.Units(ctx)
+}
+
+// Settle leaves each StatefulSet with the strategy under which a lost pod keeps its revision.
+func (g *Gate) Settle(ctx context.Context) error {
+	u, err := g.Pause(ctx)
+	if err != nil {
+		return err
+	}
+	return g.s.Workload.Pin(ctx, plan.Unpinned(g.s.Network, u), g.s.Change())
+}
+
+// Delete deletes pods whose replacement is on record. No other function deletes a validator's pod.
+func (g *Gate) Delete(ctx context.Context, pods []workload.Replacement) error {
+	return g.s.Workload.Recreate(ctx, pods, g.s.Change())
+}
+
+// recreate deletes the pods that the validators' transitions replace, if they still exist.
+func (g *Gate) recreate(ctx context.Context, ordinals workload.Wanted) error {
+	u, err := g.Pause(ctx)
+	if err != nil {
+		return err
+	}
+	var pods []workload.Replacement
+	for _, o := range ordinals {
+		t, unit := g.pending(o), u.Each[o]
+		if !untouched(unit, t) {
+			continue
+		}
+		revision := t.ToRevision
+		if t.Kind != v1alpha1.TransitionRestart && !unit.CanCreate(revision) {
+			revision = unit.Next // the pod is of no use as it is
+		}
+		pods = append(pods, workload.Replacement{Pod: unit.Pod, Revision: revision})
+	}
+	return g.Delete(ctx, pods)
+}
+
+// untouched reports whether the pod that a transition replaces has not been deleted.
+func untouched(u workload.Unit, t *v1alpha1.Transition) bool {
+	return u.Pod != nil && string(u.Pod.UID) == t.Pod && u.Pod.DeletionTimestamp == nil
+}
+
+// spareLimit bounds the wait until the chain can spare a validator.
+var spareLimit = step.Limit{Blocks: 10, Floor: time.Minute}
+
+// awaitSpare waits until the chain continues without the validator, or until skip reports that
+// the question is moot. A validator that does not sign takes no voting power away.
+func (g *Gate) awaitSpare(ctx context.Context, ordinal int, skip func(context.Context) bool) error {
+	var refusal error
+	err := g.s.WaitBlocks(ctx, "the chain to spare "+g.s.Order.Title(ordinal), spareLimit, g.patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
+		if skip(ctx) || control.Disabled("restart-quorum") {
+			return true, "", nil
+		}
+		c, err := g.Census(ctx, ordinal)
+		if err != nil {
+			return false, "", err
+		}
+		if refusal = plan.RefuseRestart(g.s.Network, c, ordinal); refusal != nil {
+			return false, step.Line(refusal), nil
+		}
+		return true, "", nil
+	})
+	if fault.Is(err, fault.TimedOut) && refusal != nil {
+		return refusal
+	}
+	return err
+}
+
+// notServing is a skip function for awaitSpare: the pod is gone or not ready, or its node runs
+// without the key that the chain expects.
+func (g *Gate) notServing(ordinal int) func(context.Context) bool {
+	return func(ctx context.Context) bool {
+		u, err := g.s.Workload.List(ctx)
+		if err != nil {
+			return false
+		}
+		t := g.pending(ordinal)
+		if !untouched(u.Each[ordinal], t) || !workload.Ready(u.Each[ordinal].Pod) {
+			return true
+		}
+		return t.Kind == v1alpha1.TransitionRotate && !(t.RemoteSigner && network.Entry(g.s.Network, ordinal).RemoteSigner)
+	}
+}

@@ -1,0 +1,130 @@
+package transition
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+// Start returns a transition of a kind that replaces a validator's pod and keeps its revision.
+func Start(kind v1alpha1.TransitionKind, height int64, u workload.Unit) *v1alpha1.Transition {
+	t := &v1alpha1.Transition{Kind: kind, Height: height, FromRevision: u.Revision, ToRevision: u.Revision}
+	if u.Pod != nil {
+		t.Pod = string(u.Pod.UID)
+	}
+	return t
+}
+
+// PlanRestart returns the transition that restarts a validator, with the pod template if fresh.
+// It refuses a restart whose revision or key is not the intended one.
+func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, fresh bool, planned chain.Upgrade) (*v1alpha1.Transition, error) {
+	unit := c.Units.Each[v.Ordinal]
+	t := Start(v1alpha1.TransitionRestart, c.Height, unit)
+	switch problem, _ := census.PodProblem(unit.Pod, s.Now()); {
+	case problem == census.ReasonPodOverdue:
+		return nil, fault.New(fault.Refused, "%w", workload.StuckTerminating(unit.Pod))
+	case unit.Pod == nil:
+		t.FromRevision, t.ToRevision = unit.Next, unit.Next
+	case fresh || control.Disabled("keep-revision") && unit.Old:
+		t.ToRevision = unit.Template
+	}
+	if err := plan.RefuseRevision(s.Network, c.Units, v.Ordinal, t.ToRevision, planned); err != nil {
+		return nil, err
+	}
+	return t, intendKey(ctx, s, c, v, t)
+}
+
+// intendKey notes the key that the new pod gets from its Secret. The Secret of a validator in
+// consensus must agree with the roster: it may have been prepared for a handover or a rotation.
+func intendKey(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
+	e := network.Entry(s.Network, v.Ordinal)
+	if v.Elsewhere() || e == nil || e.Address == "" || control.Disabled("restart-key") {
+		return nil
+	}
+	address, remote, err := secretKey(ctx, s, v.Ordinal)
+	switch name := s.Order.Name(v.Ordinal); {
+	case err != nil && !v.Staked() && fault.Is(err, fault.Config):
+		return nil // a retired validator's keys may have been destroyed
+	case err != nil:
+		return err
+	case address != v.Identity.Address && v.Staked():
+		return fault.New(fault.Refused, "the Secret of %s holds consensus key %s, but the chain expects %s", c.Title(v.Ordinal), address, v.Identity.Address).
+			Hint("restore the key, or rotate it: kubectl rollcall rotate %s", name)
+	case v.Member == nil || remote == e.RemoteSigner:
+	case remote:
+		return fault.New(fault.Refused, "the Secret of %s holds only the public key, so its next pod would not sign", c.Title(v.Ordinal)).
+			Hint("restore the private key, or finish the move: kubectl rollcall handover %s", name)
+	case !slices.Contains(s.Common.Names, name) || !Silent(ctx, s, c, address, plan.Silence):
+		return fault.New(fault.Refused, "the Secret of %s holds the private key of a remote signer, so its next pod could double-sign", c.Title(v.Ordinal)).
+			Hint("remove the private key; or stop the signer, wait for %d blocks without its signature, and run: kubectl rollcall roll %s", plan.Silence, name)
+	}
+	t.ToKey, t.RemoteSigner = address, remote
+	return nil
+}
+
+// secretKey returns the consensus address in a validator's Secret, and whether the Secret holds
+// only the public key.
+func secretKey(ctx context.Context, s *step.Session, ordinal int) (address string, remote bool, err error) {
+	ks, err := s.Keys(ctx, []int{ordinal})
+	if err != nil {
+		return "", false, err
+	}
+	id, err := s.Adapter.Identity(ks[ordinal])
+	return id.Address, ks[ordinal].Remote, err
+}
+
+// Silent reports whether a key voted for none of the last blocks, according to a node that has
+// all of them.
+func Silent(ctx context.Context, s *step.Session, c *census.Census, address string, blocks int) bool {
+	witnesses := c.Observers()
+	if len(witnesses) == 0 || len(c.Commits) == 0 {
+		return false
+	}
+	commits, err := s.Last(ctx, witnesses[0], c.Commits[len(c.Commits)-1].Height, blocks)
+	return err == nil && len(commits) == blocks && !slices.ContainsFunc(commits, func(k chain.Commit) bool { return k.Voted(address) })
+}
+
+// MayMiss returns how many more blocks a validator may miss before it is jailed; negative when
+// that is unknown.
+func MayMiss(ctx context.Context, s *step.Session, v *census.Validator) int64 {
+	a, ok := s.Adapter.(chain.Jailer)
+	if !ok || v == nil || v.Member == nil {
+		return -1
+	}
+	blocks, err := a.MayMiss(ctx, v.Identity)
+	if err != nil {
+		s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(v.Ordinal), "error", step.Line(err))
+		return -1
+	}
+	return blocks
+}
+
+// CheckJailRisk sets the height at which the chain would jail a restarted validator, and refuses
+// the restart of one that signs and cannot miss the blocks of a restart.
+func CheckJailRisk(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
+	signs := c.Alive(v.Identity.Address)
+	starting := v.Pod != nil && !workload.Ready(v.Pod) && workload.Trouble(v.Pod) == ""
+	if !signs && !starting {
+		return nil // the restart is its only chance, however long it takes
+	}
+	blocks := MayMiss(ctx, s, &v)
+	if blocks < 0 {
+		return nil
+	}
+	if signs && time.Duration(blocks)*c.Interval < plan.Outage && !control.Disabled("restart-jail-risk") {
+		return fault.New(fault.Refused, "restarting %s could have it jailed: it may miss only %s, and a restart takes up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Interval), plan.Outage).
+			Hint("run again when it has signed more blocks")
+	}
+	t.JailHeight = c.Height + blocks
+	return nil
+}

@@ -1,0 +1,260 @@
+package transition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/steps/waitready"
+)
+
+// Proof follows restarted validators until their new pods sign.
+type Proof struct {
+	// Blocks is the number of consecutive signatures that prove a validator.
+	Blocks  int
+	trouble *waitready.Watcher
+	ready   map[string]int64 // by pod UID: the height at which it was first seen ready
+}
+
+// NewProof returns a proof that has seen nothing yet.
+func NewProof(s *step.Session, p waitready.Patience) *Proof {
+	return &Proof{Blocks: min(int(s.Network.Spec.Safety.SignedBlocks), census.Window), trouble: waitready.NewWatcher(s, p), ready: map[string]int64{}}
+}
+
+// Watch checks the validators' pods, and returns an error for one that cannot start by itself.
+func (p *Proof) Watch(ctx context.Context, u *workload.Units, ordinals workload.Wanted) error {
+	return p.trouble.Look(ctx, u, ordinals)
+}
+
+// Trouble is why a watched validator's pod does not run; empty if nothing is known.
+func (p *Proof) Trouble(ordinal int) string { return p.trouble.Text(ordinal) }
+
+// Missing returns what the proof of a validator still lacks; empty when it is complete. replaced
+// is the UID of the previous pod, and only signatures above height count. A jailed validator is
+// proven once its node is synced: only another run can unjail it.
+func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height int64) string {
+	v, pod := c.Get(ordinal), c.Units.Each[ordinal].Pod
+	switch {
+	case pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == replaced:
+		return "to get a new pod"
+	case v == nil || v.Elsewhere(): // it may have no key, and never become ready
+		return ""
+	case !workload.Ready(pod):
+		delete(p.ready, string(pod.UID))
+		if t := p.Trouble(ordinal); t != "" {
+			return "to be ready: " + t
+		}
+		return "to be ready"
+	case p.ready[string(pod.UID)] == 0:
+		p.ready[string(pod.UID)] = c.Height
+	}
+	// In a large network a census does not query every member's node.
+	if ok, why := c.Synced(v); !ok && (v.Member == nil || v.Node != nil || v.NodeErr != nil) {
+		return "to be synced: its node " + why
+	}
+	if v.Member == nil {
+		if v.Node.Height <= height {
+			return fmt.Sprintf("to pass height %d", height)
+		}
+		return ""
+	}
+	if k := c.SignedSince(v.Identity.Address, max(height, p.ready[string(pod.UID)])); k < p.Blocks && !control.Disabled("restart-proof") {
+		return fmt.Sprintf("to sign %d blocks in a row (%d so far)%s", p.Blocks, k, c.Takes(p.Blocks-k))
+	}
+	return ""
+}
+
+// jailIsNear reports whether a validator has missed so many blocks that only the time for a
+// rollback is left. It always gets the time of one restart.
+func jailIsNear(c *census.Census, v *census.Validator, t *v1alpha1.Transition) bool {
+	if t.JailHeight == 0 || t.Kind == v1alpha1.TransitionRollback || v == nil || c.Interval <= 0 || c.Streak(v.Identity.Address) > 0 {
+		return false
+	}
+	outage := max(minOutageBlocks, int64(plan.Outage/c.Interval))
+	return c.Height > max(t.Height+outage, t.JailHeight-outage*3/2) && !control.Disabled("jail-deadline")
+}
+
+// minOutageBlocks is what a restart costs on a slow chain: a census lags the head, and a node
+// joins consensus only at a block boundary.
+const minOutageBlocks = 4
+
+// remaining formats the blocks until the chain jails a validator; empty when that is unknown.
+func remaining(t *v1alpha1.Transition, height int64) string {
+	if t.JailHeight <= height {
+		return ""
+	}
+	return fmt.Sprintf(" (%s remain until the chain jails it)", plan.Count(int(t.JailHeight-height), "block"))
+}
+
+// exitSettings is the exit code of rollcall-node after the node failed with changed settings.
+const exitSettings = 78
+
+// errInconclusive is in the error of a proof that failed without evidence against the new pod.
+var errInconclusive = errors.New("the restart is not proven yet")
+
+// errWrongRevision is the error of a rollback whose pod has another revision than the intended one.
+var errWrongRevision = errors.New("the pod has another revision")
+
+// prover is one wait for the proof of a batch.
+type prover struct {
+	*Gate
+	*Proof
+	left     workload.Wanted // not proven yet
+	failure  error           // ends the wait
+	rejected error           // a node refused its changed settings
+	stuck    time.Time       // since when a pod fails while no block is produced
+	blind    bool            // the last poll saw no running chain
+}
+
+// prove waits until the validators' new pods sign. It returns those that are not proven, and why.
+// The error may also be that of a node which is proven, but runs with its previous settings.
+func (g *Gate) prove(ctx context.Context, ordinals workload.Wanted) (left workload.Wanted, err error) {
+	p := &prover{Gate: g, Proof: NewProof(g.s, g.patience), left: ordinals}
+	limit := step.Limit{Blocks: int64(3 * p.Blocks), Floor: g.patience.ReadyTimeout}
+	err = g.s.WaitBlocks(ctx, "restarted validators to sign again", limit, g.patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+		waiting, err := p.poll(ctx, pulse)
+		return p.failure != nil || len(p.left) == 0, waiting, err
+	})
+	switch {
+	case p.failure != nil:
+		err = p.failure
+	case fault.Is(err, fault.TimedOut) && p.blind && p.troubles() == "":
+		err = fault.New(fault.TimedOut, "%w: %w", errInconclusive, err)
+	case err == nil:
+		return nil, p.rejected
+	}
+	return p.left, g.s.AskForSigners(err, p.left)
+}
+
+func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, err error) {
+	c, unheard := p.Census(ctx, p.left...)
+	var u *workload.Units
+	switch {
+	case unheard == nil:
+		u = c.Units
+	case !fault.Is(unheard, fault.Transient):
+		return "", unheard
+	default: // the pods may show why no node answers
+		if u, err = p.s.Workload.List(ctx); err != nil {
+			return "", err
+		}
+	}
+	p.blind = unheard != nil || pulse.Halted()
+	if err := p.checkPods(ctx, u); err != nil || p.failure != nil {
+		return "", err
+	}
+	if p.failure = p.whileHalted(pulse); p.failure != nil || unheard != nil {
+		if t := p.troubles(); t != "" {
+			return t, nil
+		}
+		return "", unheard
+	}
+	var all []string
+	for _, o := range p.left {
+		t, v := p.pending(o), c.Get(o)
+		missing := p.Missing(c, o, t.Pod, 0)
+		if unit := u.Each[o]; !unit.Asked && unit.Pod == nil && (v == nil || v.Member == nil) {
+			missing = "" // removed meanwhile
+		}
+		if p.failure = verdict(c, v, t, missing); p.failure != nil {
+			return "", nil
+		}
+		if missing == "" {
+			p.left = p.left.Without(workload.Wanted{o})
+			continue
+		}
+		all = append(all, c.Title(o)+" "+missing)
+	}
+	return fault.Several(all), nil
+}
+
+// verdict returns why waiting longer for a validator would do harm or cannot help.
+func verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transition, missing string) error {
+	if v == nil {
+		return nil
+	}
+	title, replaced := c.Title(v.Ordinal), v.Pod != nil && string(v.Pod.UID) != t.Pod
+	switch {
+	case replaced && t.ToKey != "" && v.Node != nil && !v.Node.Runs(t.ToKey):
+		return fault.New(fault.TimedOut, "the new pod of %s runs with consensus key %s instead of %s%s", title, v.Node.Address, t.ToKey, remaining(t, c.Height))
+	case t.Kind == v1alpha1.TransitionRestart && t.ToRevision != t.FromRevision && t.JailHeight > 0 && v.Record.Status == chain.Jailed:
+		return fault.New(fault.TimedOut, "the chain has jailed %s", title)
+	case missing != "" && v.Member != nil && jailIsNear(c, v, t):
+		return fault.New(fault.TimedOut, "%s is not signing%s: waited for it %s", title, remaining(t, c.Height), missing)
+	}
+	return nil
+}
+
+// checkPods verifies the new pods' revisions, and ends the wait for one that cannot start.
+func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
+	for _, o := range p.left {
+		t, unit := p.pending(o), u.Each[o]
+		if problem, _ := census.PodProblem(unit.Pod, p.s.Now()); problem == census.ReasonPodOverdue {
+			p.failure = fault.New(fault.TimedOut, "%w: %w", errInconclusive, workload.StuckTerminating(unit.Pod))
+			return nil
+		}
+		if unit.Pod == nil || string(unit.Pod.UID) == t.Pod {
+			continue
+		}
+		if exit := workload.LastExit(unit.Pod); exit != nil && exit.ExitCode == exitSettings && t.Kind == v1alpha1.TransitionRestart {
+			p.rejected = fault.New(fault.TimedOut, "the node of %s failed with its changed settings, and runs with the previous ones: %s", u.Order.Title(o), lastLine(exit.Message)).
+				Hint("fix the settings, then run: kubectl rollcall roll %s", u.Order.Name(o))
+		}
+		switch {
+		case unit.Revision == t.ToRevision:
+		case t.Kind == v1alpha1.TransitionRollback:
+			p.failure = errWrongRevision
+			return nil
+		default:
+			// Another writer has changed the template or the strategy. What runs is what must be
+			// proven or rolled back; a roll checks afterwards whether the pod has its template.
+			if err := p.edit(ctx, workload.Wanted{o}, func(t *v1alpha1.Transition) { t.ToRevision = unit.Revision }); err != nil {
+				return err
+			}
+		}
+	}
+	p.failure = p.Watch(ctx, u, p.left)
+	return nil
+}
+
+// whileHalted ends the wait on a chain that produces no blocks, where no height is a deadline.
+func (p *prover) whileHalted(pulse *step.Pulse) error {
+	trouble := p.troubles()
+	switch {
+	case !p.blind || trouble == "":
+		p.stuck = time.Time{}
+		if p.inherited && pulse.Halted() && trouble == "" {
+			return fault.New(fault.TimedOut, "%w: the chain is halted", errInconclusive).Hint("see which validators are down: kubectl rollcall status")
+		}
+	case p.stuck.IsZero():
+		p.stuck = time.Now()
+	case pulse.Halted() && time.Since(p.stuck) > p.patience.TroubleAfter:
+		return fault.New(fault.TimedOut, "%s", trouble)
+	}
+	return nil
+}
+
+func (p *prover) troubles() string {
+	var all []string
+	for _, o := range p.left {
+		if t := p.Trouble(o); t != "" {
+			all = append(all, t)
+		}
+	}
+	return fault.Several(all)
+}
+
+func lastLine(text string) string {
+	text = strings.TrimSpace(text)
+	return fault.Clip(text[strings.LastIndexByte(text, '\n')+1:], 400)
+}

@@ -1,0 +1,205 @@
+package transition
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+// ErrRolledBack is in the error of a restart whose new pod template was rolled back.
+var ErrRolledBack = errors.New("was rolled back")
+
+// Restart records the transitions of a batch that the chain can spare, replaces its pods, and
+// waits for the proof. A new revision that does not sign is rolled back.
+func (g *Gate) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition) error {
+	ordinals := workload.Wanted(slices.Sorted(maps.Keys(batch)))
+	if err := g.Begin(ctx, batch); err != nil {
+		return err
+	}
+	// The previous binary must not open data that the new one may have migrated.
+	migrating := slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !batch[o].NoRollback || batch[o].FromRevision == batch[o].ToRevision })
+	if err := g.s.Workload.Pin(ctx, migrating, g.s.Change()); err != nil {
+		return err
+	}
+	g.s.Log.Info("restarting "+g.names(ordinals), "revision", batch[ordinals[0]].ToRevision)
+	if err := g.recreate(ctx, ordinals); err != nil {
+		return err
+	}
+	return g.conclude(ctx, ordinals)
+}
+
+func (g *Gate) names(ordinals workload.Wanted) string {
+	names := make([]string, len(ordinals))
+	for i, o := range ordinals {
+		names[i] = g.s.Order.Name(o)
+	}
+	return strings.Join(names, ", ")
+}
+
+// conclude proves validators whose pods were deleted, and rolls back or stalls the others.
+func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted) error {
+	left, cause := g.prove(ctx, ordinals)
+	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
+		return cause // the next run continues
+	}
+	if proven := ordinals.Without(left); len(proven) > 0 {
+		if err := g.complete(ctx, proven, cause == nil); err != nil {
+			return err
+		}
+	}
+	if len(left) == 0 || errors.Is(cause, errInconclusive) {
+		return cause
+	}
+	var revertible, changed workload.Wanted
+	for _, o := range left {
+		t := g.pending(o)
+		if t.FromRevision != t.ToRevision && t.Kind == v1alpha1.TransitionRestart {
+			changed = append(changed, o)
+			if !t.NoRollback && plan.Predates(g.s.Network, t.FromRevision, "") == nil && !control.Disabled("rollback") {
+				revertible = append(revertible, o)
+			}
+		}
+	}
+	if err := g.noteFailure(ctx, changed, revertible); err != nil {
+		return err
+	}
+	if len(revertible) > 0 {
+		cause = g.rollBack(ctx, revertible, cause)
+	}
+	if stuck := left.Without(revertible); len(stuck) > 0 && ctx.Err() == nil {
+		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s did not sign after the restart, which cannot be undone: %w", g.names(stuck), cause).
+			Hint("fix the cause, then run: kubectl rollcall roll %s", strings.ReplaceAll(g.names(stuck), ",", "")))
+	}
+	return cause
+}
+
+// complete removes proven transitions. clean is false when another validator of the batch failed,
+// or a node refused its settings: reconcile must not roll out the revision then.
+func (g *Gate) complete(ctx context.Context, ordinals workload.Wanted, clean bool) error {
+	err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		for _, o := range ordinals {
+			switch t := network.Transition(n, o); {
+			case t == nil || t.Kind != v1alpha1.TransitionRestart || t.FromRevision == t.ToRevision:
+			case !clean:
+				network.NoteFailedRevisions(n, t.ToRevision)
+			case network.Entry(n, o).Power > 0:
+				network.ForgetFailedRevision(n, t.ToRevision)
+			}
+			network.CompleteTransition(n, o)
+		}
+	})
+	if err == nil && clean {
+		g.s.Event(ctx, network.Normal, "Restarted", g.names(ordinals)+" restarted, and signs again")
+	}
+	return err
+}
+
+// noteFailure records the failed revisions and, in the same write, the rollbacks.
+func (g *Gate) noteFailure(ctx context.Context, changed, revertible workload.Wanted) error {
+	if len(changed) == 0 {
+		return nil
+	}
+	u, err := g.Units(ctx)
+	if err != nil {
+		return err
+	}
+	var failed []string
+	for _, o := range changed {
+		failed = append(failed, g.pending(o).ToRevision)
+	}
+	// Other validators' own StatefulSets usually wait with the same change.
+	for _, o := range u.Asked() {
+		if u.Set == nil && u.Each[o].Old {
+			failed = append(failed, u.Each[o].Template)
+		}
+	}
+	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		network.NoteFailedRevisions(n, failed...)
+		for _, o := range revertible {
+			t := network.Transition(n, o)
+			t.Kind, t.FromRevision, t.ToRevision = v1alpha1.TransitionRollback, t.ToRevision, t.FromRevision
+			network.SetTransition(n, o, t)
+		}
+	})
+}
+
+// rollbackAttempts bounds how often a pod may come back with the wrong revision.
+const rollbackAttempts = 3
+
+// rollBack gives validators with a Rollback transition their previous revision, and returns the
+// error of the restart: cause, and whether the rollback worked.
+func (g *Gate) rollBack(ctx context.Context, ordinals workload.Wanted, cause error) error {
+	all := g.names(ordinals)
+	g.s.Log.Warn("rolling back "+all, "error", step.Line(cause))
+	err := errWrongRevision
+	for attempt := 0; attempt < rollbackAttempts && errors.Is(err, errWrongRevision); attempt++ {
+		if err = g.revert(ctx, ordinals); err == nil {
+			_, err = g.prove(ctx, ordinals)
+		}
+	}
+	switch {
+	case err == nil:
+	case ctx.Err() != nil || errors.Is(err, errInconclusive) || fault.Is(err, fault.Transient) || fault.Is(err, fault.LockLost) || fault.Is(err, fault.Refused):
+		return err // the next run continues
+	default:
+		nodes, _ := g.s.Nodes(ctx, g.s.Wanted)
+		var height int64
+		for _, n := range nodes {
+			height = max(height, n.Height)
+		}
+		return g.Stall(ctx, ordinals, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w", all, remaining(g.pending(ordinals[0]), height), err, cause).
+			Hint("fix the pod template, then run: kubectl rollcall roll %s", strings.ReplaceAll(all, ",", "")))
+	}
+	if err := g.complete(ctx, ordinals, false); err != nil {
+		return err
+	}
+	if _, err := g.Pause(ctx); err != nil {
+		return err
+	}
+	g.s.Event(ctx, network.Warning, "PutBack", all+" was rolled back: "+step.Line(cause))
+	return fault.New(fault.TimedOut, "%s did not sign with the new pod template and %w: %w", all, ErrRolledBack, cause).
+		Hint("fix the pod template, then run: kubectl rollcall roll")
+}
+
+// revert deletes the pods that lack the revision of their Rollback transition.
+func (g *Gate) revert(ctx context.Context, ordinals workload.Wanted) error {
+	for _, o := range ordinals {
+		u, err := g.Pause(ctx)
+		if err != nil {
+			return err
+		}
+		t, unit := g.pending(o), u.Each[o]
+		// Kubernetes forgets the previous revision once every pod of the StatefulSet is ready
+		// with the new one, and under OnDelete it only ever uses the template.
+		if unit.Next != t.ToRevision && (unit.Current != t.ToRevision || unit.Override != "") && !control.Disabled("restore-template") {
+			if t.ToRevision, err = g.s.Workload.RestoreTemplate(ctx, o, t.ToRevision, g.s.Change()); err != nil {
+				return err
+			}
+			if err := g.s.Workload.Pin(ctx, workload.Wanted{o}, g.s.Change()); err != nil {
+				return err
+			}
+		}
+		if unit.Pod != nil && unit.Revision != t.ToRevision {
+			t.Pod = string(unit.Pod.UID)
+		} else if untouched(unit, t) {
+			t.Pod = "" // the first deletion never happened
+		}
+		if err := g.Begin(ctx, map[int]*v1alpha1.Transition{o: t}); err != nil {
+			return err
+		}
+		if err := g.awaitSpare(ctx, o, g.notServing(o)); err != nil {
+			return err
+		}
+	}
+	return g.recreate(ctx, ordinals)
+}

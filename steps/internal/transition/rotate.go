@@ -1,0 +1,171 @@
+package transition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+// RotateOnChain has the chain take the new key of a Rotate transition, and returns once the old
+// key has signed its last block. limit bounds the wait for that block. With a remote signer it
+// also waits until a user has swapped the signers.
+func (g *Gate) RotateOnChain(ctx context.Context, ordinal int, limit step.Limit) (message string, err error) {
+	t, title := g.pending(ordinal), g.s.Order.Title(ordinal)
+	message = fmt.Sprintf("the chain has consensus key %s for %s", t.ToKey, title)
+	if !g.rotated(ctx, ordinal) {
+		r, err := g.sendRotation(ctx, ordinal)
+		if err != nil || g.pending(ordinal) == nil {
+			return "", err
+		}
+		if r.Sent {
+			message = fmt.Sprintf("%s signs with key %s from height %d on", title, t.ToKey, r.Effective)
+			g.s.Event(ctx, network.Normal, "KeyRotated", fmt.Sprintf("%s: the chain takes its key %s from height %d on (transaction %s)", title, t.ToKey, r.Effective, r.Hash))
+			if err := g.awaitHeight(ctx, "the old key's last block", r.Effective-1, limit); err != nil {
+				return "", err
+			}
+		}
+	}
+	if err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.Ensure(n, ordinal).Address = t.ToKey }); err != nil {
+		return "", err
+	}
+	// A node with a key of its own does not listen for a signer until it is restarted.
+	if t.RemoteSigner && network.Entry(g.s.Network, ordinal).RemoteSigner {
+		err = g.awaitSwap(ctx, ordinal)
+	}
+	return message, err
+}
+
+// rotated reports whether the chain is known to have the transition's new key.
+func (g *Gate) rotated(ctx context.Context, ordinal int) bool {
+	e, t := network.Entry(g.s.Network, ordinal), g.pending(ordinal)
+	if e.Address == t.ToKey {
+		return true
+	}
+	r, err := g.s.Adapter.Record(ctx, chain.Identity{Operator: e.Operator, Address: e.Address})
+	return err == nil && r.Address == t.ToKey
+}
+
+// inFlight is how many blocks a transaction of an interrupted run may take to show in the record.
+const inFlight = 10
+
+// sendRotation sends the transaction. It drops the transition if the key stays as it is.
+func (g *Gate) sendRotation(ctx context.Context, ordinal int) (chain.Receipt, error) {
+	t := g.pending(ordinal)
+	rotator, ok := g.s.Adapter.(chain.Rotator)
+	key, _, err := secretKey(ctx, g.s, ordinal)
+	if err != nil {
+		return chain.Receipt{}, err
+	}
+	if !ok || key != t.ToKey || g.inherited && t.RemoteSigner { // no user is there to swap the signers
+		return chain.Receipt{}, g.abandonRotation(ctx, ordinal)
+	}
+	if err := g.awaitSpare(ctx, ordinal, func(ctx context.Context) bool { return g.rotated(ctx, ordinal) }); err != nil {
+		return chain.Receipt{}, err
+	}
+	ks, err := g.s.Keys(ctx, []int{ordinal})
+	if err != nil {
+		return chain.Receipt{}, err
+	}
+	r, err := rotator.Rotate(ctx, chain.UnstakeRequest{Keys: ks[ordinal], Origin: g.s.Origin(ordinal)})
+	if fault.Is(err, fault.Chain) || fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
+		if abandoned := g.abandonRotation(ctx, ordinal); abandoned != nil || g.pending(ordinal) == nil {
+			return r, errors.Join(err, abandoned)
+		}
+		return r, nil // refused because an earlier transaction was effective
+	}
+	return r, err
+}
+
+// abandonRotation drops the transition unless a transaction of an interrupted run takes effect.
+func (g *Gate) abandonRotation(ctx context.Context, ordinal int) error {
+	var rotated bool
+	limit := step.Limit{Blocks: 2 * inFlight, Floor: time.Minute}
+	err := g.s.WaitBlocks(ctx, "a rotation that may have been sent", limit, g.patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+		e, t := network.Entry(g.s.Network, ordinal), g.pending(ordinal)
+		r, err := g.s.Adapter.Record(ctx, chain.Identity{Operator: e.Operator, Address: e.Address})
+		rotated = r.Address == t.ToKey
+		done := err == nil && (rotated || pulse.Blocks() >= inFlight || pulse.Idle())
+		return done, fmt.Sprintf("%d blocks without it", inFlight), err
+	})
+	if err != nil || rotated {
+		return err
+	}
+	g.s.Event(ctx, network.Warning, "RotationAbandoned", fmt.Sprintf("the chain still has the previous key of %s; restore that key in its Secret, or run: kubectl rollcall rotate %s", g.s.Order.Title(ordinal), g.s.Order.Name(ordinal)))
+	return g.drop(ctx, ordinal)
+}
+
+// awaitHeight waits until a node has the block at a height.
+func (g *Gate) awaitHeight(ctx context.Context, what string, height int64, limit step.Limit) error {
+	return g.s.WaitBlocks(ctx, what, limit, time.Second, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
+		nodes, _ := g.s.Nodes(ctx, g.s.Wanted)
+		for _, n := range nodes {
+			if n.Height >= height {
+				return true, "", nil
+			}
+		}
+		return false, fmt.Sprintf("block %d", height), nil
+	})
+}
+
+// awaitSwap waits until a user has replaced the remote signer with the one that has the new key.
+func (g *Gate) awaitSwap(ctx context.Context, ordinal int) error {
+	key, title := g.pending(ordinal).ToKey, g.s.Order.Title(ordinal)
+	g.s.Event(ctx, network.Normal, "SwapSigners", fmt.Sprintf("%s: stop the signer with the old key for good, and start the one with key %s", title, key))
+	action := fmt.Sprintf("%s to sign with key %s: stop its old signer for good, and start the one that has this key", title, key)
+	return g.awaitUser(ctx, ordinal, action, func(ctx context.Context) (bool, error) {
+		c, err := g.Census(ctx, ordinal)
+		// The key of a jailed validator signs nothing; the restart shows which key the node has.
+		return err == nil && (c.Streak(key) > 0 || c.Get(ordinal).Record.Status == chain.Jailed), err
+	})
+}
+
+// awaitUser waits until a user's action has had an effect, and stalls the transition if it has
+// none in time. For an inherited transition it checks only once.
+func (g *Gate) awaitUser(ctx context.Context, ordinal int, action string, acted func(context.Context) (bool, error)) error {
+	limit := step.Limit{Blocks: 1, Floor: g.patience.ReadyTimeout}
+	if g.inherited {
+		limit = step.Limit{}
+	}
+	err := g.s.WaitBlocks(ctx, "the new signer", limit, g.patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
+		done, err := acted(ctx)
+		return done, action, err
+	})
+	if !fault.Is(err, fault.TimedOut) || ctx.Err() != nil {
+		return err
+	}
+	return g.Stall(ctx, workload.Wanted{ordinal}, g.s.AskForSigners(fault.New(fault.TimedOut, "waiting for %s", action).
+		Hint("then follow it with: kubectl rollcall %s %s", plan.Finisher(g.pending(ordinal).Kind), g.s.Order.Name(ordinal)), []int{ordinal}))
+}
+
+// RotatePod restarts a validator whose new key the chain has, and waits until that key signs.
+func (g *Gate) RotatePod(ctx context.Context, ordinal int) error {
+	t, one := g.pending(ordinal), workload.Wanted{ordinal}
+	key, _, err := secretKey(ctx, g.s, ordinal)
+	if err == nil && key != t.ToKey {
+		err = fault.New(fault.Refused, "the chain has consensus key %s for %s, but its Secret holds %s", t.ToKey, g.s.Order.Title(ordinal), key).
+			Hint("put the new key into the Secret, then run: kubectl rollcall rotate %s", g.s.Order.Name(ordinal))
+	}
+	if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
+		return g.Stall(ctx, one, err)
+	}
+	if err == nil {
+		err = g.awaitSpare(ctx, ordinal, g.notServing(ordinal))
+	}
+	if err != nil {
+		return err
+	}
+	g.s.Log.Info("restarting "+g.names(one), "key", t.ToKey)
+	if err := g.recreate(ctx, one); err != nil {
+		return err
+	}
+	return g.conclude(ctx, one)
+}

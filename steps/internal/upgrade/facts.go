@@ -1,0 +1,166 @@
+// Package upgrade carries out the entries of spec.upgrades.
+//
+// A pod is replaced only on evidence that its own node has halted for the upgrade: the node has
+// the block at the height and its state still holds the plan, or its log says so. The image
+// enters the pod templates at that moment. An upgrade succeeds only on signatures above the
+// height. Nothing is rolled back, because the previous binary cannot run above the height.
+package upgrade
+
+import (
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+// Facts are what the pods and nodes show about upgrades at one moment. Unlike a census they need
+// no running chain.
+type Facts struct {
+	Units *workload.Units
+	Nodes map[int]chain.Node
+	// Head is the height of the most advanced synced node, and Witness is its endpoint. Head is 0
+	// when no such node responds.
+	Head    int64
+	Witness chain.Endpoint
+	// Planned is the witness's plan or, without a witness, one that a crashed node has halted for.
+	Planned chain.Upgrade
+
+	s        *step.Session
+	upgrader chain.Upgrader
+	stops    map[int]stop
+}
+
+// Observe gathers the facts.
+func Observe(ctx context.Context, s *step.Session) (*Facts, error) {
+	upgrader, ok := s.Adapter.(chain.Upgrader)
+	if !ok {
+		return nil, fault.New(fault.Config, "chains with adapter %s don't tell of upgrades", s.Network.Spec.Chain.Adapter).
+			Hint("if both versions can run side by side, change the template, then: kubectl rollcall roll")
+	}
+	units, err := s.Workload.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	f := &Facts{Units: units, s: s, upgrader: upgrader, stops: map[int]stop{}}
+	running := slices.Sorted(maps.Keys(units.Pods()))
+	f.Nodes, _ = s.Nodes(ctx, running)
+	for _, o := range running {
+		if n, ok := f.Nodes[o]; ok && n.Height > f.Head && !n.CatchingUp {
+			f.Head, f.Witness = n.Height, census.Endpoint(s.Network, o)
+		}
+	}
+	if f.Head > 0 {
+		f.Planned, err = upgrader.PlannedUpgradeAt(ctx, f.Witness)
+		return f, err
+	}
+	for _, o := range running {
+		if st := f.stop(ctx, o); st.kind == haltedFor && st.Height > f.Planned.Height {
+			f.Planned = st.Upgrade
+		}
+	}
+	return f, nil
+}
+
+// AppliedAt returns the height at which the witness applied an upgrade; 0 if it has not.
+func (f *Facts) AppliedAt(ctx context.Context, u chain.Upgrade) (int64, error) {
+	if history, ok := f.upgrader.(chain.UpgradeHistory); ok && u.Name != "" && f.Head > 0 {
+		return history.AppliedUpgrade(ctx, f.Witness, u.Name)
+	}
+	if f.Head > u.Height {
+		return u.Height, nil
+	}
+	return 0, nil
+}
+
+// stopKind is how a binary and a node's data disagree.
+type stopKind int
+
+const (
+	unexplained stopKind = iota
+	haltedFor            // the old binary has reached the upgrade's height
+	outgrown             // the old binary runs on data that is already upgraded
+	premature            // the new binary runs below the height
+)
+
+// stop is why a node has stopped, according to x/upgrade's messages.
+type stop struct {
+	kind stopKind
+	chain.Upgrade
+}
+
+// The messages of x/upgrade's PreBlocker. Loggers may escape the quotes.
+var (
+	neededMessage  = regexp.MustCompile(`UPGRADE \\*"(.+?)\\*" NEEDED at height:? *([0-9]+)`)
+	missingMessage = regexp.MustCompile(`upgrade handler is missing for (.+?) upgrade plan`)
+	earlyMessage   = regexp.MustCompile(`BINARY UPDATED BEFORE TRIGGER! UPGRADE \\*"(.+?)\\*"`)
+)
+
+// parseStop finds the last of x/upgrade's messages in a log.
+func parseStop(log string) (last stop) {
+	for line := range strings.Lines(log) {
+		if m := neededMessage.FindStringSubmatch(line); m != nil {
+			height, _ := strconv.ParseInt(m[2], 10, 64) // 0 on overflow matches no upgrade
+			last = stop{haltedFor, chain.Upgrade{Name: m[1], Height: height}}
+		} else if m := missingMessage.FindStringSubmatch(line); m != nil {
+			last = stop{outgrown, chain.Upgrade{Name: m[1]}}
+		} else if m := earlyMessage.FindStringSubmatch(line); m != nil {
+			last = stop{premature, chain.Upgrade{Name: m[1]}}
+		}
+	}
+	return last
+}
+
+// stop returns why a validator's node does not run, from its termination message or its log.
+func (f *Facts) stop(ctx context.Context, ordinal int) stop {
+	if st, ok := f.stops[ordinal]; ok {
+		return st
+	}
+	var st stop
+	pod := f.Units.Each[ordinal].Pod
+	_, responds := f.Nodes[ordinal]
+	exit := workload.LastExit(pod)
+	if exit != nil && !responds {
+		st = parseStop(exit.Message)
+	}
+	// A node whose consensus has failed keeps running, and is not ready.
+	if st.kind == unexplained && pod != nil && (exit != nil && !responds || responds && !workload.Ready(pod)) {
+		log, _ := workload.LogTail(ctx, f.s.Clients, pod) // without the log there is no evidence
+		st = parseStop(log)
+	}
+	f.stops[ordinal] = st
+	return st
+}
+
+// halted reports whether there is evidence that a validator's node needs the binary of an upgrade.
+func (f *Facts) halted(ctx context.Context, ordinal int, u chain.Upgrade) bool {
+	n, responds := f.Nodes[ordinal]
+	if control.Disabled("upgrade-evidence") {
+		return n.Height == u.Height || !responds && workload.Trouble(f.Units.Each[ordinal].Pod) != ""
+	}
+	if responds && n.Height == u.Height {
+		// A chain that merely passes the height has no such plan in its state.
+		if own, err := f.upgrader.PlannedUpgradeAt(ctx, census.Endpoint(f.s.Network, ordinal)); err == nil && own.Height == u.Height && sameName(own, u) {
+			return true
+		}
+	}
+	st := f.stop(ctx, ordinal)
+	return sameName(st.Upgrade, u) && (st.kind == outgrown || st.kind == haltedFor && st.Height == u.Height)
+}
+
+// early reports whether a validator's node has the binary of an upgrade that it has not reached.
+func (f *Facts) early(ctx context.Context, ordinal int, u chain.Upgrade) bool {
+	st := f.stop(ctx, ordinal)
+	return st.kind == premature && sameName(st.Upgrade, u)
+}
+
+// sameName is true for an upgrade that is known only by its height, too.
+func sameName(found, u chain.Upgrade) bool { return u.Name == "" || found.Name == u.Name }

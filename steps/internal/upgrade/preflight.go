@@ -1,0 +1,45 @@
+package upgrade
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+// Preflight checks what would make an upgrade fail at its height: the permission to delete every
+// pod, and Secrets with which a restarted validator would not sign.
+func Preflight(ctx context.Context, s *step.Session, u *workload.Units) error {
+	for _, o := range Scope(ctx, s, u) {
+		if pod := u.Each[o].Pod; pod != nil {
+			if err := s.Workload.MayRestart(ctx, pod); err != nil {
+				return err
+			}
+		}
+		if err := checkSecret(ctx, s, o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkSecret refuses a bonded validator's Secret that is prepared for a handover or a rotation.
+func checkSecret(ctx context.Context, s *step.Session, ordinal int) error {
+	e := network.Entry(s.Network, ordinal)
+	if e == nil || e.Transition != nil || chain.Status(e.State) != chain.Bonded {
+		return nil
+	}
+	ks, err := s.Keys(ctx, []int{ordinal})
+	if err != nil {
+		return nil //nolint:nilerr // an upgrade needs no Secret, and the kubelet may be able to read it
+	}
+	id, err := s.Adapter.Identity(ks[ordinal])
+	if err != nil || id.Address == e.Address && ks[ordinal].Remote == e.RemoteSigner {
+		return err
+	}
+	return fault.New(fault.Refused, "the Secret of %s differs from the key that it signs with, so it would not sign after the upgrade's restart", s.Order.Title(ordinal)).
+		Hint("restore the Secret, or first run kubectl rollcall handover or rotate for %s", s.Order.Name(ordinal))
+}

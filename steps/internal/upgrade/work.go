@@ -1,0 +1,116 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+// Near is how long before the height a waiting run takes the lock.
+const Near = 10 * time.Minute
+
+// Away is the time until the chain reaches a height; 0 when it is there or no node responds.
+func Away(height, head int64, interval time.Duration) time.Duration {
+	if head == 0 {
+		return 0
+	}
+	return time.Duration(max(0, height-head)) * interval
+}
+
+// Scope returns the validators whose workloads an upgrade changes: all that exist, with or
+// without a stake. A spare node in a StatefulSet of its own is left out if Rollcall may not
+// delete its pod.
+func Scope(ctx context.Context, s *step.Session, u *workload.Units) (scope workload.Wanted) {
+	for _, o := range slices.Sorted(maps.Keys(u.Each)) {
+		unit := u.Each[o]
+		spare := u.Set == nil && !s.Wanted.Has(o) && network.Entry(s.Network, o) == nil
+		if unit.Image == "" || spare && unit.Pod != nil && s.Workload.MayRestart(ctx, unit.Pod) != nil {
+			continue
+		}
+		scope = append(scope, o)
+	}
+	return scope
+}
+
+// Incomplete reports, from the status and the pods alone, whether the newest started upgrade may
+// have work left.
+func Incomplete(n *v1alpha1.ValidatorNetwork, u *workload.Units) bool {
+	if len(n.Status.Upgrades) == 0 {
+		return false
+	}
+	if !n.Status.Upgrades[0].Applied || len(transitions(n)) > 0 {
+		return true
+	}
+	for _, unit := range u.Each {
+		if unit.Asked && (plan.PodPredates(n, unit) != nil || plan.NextPredates(n, unit) != nil || parseStop(exitMessage(unit)).kind == premature) {
+			return true
+		}
+	}
+	return false
+}
+
+func exitMessage(u workload.Unit) string {
+	if exit := workload.LastExit(u.Pod); exit != nil && !workload.Ready(u.Pod) {
+		return exit.Message
+	}
+	return ""
+}
+
+// transitions returns the validators with an Upgrade transition.
+func transitions(n *v1alpha1.ValidatorNetwork) workload.Wanted {
+	return slices.DeleteFunc(network.InTransition(n), func(o int) bool { return network.Transition(n, o).Kind != v1alpha1.TransitionUpgrade })
+}
+
+// fixable reports whether a unit's template has the new binary, or gets it with the record's image.
+func fixable(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus, u workload.Unit) bool {
+	return plan.Predates(n, u.Template, u.Image) == nil || record.Image != "" && plan.Predates(n, "", u.Image) != nil
+}
+
+// Remaining describes what the newest started upgrade still lacks; empty when nothing. actionable
+// is true if a run can do something about it now. c is nil when no census could be taken.
+func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, actionable bool) {
+	n := f.s.Network
+	record, stalled := n.Status.Upgrades[0], false
+	u, entry := chain.Upgrade{Name: record.Name, Height: record.Height}, plan.UpgradeEntry(n, record.Name)
+	for _, o := range transitions(n) {
+		t := network.Transition(n, o)
+		if t.Stalled == "" || c != nil && plan.Unblocked(c, o, t) || entry != nil && entry.Image != record.Image {
+			return f.Units.Order.Title(o) + " is not proven to sign with the new binary", true
+		}
+		what, stalled = t.Stalled, true
+	}
+	if !record.Applied && !stalled {
+		return "no upgraded validator has signed a block yet", true
+	}
+	for _, o := range f.Units.Asked() {
+		unit, title := f.Units.Each[o], f.Units.Order.Title(o)
+		t := network.Transition(n, o)
+		switch {
+		case t != nil && t.Kind == v1alpha1.TransitionUpgrade: // stalled
+		case plan.PodPredates(n, unit) != nil && f.halted(ctx, o, u):
+			if what = title + " has halted with the previous binary"; fixable(n, record, unit) {
+				return what, true
+			}
+			what += ", and its pod template still has that binary"
+		case unit.Pod != nil && f.early(ctx, o, u) && slices.Contains(record.PreviousRevisions, unit.Current):
+			return title + " has the new binary below the height", true
+		case plan.NextPredates(n, unit) != nil && (f.Units.Set != nil || plan.PodPredates(n, unit) == nil):
+			if what = "a lost pod of StatefulSet " + f.Units.Order.StatefulSet(o) + " would get the previous binary"; fixable(n, record, unit) {
+				return what, true
+			}
+		case plan.PodPredates(n, unit) != nil && what == "":
+			what = fmt.Sprintf("%s keeps the previous binary until its node reaches height %d", title, record.Height)
+		}
+	}
+	return what, false
+}

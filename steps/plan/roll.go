@@ -1,0 +1,83 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/steps/internal/transition"
+)
+
+// planRoll plans the restart of validators. reverted is the error of an earlier run's restart that
+// this run has just rolled back.
+func planRoll(ctx context.Context, s *step.Session, cfg Config, reverted error) (step.Result, error) {
+	before, err := plan.Recorded(s.Network.Status.LastOperation)
+	if err != nil {
+		return step.Result{}, err
+	}
+	continued := s.Common.Resume || before.Rolling != nil && before.Rolling.Run == s.Common.RunUID
+	if continued && reverted != nil {
+		return step.Result{}, reverted
+	}
+	if _, err := transition.NewGate(s, cfg.Patience).Units(ctx); err != nil {
+		return step.Result{}, err
+	}
+	c, err := look(ctx, s)
+	if err != nil {
+		return step.Result{}, err
+	}
+	r := rolling(s, c, cfg, before)
+	left := r.Left(c)
+	if r.Fresh && (continued || reverted != nil) && plan.FailedBefore(s.Network, c.Units, left) && !control.Disabled("failed-revisions") {
+		return step.Result{}, cmp.Or[error](reverted, fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
+			Hint("fix the pod template, then run: kubectl rollcall roll"))
+	}
+	if len(left) > 0 {
+		planned, err := refuseNearUpgrade(ctx, s, c)
+		for _, o := range left {
+			if v := c.Get(o); err == nil && v != nil {
+				_, err = transition.PlanRestart(ctx, s, c, *v, r.Fresh, planned)
+			}
+		}
+		if err != nil {
+			return step.Result{}, err
+		}
+	}
+	p, err := plan.MakeRoll(s.Network, c, r, cfg.AtOnce)
+	if err != nil {
+		return step.Result{}, err
+	}
+	return accept(ctx, s, p)
+}
+
+// rolling decides which validators this run restarts.
+func rolling(s *step.Session, c *census.Census, cfg Config, before plan.Plan) (r plan.Rolling) {
+	names, b := s.Common.Names, before.Rolling
+	switch resume := s.Common.Resume; {
+	case resume && (s.Network.Spec.Drift.Policy == v1alpha1.DriftReport || b == nil && before.Asked == nil):
+		// Only transitions were left.
+	case resume && b != nil && b.Fresh && b.Template != c.Units.Templates(b.Ordinals):
+		// No user has asked for the template that is there now.
+	case b != nil && (resume || b.Run == s.Common.RunUID):
+		r = b.Rest(c) // another pod of this run may have restarted some already
+	default:
+		if resume {
+			names, cfg.NoRollback = before.Asked.Names, before.Asked.NoRollback
+		}
+		var named workload.Wanted
+		for _, name := range names {
+			o, _ := s.Order.Ordinal(name) // it is there: see Session.Choose
+			named = named.And(workload.Wanted{o})
+		}
+		r = plan.StartRoll(c, s.Wanted, named, b)
+		r.NoRollback = cfg.NoRollback
+	}
+	r.Run = s.Common.RunUID
+	return r
+}
