@@ -21,6 +21,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/workload"
 )
 
 // base is the number of validators that the scenes of bad input begin and end with.
@@ -104,8 +105,7 @@ func (d *demo) requireRefused(t *testing.T, o outcome, a asked) string {
 func clip(s string) string { return fault.Clip(s, 300) }
 
 // otherNetworks describes networks that can't be worked on, over the same pods,
-// and asks for them together with the other runs: none of them gets to the
-// network's lock.
+// and submits runs for them: none of them gets to the demo's lock.
 func (d *demo) otherNetworks(t *testing.T, all []asked) {
 	describe := func(t *testing.T, name string, change func(*v1alpha1.ValidatorNetworkSpec)) {
 		n := &v1alpha1.ValidatorNetwork{
@@ -140,9 +140,7 @@ func (d *demo) otherNetworks(t *testing.T, all []asked) {
 		specs := map[string]v1alpha1.ValidatorNetworkSpec{}
 		all = append(all, []asked{
 			{name: "several networks and none named", validators: "7", code: 2, says: []string{`has several ValidatorNetworks: .*demo.*other-chain`, `add -p network=NAME`}},
-			{name: "nodes of another chain", validators: "7", network: "other-chain", code: 2, says: []string{`is a node of chain "rollcall-demo-1", but the network's chain is "other-1"`, `correct the chain id`}},
-			{name: "RPC down", validators: "7", network: "rpc-down", code: 75, says: []string{`no validator's RPC answered`, `:26699`, `connection refused`, `check .*spec.chain.rpc`}},
-			{name: "RPC returns garbage", validators: "7", network: "rpc-garbage", code: 7, says: []string{`:26660`, `check .*RPC`}},
+			{name: "a second network over the same pods", validators: "7", network: "other-chain", code: 5, says: []string{`StatefulSet rollcall-demo/validator belongs to ValidatorNetwork demo`}},
 		}...)
 		if *whole {
 			all = append(all, []asked{
@@ -158,6 +156,22 @@ func (d *demo) otherNetworks(t *testing.T, all []asked) {
 			}
 		}
 		d.refused(t, "the wrong input", all)
+
+		// A run reaches the nodes only if the StatefulSet belongs to its network, so these take turns.
+		assign := func(network string) {
+			d.kubectl(t, "annotate", "--overwrite", "statefulset/"+statefulSet, workload.NetworkAnnotation+"="+network)
+		}
+		defer assign(networkName)
+		for _, a := range []asked{
+			{name: "nodes of another chain", network: "other-chain", code: 2, says: []string{`is a node of chain "rollcall-demo-1", but the network's chain is "other-1"`, `correct the chain id`}},
+			{name: "RPC down", network: "rpc-down", code: 75, says: []string{`no validator's RPC answered`, `:26699`, `connection refused`, `check .*spec.chain.rpc`}},
+			{name: "RPC returns garbage", network: "rpc-garbage", code: 7, says: []string{`:26660`, `check .*RPC`}},
+		} {
+			a.validators, a.parameters = "7", []string{"network=" + a.network}
+			specs[a.network] = d.network(t, a.network).Spec
+			assign(a.network)
+			d.refused(t, a.name, []asked{a})
+		}
 		for n, spec := range specs {
 			require.Equal(t, spec, d.network(t, n).Spec)
 		}

@@ -46,11 +46,15 @@ func plugin(t *testing.T, d *demo) {
 		byHand(t, d)
 	}
 	d.scene(t, "kubectl rollcall status, verify and doctor agree", func(t *testing.T) string {
-		out, code := d.rollcall(t, "status")
-		require.Zero(t, code, out)
 		n := d.network(t, networkName)
-		require.Contains(t, out, fmt.Sprintf("%d wanted, %d run, %d in consensus, %d sign, 0 jailed", n.Spec.Validators, n.Spec.Validators, n.Spec.Validators, n.Spec.Validators))
-		out, code = d.rollcall(t, "status", "-o", "json")
+		// The counts are live, and a validator on a busy machine misses a block now and then.
+		counts := fmt.Sprintf("%[1]d wanted, %[1]d run, %[1]d in consensus, %[1]d sign, 0 jailed", n.Spec.Validators)
+		eventually(t, runLimit, counts, func(context.Context) (bool, string) {
+			out, code := d.rollcall(t, "status")
+			require.Zero(t, code, out)
+			return strings.Contains(out, counts), out
+		})
+		out, code := d.rollcall(t, "status", "-o", "json")
 		require.Zero(t, code, out)
 		var p struct{ Network v1alpha1.ValidatorNetwork }
 		require.NoError(t, json.Unmarshal([]byte(out), &p))

@@ -154,7 +154,7 @@ func (d *demo) strangersKey(t *testing.T, ordinal int) func() {
 	require.NoError(t, err)
 	mnemonic, err := bip39.NewMnemonic(entropy)
 	require.NoError(t, err)
-	mend := without("secret/"+name)(t, d) // the demo's Secrets are immutable
+	mend := without("secret/"+name)(t, d)
 	data := maps.Clone(s.Data)
 	data["operator.mnemonic"] = []byte(mnemonic)
 	b, err := json.Marshal(data) // as base64
