@@ -31,7 +31,7 @@ func TestRoll(t *testing.T) {
 		d.kubectl(t, "set", "image", "statefulset/"+statefulSet, container.Name+"=local.test/no-such-image:dev")
 		o := d.submitNamed(t, "roll", "").wait(t)
 		require.Equal(t, "Failed", o.phase)
-		require.Contains(t, d.network(t, networkName).Status.LastOperation.Message, "didn't sign with the new template, and has the old one again")
+		require.Contains(t, d.network(t, networkName).Status.LastOperation.Message, "did not sign with the new pod template and was rolled back")
 		require.Equal(t, 1, d.fresh(t, before), "the others are untouched")
 		d.kubectl(t, "set", "image", "statefulset/"+statefulSet, container.Name+"="+container.Image)
 		d.settledChain(t, 5)
