@@ -1,0 +1,197 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
+)
+
+// This file decides which halts and jailings are Rollcall's. Every exemption is stated here.
+
+const (
+	// Rollcall cannot know of a fault before it is visible. A deleted pod shows in the API at once,
+	// but a check and its effect are some requests apart. A process that is gone or isolated shows
+	// when it has missed two canonical commits.
+	visibleInAPI   = 500 * time.Millisecond
+	visibleOnChain = 4500 * time.Millisecond
+	// unattendedLimit is the number of seconds of an outage during which no process of Rollcall
+	// may exist. After that, a jailing is the fault of the kill.
+	unattendedLimit = 10
+)
+
+// blame is why a validator does not sign. It is reset when the validator signs again.
+type blame struct {
+	// byRollcall: Rollcall has stopped the validator's last process, or replaced its key.
+	byRollcall bool
+	// faulted: an injected fault has hit the validator. Its jailing is then not Rollcall's.
+	faulted bool
+	// stranded: the user has left the validator in a state in which it cannot sign. Neither its
+	// jailing nor the halt that its absence causes is Rollcall's.
+	stranded bool
+	// missed and unattended count the blocks of the outage, and those without a process of Rollcall.
+	missed, unattended int
+	// visibleAt is when Rollcall can know of the fault, and faultEnds when the fault is over.
+	visibleAt, faultEnds time.Time
+	lastFault            time.Time
+	// stoppedAt is the height of the last stop; a signature up to the next block predates it.
+	stoppedAt int64
+}
+
+// available reports whether the validator votes with the key and is not about to stop.
+func (w *world) available(v *validator, key string) bool {
+	if v.elsewhere != nil {
+		return v.elsewhere.Key == key
+	}
+	c, p := v.container, w.cluster.Pod(v.pod)
+	return c.running() && c.node.Key == key && w.chain.Votes(&c.node, time.Now()) && p != nil && p.DeletionTimestamp == nil && time.Now().After(v.isolatedUntil)
+}
+
+// quorum reports whether the bonded validators for which up reports true have more than two thirds of the power.
+func (w *world) quorum(records []chainmodel.Validator, up func(v *validator, key string) bool) bool {
+	var total, live int64
+	for _, r := range records {
+		if r.Status != chain.Bonded {
+			continue
+		}
+		if total += r.Power; up(w.operatedBy(r.Operator), r.Key) {
+			live += r.Power
+		}
+	}
+	return 3*live > 2*total
+}
+
+// seemsAvailable counts a validator whose fault Rollcall cannot know of yet.
+func (w *world) seemsAvailable(v *validator, key string) bool {
+	return w.available(v, key) || time.Now().Before(v.visibleAt)
+}
+
+// checkStop reports a violation if the chain has a quorum with the validator, and none without it.
+func (w *world) checkStop(v *validator, how string) {
+	c := v.container
+	if !c.running() || !w.chain.Votes(&c.node, time.Now()) {
+		return
+	}
+	records := w.chain.Validators()
+	with := w.quorum(records, func(other *validator, key string) bool {
+		return other == v && c.node.Key == key || w.seemsAvailable(other, key)
+	})
+	without := w.quorum(records, func(other *validator, key string) bool {
+		return (other != v || v.elsewhere != nil) && w.seemsAvailable(other, key)
+	})
+	if with && !without {
+		w.violate(NoHalt, "%s the pod of %s, without which the chain has no quorum", how, v.name)
+	}
+}
+
+func (w *world) stoppedByRollcall(v *validator, verb string) {
+	w.checkStop(v, "Rollcall "+verb)
+	v.byRollcall, v.stoppedAt = true, w.chain.Height()
+}
+
+// controllerDeletes blames Rollcall for a deletion by the StatefulSet controller, unless the user
+// has scaled the StatefulSet. The manifests pause rollouts, so only Rollcall can start one.
+func (w *world) controllerDeletes(p *corev1.Pod) {
+	v := w.owner(p.Name)
+	w.tracef("the StatefulSet controller deletes %s", p.Name)
+	if w.scaledSet {
+		w.stoppedByFault(v, 0, visibleInAPI)
+		v.stranded = true
+		return
+	}
+	w.stoppedByRollcall(v, "has the StatefulSet controller delete")
+}
+
+// checkEviction blames the drain guard for an eviction that halts the chain, if the watcher runs.
+func (w *world) checkEviction(v *validator) {
+	// The guard learns of a validator that is silent in a ready pod at its next poll only.
+	hidden := slices.ContainsFunc(w.validators, func(other *validator) bool {
+		p := w.cluster.Pod(other.pod)
+		return other.faulted && other.container != nil && p != nil && other.container.pod.UID == p.UID && other.faultEnds.After(other.lastFault) &&
+			time.Since(other.lastFault) < resync
+	})
+	if w.watcher != nil && !w.watcher.ended && !hidden {
+		w.checkStop(v, "the drain guard allows the eviction of")
+	}
+}
+
+// resync is the longest time between two polls of the watcher, with the time until an outage is visible.
+const resync = 20*time.Second + visibleOnChain
+
+// stoppedByFault records a fault that lasts for length, and that Rollcall can know of after visible.
+func (w *world) stoppedByFault(v *validator, length, visible time.Duration) {
+	if w.available(v, w.chain.Validator(v.operator).Key) {
+		v.visibleAt = time.Now().Add(visible)
+	}
+	if end := time.Now().Add(length); end.After(v.faultEnds) {
+		v.faultEnds = end
+	}
+	// A pod that is deleted or crashes comes back within seconds. That excuses a jailing only in
+	// the middle of another outage; otherwise the pod must come back able to sign.
+	v.faulted = v.faulted || length > 0 || v.missed > 0 || v.byRollcall
+	v.byRollcall, v.lastFault, v.stoppedAt = false, time.Now(), w.chain.Height()
+	w.extendFaults(length)
+}
+
+// blameStart records whether a container that cannot sign is the user's doing.
+func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool) {
+	record, upgrade := w.chain.Validator(v.operator), w.chain.Upgraded().Height
+	ownKey := key == record.Key && (private || v.signerKey != "")
+	behind := upgrade > 0 && v.disk.Executed > 0 && v.disk.Executed < upgrade-1
+	switch {
+	// The documentation requires that nothing restarts a pod between the edit of its Secret and the command.
+	case !v.byRollcall && !ownKey:
+	// The owner of an OnDelete StatefulSet chooses what a recreated pod gets.
+	case !v.byRollcall && w.OnDelete && (broken(&p.Spec) || w.reverted && version(&p.Spec) == 1):
+	// A StatefulSet has one template, so it cannot recreate the pod of a node that was down at the
+	// upgrade height with the old binary, and those of the others with the new one.
+	case !v.byRollcall && behind:
+	// --no-rollback keeps a broken template on request. So does an upgrade, which deploys the
+	// template as the user left it, and after which no earlier revision can run.
+	case broken(&p.Spec) && (w.noRollback || upgrade > 0 && v.disk.Executed < upgrade):
+	default:
+		return
+	}
+	v.stranded = true
+}
+
+// account updates the blame of every validator after a tick.
+func (w *world) account(produced bool) {
+	if !produced {
+		return
+	}
+	commit := w.chain.Commit(w.chain.Height())
+	attended := slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && !j.process.killed && !j.process.returned })
+	for _, r := range w.chain.Validators() {
+		switch v := w.operatedBy(r.Operator); {
+		case commit.Signed(r.Key):
+			if v.container != nil && v.container.node.Key == r.Key {
+				v.container.signed = true
+			}
+			if commit.Height > v.stoppedAt+1 && time.Now().After(v.faultEnds) {
+				v.blame = blame{lastFault: v.lastFault}
+			}
+		case commit.Votes[r.Key] == chain.Absent:
+			if v.missed++; !attended {
+				v.unattended++
+			}
+		}
+	}
+}
+
+// jailed checks a jailing (I3).
+func (w *world) jailed(r chainmodel.Validator) {
+	v := w.operatedBy(r.Operator)
+	w.tracef("the chain jails %s", v.name)
+	switch {
+	case v.faulted, v.stranded, v.unattended > unattendedLimit:
+	// The validator had little left of its window, and Rollcall did not choose the time: a fault
+	// stopped it, or the upgrade did.
+	case v.missed < chainmodel.MaxMissed/2 && (!v.byRollcall || w.chain.Height() < w.chain.Upgraded().Height+chainmodel.MaxMissed/2):
+	default:
+		w.violate(NoJail, "%s is jailed after %d blocks without a signature", v.name, v.missed)
+	}
+}

@@ -1,0 +1,251 @@
+package chainmodel
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+)
+
+const (
+	powerReduction = 1_000_000
+	// txBlocks is the number of blocks for which a transaction is offered.
+	txBlocks = 30
+)
+
+// Transport carries a query to a node. An error means that there is no answer.
+type Transport func(context.Context, chain.Endpoint, Query) (Answer, error)
+
+// Adapter is the chain.Adapter of the model. It sends transactions through chain.Deliver, as the
+// product's adapters do.
+type Adapter struct {
+	ID        string
+	Nodes     []chain.Endpoint
+	Transport Transport
+	// Poll is the pause between two queries while a transaction is pending.
+	Poll time.Duration
+}
+
+var (
+	_ chain.Adapter  = (*Adapter)(nil)
+	_ chain.Upgrader = (*Adapter)(nil)
+	_ chain.Rotator  = (*Adapter)(nil)
+	_ chain.Jailer   = (*Adapter)(nil)
+	_ chain.Phased   = (*Adapter)(nil)
+)
+
+func (a *Adapter) query(ctx context.Context, e chain.Endpoint, q Query) (Answer, error) {
+	r, err := a.Transport(ctx, e, q)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return r, fmt.Errorf("query %s: %w", string(e), context.Cause(ctx))
+	case err != nil:
+		return r, fault.New(fault.Transient, "query %s: %w", string(e), err)
+	case r.Node.ChainID != a.ID:
+		return r, fault.New(fault.Config, "%s is on chain %s, not on %s", e, r.Node.ChainID, a.ID)
+	case r.Missing && q.From < r.Node.Earliest:
+		return r, fault.New(fault.Chain, "query %s: %w", e, chain.Pruned{Lowest: r.Node.Earliest})
+	case r.Missing:
+		return r, fault.New(fault.Transient, "%s is at height %d", e, r.Node.Height)
+	}
+	return r, nil
+}
+
+// queryAny asks the first node that has caught up.
+func (a *Adapter) queryAny(ctx context.Context, q Query) (r Answer, err error) {
+	err = a.Ask(ctx, func(e chain.Endpoint, _ chain.Node) (err error) {
+		r, err = a.query(ctx, e, q)
+		return err
+	})
+	return r, err
+}
+
+// ChainID implements chain.Nodes.
+func (a *Adapter) ChainID() string { return a.ID }
+
+// Endpoints implements chain.Nodes.
+func (a *Adapter) Endpoints() []chain.Endpoint { return a.Nodes }
+
+// Ask implements chain.Nodes.
+func (a *Adapter) Ask(ctx context.Context, f func(chain.Endpoint, chain.Node) error) error {
+	return chain.Ask(ctx, a, f)
+}
+
+// Patience implements chain.Nodes.
+func (a *Adapter) Patience() (pause, still time.Duration) { return a.Poll, 30 * time.Second }
+
+// Node implements chain.Observer.
+func (a *Adapter) Node(ctx context.Context, e chain.Endpoint) (chain.Node, error) {
+	r, err := a.query(ctx, e, Query{Method: methodStatus})
+	return r.Node, err
+}
+
+// Set implements chain.Observer.
+func (a *Adapter) Set(ctx context.Context, e chain.Endpoint, height int64) (chain.Set, error) {
+	r, err := a.query(ctx, e, Query{Method: methodSet, From: height})
+	return r.Set, err
+}
+
+// Commits implements chain.Observer.
+func (a *Adapter) Commits(ctx context.Context, e chain.Endpoint, from, to int64) ([]chain.Commit, error) {
+	r, err := a.query(ctx, e, Query{Method: methodCommits, From: from, To: to})
+	return r.Commits, err
+}
+
+// Phase implements chain.Phased. The model has no pause between blocks.
+func (a *Adapter) Phase(ctx context.Context, e chain.Endpoint) (chain.Phase, error) {
+	_, err := a.Node(ctx, e)
+	return chain.Deciding, err
+}
+
+// Check implements chain.Adapter. The model has no options.
+func (a *Adapter) Check(ctx context.Context, _ []chain.Identity) error {
+	_, err := a.queryAny(ctx, Query{Method: methodStatus})
+	return err
+}
+
+// Operator returns the address of an operator key.
+func Operator(key []byte) string { return fmt.Sprintf("valoper%.6x", sha256.Sum256(key)) }
+
+// Identity implements chain.Adapter.
+func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
+	operator := Operator(k.Operator)
+	return chain.Identity{Operator: operator, Account: operator, Address: keys.Address(k.Consensus), PubKey: k.Consensus}, nil
+}
+
+// Power implements chain.Adapter.
+func (a *Adapter) Power(amount string) (int64, error) {
+	tokens, err := strconv.ParseInt(strings.TrimSuffix(amount, "stake"), 10, 64)
+	if err != nil {
+		return 0, fault.New(fault.Config, "parse amount: %w", err)
+	}
+	return tokens / powerReduction, nil
+}
+
+// Record implements chain.Adapter.
+func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, error) {
+	r, err := a.queryAny(ctx, Query{Method: methodRecord, Tx: Tx{Operator: id.Operator}})
+	r.Record.Foreign = r.Record.Address != "" && r.Record.Address != id.Address
+	return r.Record, err
+}
+
+// MayMiss implements chain.Jailer.
+func (a *Adapter) MayMiss(ctx context.Context, id chain.Identity) (int64, error) {
+	r, err := a.queryAny(ctx, Query{Method: methodRecord, Tx: Tx{Operator: id.Operator}})
+	return MaxMissed - r.Missed, err
+}
+
+// PlannedUpgrade implements chain.Upgrader.
+func (a *Adapter) PlannedUpgrade(ctx context.Context) (chain.Upgrade, error) {
+	r, err := a.queryAny(ctx, Query{Method: methodPlan})
+	return r.Plan, err
+}
+
+// PlannedUpgradeAt implements chain.Upgrader.
+func (a *Adapter) PlannedUpgradeAt(ctx context.Context, e chain.Endpoint) (chain.Upgrade, error) {
+	r, err := a.query(ctx, e, Query{Method: methodPlan})
+	return r.Plan, err
+}
+
+// AppliedUpgrade implements chain.UpgradeHistory.
+func (a *Adapter) AppliedUpgrade(ctx context.Context, e chain.Endpoint, name string) (int64, error) {
+	r, err := a.query(ctx, e, Query{Method: methodApplied})
+	if r.Plan.Name != name {
+		return 0, err
+	}
+	return r.Plan.Height, err
+}
+
+func newTx(m Message, k keys.Validator) Tx {
+	return Tx{Message: m, Operator: Operator(k.Operator), Key: keys.Address(k.Consensus)}
+}
+
+// Preflight implements chain.Adapter.
+func (a *Adapter) Preflight(ctx context.Context, r chain.StakeRequest) error {
+	_, err := a.simulate(ctx, newTx(Stake, r.Keys))
+	return err
+}
+
+// PreflightRotate implements chain.Rotator.
+func (a *Adapter) PreflightRotate(ctx context.Context, r chain.UnstakeRequest) error {
+	_, err := a.simulate(ctx, newTx(Rotate, r.Keys))
+	return err
+}
+
+// Stake implements chain.Adapter.
+func (a *Adapter) Stake(ctx context.Context, r chain.StakeRequest) (_ chain.Receipt, err error) {
+	tx := newTx(Stake, r.Keys)
+	if tx.Power, err = a.Power(r.Amount); err != nil {
+		return chain.Receipt{}, err
+	}
+	return a.send(ctx, tx, r.Origin)
+}
+
+// Unstake implements chain.Adapter.
+func (a *Adapter) Unstake(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
+	return a.send(ctx, newTx(Unstake, r.Keys), r.Origin)
+}
+
+// Unjail implements chain.Adapter.
+func (a *Adapter) Unjail(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
+	return a.send(ctx, newTx(Unjail, r.Keys), r.Origin)
+}
+
+// Rotate implements chain.Rotator.
+func (a *Adapter) Rotate(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
+	return a.send(ctx, newTx(Rotate, r.Keys), r.Origin)
+}
+
+// simulate checks a transaction against the state. It waits for the end of a jail time.
+func (a *Adapter) simulate(ctx context.Context, tx Tx) (Answer, error) {
+	for {
+		r, err := a.queryAny(ctx, Query{Method: methodCheck, Tx: tx})
+		switch {
+		case err != nil || r.Done || r.Refusal == "":
+			return r, err
+		case !r.Early:
+			return r, fault.New(fault.Refused, "%s %s: %s", tx.Message, tx.Operator, r.Refusal)
+		}
+		if err := chain.AwaitBlock(ctx, a, 1, nil); err != nil {
+			return r, err
+		}
+	}
+}
+
+func (a *Adapter) send(ctx context.Context, tx Tx, origin chain.Origin) (chain.Receipt, error) {
+	before, err := a.simulate(ctx, tx)
+	if err != nil || before.Done {
+		return chain.Receipt{Detail: before.Refusal}, err
+	}
+	// The sequence makes two concurrent requests for the same change one transaction.
+	tx.Hash = fmt.Sprintf("%.8X", sha256.Sum256(fmt.Append(nil, tx, before.Sequence)))
+	receipt, err := chain.Deliver(ctx, a, chain.Delivery{
+		Hash: tx.Hash, Until: before.Node.Height + txBlocks,
+		Offer: func(e chain.Endpoint) (bool, error) {
+			_, err := a.query(ctx, e, Query{Method: MethodBroadcast, Tx: tx})
+			return true, err
+		},
+		Find: func(e chain.Endpoint, _ int64) (*chain.Fate, error) {
+			r, err := a.query(ctx, e, Query{Method: methodResult, Tx: tx})
+			if err != nil || r.Result.Height == 0 {
+				return nil, err
+			}
+			fate := &chain.Fate{Height: r.Result.Height}
+			if r.Result.Failure != "" {
+				fate.Err = fault.New(fault.Chain, "transaction %s failed: %s", tx.Hash, r.Result.Failure)
+			}
+			return fate, nil
+		},
+	}, origin)
+	if err != nil {
+		return chain.Receipt{}, err
+	}
+	receipt.Effective, receipt.Detail = receipt.Height+2, string(tx.Message)+" "+tx.Operator
+	return receipt, nil
+}

@@ -1,0 +1,114 @@
+package chainmodel
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+)
+
+// Message is the kind of a transaction.
+type Message string
+
+// The messages.
+const (
+	Stake   Message = "stake"
+	Unstake Message = "unstake"
+	Unjail  Message = "unjail"
+	Rotate  Message = "rotate"
+)
+
+// Tx is a transaction of an operator.
+type Tx struct {
+	Hash     string
+	Message  Message
+	Operator string
+	Key      string // consensus address
+	Power    int64  // of a stake
+}
+
+type result struct {
+	Height  int64
+	Failure string
+}
+
+// errDone means that the state is already what the transaction asks for.
+var errDone = errors.New("nothing to do")
+
+// errTooEarly means that the jail time has not passed.
+var errTooEarly = errors.New("the validator is still jailed")
+
+// check returns why a transaction has no effect.
+func (s *state) check(tx Tx, now time.Time) error {
+	v := s.validator(tx.Operator)
+	staked := v != nil && v.Power > 0
+	switch {
+	case tx.Message == Unstake && !staked:
+		return errDone
+	case v != nil && v.Key != tx.Key && tx.Message != Rotate:
+		return errors.New("the operator's validator has another consensus key")
+	case tx.Message == Unstake:
+		return nil
+	case v != nil && v.Status == chain.Tombstoned:
+		return errors.New("the consensus key is tombstoned")
+	case slices.ContainsFunc(s.validators, func(o Validator) bool { return o.Key == tx.Key && o.Operator != tx.Operator }):
+		return errors.New("another validator uses the consensus key")
+	case !staked && tx.Message == Stake:
+		return nil
+	case !staked:
+		return errors.New("the operator has no stake")
+	case tx.Message == Unjail && v.Status == chain.Jailed && now.Before(v.JailedUntil):
+		return errTooEarly
+	case tx.Message == Unjail && v.Status == chain.Jailed:
+		return nil
+	case tx.Message == Rotate && v.Key == tx.Key:
+		return errDone
+	case v.Status == chain.Jailed:
+		return errors.New("the validator is jailed")
+	case tx.Message == Rotate:
+		return nil
+	}
+	return errDone
+}
+
+func (s *state) apply(tx Tx, height int64, now time.Time) error {
+	if err := s.check(tx, now); err != nil {
+		return err
+	}
+	v := s.validator(tx.Operator)
+	if v == nil {
+		s.validators = append(s.validators, Validator{Operator: tx.Operator, Key: tx.Key})
+		v = &s.validators[len(s.validators)-1]
+	}
+	v.sequence++
+	switch tx.Message {
+	case Stake:
+		v.Status, v.Power, v.Missed, v.countedFrom = chain.Bonded, tx.Power, 0, height
+	case Unstake:
+		if v.Power = 0; v.Status != chain.Tombstoned {
+			v.Status = chain.Unstaking
+		}
+	case Unjail:
+		v.Status = chain.Bonded
+	case Rotate:
+		v.Key = tx.Key
+	}
+	return nil
+}
+
+// Broadcast adds a transaction to the mempool, unless the chain has it already.
+func (c *Chain) Broadcast(tx Tx) {
+	if _, included := c.results[tx.Hash]; !included && !slices.Contains(c.mempool, tx) {
+		c.mempool = append(c.mempool, tx)
+	}
+}
+
+// Prospect returns the records after the mempool is executed.
+func (c *Chain) Prospect(now time.Time) []Validator {
+	s := state{validators: slices.Clone(c.head().validators)}
+	for _, tx := range c.mempool {
+		_ = s.apply(tx, c.Height()+1, now) // a transaction that fails changes nothing
+	}
+	return s.validators
+}

@@ -1,0 +1,90 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+
+	"k8s.io/apiextensions-apiserver/pkg/apis/apiextensions"
+	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema"
+	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema/cel"
+	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema/defaulting"
+	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema/pruning"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	celconfig "k8s.io/apiserver/pkg/apis/cel"
+	"sigs.k8s.io/yaml"
+)
+
+// definition is a compiled CRD.
+type definition struct {
+	schema    *schema.Structural
+	rules     *cel.Validator
+	hasStatus bool // as a subresource
+}
+
+var definitions = map[Resource]definition{}
+
+// LoadCRDs compiles Rollcall's CRDs from a directory. It must be called once, before New.
+func LoadCRDs(dir string) error {
+	for _, r := range []Resource{Networks, Locks} {
+		d, err := loadCRD(filepath.Join(dir, "rollcall.dev_"+string(r)+".yaml"))
+		if err != nil {
+			return fmt.Errorf("load the CRD of %s: %w", r, err)
+		}
+		definitions[r] = d
+	}
+	return nil
+}
+
+func loadCRD(path string) (definition, error) {
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		return definition{}, err
+	}
+	var crd apiextensionsv1.CustomResourceDefinition
+	if err := yaml.Unmarshal(raw, &crd); err != nil {
+		return definition{}, err
+	}
+	version := crd.Spec.Versions[0]
+	var props apiextensions.JSONSchemaProps
+	if err := apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(version.Schema.OpenAPIV3Schema, &props, nil); err != nil {
+		return definition{}, err
+	}
+	s, err := schema.NewStructural(&props)
+	if err != nil {
+		return definition{}, err
+	}
+	return definition{s, cel.NewValidator(s, true, celconfig.PerCallLimit), version.Subresources != nil && version.Subresources.Status != nil}, nil
+}
+
+// admitCustom applies the status subresource, the defaults and the rules of a CRD. old is nil for a creation.
+func admitCustom(r Resource, old, o *unstructured.Unstructured, opts Options) error {
+	d := definitions[r]
+	var before any
+	if old != nil {
+		previous := maps.Clone(old.Object)
+		if before = previous; d.hasStatus {
+			// The part that the request cannot change was checked when it was written.
+			kept := "status"
+			if opts.Subresource == "status" {
+				kept = "spec"
+			}
+			delete(o.Object, kept)
+			delete(previous, kept)
+			if part, ok := old.Object[kept]; ok {
+				defer func() { o.Object[kept] = part }()
+			}
+		}
+	}
+	pruning.Prune(o.Object, d.schema, true)
+	defaulting.PruneNonNullableNullsWithoutDefaults(o.Object, d.schema)
+	defaulting.Default(o.Object, d.schema)
+	if errs, _ := d.rules.Validate(context.Background(), nil, d.schema, o.Object, before, celconfig.RuntimeCELCostBudget); len(errs) > 0 {
+		return apierrors.NewInvalid(o.GroupVersionKind().GroupKind(), o.GetName(), errs)
+	}
+	return nil
+}

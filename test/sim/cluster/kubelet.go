@@ -1,0 +1,283 @@
+package cluster
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
+)
+
+const (
+	stopDelay    = 400 * time.Millisecond // from a deletion to the end of the process
+	removalDelay = 700 * time.Millisecond // from the end of the process to the removal of the pod
+	firstBackoff = 10 * time.Second
+	maxBackoff   = 5 * time.Minute
+	// probeFailures is the failureThreshold of the readiness probe, which runs every second.
+	probeFailures = 6
+	// nodeGrace is the time after which the pods of a lost Kubernetes node are marked not ready.
+	nodeGrace = 40 * time.Second
+)
+
+// Runtime runs the only container of each pod.
+type Runtime interface {
+	// Place returns the name of the Kubernetes node for a pod, and the time that its first start takes.
+	Place(*corev1.Pod) (node string, delay time.Duration)
+	// Run starts a container with the Secrets that the kubelet has. It returns nil when the image
+	// cannot be pulled.
+	Run(p *corev1.Pod, secrets map[string]*corev1.Secret) Container
+}
+
+// Container is a started container.
+type Container interface {
+	// Ready is the result of the readiness probe.
+	Ready() bool
+	// Exited returns the exit code of a container that has ended.
+	Exited() (code int32, exited bool)
+	Log() string
+	Stop()
+}
+
+// podWorker is the kubelet's state of one pod.
+type podWorker struct {
+	name, node  string
+	running     Container
+	previousLog string
+	starts      int
+	backoff     time.Duration
+	failures    int // of the probe, in a row
+	timer       int // only the newest scheduled step runs
+	status      corev1.ContainerStatus
+}
+
+// kubelet models the kubelets of all Kubernetes nodes.
+type kubelet struct {
+	c       *Cluster
+	runtime Runtime
+	workers []*podWorker
+	lost    map[string]bool
+	// cached are the immutable Secrets by node. A kubelet stops watching such a Secret, and keeps
+	// its copy while any pod on the node references the name (watch_based_manager.go).
+	cached map[string]map[string]*corev1.Secret
+}
+
+func newKubelet(c *Cluster, r Runtime) *kubelet {
+	return &kubelet{c: c, runtime: r, lost: map[string]bool{}, cached: map[string]map[string]*corev1.Secret{}}
+}
+
+func (k *kubelet) worker(pod string) *podWorker {
+	for _, w := range k.workers {
+		if w.name == pod {
+			return w
+		}
+	}
+	return nil
+}
+
+// after schedules the next step of a pod, in place of the one that is pending.
+func (k *kubelet) after(w *podWorker, d time.Duration, step func(*podWorker)) {
+	w.timer++
+	timer := w.timer
+	k.c.clock.After(d, func() {
+		if w.timer == timer && !k.lost[w.node] {
+			step(w)
+		}
+	})
+}
+
+// schedule assigns a pod that is about to be stored to a node.
+func (k *kubelet) schedule(p *corev1.Pod) {
+	node, delay := k.runtime.Place(p)
+	c := p.Spec.Containers[0]
+	w := &podWorker{name: p.Name, node: node, status: corev1.ContainerStatus{
+		Name: c.Name, Image: c.Image, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ContainerCreating"}},
+	}}
+	p.Spec.NodeName, p.Status = node, w.podStatus()
+	k.workers = append(k.workers, w)
+	k.after(w, delay, k.start)
+}
+
+func (w *podWorker) podStatus() corev1.PodStatus {
+	s := corev1.PodStatus{Phase: corev1.PodPending, ContainerStatuses: []corev1.ContainerStatus{w.status}, Conditions: []corev1.PodCondition{
+		{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}, {Type: corev1.PodReady, Status: corev1.ConditionFalse, LastTransitionTime: now()},
+	}}
+	if w.starts > 0 {
+		s.Phase = corev1.PodRunning
+	}
+	if w.status.Ready {
+		s.Conditions[1].Status = corev1.ConditionTrue
+	}
+	return s
+}
+
+func (k *kubelet) report(w *podWorker) {
+	p := *k.c.Pod(w.name)
+	p.Status = w.podStatus()
+	k.c.Put(Pods, &p)
+}
+
+func (k *kubelet) observe(change Change) {
+	old, _ := change.Old.(*corev1.Pod)
+	if p, ok := change.New.(*corev1.Pod); ok && old != nil && old.DeletionTimestamp == nil && p.DeletionTimestamp != nil {
+		k.after(k.worker(p.Name), stopDelay, k.terminate)
+	}
+}
+
+func (k *kubelet) terminate(w *podWorker) {
+	if w.running != nil {
+		w.running.Stop()
+		w.running = nil
+	}
+	k.after(w, removalDelay, func(w *podWorker) {
+		k.workers = slices.DeleteFunc(k.workers, func(other *podWorker) bool { return other == w })
+		k.c.Remove(Pods, w.name)
+		maps.DeleteFunc(k.cached[w.node], func(name string, _ *corev1.Secret) bool {
+			return !slices.ContainsFunc(k.workers, func(other *podWorker) bool {
+				return other.node == w.node && slices.Contains(SecretNames(k.c.Pod(other.name)), name)
+			})
+		})
+	})
+}
+
+// SecretNames returns the Secrets that a pod references.
+func SecretNames(p *corev1.Pod) (names []string) {
+	podutil.VisitPodSecretNames(p, func(name string) bool {
+		names = append(names, name)
+		return true
+	})
+	return names
+}
+
+func (k *kubelet) secrets(p *corev1.Pod) map[string]*corev1.Secret {
+	if k.cached[p.Spec.NodeName] == nil {
+		k.cached[p.Spec.NodeName] = map[string]*corev1.Secret{}
+	}
+	cached, secrets := k.cached[p.Spec.NodeName], map[string]*corev1.Secret{}
+	for _, name := range SecretNames(p) {
+		s := cached[name]
+		if s == nil {
+			s = k.c.Secret(name)
+		}
+		if secrets[name] = s; s != nil && s.Immutable != nil && *s.Immutable {
+			cached[name] = s
+		}
+	}
+	return secrets
+}
+
+func (k *kubelet) start(w *podWorker) {
+	p := k.c.Pod(w.name)
+	if w.running = k.runtime.Run(p, k.secrets(p)); w.running == nil {
+		w.status.State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{
+			Reason: "ErrImagePull", Message: fmt.Sprintf("failed to pull image %q: not found", w.status.Image),
+		}}
+	} else {
+		w.status.RestartCount = int32(w.starts)
+		w.status.State = corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now()}}
+		w.starts++
+	}
+	k.report(w)
+}
+
+// Probe runs the readiness probes and notices containers that have ended. It must be called every second.
+func (k *kubelet) Probe() {
+	for _, w := range k.workers {
+		if w.running == nil || k.lost[w.node] || k.c.Pod(w.name).DeletionTimestamp != nil {
+			continue
+		}
+		if code, exited := w.running.Exited(); exited {
+			k.restart(w, code)
+			continue
+		}
+		if w.failures++; w.running.Ready() {
+			w.failures = 0
+		}
+		if ready := w.failures == 0 || w.status.Ready && w.failures < probeFailures; ready != w.status.Ready {
+			w.status.Ready = ready
+			k.report(w)
+		}
+	}
+}
+
+// restart restarts a container: the first time at once, then with a growing back-off.
+func (k *kubelet) restart(w *podWorker, code int32) {
+	w.running.Stop()
+	w.previousLog, w.running, w.status.Ready = w.running.Log(), nil, false
+	ended := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{
+		ExitCode: code, Reason: "Error", Message: w.previousLog, StartedAt: w.status.State.Running.StartedAt, FinishedAt: now(),
+	}}
+	if w.status.State = ended; w.backoff > 0 {
+		w.status.LastTerminationState = ended
+		w.status.State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff", Message: "back-off restarting failed container"}}
+	}
+	k.report(w)
+	k.after(w, max(w.backoff, 900*time.Millisecond), func(w *podWorker) {
+		w.status.LastTerminationState = ended
+		k.start(w)
+	})
+	w.backoff = min(max(2*w.backoff, firstBackoff), maxBackoff)
+}
+
+// LoseNode powers a Kubernetes node off for some time. The status of its pods is stale meanwhile,
+// and their deletion does not finish.
+func (k *kubelet) LoseNode(node string, d time.Duration) {
+	if k.lost[node] {
+		return
+	}
+	each := func(do func(*podWorker)) {
+		for _, w := range k.workers {
+			if w.node == node {
+				do(w)
+			}
+		}
+	}
+	k.lost[node], k.cached[node] = true, nil
+	each(func(w *podWorker) {
+		if w.running != nil {
+			w.running.Stop()
+		}
+	})
+	if d > nodeGrace {
+		k.c.clock.After(nodeGrace, func() {
+			each(func(w *podWorker) {
+				w.status.Ready = false
+				k.report(w)
+			})
+		})
+	}
+	k.c.clock.After(d, func() {
+		delete(k.lost, node)
+		each(func(w *podWorker) {
+			switch {
+			case k.c.Pod(w.name).DeletionTimestamp != nil:
+				k.after(w, stopDelay, k.terminate)
+			case w.running != nil:
+				w.backoff = 0
+				k.restart(w, 255)
+			default:
+				k.after(w, time.Second, k.start)
+			}
+		})
+	})
+}
+
+// Lost reports whether a Kubernetes node is powered off.
+func (k *kubelet) Lost(node string) bool { return k.lost[node] }
+
+func (k *kubelet) log(pod string, previous bool) (string, error) {
+	w := k.worker(pod)
+	switch {
+	case w == nil:
+		return "", apierrors.NewNotFound(Pods.group(), pod)
+	case k.lost[w.node]:
+		return "", apierrors.NewInternalError(fmt.Errorf("dial node %s: no route to host", w.node))
+	case w.running != nil && !previous:
+		return w.running.Log(), nil
+	case w.previousLog == "":
+		return "", apierrors.NewBadRequest(fmt.Sprintf("container %q in pod %q has no log yet", w.status.Name, pod))
+	}
+	return w.previousLog, nil
+}

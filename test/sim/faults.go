@@ -1,0 +1,67 @@
+package sim
+
+import (
+	"time"
+)
+
+const (
+	// A drain retries an eviction as kubectl drain does, only more often, and then gives up.
+	drainRetry = 700 * time.Millisecond
+	drainLimit = 30 * time.Second
+)
+
+// inject injects a fault.
+func (w *world) inject(a Action, v *validator) {
+	p, length := w.cluster.Pod(v.pod), time.Duration(a.N)*time.Second
+	switch {
+	case a.Kind == KillWatcher:
+		if w.watcher != nil {
+			w.watcher.process.kill()
+		}
+	case a.Kind == Drain:
+		w.drain([]*validator{v, w.validators[(v.index+1)%initialValidators]}, time.Now().Add(drainLimit))
+	case p == nil:
+	case a.Kind == DeletePod:
+		w.stoppedByFault(v, 0, visibleInAPI)
+		w.cluster.Evict(p)
+	case a.Kind == CrashNode && v.container.running():
+		w.stoppedByFault(v, 0, visibleOnChain)
+		v.container.exit(exitFailure, "fatal error: out of memory")
+	case a.Kind == Isolate:
+		w.stoppedByFault(v, length, visibleOnChain)
+		v.isolatedUntil = time.Now().Add(length)
+	case a.Kind == LoseNode:
+		for _, other := range w.cluster.AllPods() {
+			if other.Spec.NodeName == p.Spec.NodeName {
+				w.stoppedByFault(w.owner(other.Name), length, visibleOnChain)
+			}
+		}
+		w.cluster.LoseNode(p.Spec.NodeName, length)
+	}
+}
+
+// drain evicts the pods of the validators one after another, as soon as the budget allows.
+func (w *world) drain(left []*validator, until time.Time) {
+	if len(left) == 0 || time.Now().After(until) {
+		return
+	}
+	v := left[0]
+	switch p := w.cluster.Pod(v.pod); {
+	case p == nil || p.DeletionTimestamp != nil:
+		left = left[1:]
+	case w.cluster.MayEvict(p):
+		w.tracef("the drain evicts %s", p.Name)
+		w.checkEviction(v)
+		w.stoppedByFault(v, 0, visibleInAPI)
+		w.cluster.Evict(p)
+		left = left[1:]
+	}
+	w.extendFaults(drainRetry)
+	w.clock.After(drainRetry, func() { w.drain(left, until) })
+}
+
+func (w *world) extendFaults(d time.Duration) {
+	if end := time.Now().Add(d); end.After(w.faultsUntil) {
+		w.faultsUntil = end
+	}
+}

@@ -1,0 +1,81 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// The kinds that the generator draws from. A kind that is listed twice is twice as frequent.
+var (
+	commands = []Kind{
+		Scale, Scale, Scale, Remove, Remove, Replace, Replace, Reinstate, Roll, RollOne, RollOne, RollTemplate, RollCrashing, RollSilent,
+		RollUnpullable, RollNoRollback, RollBadSettings, Upgrade, Upgrade, Upgrade, Upgrade, Rotate, Rotate, Handover, Handover, HandoverOut,
+	}
+	edits = []Kind{
+		ScaleNetwork, ScaleSet, ClearRetired, MoveName, EditTemplate, BreakTemplate, Reapply, Reapply, PrepareHandover, DeleteSecret,
+		DeclareUpgrade, StageUpgrade,
+	}
+	votes         = []Kind{PostponeUpgrade, CancelUpgrade, Reapply}
+	faults        = []Kind{DeletePod, DeletePod, Drain, Drain, CrashNode, LoseNode, Isolate, KillWatcher}
+	interruptions = []Interruption{KillBefore, KillAfter, KillAfter, Retried, Terminated, Evicted, LostReply}
+)
+
+func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
+
+// Generate returns the random history of a seed.
+func Generate(seed uint64) History {
+	r := rand.New(rand.NewPCG(seed, 0))
+	oneIn := func(n int) bool { return r.IntN(n) == 0 }
+	h := History{Seed: seed, Setup: Setup{
+		Each: oneIn(2), Watcher: oneIn(2), OnDelete: oneIn(6), DriftRoll: oneIn(4), Unjail: oneIn(4),
+		Immutable: oneIn(8), Unguarded: oneIn(3), ExitsAtHalt: oneIn(3), ByOrdinal: oneIn(8),
+	}}
+	// Most interactions need two actions on the same validator.
+	focus := r.IntN(initialValidators)
+	for i := range 2 + r.IntN(3) {
+		a := Action{Validator: focus}
+		if oneIn(3) {
+			a.Validator = r.IntN(initialValidators)
+		}
+		upgrading := i > 0 && slices.Contains([]Kind{Upgrade, DeclareUpgrade, StageUpgrade}, h.Actions[i-1].Kind)
+		switch group := r.IntN(10); {
+		case upgrading && oneIn(3):
+			a.Kind = pick(r, votes)
+		case group < 5 || i == 0 && group < 8:
+			a.Kind = pick(r, commands)
+		case group < 7 || group == 9 && i == 0:
+			a.Kind = pick(r, edits)
+		default:
+			a.Kind = pick(r, faults)
+		}
+		switch a.Kind {
+		case Scale, ScaleNetwork, ScaleSet:
+			a.N = pick(r, []int{4, 4, 5, 6, 6, 7})
+		case LoseNode, Isolate:
+			a.N = pick(r, []int{10, 25, 45, 70})
+		}
+		command := slices.Contains(commands, a.Kind)
+		if command && oneIn(2) {
+			a.Interruption, a.At = pick(r, interruptions), 1+r.IntN(18)
+		}
+		if i > 0 && (oneIn(5) || !command && !oneIn(3)) {
+			a.During = 1 + r.IntN(16)
+		}
+		if oneIn(2) {
+			a.Delay = time.Duration(r.IntN(pick(r, []int{30, 200}))) * 100 * time.Millisecond
+		}
+		h.Actions = append(h.Actions, a)
+	}
+	return h
+}
+
+// Operations returns one action for each operation, for the suite of pairs.
+func Operations() []Action {
+	const target = 2
+	all := []Action{{Kind: Scale, N: initialValidators + 1}, {Kind: Scale, N: initialValidators - 1}}
+	for _, k := range []Kind{Remove, Replace, RollTemplate, Upgrade, Rotate, Handover} {
+		all = append(all, Action{Kind: k, Validator: target})
+	}
+	return all
+}

@@ -1,0 +1,145 @@
+package sim
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// History is a network and what happens to it.
+type History struct {
+	// Seed determines the delays of pods and the jitter of retries.
+	Seed    uint64
+	Setup   Setup
+	Actions []Action
+}
+
+// Setup describes the network, which starts with five validators. The zero value is the demo.
+type Setup struct {
+	Each        bool // one StatefulSet for each validator
+	Watcher     bool // with the drain guard; otherwise reconcile runs only after the last action
+	OnDelete    bool // the owner's update strategy, in place of a partition
+	DriftRoll   bool // spec.drift.roll
+	Unjail      bool // spec.safety.unjail
+	Immutable   bool // immutable Secrets, and two pods on each Kubernetes node
+	Unguarded   bool // the nodes do not run under rollcall-node, so nothing refuses a key in use
+	ExitsAtHalt bool // the node process ends at the upgrade height
+	ByOrdinal   bool // spec.keys.secret uses {ordinal}
+}
+
+// options returns the fields of a setup with their names.
+func (s *Setup) options() []option {
+	return []option{
+		{"each", &s.Each}, {"watcher", &s.Watcher}, {"on-delete", &s.OnDelete}, {"drift.roll", &s.DriftRoll}, {"unjail", &s.Unjail},
+		{"immutable", &s.Immutable}, {"unguarded", &s.Unguarded}, {"exits-at-halt", &s.ExitsAtHalt}, {"by-ordinal", &s.ByOrdinal},
+	}
+}
+
+type option struct {
+	name string
+	on   *bool
+}
+
+// Kind is the kind of an action. In its text, NAME stands for the validator and N for the count.
+type Kind string
+
+// Commands, with the edits that their documentation requires first.
+const (
+	Scale           Kind = "scale N"
+	Remove          Kind = "remove NAME"
+	Replace         Kind = "replace NAME"
+	Reinstate       Kind = "reinstate NAME"
+	Roll            Kind = "roll"
+	RollOne         Kind = "roll NAME"
+	RollTemplate    Kind = "edit the template; roll"
+	RollCrashing    Kind = "set a template that crashes; roll"
+	RollSilent      Kind = "set a template that is ready and does not sign; roll"
+	RollUnpullable  Kind = "set an image that cannot be pulled; roll"
+	RollNoRollback  Kind = "set a template that crashes; roll --no-rollback"
+	RollBadSettings Kind = "set bad node settings; roll"
+	Upgrade         Kind = "vote for upgrade v2; upgrade " + newImage
+	Rotate          Kind = "put a new key into the Secret; rotate NAME"
+	Handover        Kind = "put the public key into the Secret; handover NAME"
+	HandoverOut     Kind = "put the public key into the Secret; handover NAME --out"
+)
+
+// Edits and votes.
+const (
+	ScaleNetwork    Kind = "kubectl scale vnet --replicas=N"
+	ScaleSet        Kind = "kubectl scale statefulset --replicas=N"
+	ClearRetired    Kind = "clear spec.retired"
+	MoveName        Kind = "move the last of spec.workload.names to the front"
+	EditTemplate    Kind = "edit the template"
+	BreakTemplate   Kind = "set a template that crashes"
+	Reapply         Kind = "reapply the manifests"
+	PrepareHandover Kind = "put the public key into the Secret of NAME"
+	DeleteSecret    Kind = "delete the Secret of NAME if it is retired"
+	DeclareUpgrade  Kind = "vote for upgrade v2; add it to spec.upgrades"
+	StageUpgrade    Kind = "vote for upgrade v2; add it to spec.upgrades and to the template"
+	PostponeUpgrade Kind = "vote to postpone the upgrade"
+	CancelUpgrade   Kind = "vote to cancel the upgrade"
+)
+
+// Faults.
+const (
+	DeletePod   Kind = "delete the pod of NAME"
+	Drain       Kind = "evict the pods of NAME and the next validator, as the budget allows"
+	CrashNode   Kind = "crash the process of NAME"
+	LoseNode    Kind = "power off the Kubernetes node of NAME for N s"
+	Isolate     Kind = "isolate NAME from its peers for N s"
+	KillWatcher Kind = "kill the watcher"
+)
+
+// Interruption is what happens to a command at one of its effects.
+type Interruption string
+
+// The interruptions. A retry is a new pod of the same Job.
+const (
+	KillBefore Interruption = "killed before"
+	KillAfter  Interruption = "killed after"
+	Retried    Interruption = "killed and retried after"
+	Terminated Interruption = "terminated after"
+	Evicted    Interruption = "evicted and retried after"
+	LostReply  Interruption = "loses the reply to"
+)
+
+// Action is one step of a history.
+type Action struct {
+	Kind      Kind
+	Validator int
+	N         int
+	// During is the effect of the previous command after which the action starts; 0 waits for
+	// that command's end. Delay is added in both cases.
+	During int
+	Delay  time.Duration
+	// Interruption happens at the command's effect number At, counted from 1.
+	Interruption Interruption
+	At           int
+}
+
+func (a Action) String() string {
+	text := strings.NewReplacer("NAME", validatorName(a.Validator), "N", fmt.Sprint(a.N)).Replace(string(a.Kind))
+	if a.Delay > 0 {
+		text = fmt.Sprintf("wait %s; %s", a.Delay, text)
+	}
+	if a.During > 0 {
+		text = fmt.Sprintf("after effect %d of the previous command: %s", a.During, text)
+	}
+	if a.Interruption != "" {
+		text += fmt.Sprintf(" (%s effect %d)", a.Interruption, a.At)
+	}
+	return text
+}
+
+func (h History) String() string {
+	text := "  network: five validators"
+	for _, o := range h.Setup.options() {
+		if *o.on {
+			text += ", " + o.name
+		}
+	}
+	for i, a := range h.Actions {
+		text += fmt.Sprintf("\n  %d. %s", i+1, a)
+	}
+	return text
+}

@@ -1,0 +1,207 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
+	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+)
+
+// Invariant is one of the promises of docs/safety.md.
+type Invariant string
+
+// The invariants.
+const (
+	OneSigner   Invariant = "I1 (one key, one signer)"
+	NoHalt      Invariant = "I2 (no halt)"
+	NoJail      Invariant = "I3 (no jail)"
+	OnRequest   Invariant = "I4 (stake moves only on request)"
+	Proven      Invariant = "I5 (success is proven)"
+	Finished    Invariant = "I6 (accepted work is finished)"
+	Restartable Invariant = "I7 (a pod may restart at any time)"
+	// Model stands for an error in the simulator itself.
+	Model Invariant = "the model"
+)
+
+// Violation is a broken invariant.
+type Violation struct {
+	Invariant Invariant
+	Message   string
+}
+
+func (v *Violation) String() string { return fmt.Sprintf("%s: %s", v.Invariant, v.Message) }
+
+// violate records the first violation, which ends the history.
+func (w *world) violate(i Invariant, format string, args ...any) {
+	if w.Violation == nil {
+		v := &Violation{i, fmt.Sprintf(format, args...)}
+		w.tracef("VIOLATION of %s", v)
+		w.Violation = v
+	}
+}
+
+func (w *world) condition(name string) bool {
+	return meta.IsStatusConditionTrue(w.network().Status.Conditions, name)
+}
+
+func (w *world) doubleSigned(r chainmodel.Validator) {
+	w.violate(OneSigner, "two processes sign with the key of %s", w.operatedBy(r.Operator).name)
+}
+
+// checkReleased checks that no process holds a key for which Rollcall asks for a new signer.
+func (w *world) checkReleased(v *validator, key string) {
+	if c := v.container; c.running() && c.key == key {
+		w.violate(OneSigner, "Rollcall asks for a new signer of %s, whose pod still holds the key", v.name)
+	}
+}
+
+// checkTransaction checks a transaction that changes the records from before to after.
+func (w *world) checkTransaction(tx chainmodel.Tx, before, after []chainmodel.Validator) {
+	v := w.operatedBy(tx.Operator)
+	if !w.allows(tx.Message, v) || v.elsewhere != nil {
+		w.violate(OnRequest, "Rollcall sends %s for %s, which the user has not asked for", tx.Message, v.name)
+	}
+	if w.quorum(before, w.seemsAvailable) && !w.quorum(after, w.seemsAvailable) {
+		w.violate(NoHalt, "Rollcall sends %s for %s, after which the chain has no quorum", tx.Message, v.name)
+	}
+	if tx.Message == chainmodel.Rotate {
+		v.byRollcall, v.stoppedAt = true, w.chain.Height()+2
+	}
+}
+
+// checkSuccess checks a command that has exited 0. undisturbed is false if the user has acted since its start.
+func (w *world) checkSuccess(j *job, a Action, began time.Time, undisturbed bool) {
+	for _, v := range j.restarted {
+		if w.mustSign(v) && v.lastFault.Before(began) && !(v.container.running() && v.container.signed) {
+			w.violate(Proven, "%s exits 0, but %s has not signed since its restart", j.name, v.name)
+		}
+	}
+	if upgrade := w.chain.Upgraded().Height; a.Kind == Upgrade && (upgrade == 0 || w.chain.Height() <= upgrade) {
+		w.violate(Proven, "%s exits 0 before the first block after the upgrade", j.name)
+	}
+	if problem := w.unmet(j, a); undisturbed && problem != "" {
+		w.violate(Proven, "%s exits 0, but %s", j.name, problem)
+	}
+}
+
+// mustSign reports whether a validator of this network is bonded.
+func (w *world) mustSign(v *validator) bool {
+	r := w.chain.Validator(v.operator)
+	_, member := w.chain.Set(w.chain.Height() - 1).Find(r.Key)
+	return r.Status == chain.Bonded && member && v.elsewhere == nil
+}
+
+// unmet returns how the network differs from the request of a command.
+func (w *world) unmet(j *job, a Action) string {
+	v := w.validators[a.Validator]
+	record := w.chain.Validator(v.operator)
+	key, _ := keyIn(w.cluster.Secret(secretName(v.index)))
+	switch staked, exact := w.staked(); {
+	case a.Kind == Scale && exact && staked != a.N:
+		return fmt.Sprintf("%d validators are staked", staked)
+	case (a.Kind == Remove || a.Kind == Replace) && record.Power > 0 && v.elsewhere == nil:
+		return v.name + " is still staked"
+	case a.Kind == Reinstate && record.Power == 0:
+		return v.name + " is not staked"
+	case a.Kind == Rotate && record.Power > 0 && (record.Key != key.address || v.container.node.Key != key.address):
+		return v.name + " does not run with the key of its Secret"
+	case j.common.Operation == step.Handover && v.container.running() && v.container.key == record.Key:
+		return "the pod of " + v.name + " still holds the key"
+	case j.common.Operation == step.Roll:
+		return w.unrolled(j)
+	}
+	return ""
+}
+
+// staked returns the number of staked validators. It is not exact once a key is in another network.
+func (w *world) staked() (count int, exact bool) {
+	for _, r := range w.chain.Validators() {
+		if r.Power > 0 {
+			count++
+		}
+	}
+	return count, !slices.ContainsFunc(w.validators, func(v *validator) bool { return v.elsewhere != nil })
+}
+
+// unrolled names a pod that a roll should have given the template and the settings.
+func (w *world) unrolled(j *job) string {
+	for _, v := range w.validators {
+		p := w.cluster.Pod(v.pod)
+		if p == nil || p.DeletionTimestamp != nil || len(j.common.Names) > 0 && j.common.Names[0] != v.name {
+			continue
+		}
+		if p.Labels[appsv1.ControllerRevisionHashLabelKey] != w.cluster.StatefulSet(w.setName(v.index)).Status.UpdateRevision && v.lastFault.IsZero() {
+			return "pod " + p.Name + " lacks the template"
+		}
+		if slices.Contains(j.restarted, v) && w.mustSign(v) && v.container.fellBack {
+			return "pod " + p.Name + " runs the previous settings"
+		}
+	}
+	return ""
+}
+
+// Rollcall's verdict rests on the last ten commits, and it calls a chain halted after 30 seconds.
+const (
+	recentBlocks = 14
+	haltVisible  = 35 * time.Second
+)
+
+// checkReady checks a write of Rollcall that sets Ready, or confirms it for a new height.
+func (w *world) checkReady(c cluster.Change) {
+	oldHeight, wasReady := readiness(c.Old)
+	if height, ready := readiness(c.New); ready && (!wasReady || height != oldHeight) {
+		w.checkHealthy()
+	}
+}
+
+func readiness(o cluster.Object) (height int64, ready bool) {
+	u, _ := o.(*unstructured.Unstructured)
+	status, _ := u.Object["status"].(map[string]any)
+	conditions, _ := status["conditions"].([]any)
+	height, _ = status["height"].(int64)
+	return height, slices.ContainsFunc(conditions, func(c any) bool {
+		fields, _ := c.(map[string]any)
+		return fields["type"] == v1alpha1.ConditionReady && fields["status"] == "True"
+	})
+}
+
+// checkHealthy checks what Ready=True claims.
+func (w *world) checkHealthy() {
+	if time.Since(w.lastBlock) > haltVisible {
+		w.violate(Proven, "Ready is true on a halted chain")
+	}
+	for _, v := range w.validators {
+		if w.mustSign(v) && v.missed > recentBlocks && !w.available(v, w.chain.Validator(v.operator).Key) {
+			w.violate(Proven, "Ready is true, but %s has missed the last %d blocks", v.name, v.missed)
+		}
+	}
+}
+
+// checkNextImages checks the binary with which each pod would come back (I7). At the upgrade
+// height either binary is acceptable. An old image that the user has applied must be gone only
+// once the network has settled.
+func (w *world) checkNextImages(settled bool) {
+	upgrade := w.chain.Upgraded().Height
+	if upgrade > 0 && (w.chain.Height() == upgrade || w.reverted && (!settled || w.OnDelete)) {
+		return
+	}
+	for _, set := range w.cluster.AllStatefulSets() {
+		if upgrade == 0 && version(&set.Spec.Template.Spec) == 1 && w.chain.Plan().Height == 0 {
+			continue
+		}
+		for ordinal := range int(*set.Spec.Replicas) {
+			if t := w.cluster.NextTemplate(set, ordinal); t != nil && (version(&t.Spec) == 2) != (upgrade > 0) {
+				w.violate(Restartable, "pod %s-%d would come back with %s at height %d", set.Name, ordinal, t.Spec.Containers[0].Image, w.chain.Height())
+			}
+		}
+	}
+}

@@ -1,0 +1,296 @@
+package sim
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
+	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+)
+
+const (
+	// retryDelay and retries are those of a Job whose pod was evicted or failed with a transient error.
+	retryDelay = 10 * time.Second
+	retries    = 3
+)
+
+var (
+	errKilled    = errors.New("the process was killed")
+	errLostReply = errors.New("connection reset by peer")
+	errRefused   = errors.New("connection refused")
+)
+
+// job is a Kubernetes Job that runs a step of Rollcall.
+type job struct {
+	name   string
+	common step.Common
+	// variables are fields of the steps' configurations, by name.
+	variables map[string]any
+	work      func(context.Context, *step.Session) error
+	// finished is called when the last pod has ended.
+	finished func()
+
+	interruption Interruption
+	at           int
+
+	process   *process
+	pods      int
+	effects   int
+	locked    bool // it has written the lock
+	restarted []*validator
+	ended     bool
+	err       error
+}
+
+// process is one pod of a job.
+type process struct {
+	w         *world
+	job       *job
+	terminate context.CancelFunc
+	killed    bool
+	retry     bool
+	returned  bool
+}
+
+func (w *world) start(name string, j *job) *job {
+	j.name = fmt.Sprintf("%s-%d", name, len(w.jobs))
+	j.common.Network, j.common.Namespace, j.common.User, j.common.Host = networkName, cluster.Namespace, "user", "node"
+	j.common.RunKind, j.common.RunName, j.common.RunUID = "Job", j.name, j.name
+	object := &unstructured.Unstructured{}
+	object.SetKind("Job")
+	object.SetName(j.name)
+	object.SetUID(types.UID(j.name))
+	w.cluster.Put(cluster.Jobs, object)
+	w.jobs = append(w.jobs, j)
+	w.startPod(j)
+	return j
+}
+
+func (w *world) startPod(j *job) {
+	ctx, cancel := context.WithCancel(context.Background())
+	p := &process{w: w, job: j, terminate: cancel}
+	j.process = p
+	j.pods++
+	j.common.Pod = fmt.Sprintf("%s-%d", j.name, j.pods)
+	clients, config, err := w.cluster.Connect(p)
+	w.must(err)
+	substitutes := &step.Substitutes{Clients: clients, Adapter: p.adapter, Load: j.load}
+	session := substitutes.Open("run", j.common, config, w.log)
+	go func() {
+		err := j.work(ctx, session)
+		cancel()
+		w.clock.Submit(j.name, func() {
+			if p.returned = true; !p.killed {
+				p.end(err)
+			}
+		})
+	}()
+}
+
+// end handles the end of a pod, as the Job controller does.
+func (p *process) end(err error) {
+	w, j := p.w, p.job
+	if err == nil {
+		w.tracef("%s exits 0", j.name)
+	} else {
+		w.tracef("%s exits %d: %s", j.name, int(fault.CodeOf(err)), step.Line(err))
+	}
+	transient := j.interruption != Terminated && fault.Is(err, fault.Transient)
+	if err != nil && (p.retry || transient) && j.pods <= retries && j.common.Operation != "" {
+		w.clock.After(retryDelay, func() {
+			if !j.ended {
+				w.startPod(j)
+			}
+		})
+		return
+	}
+	j.ended, j.err = true, err
+	w.cluster.Remove(cluster.Jobs, j.name)
+	if j.finished != nil {
+		j.finished()
+	}
+}
+
+// kill ends the process at once. Its goroutines go on until they notice, without any effect.
+func (p *process) kill() {
+	if p.killed || p.returned {
+		return
+	}
+	p.killed = true
+	p.terminate()
+	p.end(errKilled)
+}
+
+// shutDown ends every goroutine of the history.
+func (w *world) shutDown() {
+	w.do(func() {
+		for _, j := range w.jobs {
+			j.ended, j.process.killed = true, true
+			j.process.terminate()
+		}
+	})
+	w.clock.Drain(5 * time.Minute)
+}
+
+// Read implements cluster.Caller.
+func (p *process) Read(ctx context.Context, serve func() error) error {
+	p.w.clock.Lock()
+	defer p.w.clock.Unlock()
+	if p.killed {
+		return errKilled
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return serve()
+}
+
+// Write implements cluster.Caller.
+func (p *process) Write(ctx context.Context, w cluster.Write, serve func() error) error {
+	// The lock is renewed under a mutex, on which a goroutine cannot wait in virtual time.
+	if !w.Effect {
+		return p.Read(ctx, serve)
+	}
+	what := fmt.Sprintf("%s %s/%s", w.Verb, w.Resource, w.Name)
+	return p.effect(ctx, what, func() error {
+		if p.w.verbose && w.Patch != nil {
+			p.w.tracef("    %s", summarize(w.Patch))
+		}
+		p.job.locked = p.job.locked || w.Resource == cluster.Locks
+		return serve()
+	})
+}
+
+// routine matches the parts of a patch that would hide the rest in a trace.
+var routine = regexp.MustCompile(`"(resourceVersion|uid|address|operator|lastTransitionTime)":"[^"]*",?|"(joinedHeight|power|observedGeneration|revision)":\d+,?|"(history|managedFields)":\[.*?}\]`)
+
+// summarize shortens a patch for the trace.
+func summarize(patch []byte) string {
+	return strings.ReplaceAll(routine.ReplaceAllString(string(patch), ""), `"`, "")
+}
+
+// effect serves a write as an event, and interrupts the job if that is due.
+func (p *process) effect(ctx context.Context, what string, serve func() error) (err error) {
+	if err := p.Read(ctx, func() error { return nil }); err != nil {
+		return err
+	}
+	w, j := p.w, p.job
+	w.clock.Submit(j.name+" "+what, func() {
+		if j.interruption == KillBefore && j.effects+1 == j.at {
+			p.kill()
+		}
+		if p.killed {
+			err = errKilled
+			return
+		}
+		j.effects++
+		w.tracef("%s #%d: %s", j.name, j.effects, what)
+		w.writer = j
+		err = serve()
+		if w.writer = nil; err != nil {
+			w.tracef("  fails: %v", err)
+		}
+		if j.effects == j.at {
+			err = cmp.Or(p.interrupt(), err)
+		}
+	})
+	return err
+}
+
+// interrupt interrupts the process after an effect, and returns the error that replaces the reply.
+func (p *process) interrupt() error {
+	p.w.tracef("%s is %s that effect", p.job.name, p.job.interruption)
+	p.retry = p.job.interruption == Retried || p.job.interruption == Evicted
+	switch p.job.interruption {
+	case LostReply:
+		return errLostReply
+	case Terminated, Evicted:
+		p.terminate()
+		return nil
+	}
+	p.kill()
+	return errKilled
+}
+
+func (p *process) adapter(spec v1alpha1.ValidatorNetworkSpec, endpoints []chain.Endpoint) (chain.Adapter, error) {
+	return &chainmodel.Adapter{ID: spec.Chain.ChainID, Nodes: endpoints, Transport: p.query, Poll: 510 * time.Millisecond}, nil
+}
+
+// query is the chainmodel.Transport of the process.
+func (p *process) query(ctx context.Context, e chain.Endpoint, q chainmodel.Query) (a chainmodel.Answer, err error) {
+	if q.Method == chainmodel.MethodBroadcast {
+		return p.broadcast(ctx, e, q)
+	}
+	err = p.Read(ctx, func() (err error) {
+		a, err = p.w.serve(e, q)
+		return err
+	})
+	return a, err
+}
+
+func (w *world) serve(e chain.Endpoint, q chainmodel.Query) (chainmodel.Answer, error) {
+	a, listens := w.chain.Serve(strings.TrimPrefix(string(e), "http://"), q)
+	if !listens {
+		return a, errRefused
+	}
+	return a, nil
+}
+
+func (p *process) broadcast(ctx context.Context, e chain.Endpoint, q chainmodel.Query) (a chainmodel.Answer, err error) {
+	w := p.w
+	err = p.effect(ctx, fmt.Sprintf("%s %s", q.Tx.Message, w.operatedBy(q.Tx.Operator).name), func() (err error) {
+		before := w.chain.Prospect(time.Now())
+		a, err = w.serve(e, q)
+		if after := w.chain.Prospect(time.Now()); !slices.Equal(before, after) {
+			w.checkTransaction(q.Tx, before, after)
+		}
+		return err
+	})
+	return a, err
+}
+
+// defaults are the steps' configurations without any variable, by type.
+var defaults = map[reflect.Type]reflect.Value{}
+
+// settings are the variables of every job. Blocks and pod changes end the waits, so slow polls
+// delay nothing.
+var settings = map[string]any{
+	"ReadyTimeout": 2 * time.Minute, "ReadyPoll": 3 * time.Second, "Guard": step.Names{budgetName},
+}
+
+// load fills the configuration of a step as its environment would.
+func (j *job) load(config any) error {
+	v := reflect.ValueOf(config).Elem()
+	j.process.w.clock.Lock()
+	defer j.process.w.clock.Unlock()
+	if _, ok := defaults[v.Type()]; !ok {
+		fresh := reflect.New(v.Type())
+		if err := step.Load(fresh.Interface()); err != nil {
+			return err
+		}
+		defaults[v.Type()] = fresh.Elem()
+	}
+	v.Set(defaults[v.Type()])
+	for _, variables := range []map[string]any{settings, j.variables} {
+		for name, value := range variables {
+			if field := v.FieldByName(name); field.IsValid() {
+				field.Set(reflect.ValueOf(value))
+			}
+		}
+	}
+	return nil
+}

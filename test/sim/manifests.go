@@ -1,0 +1,186 @@
+package sim
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/ed25519"
+	"encoding/base64"
+	"fmt"
+	"strconv"
+	"sync"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+)
+
+const (
+	networkName = "sim"
+	chainID     = "sim-1"
+	sharedSet   = "validator"
+	budgetName  = "validator"
+
+	initialValidators = 5
+	maxValidators     = 9
+	stakePower        = 100
+
+	oldImage = "chain:v1"
+	newImage = "chain:v2"
+	// missingTag makes an image unpullable.
+	missingTag = "-missing"
+
+	// The behavior of a node is a variable of its template.
+	behaviorVariable = "BEHAVIOR"
+	crashes          = "crash"
+	staysSilent      = "silent"
+
+	privateEntry  = "priv_validator_key.json"
+	publicEntry   = "pub_validator_key.json"
+	operatorEntry = "operator.mnemonic"
+)
+
+func validatorName(i int) string { return workload.PodName(sharedSet, i) }
+
+func secretName(i int) string { return validatorName(i) + "-keys" }
+
+// consensusKey is a key in the forms that Secrets hold.
+type consensusKey struct {
+	address         string
+	private, public []byte
+}
+
+// consensusKeys are the validators' first keys, followed by keys for rotations.
+var consensusKeys = sync.OnceValue(func() (all []consensusKey) {
+	for i := range 2 * maxValidators {
+		private := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i)}, ed25519.SeedSize))
+		public := ed25519.PublicKey(private[ed25519.SeedSize:])
+		k := consensusKey{address: keys.Address(public)}
+		k.public = fmt.Appendf(nil, `{"type":"tendermint/PubKeyEd25519","value":%q}`, base64.StdEncoding.EncodeToString(public))
+		k.private = fmt.Appendf(nil, `{"address":%q,"pub_key":%s,"priv_key":{"type":"tendermint/PrivKeyEd25519","value":%q}}`,
+			k.address, k.public, base64.StdEncoding.EncodeToString(private))
+		all = append(all, k)
+	}
+	return all
+})
+
+// keyIn returns the consensus key of a Secret, and whether the Secret has its private half.
+func keyIn(s *corev1.Secret) (k consensusKey, private bool) {
+	for _, k := range consensusKeys() {
+		if s != nil && (bytes.Equal(k.private, s.Data[privateEntry]) || bytes.Equal(k.public, s.Data[publicEntry])) {
+			return k, s.Data[privateEntry] != nil
+		}
+	}
+	return consensusKey{}, false
+}
+
+func operatorKey(i int) []byte { return fmt.Appendf(nil, "%064x", i+1) }
+
+func (s Setup) secret(i int, entry string, key []byte) *corev1.Secret {
+	return &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Name: secretName(i)}, Immutable: &s.Immutable,
+		Data: map[string][]byte{entry: key, operatorEntry: operatorKey(i)},
+	}
+}
+
+func (s Setup) setName(i int) string {
+	if s.Each {
+		return validatorName(i) + "-node"
+	}
+	return sharedSet
+}
+
+func (s Setup) podName(i int) string {
+	if s.Each {
+		return workload.PodName(s.setName(i), 0)
+	}
+	return validatorName(i)
+}
+
+// template is the part of the pod template that users edit.
+type template struct {
+	image    string
+	behavior string
+	edits    int
+}
+
+func (t template) container() corev1.Container {
+	return corev1.Container{Name: "node", Image: t.image, Env: []corev1.EnvVar{
+		{Name: behaviorVariable, Value: cmp.Or(t.behavior, "sign")}, {Name: "EDITS", Value: strconv.Itoa(t.edits)},
+	}}
+}
+
+// statefulSet returns the manifest of the StatefulSet that runs a validator. It has no replicas.
+func (s Setup) statefulSet(i int, t template) *appsv1.StatefulSet {
+	labels := map[string]string{"app": sharedSet}
+	keysVolume := corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{}}
+	if s.Each {
+		labels[workload.ValidatorLabel] = validatorName(i)
+		keysVolume = corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secretName(i)}}
+	} else {
+		for o := range maxValidators {
+			source := &corev1.SecretProjection{LocalObjectReference: corev1.LocalObjectReference{Name: secretName(o)}}
+			keysVolume.Projected.Sources = append(keysVolume.Projected.Sources, corev1.VolumeProjection{Secret: source})
+		}
+	}
+	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: s.setName(i)}, Spec: appsv1.StatefulSetSpec{
+		ServiceName: sharedSet, PodManagementPolicy: appsv1.ParallelPodManagement, Selector: &metav1.LabelSelector{MatchLabels: labels},
+		UpdateStrategy: appsv1.StatefulSetUpdateStrategy{
+			Type: appsv1.RollingUpdateStatefulSetStrategyType, RollingUpdate: &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(1000))},
+		},
+		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{
+			Containers: []corev1.Container{t.container()}, Volumes: []corev1.Volume{{Name: "keys", VolumeSource: keysVolume}},
+		}},
+		VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}}},
+	}}
+	if s.OnDelete {
+		set.Spec.UpdateStrategy = appsv1.StatefulSetUpdateStrategy{Type: appsv1.OnDeleteStatefulSetStrategyType}
+	}
+	return set
+}
+
+// sets returns the number of StatefulSets that have a manifest.
+func (s Setup) sets() int {
+	if s.Each {
+		return initialValidators
+	}
+	return 1
+}
+
+func budget() *policyv1.PodDisruptionBudget {
+	return &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: budgetName}, Spec: policyv1.PodDisruptionBudgetSpec{
+		MaxUnavailable: new(intstr.FromInt32(1)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": sharedSet}},
+	}}
+}
+
+// network returns the manifest of the ValidatorNetwork, with the names in the given order.
+func (s Setup) network(names []string) *unstructured.Unstructured {
+	spec := map[string]any{
+		"validators": int64(initialValidators),
+		"chain":      map[string]any{"chainID": chainID, "rpc": "http://{pod}"},
+		"stake":      map[string]any{"amount": fmt.Sprintf("%d000000stake", stakePower)},
+		"safety":     map[string]any{"maxValidators": int64(maxValidators), "signedBlocks": int64(3), "unjail": s.Unjail},
+		"drift":      map[string]any{"roll": s.DriftRoll},
+	}
+	if s.Each {
+		var list []any
+		for _, name := range names {
+			list = append(list, name)
+		}
+		spec["workload"] = map[string]any{"statefulSet": "{name}-node", "names": list, "template": s.setName(0)}
+		spec["keys"] = map[string]any{"secret": "{name}-keys"}
+	}
+	if s.ByOrdinal {
+		spec["keys"] = map[string]any{"secret": "validator-{ordinal}-keys"}
+	}
+	n := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
+	n.SetGroupVersionKind(v1alpha1.NetworkKind)
+	n.SetName(networkName)
+	return n
+}

@@ -1,0 +1,80 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/reconcile"
+	"github.com/rollcall-dev/rollcall/steps/watch"
+	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+)
+
+// leaseDuration is the time after which another watcher leads.
+const leaseDuration = 15 * time.Second
+
+func (w *world) startWatcher() {
+	j := &job{}
+	j.work = func(ctx context.Context, s *step.Session) error {
+		var c watch.Config
+		if err := j.load(&c); err != nil {
+			return err
+		}
+		c.Common = s.Common
+		return watch.Lead(ctx, s, c)
+	}
+	j.finished = func() { w.clock.After(leaseDuration, w.startWatcher) }
+	w.watcher = w.start("watcher", j)
+}
+
+// reconcile runs the step of the CronJob to its end.
+func (w *world) reconcile() *job {
+	j := &job{work: runStep(reconcile.Step)}
+	w.do(func() { w.start("reconcile", j) })
+	w.await("reconcile does not end", commandLimit, func() bool { return j.ended })
+	return j
+}
+
+func runStep(s step.Step) func(context.Context, *step.Session) error {
+	return func(ctx context.Context, session *step.Session) error {
+		_, err := s.In(ctx, session)
+		return err
+	}
+}
+
+// adoptions are the objects that the first reconcile leaves, by the options of the network's manifest.
+var adoptions = map[Setup]adoption{}
+
+type adoption struct{ network, lock cluster.Object }
+
+func (s Setup) manifestOptions() Setup {
+	return Setup{Each: s.Each, DriftRoll: s.DriftRoll, Unjail: s.Unjail, ByOrdinal: s.ByOrdinal}
+}
+
+// Prepare lets reconcile adopt a network with the setup, once for all histories that start from
+// it. It must be called before Run, in a bubble of its own.
+func Prepare(s Setup) error {
+	s = s.manifestOptions()
+	if _, ok := adoptions[s]; ok {
+		return nil
+	}
+	w := newWorld(History{Setup: s}, false)
+	w.install()
+	defer w.shutDown()
+	w.reconcile() // the second one clears the Drifted condition
+	if j := w.reconcile(); w.Violation != nil || j.err != nil || !w.condition(v1alpha1.ConditionReady) {
+		return fmt.Errorf("adopt the network: %v\n%s", w.Violation, strings.Join(w.Trace, "\n"))
+	}
+	adoptions[s] = adoption{w.cluster.Get(cluster.Networks, networkName), w.cluster.Get(cluster.Locks, networkName)}
+	return nil
+}
+
+// adopt stores the objects that Prepare has left.
+func (w *world) adopt() {
+	a := adoptions[w.manifestOptions()]
+	w.cluster.Restore(cluster.Networks, a.network)
+	w.cluster.Restore(cluster.Locks, a.lock)
+}

@@ -1,0 +1,79 @@
+#!/usr/bin/env bash
+# Runs the simulator (see doc.go). It needs neither a cluster nor root.
+#
+#   run.sh            1,000 random histories and all pairs of operations
+#   run.sh ci         fixed seeds and a sample of the pairs
+#   run.sh controls   disables each safety guard in turn; the simulator must notice
+#   run.sh bench      the time of the default suites against their target
+#
+#   SEED=N run.sh     the trace of one history: a seed, a pair or a scenario. A failing history is
+#                     shrunk first, unless SHRINK=false. GUARD=NAME disables that guard.
+#   SEEDS=N run.sh    only N random histories, from seed FIRST (default 1)
+#   JOBS=N            number of processes (default: one for each core)
+set -euo pipefail
+cd "$(dirname "$0")"
+
+mode=${1:-all}
+jobs=${JOBS:-$(getconf _NPROCESSORS_ONLN)}
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+tags=sim
+if [[ $mode == controls || -n ${GUARD:-} ]]; then
+	tags=sim,controls
+fi
+# jitter_test.go says why the linker needs the flag.
+CGO_ENABLED=0 go test -c -vet=off -tags "$tags" -ldflags='-checklinkname=0 -s -w' -o "$work/sim" .
+
+# One history uses one core.
+simulate() {
+	GOMAXPROCS=1 GOGC=400 ROLLCALL_DISABLED_GUARD=${GUARD:-} "$work/sim" -test.timeout=0 -shrink="${SHRINK:-true}" "$@"
+}
+
+# sharded TESTS FLAGS... divides the histories of the tests among the processes.
+sharded() {
+	local shard pid pids=() failed=0
+	for ((shard = 0; shard < jobs; shard++)); do
+		simulate -test.run="^Test($1)\$" -shard="$shard" -shards="$jobs" "${@:2}" &
+		pids+=($!)
+	done
+	for pid in "${pids[@]}"; do
+		wait "$pid" || failed=1
+	done
+	return "$failed"
+}
+
+# The tests of the simulator itself: the chain model conforms, commands work, and seeds repeat.
+check_simulator() {
+	CGO_ENABLED=0 go test -vet=off ./chainmodel
+	simulate -test.run='^Test(EachCommandAlone|SameSeedGivesSameTrace|Shrink)$' "$@"
+}
+
+case $mode in
+all)
+	if [[ -n ${SEED:-} ]]; then
+		simulate -test.run='^TestReplay$' -replay="$SEED"
+	elif [[ -n ${SEEDS:-} ]]; then
+		sharded RandomHistories -first="${FIRST:-1}" -seeds="$SEEDS" -failures=20
+	else
+		check_simulator
+		sharded 'Scenarios|RandomHistories|Pairs'
+	fi
+	;;
+ci)
+	check_simulator -seeds=10
+	sharded 'Scenarios|RandomHistories|Pairs' -seeds=200 -sample=23
+	;;
+controls)
+	sharded Controls -seeds="${SEEDS:-1000}"
+	;;
+bench)
+	SECONDS=0
+	sharded 'RandomHistories|Pairs'
+	simulate -test.run='^TestBench$' -took="$SECONDS"
+	;;
+*)
+	echo "error: unknown mode $mode; use ci, controls, bench, or no argument" >&2
+	exit 2
+	;;
+esac

@@ -1,0 +1,132 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+)
+
+const (
+	// settleLimit is the time that reconcile gets after the last fault.
+	settleLimit = 20 * time.Minute
+	// failedRepairs is the number of failed repairs in a row after which Stalled is the outcome.
+	failedRepairs = 2
+)
+
+// settle lets the commands and faults end, runs reconcile until it has nothing to do, and checks the result.
+func (w *world) settle() {
+	w.await("a command does not end", commandLimit, func() bool {
+		return !slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && j != w.watcher })
+	})
+	w.tracef("> reconcile until the network has settled")
+	deadline, failures := time.Now().Add(settleLimit), 0
+	for pause := 3 * time.Second; w.Violation == nil; pause = min(pause+time.Second, 15*time.Second) {
+		w.await("the lock is not released", commandLimit, func() bool { return w.watcher == nil || w.watcher.ended || w.lockHolder() != w.watcher.name })
+		calm := w.calm()
+		j := w.reconcile()
+		if failures++; !j.locked || j.err == nil {
+			failures = 0
+		}
+		if calm && w.calm() && w.lockHolder() == "" && (!j.locked || failures >= failedRepairs) {
+			w.checkSettled()
+			return
+		}
+		if time.Now().After(deadline) {
+			w.violate(Finished, "the network does not settle within %s", settleLimit)
+		}
+		if !j.locked || j.err != nil {
+			w.sleep(pause)
+		}
+	}
+}
+
+func (w *world) lockHolder() string {
+	lock, _ := w.cluster.Get(cluster.Locks, networkName).(*unstructured.Unstructured)
+	uid, _, _ := unstructured.NestedString(lock.Object, "spec", "holder", "run", "uid")
+	return uid
+}
+
+// haltedFor is the time without a block after which nothing but Rollcall or the user can end a
+// halt: pods that crash have been restarted several times.
+const haltedFor = 90 * time.Second
+
+// calm reports whether nothing changes any more unless Rollcall acts.
+func (w *world) calm() bool {
+	if time.Now().Before(w.faultsUntil) {
+		return false
+	}
+	if since := time.Since(w.lastBlock); since > time.Second {
+		return since > haltedFor && time.Since(w.faultsUntil) > haltedFor
+	}
+	// A bonded validator that does not sign comes back or is jailed.
+	height := w.chain.Height()
+	return w.chain.Plan().Height == 0 && !w.chain.Voting() && !slices.ContainsFunc(w.validators, func(v *validator) bool {
+		r := w.chain.Validator(v.operator)
+		return r.Status == chain.Bonded && !(w.available(v, r.Key) && w.chain.Commit(height-2).Signed(r.Key) && w.chain.Commit(height-3).Signed(r.Key))
+	})
+}
+
+// checkSettled checks the state in which reconcile leaves the network.
+func (w *world) checkSettled() {
+	n, stalled := w.network(), w.condition(v1alpha1.ConditionStalled)
+	halted := time.Since(w.lastBlock) > haltedFor
+	if halted {
+		w.checkHalt()
+	}
+	if w.condition(v1alpha1.ConditionReady) {
+		w.checkHealthy()
+	}
+	for _, e := range n.Status.Roster {
+		if e.Transition != nil && !stalled {
+			w.violate(Finished, "validator %d has a pending %s transition, and Stalled is not set", e.Ordinal, e.Transition.Kind)
+		}
+	}
+	if op := n.Status.LastOperation; op.Phase == v1alpha1.OperationRunning && !halted && !stalled && !w.condition(v1alpha1.ConditionDrifted) {
+		w.violate(Finished, "%s is still recorded as running, and no condition reports it", op.Type)
+	}
+	if staked, exact := w.staked(); exact && staked != int(n.Status.Wanted) && !stalled && !w.condition(v1alpha1.ConditionDrifted) && !halted {
+		w.violate(Finished, "%d validators are staked and %d were accepted, and no condition reports it", staked, n.Status.Wanted)
+	}
+	w.checkNextImages(true)
+	for _, set := range w.cluster.AllStatefulSets() {
+		w.checkStrategy(set, stalled)
+	}
+}
+
+// checkHalt checks a halt that reconcile does not end.
+func (w *world) checkHalt() {
+	// The chain halts at the upgrade height by design, and stays there if Rollcall has accepted no image.
+	if w.chain.Height() == w.chain.Upgraded().Height && len(w.network().Spec.Upgrades) == 0 {
+		return
+	}
+	stranded := func(v *validator, key string) bool { return v.stranded || w.available(v, key) }
+	if !w.quorum(w.chain.Validators(), stranded) {
+		w.violate(NoHalt, "the chain stays halted at height %d", w.chain.Height())
+	}
+}
+
+// checkStrategy checks that a StatefulSet is left with its owner's strategy, and recreates sound pods.
+func (w *world) checkStrategy(set *appsv1.StatefulSet, stalled bool) {
+	onDelete := set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
+	if w.OnDelete && !onDelete {
+		w.violate(Finished, "StatefulSet %s has lost its owner's OnDelete strategy", set.Name)
+	}
+	if w.OnDelete || w.noRollback || stalled {
+		return
+	}
+	for _, p := range w.cluster.AllPods() {
+		v := w.owner(p.Name)
+		if w.setName(v.index) != set.Name || !w.mustSign(v) || broken(&p.Spec) {
+			continue
+		}
+		if t := w.cluster.NextTemplate(set, 0); t != nil && broken(&t.Spec) {
+			w.violate(Restartable, "pod %s would come back with a broken template: %s", p.Name, describe(&t.Spec))
+		}
+	}
+}

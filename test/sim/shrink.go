@@ -1,0 +1,38 @@
+package sim
+
+import "slices"
+
+// Shrink returns a simpler history for which fails still reports true.
+func Shrink(h History, fails func(History) bool) History {
+	for {
+		candidates := simpler(h)
+		i := slices.IndexFunc(candidates, fails)
+		if i < 0 {
+			return h
+		}
+		h = candidates[i]
+	}
+}
+
+// simpler returns the histories that differ from h by one simplification, the largest ones first.
+func simpler(h History) (all []History) {
+	try := func(change func(*History)) {
+		c := h
+		c.Actions = slices.Clone(h.Actions)
+		if change(&c); c.Setup != h.Setup || !slices.Equal(c.Actions, h.Actions) {
+			all = append(all, c)
+		}
+	}
+	for i := range h.Actions {
+		try(func(c *History) { c.Actions = slices.Delete(c.Actions, i, i+1) })
+	}
+	for i := range h.Actions {
+		try(func(c *History) { c.Actions[i].Interruption, c.Actions[i].At = "", 0 })
+		try(func(c *History) { c.Actions[i].During = 0 })
+		try(func(c *History) { c.Actions[i].Delay = 0 })
+	}
+	for i := range h.Setup.options() {
+		try(func(c *History) { *c.Setup.options()[i].on = false })
+	}
+	return all
+}

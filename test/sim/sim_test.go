@@ -1,0 +1,202 @@
+//go:build sim
+
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/go-logr/logr"
+	"github.com/stretchr/testify/require"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/klog/v2"
+
+	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+)
+
+var (
+	firstSeed = flag.Uint64("first", 1, "first seed of the random histories")
+	seeds     = flag.Uint64("seeds", 1000, "number of random histories")
+	sample    = flag.Int("sample", 1, "play every Nth of the pairs")
+	shard     = flag.Int("shard", 0, "index of this process")
+	shards    = flag.Int("shards", 1, "number of processes that share the histories")
+	failures  = flag.Int("failures", 3, "stop a suite after this many violations")
+	shrink    = flag.Bool("shrink", true, "shrink the history of a violation")
+	replay    = flag.String("replay", "1", "seed, pair or scenario whose trace is printed")
+)
+
+func TestMain(m *testing.M) {
+	klog.SetLogger(logr.Discard())
+	// The default handlers limit their rate by the real time, and would sleep for years in a bubble.
+	utilruntime.ErrorHandlers = nil
+	if err := cluster.LoadCRDs("../../manifests/crds"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	m.Run()
+}
+
+// play runs a history in a bubble of its own.
+func play(t *testing.T, h History, verbose bool) (r Result) {
+	t.Helper()
+	// The steps print their plans.
+	discard, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
+	require.NoError(t, err)
+	stdout := os.Stdout
+	os.Stdout = discard
+	defer func() {
+		os.Stdout = stdout
+		require.NoError(t, discard.Close())
+	}()
+	seedJitter(0)
+	synctest.Test(t, func(*testing.T) { err = Prepare(h.Setup) })
+	require.NoError(t, err)
+	seedJitter(h.Seed)
+	synctest.Test(t, func(*testing.T) { r = Run(h, verbose) })
+	return r
+}
+
+// suite plays this shard's part of some histories, and reports violations.
+type suite struct {
+	t               *testing.T
+	offered, played int
+	violations      int
+}
+
+func (s *suite) check(name string, h History) {
+	s.t.Helper()
+	if s.offered++; s.offered%*shards != *shard {
+		return
+	}
+	s.played++
+	v := play(s.t, h, false).Violation
+	if v == nil {
+		return
+	}
+	if *shrink {
+		h = shrunk(s.t, h, v.Invariant)
+		v = play(s.t, h, false).Violation
+	}
+	fmt.Printf("SEED=%s violates %s\n%s\n", name, v, h)
+	if s.violations++; s.violations >= *failures {
+		s.finish()
+	}
+}
+
+func (s *suite) finish() {
+	s.t.Helper()
+	fmt.Printf("%s: %d histories, %d violations\n", s.t.Name(), s.played, s.violations)
+	if s.violations > 0 {
+		s.t.Fatal("print a trace with: SEED=... test/sim/run.sh")
+	}
+}
+
+func shrunk(t *testing.T, h History, i Invariant) History {
+	t.Helper()
+	return Shrink(h, func(h History) bool {
+		v := play(t, h, false).Violation
+		return v != nil && v.Invariant == i
+	})
+}
+
+func TestRandomHistories(t *testing.T) {
+	s := suite{t: t}
+	for seed := range *seeds {
+		s.check(fmt.Sprint(*firstSeed+seed), Generate(*firstSeed+seed))
+	}
+	s.finish()
+}
+
+var shapes = []Setup{{}, {Each: true}}
+
+// pair identifies a history of two operations, the first of which is killed after an effect; 0 for not at all.
+type pair struct{ shape, first, effect, second int }
+
+const pairName = "pair-%d-%d-%d-%d"
+
+func (p pair) history() History {
+	first, second := Operations()[p.first], Operations()[p.second]
+	if p.effect > 0 {
+		first.Interruption, first.At = KillAfter, p.effect
+	}
+	return History{Setup: shapes[p.shape], Actions: []Action{first, second}}
+}
+
+func TestPairs(t *testing.T) {
+	s, count := suite{t: t}, 0
+	for shape := range shapes {
+		for first, a := range Operations() {
+			alone := play(t, History{Setup: shapes[shape], Actions: []Action{a}}, false)
+			// A kill after the last effect is the same as none.
+			for effect := range alone.Commands[0].Effects {
+				for second := range Operations() {
+					// The offset varies the second operation, whatever the sample's size.
+					if count++; (count+effect)%*sample == 0 {
+						s.check(fmt.Sprintf(pairName, shape, first, effect, second), pair{shape, first, effect, second}.history())
+					}
+				}
+			}
+		}
+	}
+	s.finish()
+}
+
+// A simulator in which every command is refused would find no violation.
+func TestEachCommandAlone(t *testing.T) {
+	failing := []Kind{RollCrashing, RollSilent, RollUnpullable, RollNoRollback, RollBadSettings}
+	for _, setup := range []Setup{{}, {Each: true, Watcher: true}, {OnDelete: true, ExitsAtHalt: true, Unguarded: true}} {
+		for _, kind := range slices.Compact(slices.Clone(commands)) {
+			h := History{Setup: setup, Actions: []Action{{Kind: kind, Validator: 2, N: initialValidators + 1}}}
+			if kind == Reinstate {
+				h.Actions = slices.Insert(h.Actions, 0, Action{Kind: Remove, Validator: 2})
+			}
+			t.Run(string(kind), func(t *testing.T) {
+				r := play(t, h, false)
+				report := fmt.Sprintf("%s\n%s", h, strings.Join(r.Trace, "\n"))
+				require.Nil(t, r.Violation, report)
+				fails := slices.Contains(failing, kind) && !(kind == RollBadSettings && setup.Unguarded)
+				require.Equal(t, fails, r.Commands[len(r.Commands)-1].Err != nil, report)
+			})
+		}
+	}
+}
+
+func TestSameSeedGivesSameTrace(t *testing.T) {
+	for seed := range min(*seeds, 40) {
+		h := Generate(*firstSeed + seed)
+		require.Equal(t, h, Generate(h.Seed))
+		require.Equal(t, play(t, h, false).Trace, play(t, h, false).Trace, "seed %d", h.Seed)
+	}
+}
+
+// named returns the history of a seed, a pair or a scenario.
+func named(t *testing.T, name string) History {
+	t.Helper()
+	var p pair
+	if _, err := fmt.Sscanf(name, pairName, &p.shape, &p.first, &p.effect, &p.second); err == nil {
+		return p.history()
+	}
+	if h, ok := scenarios[name]; ok {
+		return h
+	}
+	seed, err := strconv.ParseUint(name, 10, 64)
+	require.NoError(t, err, "SEED must be a number, or the name of a pair or a scenario")
+	return Generate(seed)
+}
+
+// TestReplay prints the trace of the history that -replay names. A history with a violation is shrunk first.
+func TestReplay(t *testing.T) {
+	h := named(t, *replay)
+	if v := play(t, h, false).Violation; v != nil && *shrink {
+		h = shrunk(t, h, v.Invariant)
+	}
+	r := play(t, h, true)
+	fmt.Printf("%s\n%s\n", strings.Join(r.Trace, "\n"), h)
+	require.Nil(t, r.Violation)
+}

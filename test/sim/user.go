@@ -1,0 +1,291 @@
+package sim
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	eventsv1 "k8s.io/api/events/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/steps/run"
+	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
+	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+)
+
+const (
+	upgradeName = "v2"
+	// upgradeNotice is the number of blocks between a vote and the upgrade.
+	upgradeNotice = 16
+)
+
+// user is the state of the operator's manifests and requests.
+type user struct {
+	template    template
+	names       []string
+	badSettings bool
+	rotations   int
+	// edits counts the user's actions. A command's result is compared with its request only if
+	// no action came in between.
+	edits int
+	// scaledSet is true when the user changed a StatefulSet's replicas last.
+	scaledSet bool
+	// reverted is true once the user has applied the old image after the upgrade's block.
+	reverted bool
+	// noRollback is true once the user has asked to keep a broken template.
+	noRollback bool
+	requests
+}
+
+func newUser() user {
+	u := user{template: template{image: oldImage}, requests: newRequests()}
+	for i := range maxValidators {
+		u.names = append(u.names, validatorName(i))
+	}
+	return u
+}
+
+// perform carries out an action, and returns its job if it is a command.
+func (w *world) perform(a Action) (j *job) {
+	v := w.validators[a.Validator]
+	w.do(func() {
+		w.tracef("> %s", a)
+		if slices.Contains(faults, a.Kind) {
+			w.inject(a, v)
+			return
+		}
+		w.edits++
+		w.edit(a, v)
+	})
+	if !slices.Contains(commands, a.Kind) {
+		return nil
+	}
+	// A vote needs a block, and the StatefulSet controller sees an edit before a Job starts.
+	w.sleep(1300 * time.Millisecond)
+	w.do(func() { j = w.command(a, v) })
+	return j
+}
+
+// edit makes the edits of an action.
+func (w *world) edit(a Action, v *validator) {
+	byHand := cluster.Options{Manager: "kubectl-patch"}
+	scaling := cluster.Options{Manager: "kubectl", Subresource: "scale"}
+	switch a.Kind {
+	case RollTemplate, EditTemplate:
+		w.editTemplate("", "")
+	case RollCrashing, RollNoRollback, BreakTemplate:
+		w.editTemplate(crashes, "")
+	case RollSilent:
+		w.editTemplate(staysSilent, "")
+	case RollUnpullable:
+		w.editTemplate("", missingTag)
+	case RollBadSettings:
+		w.badSettings = !w.Unguarded // only rollcall-node can restore settings
+	case Rotate:
+		w.putNewKey(v)
+	case Handover, HandoverOut, PrepareHandover:
+		if key, private := keyIn(w.cluster.Secret(secretName(v.index))); private {
+			w.replaceSecret(v, publicEntry, key.public)
+		}
+	case DeleteSecret:
+		if slices.Contains(w.network().Status.Retired, v.name) && w.chain.Validator(v.operator).Power == 0 {
+			w.cluster.Remove(cluster.Secrets, secretName(v.index))
+		}
+	case ScaleNetwork:
+		w.requestCount(a.N)
+		w.patch(cluster.Networks, networkName, scaling, `{"spec":{"wanted":%d}}`, a.N)
+	case ScaleSet:
+		if !w.Each {
+			w.requestReplicas(a.N)
+			w.patch(cluster.StatefulSets, sharedSet, scaling, `{"spec":{"replicas":%d}}`, a.N)
+		}
+	case ClearRetired:
+		w.patch(cluster.Networks, networkName, byHand, `{"spec":{"retired":[]}}`)
+	case MoveName:
+		if w.Each && !w.ByOrdinal {
+			w.names = slices.Concat(w.names[maxValidators-1:], w.names[:maxValidators-1])
+			w.must(w.cluster.Apply(cluster.Networks, w.Setup.network(w.names), gitOps))
+		}
+	case Reapply:
+		w.applyManifests()
+	case Upgrade, DeclareUpgrade, StageUpgrade:
+		w.planUpgrade(a.Kind)
+	case PostponeUpgrade:
+		if plan := w.chain.Plan(); plan.Height > 0 {
+			w.chain.Vote(chain.Upgrade{Name: plan.Name, Height: plan.Height + upgradeNotice})
+		}
+	case CancelUpgrade:
+		w.chain.Vote(chain.Upgrade{})
+	}
+}
+
+func (w *world) patch(r cluster.Resource, name string, opts cluster.Options, format string, args ...any) {
+	_, err := w.cluster.Patch(r, name, types.MergePatchType, fmt.Appendf(nil, format, args...), opts)
+	w.must(err)
+}
+
+// applyManifests applies the manifests, which keep their image until the user edits the template.
+func (w *world) applyManifests() {
+	w.reverted = w.reverted || w.chain.Upgraded().Height > 0 && !strings.HasPrefix(w.template.image, newImage)
+	for i := range w.sets() {
+		if err := w.cluster.Apply(cluster.StatefulSets, w.statefulSet(i, w.template), gitOps); err != nil {
+			w.violate(Finished, "the manifests can no longer be applied: %v", err)
+		}
+	}
+	w.must(w.cluster.Apply(cluster.Networks, w.Setup.network(w.names), gitOps))
+}
+
+// editTemplate gives every StatefulSet a new template, with the image for the chain's height.
+func (w *world) editTemplate(behavior, tag string) {
+	image := strings.TrimSuffix(w.template.image, missingTag)
+	if w.chain.Upgraded().Height > 0 {
+		image = newImage
+	}
+	w.setTemplate(template{image: image + tag, behavior: behavior, edits: w.template.edits + 1})
+}
+
+func (w *world) setTemplate(t template) {
+	w.template = t
+	container, err := json.Marshal(t.container())
+	w.must(err)
+	for _, set := range w.cluster.AllStatefulSets() {
+		w.patch(cluster.StatefulSets, set.Name, cluster.Options{Manager: "kubectl-edit"}, `{"spec":{"template":{"spec":{"containers":[%s]}}}}`, container)
+	}
+}
+
+func (w *world) planUpgrade(kind Kind) {
+	if w.chain.Plan().Height == 0 {
+		w.chain.Vote(chain.Upgrade{Name: upgradeName, Height: w.chain.Height() + upgradeNotice})
+	}
+	if kind != Upgrade {
+		w.patch(cluster.Networks, networkName, cluster.Options{Manager: "kubectl-patch"}, `{"spec":{"upgrades":[{"name":%q,"image":%q}]}}`, upgradeName, newImage)
+	}
+	// Under OnDelete the early image would be the owner's mistake.
+	if kind == StageUpgrade && !w.OnDelete {
+		w.setTemplate(template{image: newImage, edits: w.template.edits})
+	}
+}
+
+// putNewKey puts a new key into a Secret, unless an earlier rotation is unfinished.
+func (w *world) putNewKey(v *validator) {
+	key, private := keyIn(w.cluster.Secret(secretName(v.index)))
+	if private && key.address == v.diskKey && key.address == w.chain.Validator(v.operator).Key {
+		w.replaceSecret(v, privateEntry, consensusKeys()[maxValidators+w.rotations].private)
+		w.rotations++
+	}
+}
+
+func (w *world) replaceSecret(v *validator, entry string, key []byte) {
+	w.cluster.Remove(cluster.Secrets, secretName(v.index))
+	w.cluster.Put(cluster.Secrets, w.secret(v.index, entry, key))
+}
+
+// command starts the Job that the plugin would submit.
+func (w *world) command(a Action, v *validator) *job {
+	j := &job{work: runStep(run.Step), interruption: a.Interruption, at: a.At, variables: map[string]any{}}
+	c := &j.common
+	if strings.Contains(string(a.Kind), "NAME") {
+		c.Names = step.Names{v.name}
+	}
+	switch a.Kind {
+	case Scale:
+		if c.Operation, c.Wanted = step.ScaleUp, step.Validators(a.N); a.N < w.running() {
+			c.Operation = step.ScaleDown
+		}
+		w.requestCount(a.N)
+	case Remove:
+		c.Operation = step.Remove
+		w.requestRemoval(v)
+	case Replace:
+		c.Operation = step.Replace
+		w.requestRemoval(v)
+		w.requestAddition()
+	case Reinstate:
+		c.Operation, j.work = step.ScaleUp, reinstate
+		w.requestReturn(v)
+	case Upgrade:
+		c.Operation, j.variables["Image"] = step.Upgrade, newImage
+	case Rotate:
+		c.Operation = step.Rotate
+	case Handover, HandoverOut:
+		if c.Operation, v.handover = step.Handover, a.Kind; a.Kind == HandoverOut {
+			c.Side = step.Out
+		}
+	default:
+		c.Operation, j.variables["NoRollback"] = step.Roll, a.Kind == RollNoRollback
+		w.noRollback = w.noRollback || a.Kind == RollNoRollback
+	}
+	index, edits, began := len(w.Commands), w.edits, time.Now()
+	w.Commands = append(w.Commands, Command{})
+	j.finished = func() {
+		if w.Commands[index] = (Command{j.effects, j.err}); j.err == nil {
+			w.checkSuccess(j, a, began, w.edits == edits)
+		}
+	}
+	return w.start(string(c.Operation), j)
+}
+
+// running returns the count from which the plugin tells a scale-down from a scale-up.
+func (w *world) running() int {
+	n := w.network()
+	if w.Each {
+		return int(n.Status.Bonded)
+	}
+	return workload.OrderOf(n).Count(workload.Replicas(w.cluster.StatefulSet(sharedSet)))
+}
+
+// reinstate makes the plugin's edit, and runs its scale-up.
+func reinstate(ctx context.Context, s *step.Session) error {
+	if err := s.Find(ctx); err != nil {
+		return err
+	}
+	err := s.Store.Request(ctx, func(n *v1alpha1.ValidatorNetwork) (request network.Request, err error) {
+		order, err := workload.New(s.Clients, n).Order(ctx)
+		if err == nil {
+			request, err = network.Reinstate(n, order, s.Common.Names)
+		}
+		s.Common.Wanted = step.Validators(request.Wanted)
+		return request, err
+	})
+	if err != nil {
+		return err
+	}
+	s.Common.Names = nil
+	return runStep(run.Step)(ctx, s)
+}
+
+// readEvent starts the new signer of a handover when Rollcall asks for it.
+func (w *world) readEvent(e *eventsv1.Event) {
+	if e.Reason != "KeyReleased" {
+		return
+	}
+	for _, v := range w.validators {
+		if strings.Contains(strings.ReplaceAll(e.Note, "validator ", "validator-"), v.name) {
+			w.startSigner(v)
+		}
+	}
+}
+
+func (w *world) startSigner(v *validator) {
+	if v.signerKey != "" || v.elsewhere != nil {
+		return
+	}
+	key := w.chain.Validator(v.operator).Key
+	w.checkReleased(v, key)
+	w.tracef("the user starts the new signer of %s", v.name)
+	if v.handover != HandoverOut {
+		v.signerKey = key
+		return
+	}
+	height := w.chain.Height() - 1
+	v.elsewhere = &chainmodel.Node{Key: key, Version: w.chain.Version(height + 1), Disk: &chainmodel.Disk{Stored: height, Executed: height}}
+	w.chain.Start(v.elsewhere)
+}

@@ -1,0 +1,226 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
+	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+)
+
+// Exit codes of rollcall-node.
+const (
+	exitFailure     = 1
+	exitConfig      = 2
+	exitRefused     = 5
+	exitBadSettings = 78
+	// guardCommits is the number of commits in which rollcall-node searches for another signer.
+	guardCommits = 20
+)
+
+// validator is a volume, the container that uses it, and the signers outside the cluster.
+type validator struct {
+	index               int
+	name, pod, operator string
+
+	disk     chainmodel.Disk
+	diskKey  string // that the volume belongs to
+	released bool   // the volume has run without its private key
+	// container is the running container, or the last one.
+	container     *container
+	isolatedUntil time.Time
+
+	handover  Kind             // that the user has asked for last
+	signerKey string           // of the remote signer, once the user has started it
+	elsewhere *chainmodel.Node // in another network
+
+	blame
+}
+
+// owner returns the validator of a pod.
+func (w *world) owner(pod string) *validator {
+	return w.validators[slices.IndexFunc(w.validators, func(v *validator) bool { return v.pod == pod })]
+}
+
+func (w *world) operatedBy(operator string) *validator {
+	return w.validators[slices.IndexFunc(w.validators, func(v *validator) bool { return v.operator == operator })]
+}
+
+// container is a model of rollcall-node and the node that it runs.
+type container struct {
+	w       *world
+	pod     *corev1.Pod
+	node    chainmodel.Node
+	key     string // whose private half the process holds; empty with a remote signer
+	waiting bool   // for the remote signer
+	stopped bool
+	code    int32
+	log     string
+	signed  bool // at least one block
+	// fellBack is true when it runs the previous settings.
+	fellBack bool
+}
+
+func behavior(p *corev1.PodSpec) string { return p.Containers[0].Env[0].Value }
+
+func describe(p *corev1.PodSpec) string {
+	return fmt.Sprintf("%s, %s, edit %s", p.Containers[0].Image, behavior(p), p.Containers[0].Env[1].Value)
+}
+
+// broken reports whether no validator signs with a pod template, at any height.
+func broken(p *corev1.PodSpec) bool {
+	return behavior(p) == crashes || behavior(p) == staysSilent || strings.HasSuffix(p.Containers[0].Image, missingTag)
+}
+
+func version(p *corev1.PodSpec) int {
+	if strings.HasPrefix(p.Containers[0].Image, newImage) {
+		return 2
+	}
+	return 1
+}
+
+// Place implements cluster.Runtime.
+func (w *world) Place(p *corev1.Pod) (string, time.Duration) {
+	node := w.owner(p.Name).index
+	if w.Immutable {
+		node /= 2
+	}
+	return "node-" + strconv.Itoa(node), w.delay(2500)
+}
+
+// delay returns a random time of up to so many milliseconds; none while the network is installed.
+func (w *world) delay(milliseconds int) time.Duration {
+	if w.chain.Height() == initialHeight {
+		return 0
+	}
+	return time.Duration(1+w.random.IntN(milliseconds)) * time.Millisecond
+}
+
+// Run implements cluster.Runtime.
+func (w *world) Run(p *corev1.Pod, secrets map[string]*corev1.Secret) cluster.Container {
+	v := w.owner(p.Name)
+	secret := secrets[secretName(v.index)]
+	if w.Each {
+		secret = secrets[cluster.SecretNames(p)[0]]
+	}
+	key, private := keyIn(secret)
+	w.blameStart(v, p, key.address, private)
+	if strings.HasSuffix(p.Spec.Containers[0].Image, missingTag) {
+		return nil
+	}
+	c := &container{w: w, pod: p, node: chainmodel.Node{
+		Host: p.Name, Disk: &v.disk, Version: version(&p.Spec), Mute: behavior(&p.Spec) == staysSilent, ExitsAtUpgrade: w.ExitsAtHalt,
+		Isolated: time.Now().Before(v.isolatedUntil),
+	}}
+	c.fellBack = w.badSettings && v.container != nil && v.container.pod.UID == p.UID
+	v.container = c
+	switch refusal := w.refuseKey(v, key.address); {
+	case secret == nil:
+		return c.exit(exitConfig, "no key for "+v.name)
+	case private && refusal != "":
+		return c.exit(exitRefused, refusal)
+	case private:
+		c.key, v.diskKey = key.address, key.address
+	default:
+		v.released = true
+	}
+	if !w.Unguarded {
+		c.log = fmt.Sprintf(`{"level":"INFO","msg":"node prepared","address":%q,"remoteSigner":%t,"previousSettings":%t}`+"\n", c.key, !private, c.fellBack)
+	}
+	switch {
+	case behavior(&p.Spec) == crashes:
+		return c.exit(exitFailure, "unknown flag: --no-such-flag")
+	case w.badSettings && !c.fellBack:
+		return c.exit(exitBadSettings, "error in config file")
+	case private:
+		c.start(c.key)
+	default:
+		c.waiting = true
+	}
+	return c
+}
+
+// refuseKey models the checks of rollcall-node before it starts with a private key.
+func (w *world) refuseKey(v *validator, key string) string {
+	switch {
+	case w.Unguarded:
+		return ""
+	case v.diskKey != "" && v.diskKey != key && w.chain.Validator(v.operator).Key != key:
+		return "the volume belongs to another consensus key"
+	case v.released && v.diskKey == key:
+		return "the key was handed over"
+	}
+	for h := w.chain.Height() - 1; h > max(v.disk.Signed, w.chain.Height()-1-guardCommits); h-- {
+		if w.chain.Commit(h).Voted(key) {
+			return "another process signs with the key"
+		}
+	}
+	return ""
+}
+
+func (c *container) start(key string) {
+	c.waiting, c.node.Key = false, key
+	c.node.SyncsAt = time.Now().Add(c.w.delay(1500))
+	c.node.VotesAt = c.node.SyncsAt.Add(c.w.delay(3000))
+	c.w.chain.Start(&c.node)
+}
+
+func (c *container) exit(code int32, cause string) *container {
+	c.w.chain.Stop(&c.node)
+	c.code, c.node.Failure, c.node.Exited = code, cause, true
+	return c
+}
+
+// running reports whether the process exists.
+func (c *container) running() bool { return c != nil && !c.stopped && !c.node.Exited }
+
+// Ready implements cluster.Container. A node that has halted for an upgrade stays ready until its
+// peers are five blocks ahead.
+func (c *container) Ready() bool {
+	return c.node.Synced && (c.node.Failure == "" || c.w.chain.Height() <= c.node.Disk.Stored+5)
+}
+
+// Exited implements cluster.Container.
+func (c *container) Exited() (int32, bool) { return max(c.code, exitFailure), c.node.Exited }
+
+// Log implements cluster.Container.
+func (c *container) Log() string {
+	switch {
+	case c.node.Exited:
+		return c.log + "rollcall-node: " + c.node.Failure + "\n"
+	case c.node.Failure != "":
+		return c.log + fmt.Sprintf(`{"level":"error","err":%q,"message":"CONSENSUS FAILURE!!!"}`+"\n", c.node.Failure)
+	}
+	return c.log
+}
+
+// Stop implements cluster.Container.
+func (c *container) Stop() {
+	if c.node.Exited && !c.stopped {
+		c.w.tracef("container of %s exited: %s", c.pod.Name, c.node.Failure)
+	}
+	c.stopped = true
+	c.w.chain.Stop(&c.node)
+}
+
+// runSigners connects remote signers, ends isolations, and upgrades the nodes of other networks.
+func (w *world) runSigners() {
+	for _, v := range w.validators {
+		if c := v.container; c.running() {
+			if c.waiting && v.signerKey != "" {
+				c.start(v.signerKey)
+			}
+			c.node.Isolated = time.Now().Before(v.isolatedUntil)
+		}
+		if n := v.elsewhere; n != nil && n.Failure != "" {
+			w.chain.Stop(n)
+			n.Version, n.Failure, n.Exited = 2, "", false
+			w.chain.Start(n)
+		}
+	}
+}

@@ -1,0 +1,234 @@
+package sim
+
+import (
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	eventsv1 "k8s.io/api/events/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/owners"
+	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
+	"github.com/rollcall-dev/rollcall/test/sim/clock"
+	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+)
+
+const (
+	initialHeight = 30
+	// gitOps is the field manager of the manifests.
+	gitOps = "kustomize-controller"
+)
+
+// Result is the outcome of a history.
+type Result struct {
+	Violation *Violation
+	// Trace has a line for every action, effect and outcome, and with verbose for Rollcall's log.
+	Trace []string
+	// Commands are the commands that ran, in order.
+	Commands []Command
+	Duration time.Duration // of virtual time
+}
+
+// Command is the outcome of a command.
+type Command struct {
+	Effects int
+	Err     error
+}
+
+// world is the state of one history.
+type world struct {
+	Setup
+	Result
+	clock   *clock.Clock
+	cluster *cluster.Cluster
+	chain   *chainmodel.Chain
+	random  *rand.Rand // used in events only
+	began   time.Time
+	log     *slog.Logger
+	verbose bool
+
+	validators []*validator
+	user
+	jobs    []*job
+	watcher *job
+	// writer is the job whose write is being served; nil for every other change.
+	writer *job
+	// faultsUntil is when the last injected fault ends.
+	faultsUntil time.Time
+	lastBlock   time.Time
+
+	decoded     *v1alpha1.ValidatorNetwork
+	decodedFrom cluster.Object
+}
+
+func newWorld(h History, verbose bool) *world {
+	w := &world{Setup: h.Setup, clock: clock.New(), random: rand.New(rand.NewPCG(h.Seed, 1)), began: time.Now(), verbose: verbose}
+	if w.log = slog.New(slog.DiscardHandler); verbose {
+		w.log = slog.New(slog.NewTextHandler(traceWriter{w}, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
+	}
+	return w
+}
+
+// Run plays a history. It must be called in a testing/synctest bubble, after cluster.LoadCRDs and Prepare.
+func Run(h History, verbose bool) Result {
+	w := newWorld(h, verbose)
+	w.install()
+	w.adopt()
+	if w.Watcher {
+		w.do(w.startWatcher)
+		w.sleep(time.Second)
+	}
+	var last *job
+	for _, a := range h.Actions {
+		if last != nil {
+			w.await("a command does not end", commandLimit, func() bool { return last.ended || a.During > 0 && last.effects >= a.During })
+		}
+		if w.sleep(a.Delay); w.Violation != nil {
+			break
+		}
+		if j := w.perform(a); j != nil {
+			last = j
+		}
+	}
+	w.settle()
+	w.Duration = time.Since(w.began)
+	w.shutDown()
+	return w.Result
+}
+
+// commandLimit is longer than the timeouts of any command in sum.
+const commandLimit = 30 * time.Minute
+
+// await runs the world until done or a violation. To reach the limit is a violation.
+func (w *world) await(what string, limit time.Duration, done func() bool) {
+	if !w.clock.RunUntil(limit, func() bool { return w.Violation != nil || done() }) {
+		w.violate(Finished, "%s within %s", what, limit)
+	}
+}
+
+func (w *world) sleep(d time.Duration) {
+	if d > 0 {
+		w.clock.RunUntil(d, func() bool { return w.Violation != nil })
+	}
+}
+
+// do runs f as an event.
+func (w *world) do(f func()) {
+	w.clock.Lock()
+	defer w.clock.Unlock()
+	f()
+}
+
+// install creates a healthy network.
+func (w *world) install() {
+	var genesis []chainmodel.Validator
+	w.cluster = cluster.New(w.clock, w)
+	w.cluster.Changed, w.cluster.ControllerDeletes, w.cluster.Fail = w.changed, w.controllerDeletes, w.must
+	w.user = newUser()
+	for i := range maxValidators {
+		v := &validator{index: i, name: validatorName(i), pod: w.podName(i), operator: chainmodel.Operator(operatorKey(i))}
+		key := consensusKeys()[i]
+		if i < initialValidators {
+			genesis = append(genesis, chainmodel.Validator{Operator: v.operator, Key: key.address, Power: stakePower, Status: chain.Bonded})
+			v.disk, v.diskKey = chainmodel.Disk{Stored: initialHeight, Executed: initialHeight, Signed: initialHeight}, key.address
+		}
+		w.validators = append(w.validators, v)
+		w.cluster.Put(cluster.Secrets, w.secret(i, privateEntry, key.private))
+	}
+	w.chain = chainmodel.New(chainID, genesis, initialHeight, w.began)
+	w.chain.Jailed, w.chain.DoubleSigned = w.jailed, w.doubleSigned
+	w.lastBlock = w.began
+	w.must(w.cluster.Apply(cluster.Budgets, budget(), gitOps))
+	w.applyManifests()
+	if !w.Each {
+		w.patch(cluster.StatefulSets, sharedSet, cluster.Options{Manager: owners.Rollcall},
+			`{"metadata":{"annotations":{%q:"%d"}},"spec":{"replicas":%[2]d}}`, workload.OrderAnnotation, initialValidators)
+	}
+	w.clock.Every(time.Second, w.tick)
+	w.sleep(4*time.Second + time.Second/2)
+	w.Trace = nil
+}
+
+// tick produces the next block, if there is a quorum.
+func (w *world) tick() {
+	w.runSigners()
+	produced := w.chain.Advance(time.Now())
+	if produced {
+		w.lastBlock = time.Now()
+	}
+	w.cluster.Probe()
+	w.account(produced)
+	w.checkNextImages(false)
+}
+
+// changed is called after every write to the cluster.
+func (w *world) changed(c cluster.Change) {
+	switch o := c.New.(type) {
+	case *corev1.Pod:
+		if old, ok := c.Old.(*corev1.Pod); !ok {
+			w.tracef("pod %s is created: %s", o.Name, describe(&o.Spec))
+		} else if old.DeletionTimestamp == nil && o.DeletionTimestamp != nil && w.writer != nil {
+			w.writer.restarted = append(w.writer.restarted, w.owner(o.Name))
+			w.stoppedByRollcall(w.owner(o.Name), "deletes")
+		}
+	case *appsv1.StatefulSet:
+		if old, ok := c.Old.(*appsv1.StatefulSet); ok && *old.Spec.Replicas != *o.Spec.Replicas {
+			w.scaledSet = w.writer == nil
+		}
+		w.checkNextImages(false)
+	case *eventsv1.Event:
+		w.tracef("event %s: %s", o.Reason, o.Note)
+		w.readEvent(o)
+	case *unstructured.Unstructured:
+		if c.Resource == cluster.Networks && w.writer != nil {
+			w.checkReady(c)
+		}
+	}
+}
+
+// network returns the ValidatorNetwork. The caller must not modify it.
+func (w *world) network() *v1alpha1.ValidatorNetwork {
+	if u, ok := w.cluster.Get(cluster.Networks, networkName).(*unstructured.Unstructured); ok && w.decodedFrom != cluster.Object(u) {
+		w.decoded, w.decodedFrom = &v1alpha1.ValidatorNetwork{}, u
+		w.must(runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, w.decoded))
+	}
+	return w.decoded
+}
+
+// must reports an error of the simulator itself.
+func (w *world) must(err error) {
+	if err != nil {
+		w.violate(Model, "%v", err)
+	}
+}
+
+func (w *world) tracef(format string, args ...any) {
+	if w.chain != nil && w.Violation == nil {
+		w.Trace = append(w.Trace, fmt.Sprintf("%8.3f h%-4d ", time.Since(w.began).Seconds(), w.chain.Height())+fmt.Sprintf(format, args...))
+	}
+}
+
+// traceWriter adds Rollcall's log to the trace.
+type traceWriter struct{ w *world }
+
+// Write implements io.Writer.
+func (t traceWriter) Write(line []byte) (int, error) {
+	t.w.do(func() { t.w.tracef("    %s", strings.TrimSpace(string(line))) })
+	return len(line), nil
+}
+
+func withoutTime(_ []string, a slog.Attr) slog.Attr {
+	if a.Key == slog.TimeKey || a.Key == "network" || a.Key == "elapsed" {
+		return slog.Attr{}
+	}
+	return a
+}
