@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
@@ -141,6 +142,12 @@ func TestTheNextTurnWaitsForAnEvictionOfTheLastOne(t *testing.T) {
 		f := newFleet(t)
 		g := f.process(t, func() {})
 		reconcile(t, g, tolerating(1))
+		// The disruption controller drops the entry of a pod that it does not know.
+		f.CreateStatefulSet(t, "alice", 1, map[string]string{"app": "validator"}, func(s *appsv1.StatefulSetSpec) { s.Template.Spec.SchedulerName = "nobody" })
+		require.Eventually(t, func() bool {
+			b, err := f.Admin().PolicyV1().PodDisruptionBudgets(f.NS).Get(t.Context(), "alice", metav1.GetOptions{})
+			return err == nil && b.Status.ExpectedPods == 1
+		}, time.Minute, 50*time.Millisecond)
 		granted := `{"status":{"disruptedPods":{"alice-0":"` + time.Now().UTC().Format(time.RFC3339) + `"}}}`
 		_, err := f.Admin().PolicyV1().PodDisruptionBudgets(f.NS).Patch(t.Context(), "alice", types.MergePatchType, []byte(granted), metav1.PatchOptions{}, "status")
 		require.NoError(t, err)

@@ -1,0 +1,121 @@
+//go:build integration
+
+package integration
+
+import (
+	"bytes"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli"
+	"github.com/rollcall-dev/rollcall/test/localnet"
+)
+
+// loseNode kills a validator, and reports its pod as the node lifecycle controller does when the
+// Kubernetes node stops responding: not ready, with no other sign of trouble.
+func (w *world) loseNode(t *testing.T, n *localnet.Network, ordinal int, pod string) {
+	t.Helper()
+	n.StopNode(ordinal, syscall.SIGKILL)
+	patch := []byte(`{"status":{"conditions":[{"type":"Ready","status":"False"}]}}`)
+	_, err := w.Admin().CoreV1().Pods(w.NS).Patch(t.Context(), pod, types.StrategicMergePatchType, patch, metav1.PatchOptions{}, "status")
+	require.NoError(t, err)
+}
+
+func (w *world) condition(t *testing.T, kind string) metav1.Condition {
+	t.Helper()
+	c := meta.FindStatusCondition(w.network(t).Status.Conditions, kind)
+	require.NotNil(t, c, kind)
+	return *c
+}
+
+// reconcileUntil reconciles until Ready has a reason.
+func (w *world) reconcileUntil(t *testing.T, reason string) {
+	t.Helper()
+	for deadline := time.Now().Add(3 * time.Minute); ; {
+		e := w.run(t, "reconcile", "reconcile", nil)
+		ready := w.condition(t, v1alpha1.ConditionReady)
+		if ready.Reason == reason {
+			return
+		}
+		require.True(t, time.Now().Before(deadline), "Ready is %s: %s\n%s", ready.Reason, ready.Message, e.log)
+		time.Sleep(time.Second)
+	}
+}
+
+func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
+	w, n, g := onChain(t, localnet.Options{}, func(spec map[string]any) { spec["drift"] = map[string]any{"policy": "report"} })
+	n.WaitHeight(0, 12)
+	kubeconfig := w.front(t, "rollcall", g.URL)
+	rollcall := func(t *testing.T, command string) (string, error) {
+		t.Helper()
+		var out bytes.Buffer
+		c := cli.Command()
+		c.SetOut(&out)
+		c.SetErr(&out)
+		c.SetArgs([]string{command, "--kubeconfig", kubeconfig, "-n", w.NS})
+		err := c.ExecuteContext(t.Context())
+		return out.String(), err
+	}
+	status := func(t *testing.T) string {
+		t.Helper()
+		out, err := rollcall(t, "status")
+		require.NoError(t, err, out)
+		return out
+	}
+
+	t.Run("status shows a running network of which nothing is recorded", func(t *testing.T) {
+		require.Contains(t, status(t), "4 wanted, 4 run, 4 in consensus")
+	})
+
+	t.Run("a refused run leaves a healthy network ready", func(t *testing.T) {
+		w.must(t, "run", "first", map[string]string{"VALIDATORS": "4"})
+		w.run(t, "run", "refused", map[string]string{"OPERATION": "scale-down", "VALIDATORS": "5"}).is(t, 2, "use scale-up")
+		require.Equal(t, metav1.ConditionTrue, w.condition(t, v1alpha1.ConditionReady).Status)
+		out, _ := rollcall(t, "doctor") // it also finds that Rollcall is not installed
+		require.Regexp(t, `consensus +ok`, out)
+	})
+
+	t.Run("a validator on a lost Kubernetes node", func(t *testing.T) {
+		w.loseNode(t, n, 3, "validator-3")
+		n.WaitHeight(0, n.Height(0)+5)
+		out := status(t)
+		require.True(t, strings.HasPrefix(out, "3 of 4 validators sign"), out)
+		require.Contains(t, out, "4 in consensus, 3 sign")
+		require.Regexp(t, `validator-3 +Bonded +no`, out)
+		require.Contains(t, out, "still has Ready=True")
+
+		w.reconcileUntil(t, "NotAllSigning")
+		require.Contains(t, w.condition(t, v1alpha1.ConditionDrifted).Message, "Silent: validator-3 is in consensus, but doesn't sign: pod validator-3 is not ready")
+	})
+
+	t.Run("a halted chain", func(t *testing.T) {
+		n.StopNode(2, syscall.SIGKILL) // its pod stays ready
+		w.reconcileUntil(t, "ChainHalted")
+		require.Zero(t, w.network(t).Status.Signing)
+		require.Equal(t, "ChainHalted", w.condition(t, v1alpha1.ConditionDrifted).Reason)
+		version := w.network(t).ResourceVersion
+		w.must(t, "reconcile", "reconcile", nil)
+		require.Equal(t, version, w.network(t).ResourceVersion, "the halt is recorded once")
+
+		require.Regexp(t, `(?s)^The chain stands still.*Ready +False: the chain is halted at height`, status(t))
+		out, err := rollcall(t, "doctor")
+		require.Error(t, err)
+		require.Regexp(t, `consensus +WRONG +the chain is halted`, out)
+		require.Regexp(t, `nodes' RPC +WRONG +validator-2 doesn't answer on port`, out)
+	})
+
+	t.Run("no node responds", func(t *testing.T) {
+		w.loseNode(t, n, 0, "validator-0")
+		w.loseNode(t, n, 1, "validator-1")
+		w.reconcileUntil(t, "ChainUnreachable")
+		require.Regexp(t, `as recorded at height \d+, at least .* ago\n +Not live +no validator's RPC answered`, status(t))
+	})
+}
