@@ -58,6 +58,9 @@ func RefuseDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workload.U
 	var lost int64
 	for _, b := range open {
 		members, pods := b.members(c, now)
+		if why := refuseRevisionChange(c, now, members); why != "" {
+			return why
+		}
 		members = members[:min(len(members), b.evictions(pods))]
 		for _, v := range members {
 			if !c.Power.MayStop(v.Power()) {
@@ -108,4 +111,18 @@ func (b DisruptionBudget) members(c *census.Census, now *workload.Units) (member
 	}
 	slices.SortStableFunc(members, func(a, b census.Validator) int { return cmp.Compare(b.Power(), a.Power()) })
 	return members, pods
+}
+
+// refuseRevisionChange names a validator whose evicted pod would come back with another revision:
+// an older one below a partition, or an unproven template under OnDelete.
+func refuseRevisionChange(c *census.Census, now *workload.Units, members []census.Validator) string {
+	for _, v := range members {
+		switch u := now.Each[v.Ordinal]; {
+		case u.Unobserved:
+			return fmt.Sprintf("the StatefulSet of %s has changed, and its controller has not observed the change yet", c.Title(v.Ordinal))
+		case u.Next != u.Revision:
+			return fmt.Sprintf("an eviction would change the revision of %s from %s to %s: run kubectl rollcall roll, or revert the template", c.Title(v.Ordinal), u.Revision, u.Next)
+		}
+	}
+	return ""
 }

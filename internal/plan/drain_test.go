@@ -49,6 +49,14 @@ func (f facts) ending(o int) facts {
 	return f
 }
 
+// recreatedWith gives a validator's pod revision v1, and its successor another one.
+func (f facts) recreatedWith(o int, next string) facts {
+	u := f.Units.Each[o]
+	u.Revision, u.Next = "v1", next
+	f.Units.Each[o] = u
+	return f
+}
+
 func (f facts) haltedChain() facts {
 	f.Progress = census.Stopped
 	return f
@@ -98,6 +106,9 @@ func TestWhoMayBeDrained(t *testing.T) {
 		"three must stay, and other pods count":         {facts: running(4).ready(), open: available("3", 6), want: tooWide},
 		"nobody on a halted chain":                      {facts: running(7).ready().haltedChain(), want: "the chain is halted"},
 		"nobody during a transition":                    {facts: running(7).ready(), transition: true, want: "validator 3 has a pending rotate"},
+		"a pod that keeps its revision":                 {facts: running(4).ready().recreatedWith(2, "v1")},
+		"a pod that would get another revision":         {facts: running(4).ready().recreatedWith(2, "v2"), want: "would change the revision of validator 2 from v1 to v2"},
+		"another budget's pod would":                    {facts: running(4).ready().recreatedWith(2, "v2"), open: budgetsFor("0")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
