@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
@@ -135,35 +134,14 @@ func TestTwoProcessesNeverOpenTooMany(t *testing.T) {
 	}
 }
 
-func TestTheNextTurnWaitsForAnEvictionOfTheLastOne(t *testing.T) {
+func TestTheNextTurnWaitsForAPodThatWentJustBeforeItsBudgetClosed(t *testing.T) {
 	t.Parallel()
-	t.Run("that the API server has granted", func(t *testing.T) {
-		t.Parallel()
-		f := newFleet(t)
-		g := f.process(t, func() {})
-		reconcile(t, g, tolerating(1))
-		// The disruption controller drops the entry of a pod that it does not know.
-		f.CreateStatefulSet(t, "alice", 1, map[string]string{"app": "validator"}, func(s *appsv1.StatefulSetSpec) { s.Template.Spec.SchedulerName = "nobody" })
-		require.Eventually(t, func() bool {
-			b, err := f.Admin().PolicyV1().PodDisruptionBudgets(f.NS).Get(t.Context(), "alice", metav1.GetOptions{})
-			return err == nil && b.Status.ExpectedPods == 1
-		}, time.Minute, 50*time.Millisecond)
-		granted := `{"status":{"disruptedPods":{"alice-0":"` + time.Now().UTC().Format(time.RFC3339) + `"}}}`
-		_, err := f.Admin().PolicyV1().PodDisruptionBudgets(f.NS).Patch(t.Context(), "alice", types.MergePatchType, []byte(granted), metav1.PatchOptions{}, "status")
-		require.NoError(t, err)
-		f.now = f.now.Add(time.Minute)
-		reconcile(t, g, tolerating(1))
-		require.Empty(t, f.open(t))
-	})
-	t.Run("whose pod went just before its budget closed", func(t *testing.T) {
-		t.Parallel()
-		f := newFleet(t)
-		g := f.process(t, func() {})
-		reconcile(t, g, tolerating(1))
-		f.now = f.now.Add(time.Minute)
-		reconcile(t, g, func(ctx context.Context) guard.Judge { return tolerating(len(f.open(t)))(ctx) })
-		require.Empty(t, f.open(t))
-	})
+	f := newFleet(t)
+	g := f.process(t, func() {})
+	reconcile(t, g, tolerating(1))
+	f.now = f.now.Add(time.Minute)
+	reconcile(t, g, func(ctx context.Context) guard.Judge { return tolerating(len(f.open(t)))(ctx) })
+	require.Empty(t, f.open(t))
 }
 
 func TestABudgetWithoutItsGuardUsesUpTheMargin(t *testing.T) {

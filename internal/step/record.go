@@ -20,8 +20,8 @@ func (s *Session) Event(ctx context.Context, t network.EventType, reason, note s
 // noteTimeout bounds the recording of a failure after the step's context ended.
 const noteTimeout = 8 * time.Second
 
-// censusTimeout bounds the census after a failure, during which the lock is still held.
-const censusTimeout = 5 * time.Second
+// censusTimeout bounds the census after a failure. It allows for one node that times out.
+const censusTimeout = 8 * time.Second
 
 // censusAfterFailure returns the facts on which Ready rests after a failed run; nil when there
 // are none, and Ready then becomes false.
@@ -29,7 +29,8 @@ func (s *Session) censusAfterFailure(ctx context.Context) *census.Census {
 	if ctx.Err() != nil || s.Adapter == nil || s.Network.Status.Bonded == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, censusTimeout)
+	// The lock is no longer renewed, and must last until the failure is recorded.
+	ctx, cancel := context.WithTimeout(ctx, min(censusTimeout, time.Until(s.Held.Deadline())/2))
 	defer cancel()
 	found, err := s.Take(ctx, census.Options{})
 	if err != nil {
