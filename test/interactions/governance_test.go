@@ -1,0 +1,103 @@
+//go:build e2e
+
+package interactions
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/test/chainview"
+)
+
+// govAuthority is the account of x/gov on every chain with the prefix "cosmos".
+const govAuthority = "cosmos10d07y265gmmuvt4z0w9aw880jnsr700j6zn9kn"
+
+// planUpgrade has the chain plan an upgrade some blocks ahead, and returns its height. The plan
+// replaces any earlier plan.
+func (n *network) planUpgrade(t *testing.T, name string, blocks int64) int64 {
+	t.Helper()
+	height := n.height(t) + blocks
+	n.planUpgradeAt(t, name, height)
+	return height
+}
+
+func (n *network) planUpgradeAt(t *testing.T, name string, height int64) {
+	t.Helper()
+	n.passProposal(t, fmt.Sprintf(`{"@type": "/cosmos.upgrade.v1beta1.MsgSoftwareUpgrade", "authority": %q, "plan": {"name": %q, "height": "%d"}}`, govAuthority, name, height))
+	t.Logf("height %d: the chain plans upgrade %s at height %d", n.audit.height, name, height)
+}
+
+func (n *network) cancelUpgrade(t *testing.T) {
+	t.Helper()
+	n.passProposal(t, fmt.Sprintf(`{"@type": "/cosmos.upgrade.v1beta1.MsgCancelUpgrade", "authority": %q}`, govAuthority))
+	t.Logf("height %d: the upgrade is cancelled", n.audit.height)
+}
+
+// passProposal has governance execute a message. One transaction holds the proposal and the
+// deciding vote, so that the vote cannot miss the short voting period on a busy machine.
+func (n *network) passProposal(t *testing.T, message string) {
+	t.Helper()
+	n.proposals++
+	address := n.operatorAddress(t)
+	n.broadcast(t, address, fmt.Sprintf(`
+		{"@type": "/cosmos.gov.v1.MsgSubmitProposal", "proposer": %[1]q, "title": "test", "summary": "test",
+			"initial_deposit": [{"denom": "stake", "amount": "10000000"}], "messages": [%[2]s]},
+		{"@type": "/cosmos.gov.v1.MsgVote", "voter": %[1]q, "proposal_id": "%[3]d", "option": "VOTE_OPTION_YES"}`, address, message, n.proposals))
+	var answer struct{ Proposal struct{ Status string } }
+	n.query(t, "the end of the vote", func(ctx context.Context, node chainview.Node) error {
+		err := node.REST(ctx, fmt.Sprint("cosmos/gov/v1/proposals/", n.proposals), &answer)
+		if err == nil && answer.Proposal.Status == "PROPOSAL_STATUS_VOTING_PERIOD" {
+			err = fmt.Errorf("proposal %d is in its voting period", n.proposals)
+		}
+		return err
+	})
+	require.Equal(t, "PROPOSAL_STATUS_PASSED", answer.Proposal.Status)
+}
+
+// chainCLI runs the chain's own command line with this network's keyring.
+func (n *network) chainCLI(t *testing.T, input string, args ...string) string {
+	t.Helper()
+	return strings.TrimSpace(execute(t, input, "demo-chain", append(args, "--home", filepath.Join(n.dir, n.namespace), "--keyring-backend=test")...))
+}
+
+// operatorAddress returns the account of validator-0's operator, whose key it adds to the keyring.
+func (n *network) operatorAddress(t *testing.T) string {
+	t.Helper()
+	if n.operator == "" {
+		n.chainCLI(t, string(n.secret(t, 0).Data[mnemonicEntry])+"\n", "keys", "add", "operator", "--recover")
+		n.operator = n.chainCLI(t, "", "keys", "show", "operator", "--address")
+	}
+	return n.operator
+}
+
+// broadcast signs a transaction with the operator's key, and submits it to a node.
+func (n *network) broadcast(t *testing.T, address, messages string) {
+	t.Helper()
+	var answer struct {
+		Info struct {
+			Number   string `json:"account_number"`
+			Sequence string
+		}
+	}
+	n.query(t, "the operator's account", func(ctx context.Context, node chainview.Node) error {
+		return node.REST(ctx, "cosmos/auth/v1beta1/account_info/"+address, &answer)
+	})
+	file := filepath.Join(t.TempDir(), "tx.json")
+	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, `{"body": {"messages": [%s]}, "auth_info": {"fee": {"gas_limit": "1000000"}}}`, messages), 0o600))
+	signed := n.chainCLI(t, "", "tx", "sign", file, "--from=operator", "--chain-id="+chainID, "--offline", "--account-number="+answer.Info.Number, "--sequence="+answer.Info.Sequence)
+	tx, err := base64.StdEncoding.DecodeString(n.chainCLI(t, signed, "tx", "encode", "-"))
+	require.NoError(t, err)
+	var result struct {
+		Code int
+		Log  string
+	}
+	require.NoError(t, n.chain().RPC(t.Context(), "broadcast_tx_sync", map[string]string{"tx": fmt.Sprintf("0x%x", tx)}, &result))
+	require.Zero(t, result.Code, result.Log)
+}

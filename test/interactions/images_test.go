@@ -1,0 +1,66 @@
+//go:build e2e
+
+package interactions
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/test/daemons"
+)
+
+const (
+	rollcallImage   = "local.test/rollcall:dev"
+	chainRepository = "local.test/rollcall-demo-chain"
+	chainImage      = chainRepository + ":dev"
+	missingImage    = "local.test/no-such-image:dev"
+)
+
+// loadedImages has the names of the images that this process has built.
+var loadedImages sync.Map
+
+// binary returns the path of a binary in PATH.
+func binary(t *testing.T, name string) string {
+	t.Helper()
+	path, err := exec.LookPath(name)
+	require.NoError(t, err, `eval "$(make -s env)" sets PATH`)
+	return path
+}
+
+// loadImage builds an image of the demo chain from a binary and loads it into the cluster.
+func loadImage(t *testing.T, tag, chainBinary string, flags ...string) string {
+	t.Helper()
+	image := chainRepository + ":" + tag
+	if _, loaded := loadedImages.Load(image); loaded {
+		return image
+	}
+	dir := t.TempDir()
+	archive := filepath.Join(dir, "image.tar")
+	execute(t, "", "cp", chainBinary, filepath.Join(dir, "demo-chain"))
+	execute(t, "", "cp", binary(t, "rollcall-node"), dir)
+	execute(t, "", "../../images/demo-chain/image.sh", append([]string{dir, "--tag", image, "--output", archive}, flags...)...)
+	execute(t, "", "cluster", clusterArgs("load", archive)...)
+	loadedImages.Store(image, true)
+	return image
+}
+
+// upgradeImage returns an image of the demo chain that has the handlers of these upgrades.
+func upgradeImage(t *testing.T, names ...string) string {
+	t.Helper()
+	return loadImage(t, strings.Join(names, "-"), binary(t, "demo-chain"), "--env", "DEMO_CHAIN_UPGRADES="+strings.Join(names, " "))
+}
+
+// rotationImage returns an image of the demo chain on a Cosmos SDK that rotates consensus keys.
+func rotationImage(t *testing.T) string {
+	t.Helper()
+	daemon, err := daemons.Find("demo-chain")
+	require.NoError(t, err)
+	path, err := daemon.Binary(t.Context())
+	require.NoError(t, err)
+	return loadImage(t, "rotation", path)
+}

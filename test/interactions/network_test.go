@@ -1,0 +1,188 @@
+//go:build e2e
+
+package interactions
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/rand"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/test/kubetest"
+)
+
+const chainID = "interactions-1"
+
+// options describe a devnet.
+type options struct {
+	name       string
+	validators int // 4 by default
+	// jailAfter is the number of missed blocks after which the chain jails a validator; 135 by default.
+	jailAfter   int
+	each        bool // one StatefulSet per validator
+	onDelete    bool // the manifest specifies the update strategy OnDelete
+	serverSide  bool // the manifest is applied server-side, as by Helm 4 or Flux
+	rotatesKeys bool // the chain supports the rotation of consensus keys
+}
+
+// network is a devnet in its own namespace. It has no watcher, and its reconcile CronJob is
+// suspended, so that a scenario decides when reconcile runs.
+type network struct {
+	options
+	namespace string
+	dir       string // for files that outlive a scenario
+	kube      kubernetes.Interface
+	dynamic   dynamic.Interface
+	audit     audit
+
+	image     string   // in the manifest
+	upgrades  []string // that the chain has applied
+	proposals int      // submitted so far
+	operator  string   // the account that submits them
+
+	reconciles int // Jobs started so far
+}
+
+func newNetwork(t *testing.T, o options, dir string) *network {
+	t.Helper()
+	o.validators, o.jailAfter = cmp.Or(o.validators, 4), cmp.Or(o.jailAfter, 135)
+	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
+	require.NoError(t, err, `eval "$(make -s env)" sets KUBECONFIG`)
+	config.QPS, config.Burst = 100, 200
+	n := &network{
+		options: o, namespace: o.name + "-" + rand.String(4), dir: dir, image: chainImage,
+		kube: kubernetes.NewForConfigOrDie(config), dynamic: dynamic.NewForConfigOrDie(config),
+	}
+	if o.rotatesKeys {
+		n.image = rotationImage(t)
+	}
+	return n
+}
+
+// start creates the network, and runs a first operation so that it has a roster.
+func (n *network) start(t *testing.T) {
+	t.Helper()
+	n.apply(t, n.manifest(t))
+	n.installReconcile(t)
+	n.awaitHealthy(t)
+	n.rollcall(t, "scale", strconv.Itoa(n.validators), "--without-argo") // a Job starts faster
+}
+
+func (n *network) delete(t *testing.T) {
+	t.Helper()
+	n.kubectl(t, "delete", "namespace", n.namespace, "--ignore-not-found", "--wait=false")
+}
+
+// manifest returns the output of "new devnet" for the current image, adapted to the options.
+func (n *network) manifest(t *testing.T) []*unstructured.Unstructured {
+	t.Helper()
+	objects := kubetest.Decode(t, []byte(execute(t, "", "kubectl-rollcall", "new", "devnet", "--chain=demo-chain",
+		"--name="+n.namespace, "--chain-id="+chainID, "--validators="+strconv.Itoa(n.validators), "--accounts=6", "--each="+strconv.FormatBool(n.each),
+		"--image="+n.image, "--node-image="+chainImage, "--rollcall-image="+rollcallImage)))
+	for _, o := range objects {
+		switch {
+		case o.GetKind() == "ConfigMap" && o.GetName() == "chain-settings":
+			require.NoError(t, unstructured.SetNestedField(o.Object, n.genesisSettings(), "data", "genesis.yaml"))
+		case o.GetKind() == "StatefulSet" && n.onDelete:
+			require.NoError(t, unstructured.SetNestedStringMap(o.Object, map[string]string{"type": "OnDelete"}, "spec", "updateStrategy"))
+		}
+	}
+	return objects
+}
+
+// genesisSettings let one validator pass a proposal within seconds. The signing window is barely
+// longer than jailAfter, because the chain jails no validator during its first window.
+func (n *network) genesisSettings() string {
+	return fmt.Sprintf(`
+gov: {params: {voting_period: 2s, expedited_voting_period: 1s, quorum: "0.1"}}
+slashing: {params: {signed_blocks_window: "%d", min_signed_per_window: "0.1", downtime_jail_duration: 1s}}
+staking: {params: {unbonding_time: 600s}}
+`, n.jailAfter*10/9)
+}
+
+// desiredState returns the objects of the manifest that Rollcall also writes to.
+func (n *network) desiredState(t *testing.T) (objects []*unstructured.Unstructured) {
+	t.Helper()
+	for _, o := range n.manifest(t) {
+		if o.GetKind() == "StatefulSet" || o.GetKind() == "ValidatorNetwork" {
+			objects = append(objects, o)
+		}
+	}
+	return objects
+}
+
+// apply applies objects as their owner.
+func (n *network) apply(t *testing.T, objects []*unstructured.Unstructured, flags ...string) {
+	t.Helper()
+	var stream strings.Builder
+	for _, o := range objects {
+		require.NoError(t, json.NewEncoder(&stream).Encode(o))
+	}
+	if n.serverSide {
+		flags = append(flags, "--server-side", "--field-manager=gitops")
+	}
+	execute(t, stream.String(), "kubectl", append([]string{"apply", "-f", "-"}, flags...)...)
+}
+
+func (n *network) resource(t *testing.T) *v1alpha1.ValidatorNetwork {
+	t.Helper()
+	return kubetest.Get[v1alpha1.ValidatorNetwork](t, n.dynamic.Resource(v1alpha1.NetworkResource).Namespace(n.namespace), n.namespace)
+}
+
+func (n *network) patchResource(t *testing.T, patch string) {
+	t.Helper()
+	n.kubectl(t, "patch", "vnet", n.namespace, "--type=merge", "-p", patch)
+}
+
+func (n *network) rosterEntry(t *testing.T, ordinal int) v1alpha1.RosterEntry {
+	t.Helper()
+	for _, e := range n.resource(t).Status.Roster {
+		if int(e.Ordinal) == ordinal {
+			return e
+		}
+	}
+	require.FailNow(t, "the roster has no entry for "+validator(ordinal))
+	return v1alpha1.RosterEntry{}
+}
+
+// condition returns the status of a condition of the ValidatorNetwork; empty if it is absent.
+func (n *network) condition(t *testing.T, name string) metav1.ConditionStatus {
+	t.Helper()
+	for _, c := range n.resource(t).Status.Conditions {
+		if c.Type == name {
+			return c.Status
+		}
+	}
+	return ""
+}
+
+// logState logs what is needed to find the cause of a failure.
+func (n *network) logState(t *testing.T) {
+	t.Helper()
+	for _, args := range [][]string{
+		{"get", "pods,jobs,workflows", "--label-columns=controller-revision-hash"},
+		{"get", "statefulsets", "-o", "custom-columns=NAME:.metadata.name,STRATEGY:.spec.updateStrategy,CURRENT:.status.currentRevision,UPDATE:.status.updateRevision"},
+		{"get", "vnet", "-o", "jsonpath={.items[*].status}"},
+		{"events", "--for=vnet/" + n.namespace},
+		{"logs", "--prefix", "--tail=25", "-l", "rollcall.dev/operation in (reconcile,repair)", "--all-containers"},
+		{"logs", "--prefix", "--tail=5", "-l", validatorSelector},
+	} {
+		out, err := tryExecute(t, "", "kubectl", append([]string{"-n", n.namespace}, args...)...)
+		if err != nil {
+			out = err.Error()
+		}
+		t.Logf("kubectl %s\n%s", strings.Join(args, " "), out)
+	}
+}

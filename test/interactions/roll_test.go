@@ -1,0 +1,104 @@
+//go:build e2e
+
+package interactions
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// The pod of a roll is evicted while the first validator has an image that does not exist.
+func evictedRoll(t *testing.T, n *network) {
+	before, good := n.podUIDs(t), revisionOf(n.pod(t, 0))
+	bad := n.setImage(t, missingImage)
+	p := n.submit(t, "roll")
+	n.during(t, p, "the pod with the missing image", func() bool {
+		pod := n.findPod(t, 0)
+		return pod != nil && revisionOf(pod) == bad
+	})
+	evicted := n.lastAttempt(t)
+	n.kubectl(t, "delete", "pod", evicted.Name, "--wait=false")
+
+	code := n.exitCode(t, p)
+	retry := n.lastAttempt(t)
+	require.NotEqual(t, evicted.UID, retry.UID, "Argo did not retry the run")
+	require.Equal(t, good, revisionOf(n.pod(t, 0)), "revision after the retry")
+	exit := lastExit(retry, "run")
+	require.NotNil(t, exit, "termination of the retry")
+	require.Equal(t, fault.Code(exit.ExitCode), code, "the plugin must exit with the code of the last attempt")
+	require.NotEqual(t, fault.OK, code)
+	require.Contains(t, n.resource(t).Status.FailedRevisions, bad)
+	require.Nil(t, n.rosterEntry(t, 0).Transition)
+	n.requireOnlyRestarted(t, before, 0)
+	n.setImage(t, n.image)
+}
+
+// The node cannot start with the settings in the ConfigMap, which are not part of the pod template.
+func badSettings(t *testing.T, n *network) {
+	before := n.podUIDs(t)
+	setConfig := func(text string) (previous string) {
+		maps := n.kube.CoreV1().ConfigMaps(n.namespace)
+		settings, err := maps.Get(t.Context(), "chain-settings", metav1.GetOptions{})
+		require.NoError(t, err)
+		previous, settings.Data["config.toml"] = settings.Data["config.toml"], text
+		_, err = maps.Update(t.Context(), settings, metav1.UpdateOptions{})
+		require.NoError(t, err)
+		return previous
+	}
+	good := setConfig(`p2p.seeds = "zz@validator-1.validator:26656"`)
+
+	n.requireExit(t, n.submit(t, "roll", validator(3)), fault.TimedOut)
+	n.awaitHealthy(t) // although the ConfigMap is still wrong
+	n.requireOnlyRestarted(t, before, 3)
+	setConfig(good)
+}
+
+// The only pod of a StatefulSet becomes ready with a new template but does not sign. Kubernetes
+// then treats the new revision as the current one.
+func singlePodRollback(t *testing.T, n *network) {
+	before, good := n.podUIDs(t), n.pod(t, 0)
+	n.kubectl(t, "patch", "statefulset", validator(0)+"-node", "--type=json", "-p", `[
+		{"op": "remove", "path": "/spec/template/spec/containers/0/readinessProbe"},
+		{"op": "add", "path": "/spec/template/spec/containers/0/args", "value": ["--p2p.laddr=tcp://127.0.0.1:26656", "--p2p.persistent_peers=", "--p2p.pex=false"]}]`)
+
+	n.requireExit(t, n.submit(t, "roll", validator(0), "--ready-timeout=45s"), fault.TimedOut)
+	require.Equal(t, revisionOf(good), revisionOf(n.pod(t, 0)), "revision after the rollback")
+	n.requireOnlyRestarted(t, before, 0)
+}
+
+// The manifest specifies OnDelete. It must remain valid after a roll.
+func ownersOnDelete(t *testing.T, n *network) {
+	before, revision := n.podUIDs(t), n.changeTemplate(t)
+	n.rollcall(t, "roll", validator(1))
+
+	require.Equal(t, revision, revisionOf(n.pod(t, 1)))
+	n.apply(t, n.desiredState(t))
+	n.apply(t, n.desiredState(t), "--server-side", "--field-manager=gitops", "--dry-run=server")
+	require.Equal(t, appsv1.StatefulSetUpdateStrategy{Type: appsv1.OnDeleteStatefulSetStrategyType}, n.statefulSet(t).Spec.UpdateStrategy)
+	n.requireOnlyRestarted(t, before, 1)
+}
+
+// A jailed validator needs a new template before it can run. A roll cannot unjail it.
+func jailedValidator(t *testing.T, n *network) {
+	address := n.rosterEntry(t, 3).Address
+	n.audit.plannedJail = address
+	n.setImage(t, missingImage)
+	n.deletePod(t, 3)
+	n.setImage(t, n.image)
+	fixed := n.changeTemplate(t)
+	n.until(t, "the jailing", func() bool { return !slices.Contains(n.validatorSet(t), address) })
+
+	n.rollcall(t, "roll", validator(3), "--ready-timeout=90s")
+	pod := n.awaitPod(t, 3, "to be ready", isReady)
+	require.Equal(t, fixed, revisionOf(pod))
+
+	n.patchResource(t, `{"spec": {"safety": {"unjail": true}}}`)
+	n.rollcall(t, "scale", "4", "--lock-wait=0s")
+	require.Contains(t, n.validatorSet(t), address)
+}
