@@ -95,11 +95,23 @@ func (n *network) manifest(t *testing.T) []*unstructured.Unstructured {
 		switch {
 		case o.GetKind() == "ConfigMap" && o.GetName() == "chain-settings":
 			require.NoError(t, unstructured.SetNestedField(o.Object, n.genesisSettings(), "data", "genesis.yaml"))
-		case o.GetKind() == "StatefulSet" && n.onDelete:
-			require.NoError(t, unstructured.SetNestedStringMap(o.Object, map[string]string{"type": "OnDelete"}, "spec", "updateStrategy"))
+		case o.GetKind() == "StatefulSet":
+			n.adaptStatefulSet(t, o)
 		}
 	}
 	return objects
+}
+
+func (n *network) adaptStatefulSet(t *testing.T, set *unstructured.Unstructured) {
+	t.Helper()
+	if n.onDelete {
+		require.NoError(t, unstructured.SetNestedStringMap(set.Object, map[string]string{"type": "OnDelete"}, "spec", "updateStrategy"))
+	}
+	// A saturated machine divides CPU time by requests. With a larger request than a run has, the
+	// nodes would starve the run.
+	containers, _, err := unstructured.NestedFieldNoCopy(set.Object, "spec", "template", "spec", "containers")
+	require.NoError(t, err)
+	require.NoError(t, unstructured.SetNestedField(containers.([]any)[0].(map[string]any), "10m", "resources", "requests", "cpu"))
 }
 
 // genesisSettings let one validator pass a proposal within seconds. The signing window is barely

@@ -14,8 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// leadBlocks is how far ahead an upgrade is planned. On a busy machine it leaves time for a
-// workflow to start and for a second vote.
+// leadBlocks is how far ahead an upgrade is planned. On a busy machine it leaves time for a Job
+// to start and for a second vote. A workflow starts three pods, which can take longer.
 const leadBlocks = 70
 
 // nextUpgrade returns the name of the chain's next upgrade, and the image that has its handler.
@@ -26,10 +26,10 @@ func (n *network) nextUpgrade(t *testing.T) (name, image string) {
 }
 
 // submitUpgrade starts "upgrade IMAGE", and waits until the run has accepted its plan.
-func (n *network) submitUpgrade(t *testing.T, image string) *invocation {
+func (n *network) submitUpgrade(t *testing.T, image string, flags ...string) *invocation {
 	t.Helper()
 	token := n.resource(t).Status.LastOperation.Token
-	p := n.submit(t, "upgrade", image)
+	p := n.submit(t, append([]string{"upgrade", image}, flags...)...)
 	n.during(t, p, "the plan of the upgrade", func() bool {
 		o := n.resource(t).Status.LastOperation
 		return o.Token > token && o.Plan != ""
@@ -71,7 +71,7 @@ func cancelledUpgrade(t *testing.T, n *network) {
 	name, image := n.nextUpgrade(t)
 	height := n.planUpgrade(t, name, leadBlocks)
 	before := n.podUIDs(t)
-	p := n.submitUpgrade(t, image)
+	p := n.submitUpgrade(t, image, "--without-argo")
 	n.cancelUpgrade(t)
 
 	n.passHeight(t, height)
@@ -85,7 +85,7 @@ func cancelledUpgrade(t *testing.T, n *network) {
 func postponedUpgrade(t *testing.T, n *network) {
 	name, image := n.nextUpgrade(t)
 	first := n.planUpgrade(t, name, leadBlocks)
-	p := n.submitUpgrade(t, image)
+	p := n.submitUpgrade(t, image, "--without-argo")
 	second := first + 20
 	n.planUpgradeAt(t, name, second)
 	n.audit.plannedHalts = append(n.audit.plannedHalts, second)
