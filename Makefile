@@ -60,6 +60,11 @@ test-race: ## unit tests with the race detector
 	$(call need,gcc,gcc libc6-dev)
 	@for m in $(filter-out images/demo-chain,$(MODULES)); do echo "--- $$m"; CGO_ENABLED=1 $(GO) -C $$m test -race ./...; done
 
+SCENARIOS ?=
+test-interactions: ## operations that are interrupted or combined, on the embedded cluster; SCENARIOS selects some
+	$(call say,interactions on the embedded cluster)
+	@test/interactions/run.sh $(SCENARIOS)
+
 test-integration: test-lock-timing test-api test-steps ### tests against real API servers
 
 # A lock that is renewed in time needs an API server that answers in time, and a
