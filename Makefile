@@ -60,6 +60,18 @@ test-race: ## unit tests with the race detector
 	$(call need,gcc,gcc libc6-dev)
 	@for m in $(filter-out images/demo-chain,$(MODULES)); do echo "--- $$m"; CGO_ENABLED=1 $(GO) -C $$m test -race ./...; done
 
+test-sim: ## the simulator: random histories and all pairs of operations; SEED=N replays one
+	$(call say,the simulator)
+	@test/sim/run.sh
+
+test-sim-ci: ### the simulator with the fixed seeds of CI
+	$(call say,the simulator with fixed seeds)
+	@test/sim/run.sh ci
+
+test-sim-controls: ## disable each safety guard in turn; the simulator must notice
+	$(call say,the simulator with each guard disabled)
+	@test/sim/run.sh controls
+
 SCENARIOS ?=
 test-interactions: ## operations that are interrupted or combined, on the embedded cluster; SCENARIOS selects some
 	$(call say,interactions on the embedded cluster)
@@ -221,8 +233,8 @@ docs-check: ### fail if the reference is not current
 lint: docs-check lint-static ## all linters, and the overlays against a real API server
 	@$(GO) test -tags integration -count=1 ./test/manifests
 
-# Every build tag of a test suite. .golangci.yml has the same list.
-LINT_TAGS = bench,browser,chain,daemons,e2e,integration,record,sim
+# Every build tag of a test suite in this module. test/sim is a module of its own.
+LINT_TAGS = bench,browser,chain,daemons,e2e,integration,record
 lint-static: ### gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lint
 	$(call say,lint)
 	@test -z "$$(gofmt -l api cmd internal steps test images tools workflows)" || { gofmt -l api cmd internal steps test images tools workflows; exit 1; }
@@ -230,6 +242,8 @@ lint-static: ### gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lint
 	@$(GO) vet -tags controls ./internal/control
 	@mkdir -p bin && $(GO) -C tools/lint build -o $(CURDIR)/bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 	@bin/golangci-lint run ./...
+	@$(GO) -C test/sim vet -tags sim,controls ./...
+	@cd test/sim && $(CURDIR)/bin/golangci-lint run --build-tags sim,controls ./...
 	$(call need,shellcheck,shellcheck)
 	$(call need,yamllint,yamllint)
 	@shellcheck $$(git ls-files '*.sh' .ci/run)

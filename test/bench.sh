@@ -17,6 +17,8 @@ if command -v chromium >/dev/null; then
 	echo "==> the board's page in a browser"
 	CGO_ENABLED=0 go test -tags browser -count=1 -v -run '^TestHowFastThePageIs$' ./internal/board
 fi
+echo "==> the simulator"
+test/sim/run.sh bench
 echo "==> runs on the embedded cluster"
 TAGS=bench test/e2e/run.sh -run '^TestBench' "$@"
 mkdir -p out
