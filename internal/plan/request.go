@@ -14,6 +14,8 @@ type Request struct {
 	Image      string   `json:"image,omitempty"`
 	Height     int      `json:"height,omitempty"`
 	NoRollback bool     `json:"noRollback,omitempty"`
+	// Entered is true when the release that recorded the request keeps upgrades in spec.upgrades.
+	Entered bool `json:"entered,omitempty"`
 }
 
 // Record is the plan of a roll or an upgrade before it is made, for whoever finishes it if its
@@ -22,6 +24,7 @@ func (r Request) Record(operation string) string {
 	if !Resumes(operation) {
 		return ""
 	}
+	r.Entered = operation == Upgrade
 	b, err := json.Marshal(Plan{Operation: operation, Asked: &r})
 	if err != nil || len(b) > MaxRecord {
 		return ""

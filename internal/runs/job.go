@@ -121,7 +121,7 @@ func (j Jobs) Follow(ctx context.Context, name string) (o Outcome, err error) {
 		if why := j.refused(ctx, got); why != "" {
 			j.Delete(ctx, name)
 			return fault.New(fault.Config, "the pod of job %s can't be made: %s; it is withdrawn, nothing was changed", name, why).
-				Hint("a quota on CPU or memory needs a LimitRange with defaults; see docs/operations.md")
+				Hint("a quota on CPU or memory needs a LimitRange with defaults; see docs/install.md")
 		}
 		return retry.RetryableError(fmt.Errorf("job %s hasn't ended", name))
 	})

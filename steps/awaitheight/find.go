@@ -201,7 +201,7 @@ func imageFor(s *step.Session, next Next, image string) (string, error) {
 	switch {
 	case err != nil:
 		return "", err
-	case before.Asked != nil && len(n.Spec.Upgrades) == 0:
+	case before.Asked != nil && !before.Asked.Entered:
 		return before.Asked.Image, nil
 	case before.Rolling != nil && before.Rolling.Upgrade != nil && before.Rolling.Upgrade.Name == next.Name && !before.Rolling.Upgrade.Entered:
 		return before.Rolling.Upgrade.Image, nil

@@ -42,6 +42,9 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64)
 		return step.Result{}, err
 	}
 	p, err := plan.Make(s.Network, c, string(s.Common.Operation), s.Wanted, power)
+	if err == nil && len(p.Changes) > 0 && !c.Halted() { // missing pods may always come back
+		_, err = refuseNearUpgrade(ctx, s, c)
+	}
 	if err != nil {
 		return step.Result{}, err
 	}

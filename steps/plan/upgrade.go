@@ -43,7 +43,7 @@ func planUpgrade(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 	return accept(ctx, s, p)
 }
 
-// refuseNearUpgrade refuses a restart or key change shortly before an upgrade that Rollcall must
+// refuseNearUpgrade refuses a change shortly before an upgrade that Rollcall must
 // carry out: the run could still hold the lock at the height. It returns the chain's next upgrade.
 func refuseNearUpgrade(ctx context.Context, s *step.Session, c *census.Census) (chain.Upgrade, error) {
 	a, ok := s.Adapter.(chain.Upgrader)

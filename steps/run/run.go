@@ -1,5 +1,5 @@
-// Package run is the step that runs a whole operation in one process, for a
-// plain Job on a cluster without Argo.
+// Package run is the step that runs a whole operation in one process: in a Job, and in
+// every workflow except scale-up and scale-down.
 //
 // It guarantees the same order, the same rules and the same record as the
 // workflow: it runs the same steps. It releases the lock however it ends,

@@ -244,7 +244,7 @@ var operations = []operation{
 		Description: []string{
 			"Has the old place let go of the key, proves that it is silent, says from which height on the new",
 			"signer may sign, and waits until it does. Its Secret must hold only the public half before.",
-			"Between two networks it runs in each of them: docs/operations.md has the order.",
+			"Between two networks it runs in each of them: docs/keys.md has the order.",
 		},
 		About: aboutRun,
 		Parameters: []parameter{

@@ -13,7 +13,7 @@ metadata:
     workflows.argoproj.io/description: |
       Has the old place let go of the key, proves that it is silent, says from which height on the new
       signer may sign, and waits until it does. Its Secret must hold only the public half before.
-      Between two networks it runs in each of them: docs/operations.md has the order.
+      Between two networks it runs in each of them: docs/keys.md has the order.
 spec:
   entrypoint: handover
   # Ends a run that failed. Correctness never depends on it: a terminated

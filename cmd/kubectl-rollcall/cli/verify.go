@@ -17,7 +17,7 @@ func (o *options) verify() *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify",
 		Short: "Call the roll: prove from signatures who is in consensus",
-		Long:  "Runs the step verify-consensus in a Job, made from the CronJob verify, since nodes answer inside of the cluster only.",
+		Long:  "Runs the step verify-consensus in a Job, made from the CronJob verify. It needs no permission to reach the nodes.",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := o.connect(cmd, "")

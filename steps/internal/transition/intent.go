@@ -60,7 +60,7 @@ func intendKey(ctx context.Context, s *step.Session, c *census.Census, v census.
 	case address != v.Identity.Address && v.Staked():
 		return fault.New(fault.Refused, "the Secret of %s holds consensus key %s, but the chain expects %s", c.Title(v.Ordinal), address, v.Identity.Address).
 			Hint("restore the key, or rotate it: kubectl rollcall rotate %s", name)
-	case v.Member == nil || remote == e.RemoteSigner:
+	case remote == e.RemoteSigner, !v.Staked(), remote && v.Member == nil:
 	case remote:
 		return fault.New(fault.Refused, "the Secret of %s holds only the public key, so its next pod would not sign", c.Title(v.Ordinal)).
 			Hint("restore the private key, or finish the move: kubectl rollcall handover %s", name)

@@ -38,11 +38,12 @@ const together = 5 * time.Second
 // waiter is one wait of a deployment for its next action.
 type waiter struct {
 	*deployment
-	next    action
-	failure error     // ends the wait, although its code is one that a wait retries
-	first   time.Time // when a halted node was first seen
-	rest    time.Time // since when only stragglers are waited for
-	restAt  int64     // and the height then
+	next     action
+	withheld workload.Wanted // halted, but a restart could double-sign
+	failure  error           // ends the wait, although its code is one that a wait retries
+	first    time.Time       // when a halted node was first seen
+	rest     time.Time       // since when only stragglers are waited for
+	restAt   int64           // and the height then
 }
 
 func (d *deployment) await(ctx context.Context) (action, error) {
@@ -174,6 +175,8 @@ func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind workload.Wanted)
 		case leaving && !w.started, !leaving && w.needs(o, unit) && !w.pending(o) && !f.halted(ctx, o, w.upgrade()):
 			behind = append(behind, o)
 		case leaving:
+		case w.needs(o, unit) && holdsSignersKey(ctx, w.s, o):
+			behind, w.withheld = append(behind, o), w.withheld.And(workload.Wanted{o})
 		case w.needs(o, unit):
 			w.next.halted = append(w.next.halted, o)
 		case slices.Contains(w.record.PreviousRevisions, unit.Current) && !w.pending(o) && f.early(ctx, o, w.upgrade()):
@@ -188,6 +191,9 @@ func (w *waiter) describe(f *Facts, behind workload.Wanted) (all []string) {
 		what := fmt.Sprintf("to stop at height %d", w.record.Height)
 		if _, responds := f.Nodes[o]; !responds {
 			what += " (its node does not respond)"
+		}
+		if w.withheld.Has(o) {
+			what = "to have a Secret without the private key of its remote signer"
 		}
 		all = append(all, f.Units.Order.Title(o)+" "+what)
 	}

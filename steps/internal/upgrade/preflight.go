@@ -3,8 +3,10 @@ package upgrade
 import (
 	"context"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/workload"
@@ -42,4 +44,15 @@ func checkSecret(ctx context.Context, s *step.Session, ordinal int) error {
 	}
 	return fault.New(fault.Refused, "the Secret of %s differs from the key that it signs with, so it would not sign after the upgrade's restart", s.Order.Title(ordinal)).
 		Hint("restore the Secret, or first run kubectl rollcall handover or rotate for %s", s.Order.Name(ordinal))
+}
+
+// holdsSignersKey reports whether a validator's Secret holds the private key that a remote signer
+// or another network has. A new pod would be a second signer.
+func holdsSignersKey(ctx context.Context, s *step.Session, ordinal int) bool {
+	e := network.Entry(s.Network, ordinal)
+	if e == nil || !e.RemoteSigner || e.Transition != nil && e.Transition.Kind == v1alpha1.TransitionRotate {
+		return false
+	}
+	ks, err := s.Keys(ctx, []int{ordinal})
+	return err == nil && !ks[ordinal].Remote && keys.Address(ks[ordinal].Consensus) == e.Address
 }

@@ -97,6 +97,8 @@ func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, a
 		t := network.Transition(n, o)
 		switch {
 		case t != nil && t.Kind == v1alpha1.TransitionUpgrade: // stalled
+		case plan.PodPredates(n, unit) != nil && holdsSignersKey(ctx, f.s, o):
+			what = title + " is not restarted while its Secret holds the private key of its remote signer"
 		case plan.PodPredates(n, unit) != nil && f.halted(ctx, o, u):
 			if what = title + " has halted with the previous binary"; fixable(n, record, unit) {
 				return what, true
