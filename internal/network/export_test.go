@@ -8,3 +8,6 @@ var (
 	Accept  = accept
 	SettleN = settle
 )
+
+// AdoptMembers is for tests.
+var AdoptMembers = adoptMembers

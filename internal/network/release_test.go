@@ -11,6 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/workload"
 )
 
 // The objects are those that release 4080499 left on a cluster after a scale-up from 4 to
@@ -35,4 +36,36 @@ func TestObjectsOfTheLastReleaseOpenWhole(t *testing.T) {
 	require.EqualValues(t, 5, w.Wanted)
 	require.Nil(t, w.New, "nothing is to be done")
 	require.Nil(t, w.Overridden)
+}
+
+// The status functions of release 1922415 produced these objects from stored-network.yaml, without
+// a cluster: "remove validator-1", followed by an unfinished roll or an unfinished scale-up to 5.
+func TestNetworksOfRelease1922415GetTheirMembersFromTheRoster(t *testing.T) {
+	t.Parallel()
+	for file, members := range map[string][]string{
+		"stored-1922415-roll.yaml":  {"validator-0", "validator-2", "validator-3", "validator-4"},
+		"stored-1922415-scale.yaml": {"validator-0", "validator-2", "validator-3", "validator-4", "validator-5"},
+	} {
+		t.Run(file, func(t *testing.T) {
+			t.Parallel()
+			raw, err := os.ReadFile(filepath.Join("testdata", file))
+			require.NoError(t, err)
+			n := &v1alpha1.ValidatorNetwork{}
+			require.NoError(t, yaml.UnmarshalStrict(raw, n))
+			require.Empty(t, n.Status.Members)
+			w := network.WishFor(n, network.Facts{})
+			require.Nil(t, w.New)
+			desired := func() []string {
+				order := workload.OrderOf(n)
+				wanted, err := order.First(int(w.Wanted))
+				require.NoError(t, err)
+				return order.Names(wanted)
+			}
+			require.Equal(t, members, desired())
+			n.Spec.Retired = []string{}
+			require.Equal(t, members, desired(), "after spec.retired was cleared")
+			require.True(t, network.AdoptMembers(n))
+			require.Equal(t, members, n.Status.Members)
+		})
+	}
 }
