@@ -77,6 +77,9 @@ func TestTheCauseIsFoundAmongStackTraces(t *testing.T) {
 		"a panic":          {"INF starting\npanic: no space left on device\n" + trace, "panic: no space left on device"},
 		"an error":         {"Error: failed to start PEX\nUsage:\n  testd start\n", "Error: failed to start PEX"},
 		"any other output": {"INF starting\nunknown flag: --x\n\n", "unknown flag: --x"},
+		"an error before the lines of the shutdown": {
+			"testd: failed to start PEX\n" + `{"level":"info","message":"Closing snapshots/metadata.db"}` + "\n3:04PM INF stopped\n", "testd: failed to start PEX",
+		},
 		"an upgrade in a colored log": {
 			"\x1b[31mERR\x1b[0m CONSENSUS FAILURE!!! err=\"UPGRADE \\\"v2\\\" NEEDED at height: 108: \" \x1b[36mstack=\x1b[0m\"" + strings.Repeat("frame ", 2000) + "\"\npanic: later\n" + trace,
 			`ERR CONSENSUS FAILURE!!! err="UPGRADE "v2" NEEDED at height: 108: "`,

@@ -56,7 +56,7 @@ var (
 type symptoms struct {
 	kind  causeKind
 	cause string // the line of that kind
-	last  string // the last line that is not empty
+	last  string // the last line that is not routine; without one, the last line
 	// consensusFailed is true after CometBFT has stopped its consensus routine.
 	consensusFailed bool
 	// migrating is true while x/upgrade runs an upgrade handler.
@@ -87,7 +87,7 @@ func (o *output) symptoms() symptoms {
 func (o *output) reset() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.seen = symptoms{last: o.seen.last}
+	o.seen = symptoms{}
 }
 
 func (o *output) scan(line string) {
@@ -96,7 +96,10 @@ func (o *output) scan(line string) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.seen.last = line
+	// The two streams are read concurrently, so the routine lines of a shutdown may arrive after the error.
+	if o.seen.last == "" || !routine(line) || routine(o.seen.last) {
+		o.seen.last = line
+	}
 	if !containsAny(line, causeWords) {
 		return
 	}
@@ -115,6 +118,11 @@ func (o *output) scan(line string) {
 		}
 		return
 	}
+}
+
+// routine reports whether a line is a debug or info message, in the JSON or the plain format.
+func routine(line string) bool {
+	return containsAny(line[:min(len(line), 40)], []string{`"level":"info"`, `"level":"debug"`, "INF ", "DBG ", "INF\x1b", "DBG\x1b"})
 }
 
 func containsAny(line string, words []string) bool {

@@ -81,7 +81,11 @@ func jailIsNear(c *census.Census, v *census.Validator, t *v1alpha1.Transition) b
 		return false
 	}
 	outage := max(minOutageBlocks, int64(plan.Outage/c.Interval))
-	return c.Height > max(t.Height+outage, t.JailHeight-outage*3/2) && !control.Disabled("jail-deadline")
+	reserve := outage * 3 / 2
+	if t.FromRevision != t.ToRevision && !t.NoRollback { // a rollback on a busy node takes several times as long
+		reserve = max(reserve, min(4*outage, (t.JailHeight-t.Height)/2))
+	}
+	return c.Height > max(t.Height+outage, t.JailHeight-reserve) && !control.Disabled("jail-deadline")
 }
 
 // minOutageBlocks is what a restart costs on a slow chain: a census lags the head, and a node
