@@ -19,7 +19,7 @@ import (
 )
 
 // limit bounds every command and every wait. It is generous because no result depends on it.
-const limit = 6 * time.Minute
+const limit = 10 * time.Minute
 
 // clusterArgs are the arguments of the command "cluster" for the embedded cluster under test.
 func clusterArgs(args ...string) []string {

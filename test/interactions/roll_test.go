@@ -17,7 +17,7 @@ import (
 func evictedRoll(t *testing.T, n *network) {
 	before, good := n.podUIDs(t), revisionOf(n.pod(t, 0))
 	bad := n.setImage(t, missingImage)
-	p := n.submit(t, "roll")
+	p := n.submit(t, "roll", "--ready-timeout=60s")
 	n.during(t, p, "the pod with the missing image", func() bool {
 		pod := n.findPod(t, 0)
 		return pod != nil && revisionOf(pod) == bad
