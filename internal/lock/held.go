@@ -21,7 +21,9 @@ type Held struct {
 	token int64
 	base  time.Time // when this process learned that the run holds the lock
 
-	renewing sync.Mutex // one round of renewals at a time
+	// renewing admits one round of renewals at a time. It is a channel because it is held across
+	// requests, and virtual time (testing/synctest) stops while a goroutine waits for a mutex.
+	renewing chan struct{}
 	clusters map[*member]*clusterState
 
 	mu       sync.Mutex
@@ -31,7 +33,7 @@ type Held struct {
 
 // clusterState is what a Held knows of one cluster.
 type clusterState struct {
-	writing sync.Mutex // a slow write must not meet the next one
+	writing chan struct{} // a slow write must not meet the next one; a channel as Held.renewing is
 
 	mu   sync.Mutex
 	lock *v1alpha1.DeploymentLock // as last read or written here
@@ -50,9 +52,9 @@ func (s *clusterState) last(ctx context.Context, m *member) (*v1alpha1.Deploymen
 }
 
 func (l *Lock) holding(token int64) *Held {
-	h := &Held{l: l, token: token, base: l.clock.Now(), clusters: map[*member]*clusterState{}}
+	h := &Held{l: l, token: token, base: l.clock.Now(), renewing: make(chan struct{}, 1), clusters: map[*member]*clusterState{}}
 	for _, m := range l.members {
-		h.clusters[m] = &clusterState{}
+		h.clusters[m] = &clusterState{writing: make(chan struct{}, 1)}
 	}
 	return h
 }
@@ -218,8 +220,8 @@ func (h *Held) prove(ctx context.Context) error {
 // renew writes a renewal to every cluster at once and returns when a majority
 // has decided.
 func (h *Held) renew(ctx context.Context) error {
-	h.renewing.Lock()
-	defer h.renewing.Unlock()
+	h.renewing <- struct{}{}
+	defer func() { <-h.renewing }()
 	if err, _ := h.ended(); err != nil {
 		return err
 	}
@@ -233,10 +235,12 @@ func (h *Held) renew(ctx context.Context) error {
 // this holding doesn't have yet: one that was away, or whose object was deleted.
 func (h *Held) renewIn(ctx context.Context, m *member, join bool) answer {
 	s := h.clusters[m]
-	if !s.writing.TryLock() {
+	select {
+	case s.writing <- struct{}{}:
+	default:
 		return answer{err: fault.New(fault.Transient, "cluster %s: the last renewal has no answer yet", m.name)}
 	}
-	defer s.writing.Unlock()
+	defer func() { <-s.writing }()
 	current, err := s.last(ctx, m)
 	if err != nil {
 		return answer{err: err}
@@ -377,8 +381,8 @@ func (h *Held) pause(ctx context.Context, d time.Duration) bool {
 // tried again for a sixth of the TTL. A cluster that gives no answer keeps a stale
 // entry until the run is over or the TTL is.
 func (h *Held) Release(ctx context.Context) error {
-	h.renewing.Lock() // a renewal must not mistake the release for a loss
-	defer h.renewing.Unlock()
+	h.renewing <- struct{}{} // a renewal must not mistake the release for a loss
+	defer func() { <-h.renewing }()
 	if _, released := h.ended(); released {
 		return nil
 	}
@@ -419,8 +423,8 @@ func (h *Held) releaseOnce(ctx context.Context) error {
 // releaseIn frees one cluster's lock; ours means that it is free now.
 func (h *Held) releaseIn(ctx context.Context, m *member) answer {
 	s := h.clusters[m]
-	s.writing.Lock() // a renewal that is late must not come after the release
-	defer s.writing.Unlock()
+	s.writing <- struct{}{} // a renewal that is late must not come after the release
+	defer func() { <-s.writing }()
 	current, err := s.last(ctx, m)
 	if err != nil {
 		return answer{err: err}
