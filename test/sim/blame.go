@@ -18,8 +18,8 @@ const (
 	// when it has missed two canonical commits.
 	visibleInAPI   = 500 * time.Millisecond
 	visibleOnChain = 4500 * time.Millisecond
-	// unattendedLimit is the number of seconds of an outage during which no process of Rollcall
-	// may exist. After that, a jailing is the fault of the kill.
+	// unattendedLimit is the number of blocks of an outage for which a killed process may have no
+	// successor. After that, a jailing is the fault of the kill.
 	unattendedLimit = 10
 )
 
@@ -144,19 +144,27 @@ func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool
 	switch {
 	// The documentation requires that nothing restarts a pod between the edit of its Secret and the command.
 	case !v.byRollcall && !ownKey:
-	// The owner of an OnDelete StatefulSet chooses what a recreated pod gets.
-	case !v.byRollcall && w.OnDelete && (broken(&p.Spec) || w.reverted && version(&p.Spec) == 1):
+	// An upgrade must restart a validator whose Secret is prepared: it cannot continue with the old binary either.
+	case !ownKey && upgrade > 0 && v.disk.Executed < upgrade:
+	// Under OnDelete the user's template is what a recreated pod gets.
+	case !v.byRollcall && w.exposed(w.setName(v.index)) && (broken(&p.Spec) || w.reverted && version(&p.Spec) == 1):
 	// A StatefulSet has one template, so it cannot recreate the pod of a node that was down at the
 	// upgrade height with the old binary, and those of the others with the new one.
 	case !v.byRollcall && behind:
-	// --no-rollback keeps a broken template on request. So does an upgrade, which deploys the
-	// template as the user left it, and after which no earlier revision can run.
-	case broken(&p.Spec) && (w.noRollback || upgrade > 0 && v.disk.Executed < upgrade):
+	// --no-rollback keeps a broken template on request.
+	case broken(&p.Spec) && w.noRollback:
+	// An upgrade deploys the template as the user left it, and no earlier revision can run
+	// afterwards. Rollcall knows that a template is broken only once it has rolled it back.
+	case broken(&p.Spec) && upgrade > 0 && v.disk.Executed < upgrade && !w.rolledBack:
 	default:
 		return
 	}
 	v.stranded = true
 }
+
+// exposed reports whether the user has written the StatefulSet's template under OnDelete. That is
+// the owner's strategy, or Rollcall's while the current revision must not run again.
+func (w *world) exposed(set string) bool { return w.OnDelete || w.editedOnDelete[set] }
 
 // account updates the blame of every validator after a tick.
 func (w *world) account(produced bool) {
@@ -164,7 +172,7 @@ func (w *world) account(produced bool) {
 		return
 	}
 	commit := w.chain.Commit(w.chain.Height())
-	attended := slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && !j.process.killed && !j.process.returned })
+	attended := !w.abandoned || slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && !j.process.killed && !j.process.returned })
 	for _, r := range w.chain.Validators() {
 		switch v := w.operatedBy(r.Operator); {
 		case commit.Signed(r.Key):

@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"flag"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -22,6 +23,7 @@ import (
 )
 
 var (
+	only      = flag.String("guards", "", "check only these guards, separated by commas")
 	guardCall = regexp.MustCompile(`control\.Disabled\("([^"]+)"\)`)
 	caught    = regexp.MustCompile(`(?m)^SEED=(\S+) violates (.*)$`)
 )
@@ -50,7 +52,7 @@ func guards(t *testing.T) (names []string) {
 // without the guard and passes with it.
 func TestControls(t *testing.T) {
 	for i, guard := range guards(t) {
-		if i%*shards != *shard {
+		if i%*shards != *shard || *only != "" && !slices.Contains(strings.Split(*only, ","), guard) {
 			continue
 		}
 		search := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSearch$", "-shrink=false", "-failures=1", fmt.Sprint("-seeds=", *seeds))

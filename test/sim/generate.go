@@ -29,7 +29,7 @@ func Generate(seed uint64) History {
 	oneIn := func(n int) bool { return r.IntN(n) == 0 }
 	h := History{Seed: seed, Setup: Setup{
 		Each: oneIn(2), Watcher: oneIn(2), OnDelete: oneIn(6), DriftRoll: oneIn(4), Unjail: oneIn(4),
-		Immutable: oneIn(8), Unguarded: oneIn(3), ExitsAtHalt: oneIn(3), ByOrdinal: oneIn(8),
+		Immutable: oneIn(8), Unguarded: oneIn(3), ExitsAtHalt: oneIn(3), Sidecar: oneIn(8), ByOrdinal: oneIn(8),
 	}}
 	// Most interactions need two actions on the same validator.
 	focus := r.IntN(initialValidators)

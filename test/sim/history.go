@@ -24,6 +24,7 @@ type Setup struct {
 	Immutable   bool // immutable Secrets, and two pods on each Kubernetes node
 	Unguarded   bool // the nodes do not run under rollcall-node, so nothing refuses a key in use
 	ExitsAtHalt bool // the node process ends at the upgrade height
+	Sidecar     bool // another container precedes the node's
 	ByOrdinal   bool // spec.keys.secret uses {ordinal}
 }
 
@@ -31,7 +32,8 @@ type Setup struct {
 func (s *Setup) options() []option {
 	return []option{
 		{"each", &s.Each}, {"watcher", &s.Watcher}, {"on-delete", &s.OnDelete}, {"drift.roll", &s.DriftRoll}, {"unjail", &s.Unjail},
-		{"immutable", &s.Immutable}, {"unguarded", &s.Unguarded}, {"exits-at-halt", &s.ExitsAtHalt}, {"by-ordinal", &s.ByOrdinal},
+		{"immutable", &s.Immutable}, {"unguarded", &s.Unguarded}, {"exits-at-halt", &s.ExitsAtHalt}, {"sidecar", &s.Sidecar},
+		{"by-ordinal", &s.ByOrdinal},
 	}
 }
 
@@ -65,19 +67,20 @@ const (
 
 // Edits and votes.
 const (
-	ScaleNetwork    Kind = "kubectl scale vnet --replicas=N"
-	ScaleSet        Kind = "kubectl scale statefulset --replicas=N"
-	ClearRetired    Kind = "clear spec.retired"
-	MoveName        Kind = "move the last of spec.workload.names to the front"
-	EditTemplate    Kind = "edit the template"
-	BreakTemplate   Kind = "set a template that crashes"
-	Reapply         Kind = "reapply the manifests"
-	PrepareHandover Kind = "put the public key into the Secret of NAME"
-	DeleteSecret    Kind = "delete the Secret of NAME if it is retired"
-	DeclareUpgrade  Kind = "vote for upgrade v2; add it to spec.upgrades"
-	StageUpgrade    Kind = "vote for upgrade v2; add it to spec.upgrades and to the template"
-	PostponeUpgrade Kind = "vote to postpone the upgrade"
-	CancelUpgrade   Kind = "vote to cancel the upgrade"
+	ScaleNetwork     Kind = "kubectl scale vnet --replicas=N"
+	ScaleSet         Kind = "kubectl scale statefulset --replicas=N"
+	ClearRetired     Kind = "clear spec.retired"
+	MoveName         Kind = "move the last of spec.workload.names to the front"
+	ReorderAndForget Kind = "move the last of spec.workload.names to the front, and recreate the network"
+	EditTemplate     Kind = "edit the template"
+	BreakTemplate    Kind = "set a template that crashes"
+	Reapply          Kind = "reapply the manifests"
+	PrepareHandover  Kind = "put the public key into the Secret of NAME"
+	DeleteSecret     Kind = "delete the Secret of NAME if it is retired"
+	DeclareUpgrade   Kind = "vote for upgrade v2; add it to spec.upgrades"
+	StageUpgrade     Kind = "vote for upgrade v2; add it to spec.upgrades and to the template"
+	PostponeUpgrade  Kind = "vote to postpone the upgrade"
+	CancelUpgrade    Kind = "vote to cancel the upgrade"
 )
 
 // Faults.

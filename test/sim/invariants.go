@@ -6,12 +6,14 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/workload"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
@@ -70,6 +72,9 @@ func (w *world) checkTransaction(tx chainmodel.Tx, before, after []chainmodel.Va
 	if !w.allows(tx.Message, v) || v.elsewhere != nil {
 		w.violate(OnRequest, "Rollcall sends %s for %s, which the user has not asked for", tx.Message, v.name)
 	}
+	if staked := count(after); tx.Message == chainmodel.Unstake && staked < w.lowest {
+		w.violate(OnRequest, "Rollcall unstakes %s, which leaves %d validators; the user has asked for at least %d", v.name, staked, w.lowest)
+	}
 	if w.quorum(before, w.seemsAvailable) && !w.quorum(after, w.seemsAvailable) {
 		w.violate(NoHalt, "Rollcall sends %s for %s, after which the chain has no quorum", tx.Message, v.name)
 	}
@@ -123,13 +128,18 @@ func (w *world) unmet(j *job, a Action) string {
 }
 
 // staked returns the number of staked validators. It is not exact once a key is in another network.
-func (w *world) staked() (count int, exact bool) {
-	for _, r := range w.chain.Validators() {
+func (w *world) staked() (n int, exact bool) {
+	return count(w.chain.Validators()), !slices.ContainsFunc(w.validators, func(v *validator) bool { return v.elsewhere != nil })
+}
+
+// count returns the number of records with a stake.
+func count(records []chainmodel.Validator) (staked int) {
+	for _, r := range records {
 		if r.Power > 0 {
-			count++
+			staked++
 		}
 	}
-	return count, !slices.ContainsFunc(w.validators, func(v *validator) bool { return v.elsewhere != nil })
+	return staked
 }
 
 // unrolled names a pod that a roll should have given the template and the settings.
@@ -186,6 +196,33 @@ func (w *world) checkHealthy() {
 	}
 }
 
+// checkCreated checks that the successor of a pod that Rollcall has deleted has an intended template.
+func (w *world) checkCreated(p *corev1.Pod) {
+	v, upgrade := w.owner(p.Name), w.chain.Upgraded().Height
+	r := v.restart
+	if v.restart = nil; r == nil {
+		return
+	}
+	newer := editOf(&p.Spec) > editOf(&r.pod.Spec)
+	if newer {
+		w.triedEdit = editOf(&p.Spec)
+	}
+	switch upgrading := version(&p.Spec) > version(&r.pod.Spec); {
+	case w.editedAt.After(r.at.Add(-visibleInAPI)): // the user's edit came after Rollcall's check
+	case version(&p.Spec) == 1 && upgrade > 0 && v.disk.Executed >= upgrade:
+		w.violate(Restartable, "%s gives %s the binary from before the upgrade", r.job.name, v.name)
+	case !newer || upgrading:
+	case w.rolledBack && r.job.common.Operation == "" && editOf(&p.Spec) == w.template.edits:
+		w.violate(NoJail, "%s gives %s a template that was rolled back", r.job.name, v.name)
+	case !w.mayRoll && !w.DriftRoll && !w.exposed(w.setName(v.index)) && editOf(&p.Spec) == w.template.edits:
+		w.violate(Proven, "%s gives %s a template for which no roll was requested", r.job.name, v.name)
+	}
+}
+
+func onDelete(set *appsv1.StatefulSet) bool {
+	return set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
+}
+
 // checkNextImages checks the binary with which each pod would come back (I7). At the upgrade
 // height either binary is acceptable. An old image that the user has applied must be gone only
 // once the network has settled.
@@ -195,13 +232,25 @@ func (w *world) checkNextImages(settled bool) {
 		return
 	}
 	for _, set := range w.cluster.AllStatefulSets() {
-		if upgrade == 0 && version(&set.Spec.Template.Spec) == 1 && w.chain.Plan().Height == 0 {
+		if upgrade == 0 && (w.editedOnDelete[set.Name] || version(&set.Spec.Template.Spec) == 1) {
 			continue
 		}
 		for ordinal := range int(*set.Spec.Replicas) {
-			if t := w.cluster.NextTemplate(set, ordinal); t != nil && (version(&t.Spec) == 2) != (upgrade > 0) {
-				w.violate(Restartable, "pod %s-%d would come back with %s at height %d", set.Name, ordinal, t.Spec.Containers[0].Image, w.chain.Height())
+			v := w.owner(workload.PodName(set.Name, ordinal))
+			if t := w.cluster.NextTemplate(set, ordinal); t != nil && !w.fits(v, version(&t.Spec)) {
+				w.violate(Restartable, "pod %s would come back with %s at height %d", v.pod, cluster.Main(&t.Spec).Image, w.chain.Height())
 			}
 		}
 	}
+}
+
+// fits reports whether a pod may be recreated with a version of the binary. A node that has not
+// executed the upgrade needs the old binary until it reaches the height, and the new one from
+// then on. Only a StatefulSet of its own can give it the old one.
+func (w *world) fits(v *validator, version int) bool {
+	upgrade := w.chain.Upgraded().Height
+	if w.Each && v.disk.Executed > 0 && v.disk.Executed < upgrade {
+		return version == 1 || v.disk.Executed == upgrade-1
+	}
+	return (version == 2) == (upgrade > 0)
 }

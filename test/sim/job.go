@@ -26,6 +26,8 @@ const (
 	// retryDelay and retries are those of a Job whose pod was evicted or failed with a transient error.
 	retryDelay = 10 * time.Second
 	retries    = 3
+	// busyLoop is more requests than a process sends without waiting for anything.
+	busyLoop = 5000
 )
 
 var (
@@ -58,12 +60,15 @@ type job struct {
 
 // process is one pod of a job.
 type process struct {
-	w         *world
-	job       *job
-	terminate context.CancelFunc
-	killed    bool
-	retry     bool
-	returned  bool
+	w          *world
+	job        *job
+	terminate  context.CancelFunc
+	killed     bool
+	terminated bool
+	retry      bool
+	returned   bool
+	reads      int // at the time readAt
+	readAt     time.Time
 }
 
 func (w *world) start(name string, j *job) *job {
@@ -83,7 +88,7 @@ func (w *world) start(name string, j *job) *job {
 func (w *world) startPod(j *job) {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &process{w: w, job: j, terminate: cancel}
-	j.process = p
+	j.process, w.abandoned = p, false
 	j.pods++
 	j.common.Pod = fmt.Sprintf("%s-%d", j.name, j.pods)
 	clients, config, err := w.cluster.Connect(p)
@@ -109,6 +114,7 @@ func (p *process) end(err error) {
 	} else {
 		w.tracef("%s exits %d: %s", j.name, int(fault.CodeOf(err)), step.Line(err))
 	}
+	w.abandoned = w.abandoned || p.killed || p.terminated
 	transient := j.interruption != Terminated && fault.Is(err, fault.Transient)
 	if err != nil && (p.retry || transient) && j.pods <= retries && j.common.Operation != "" {
 		w.clock.After(retryDelay, func() {
@@ -150,6 +156,14 @@ func (w *world) shutDown() {
 func (p *process) Read(ctx context.Context, serve func() error) error {
 	p.w.clock.Lock()
 	defer p.w.clock.Unlock()
+	if !time.Now().Equal(p.readAt) {
+		p.readAt, p.reads = time.Now(), 0
+	}
+	if p.reads++; p.reads > busyLoop {
+		p.w.violate(Finished, "%s is in a loop without a pause", p.job.name)
+		p.killed = true
+		p.terminate()
+	}
 	if p.killed {
 		return errKilled
 	}
@@ -219,6 +233,7 @@ func (p *process) interrupt() error {
 	case LostReply:
 		return errLostReply
 	case Terminated, Evicted:
+		p.terminated = true
 		p.terminate()
 		return nil
 	}

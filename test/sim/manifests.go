@@ -110,10 +110,18 @@ type template struct {
 	edits    int
 }
 
-func (t template) container() corev1.Container {
-	return corev1.Container{Name: "node", Image: t.image, Env: []corev1.EnvVar{
+func (s Setup) containers(t template) []corev1.Container {
+	node := corev1.Container{Name: "node", Image: t.image, Env: []corev1.EnvVar{
 		{Name: behaviorVariable, Value: cmp.Or(t.behavior, "sign")}, {Name: "EDITS", Value: strconv.Itoa(t.edits)},
 	}}
+	if !s.Unguarded {
+		node.Command = []string{"rollcall-node"}
+	}
+	if !s.Sidecar {
+		return []corev1.Container{node}
+	}
+	node.Ports = []corev1.ContainerPort{{ContainerPort: 26656}}
+	return []corev1.Container{{Name: "exporter", Image: "exporter:v1"}, node}
 }
 
 // statefulSet returns the manifest of the StatefulSet that runs a validator. It has no replicas.
@@ -135,7 +143,7 @@ func (s Setup) statefulSet(i int, t template) *appsv1.StatefulSet {
 			Type: appsv1.RollingUpdateStatefulSetStrategyType, RollingUpdate: &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(1000))},
 		},
 		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{
-			Containers: []corev1.Container{t.container()}, Volumes: []corev1.Volume{{Name: "keys", VolumeSource: keysVolume}},
+			Containers: s.containers(t), Volumes: []corev1.Volume{{Name: "keys", VolumeSource: keysVolume}},
 		}},
 		VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}}},
 	}}

@@ -35,7 +35,8 @@ func (r *requests) requestRemoval(v *validator) {
 	r.lowest--
 }
 
-func (r *requests) requestAddition() {
+func (r *requests) requestReplacement(v *validator) {
+	r.removed = append(r.removed, v)
 	r.stakes++
 	r.highest++
 }

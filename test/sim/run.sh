@@ -3,7 +3,7 @@
 #
 #   run.sh            1,000 random histories and all pairs of operations
 #   run.sh ci         fixed seeds and a sample of the pairs
-#   run.sh controls   disables each safety guard in turn; the simulator must notice
+#   run.sh controls   disables each safety guard in turn; the simulator must notice (GUARDS=a,b: only these)
 #   run.sh bench      the time of the default suites against their target
 #
 #   SEED=N run.sh     the trace of one history: a seed, a pair or a scenario. A failing history is
@@ -65,7 +65,7 @@ ci)
 	sharded 'Scenarios|RandomHistories|Pairs' -seeds=200 -sample=23
 	;;
 controls)
-	sharded Controls -seeds="${SEEDS:-1000}"
+	sharded Controls -guards="${GUARDS:-}" -seeds="${SEEDS:-1000}"
 	;;
 bench)
 	SECONDS=0

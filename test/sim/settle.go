@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/workload"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
 
@@ -46,9 +47,14 @@ func (w *world) settle() {
 	}
 }
 
+// lockHolder returns the job that holds the lock; empty if there is none or it has ended. The next
+// run takes over the lock of a job that has ended.
 func (w *world) lockHolder() string {
 	lock, _ := w.cluster.Get(cluster.Locks, networkName).(*unstructured.Unstructured)
 	uid, _, _ := unstructured.NestedString(lock.Object, "spec", "holder", "run", "uid")
+	if w.cluster.Get(cluster.Jobs, uid) == nil {
+		return ""
+	}
 	return uid
 }
 
@@ -87,10 +93,10 @@ func (w *world) checkSettled() {
 			w.violate(Finished, "validator %d has a pending %s transition, and Stalled is not set", e.Ordinal, e.Transition.Kind)
 		}
 	}
-	if op := n.Status.LastOperation; op.Phase == v1alpha1.OperationRunning && !halted && !stalled && !w.condition(v1alpha1.ConditionDrifted) {
+	if op := n.Status.LastOperation; op != nil && op.Phase == v1alpha1.OperationRunning && !halted && !stalled && !w.condition(v1alpha1.ConditionDrifted) {
 		w.violate(Finished, "%s is still recorded as running, and no condition reports it", op.Type)
 	}
-	if staked, exact := w.staked(); exact && staked != int(n.Status.Wanted) && !stalled && !w.condition(v1alpha1.ConditionDrifted) && !halted {
+	if staked, exact := w.staked(); exact && n.Status.Wanted > 0 && staked != int(n.Status.Wanted) && !stalled && !w.condition(v1alpha1.ConditionDrifted) && !halted {
 		w.violate(Finished, "%d validators are staked and %d were accepted, and no condition reports it", staked, n.Status.Wanted)
 	}
 	w.checkNextImages(true)
@@ -113,11 +119,11 @@ func (w *world) checkHalt() {
 
 // checkStrategy checks that a StatefulSet is left with its owner's strategy, and recreates sound pods.
 func (w *world) checkStrategy(set *appsv1.StatefulSet, stalled bool) {
-	onDelete := set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
-	if w.OnDelete && !onDelete {
+	// A copy belongs to Rollcall.
+	if w.OnDelete && !onDelete(set) && set.Labels[workload.ValidatorLabel] == "" {
 		w.violate(Finished, "StatefulSet %s has lost its owner's OnDelete strategy", set.Name)
 	}
-	if w.OnDelete || w.noRollback || stalled {
+	if w.exposed(set.Name) || w.noRollback || stalled {
 		return
 	}
 	for _, p := range w.cluster.AllPods() {

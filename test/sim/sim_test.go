@@ -129,7 +129,7 @@ func (p pair) history() History {
 }
 
 func TestPairs(t *testing.T) {
-	s, count := suite{t: t}, 0
+	s, n := suite{t: t}, 0
 	for shape := range shapes {
 		for first, a := range Operations() {
 			alone := play(t, History{Setup: shapes[shape], Actions: []Action{a}}, false)
@@ -137,7 +137,7 @@ func TestPairs(t *testing.T) {
 			for effect := range alone.Commands[0].Effects {
 				for second := range Operations() {
 					// The offset varies the second operation, whatever the sample's size.
-					if count++; (count+effect)%*sample == 0 {
+					if n++; (n+effect)%*sample == 0 {
 						s.check(fmt.Sprintf(pairName, shape, first, effect, second), pair{shape, first, effect, second}.history())
 					}
 				}

@@ -42,11 +42,20 @@ type user struct {
 	reverted bool
 	// noRollback is true once the user has asked to keep a broken template.
 	noRollback bool
+	// editedOnDelete are the StatefulSets that have had OnDelete since the last edit of the template.
+	editedOnDelete map[string]bool
+	editedAt       time.Time
+	// mayRoll is false while no roll can have been meant for the current template.
+	mayRoll bool
+	// triedEdit identifies the last template that a restart has brought to a pod.
+	triedEdit int
+	// rolledBack is true once Rollcall has reported the rollback of the current template.
+	rolledBack bool
 	requests
 }
 
 func newUser() user {
-	u := user{template: template{image: oldImage}, requests: newRequests()}
+	u := user{template: template{image: oldImage}, requests: newRequests(), editedOnDelete: map[string]bool{}}
 	for i := range maxValidators {
 		u.names = append(u.names, validatorName(i))
 	}
@@ -62,7 +71,7 @@ func (w *world) perform(a Action) (j *job) {
 			w.inject(a, v)
 			return
 		}
-		w.edits++
+		w.edits, w.editedAt = w.edits+1, time.Now()
 		w.edit(a, v)
 	})
 	if !slices.Contains(commands, a.Kind) {
@@ -110,10 +119,11 @@ func (w *world) edit(a Action, v *validator) {
 	case ClearRetired:
 		w.patch(cluster.Networks, networkName, byHand, `{"spec":{"retired":[]}}`)
 	case MoveName:
-		if w.Each && !w.ByOrdinal {
-			w.names = slices.Concat(w.names[maxValidators-1:], w.names[:maxValidators-1])
-			w.must(w.cluster.Apply(cluster.Networks, w.Setup.network(w.names), gitOps))
-		}
+		w.moveName()
+	case ReorderAndForget:
+		w.moveName()
+		w.cluster.Remove(cluster.Networks, networkName)
+		w.applyManifests()
 	case Reapply:
 		w.applyManifests()
 	case Upgrade, DeclareUpgrade, StageUpgrade:
@@ -130,6 +140,14 @@ func (w *world) edit(a Action, v *validator) {
 func (w *world) patch(r cluster.Resource, name string, opts cluster.Options, format string, args ...any) {
 	_, err := w.cluster.Patch(r, name, types.MergePatchType, fmt.Appendf(nil, format, args...), opts)
 	w.must(err)
+}
+
+// moveName reorders the names, unless the Secrets depend on their order.
+func (w *world) moveName() {
+	if w.Each && !w.ByOrdinal {
+		w.names = slices.Concat(w.names[maxValidators-1:], w.names[:maxValidators-1])
+		w.must(w.cluster.Apply(cluster.Networks, w.Setup.network(w.names), gitOps))
+	}
 }
 
 // applyManifests applies the manifests, which keep their image until the user edits the template.
@@ -153,11 +171,13 @@ func (w *world) editTemplate(behavior, tag string) {
 }
 
 func (w *world) setTemplate(t template) {
-	w.template = t
-	container, err := json.Marshal(t.container())
+	w.template, w.rolledBack = t, false
+	containers, err := json.Marshal(w.containers(t))
 	w.must(err)
+	w.mayRoll = slices.ContainsFunc(w.jobs, func(j *job) bool { return j.common.Operation == step.Roll && len(j.restarted) == 0 })
 	for _, set := range w.cluster.AllStatefulSets() {
-		w.patch(cluster.StatefulSets, set.Name, cluster.Options{Manager: "kubectl-edit"}, `{"spec":{"template":{"spec":{"containers":[%s]}}}}`, container)
+		w.editedOnDelete[set.Name] = onDelete(set)
+		w.patch(cluster.StatefulSets, set.Name, cluster.Options{Manager: "kubectl-edit"}, `{"spec":{"template":{"spec":{"containers":%s}}}}`, containers)
 	}
 }
 
@@ -206,8 +226,7 @@ func (w *world) command(a Action, v *validator) *job {
 		w.requestRemoval(v)
 	case Replace:
 		c.Operation = step.Replace
-		w.requestRemoval(v)
-		w.requestAddition()
+		w.requestReplacement(v)
 	case Reinstate:
 		c.Operation, j.work = step.ScaleUp, reinstate
 		w.requestReturn(v)
@@ -216,12 +235,12 @@ func (w *world) command(a Action, v *validator) *job {
 	case Rotate:
 		c.Operation = step.Rotate
 	case Handover, HandoverOut:
-		if c.Operation, v.handover = step.Handover, a.Kind; a.Kind == HandoverOut {
+		if c.Operation, v.handover = step.Handover, true; a.Kind == HandoverOut {
 			c.Side = step.Out
 		}
 	default:
 		c.Operation, j.variables["NoRollback"] = step.Roll, a.Kind == RollNoRollback
-		w.noRollback = w.noRollback || a.Kind == RollNoRollback
+		w.mayRoll, w.noRollback = true, w.noRollback || a.Kind == RollNoRollback
 	}
 	index, edits, began := len(w.Commands), w.edits, time.Now()
 	w.Commands = append(w.Commands, Command{})
@@ -262,26 +281,30 @@ func reinstate(ctx context.Context, s *step.Session) error {
 	return runStep(run.Step)(ctx, s)
 }
 
-// readEvent starts the new signer of a handover when Rollcall asks for it.
+// readEvent notes the rollback of the current template.
 func (w *world) readEvent(e *eventsv1.Event) {
-	if e.Reason != "KeyReleased" {
-		return
-	}
+	w.rolledBack = w.rolledBack || e.Reason == "PutBack" && w.triedEdit == w.template.edits
+}
+
+// readRoster starts the new signer of a handover as soon as the roster shows that the key is released.
+func (w *world) readRoster() {
 	for _, v := range w.validators {
-		if strings.Contains(strings.ReplaceAll(e.Note, "validator ", "validator-"), v.name) {
-			w.startSigner(v)
+		if !v.handover || v.signerKey != "" || v.elsewhere != nil {
+			continue
+		}
+		for _, e := range w.network().Status.Roster {
+			if e.Operator == v.operator && (chain.Status(e.State) == chain.Moved || e.Transition != nil && e.Transition.MinSigningHeight > 0) {
+				w.startSigner(v, chain.Status(e.State) == chain.Moved)
+			}
 		}
 	}
 }
 
-func (w *world) startSigner(v *validator) {
-	if v.signerKey != "" || v.elsewhere != nil {
-		return
-	}
+func (w *world) startSigner(v *validator, elsewhere bool) {
 	key := w.chain.Validator(v.operator).Key
 	w.checkReleased(v, key)
 	w.tracef("the user starts the new signer of %s", v.name)
-	if v.handover != HandoverOut {
+	if !elsewhere {
 		v.signerKey = key
 		return
 	}

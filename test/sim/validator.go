@@ -34,12 +34,20 @@ type validator struct {
 	// container is the running container, or the last one.
 	container     *container
 	isolatedUntil time.Time
+	restart       *restart // until the next pod exists
 
-	handover  Kind             // that the user has asked for last
+	handover  bool             // the user has asked for one
 	signerKey string           // of the remote signer, once the user has started it
 	elsewhere *chainmodel.Node // in another network
 
 	blame
+}
+
+// restart is Rollcall's deletion of a pod.
+type restart struct {
+	job *job
+	pod *corev1.Pod
+	at  time.Time
 }
 
 // owner returns the validator of a pod.
@@ -66,19 +74,25 @@ type container struct {
 	fellBack bool
 }
 
-func behavior(p *corev1.PodSpec) string { return p.Containers[0].Env[0].Value }
+func behavior(p *corev1.PodSpec) string { return cluster.Main(p).Env[0].Value }
+
+// editOf returns the number of the user's edit that a pod template has.
+func editOf(p *corev1.PodSpec) int {
+	n, _ := strconv.Atoi(cluster.Main(p).Env[1].Value)
+	return n
+}
 
 func describe(p *corev1.PodSpec) string {
-	return fmt.Sprintf("%s, %s, edit %s", p.Containers[0].Image, behavior(p), p.Containers[0].Env[1].Value)
+	return fmt.Sprintf("%s, %s, edit %d", cluster.Main(p).Image, behavior(p), editOf(p))
 }
 
 // broken reports whether no validator signs with a pod template, at any height.
 func broken(p *corev1.PodSpec) bool {
-	return behavior(p) == crashes || behavior(p) == staysSilent || strings.HasSuffix(p.Containers[0].Image, missingTag)
+	return behavior(p) == crashes || behavior(p) == staysSilent || strings.HasSuffix(cluster.Main(p).Image, missingTag)
 }
 
 func version(p *corev1.PodSpec) int {
-	if strings.HasPrefix(p.Containers[0].Image, newImage) {
+	if strings.HasPrefix(cluster.Main(p).Image, newImage) {
 		return 2
 	}
 	return 1
@@ -110,7 +124,7 @@ func (w *world) Run(p *corev1.Pod, secrets map[string]*corev1.Secret) cluster.Co
 	}
 	key, private := keyIn(secret)
 	w.blameStart(v, p, key.address, private)
-	if strings.HasSuffix(p.Spec.Containers[0].Image, missingTag) {
+	if strings.HasSuffix(cluster.Main(&p.Spec).Image, missingTag) {
 		return nil
 	}
 	c := &container{w: w, pod: p, node: chainmodel.Node{

@@ -62,6 +62,8 @@ type world struct {
 	watcher *job
 	// writer is the job whose write is being served; nil for every other change.
 	writer *job
+	// abandoned is true from the kill or termination of a process until another one starts.
+	abandoned bool
 	// faultsUntil is when the last injected fault ends.
 	faultsUntil time.Time
 	lastBlock   time.Time
@@ -176,20 +178,24 @@ func (w *world) changed(c cluster.Change) {
 	case *corev1.Pod:
 		if old, ok := c.Old.(*corev1.Pod); !ok {
 			w.tracef("pod %s is created: %s", o.Name, describe(&o.Spec))
+			w.checkCreated(o)
 		} else if old.DeletionTimestamp == nil && o.DeletionTimestamp != nil && w.writer != nil {
 			w.writer.restarted = append(w.writer.restarted, w.owner(o.Name))
+			w.owner(o.Name).restart = &restart{w.writer, o, time.Now()}
 			w.stoppedByRollcall(w.owner(o.Name), "deletes")
 		}
 	case *appsv1.StatefulSet:
 		if old, ok := c.Old.(*appsv1.StatefulSet); ok && *old.Spec.Replicas != *o.Spec.Replicas {
 			w.scaledSet = w.writer == nil
 		}
+		w.editedOnDelete[o.Name] = w.editedOnDelete[o.Name] && onDelete(o)
 		w.checkNextImages(false)
 	case *eventsv1.Event:
 		w.tracef("event %s: %s", o.Reason, o.Note)
 		w.readEvent(o)
 	case *unstructured.Unstructured:
 		if c.Resource == cluster.Networks && w.writer != nil {
+			w.readRoster()
 			w.checkReady(c)
 		}
 	}

@@ -22,7 +22,10 @@ const (
 	nodeGrace = 40 * time.Second
 )
 
-// Runtime runs the only container of each pod.
+// Main returns the container that the model runs: the last one of the pod.
+func Main(p *corev1.PodSpec) *corev1.Container { return &p.Containers[len(p.Containers)-1] }
+
+// Runtime runs the main container of each pod.
 type Runtime interface {
 	// Place returns the name of the Kubernetes node for a pod, and the time that its first start takes.
 	Place(*corev1.Pod) (node string, delay time.Duration)
@@ -91,7 +94,7 @@ func (k *kubelet) after(w *podWorker, d time.Duration, step func(*podWorker)) {
 // schedule assigns a pod that is about to be stored to a node.
 func (k *kubelet) schedule(p *corev1.Pod) {
 	node, delay := k.runtime.Place(p)
-	c := p.Spec.Containers[0]
+	c := Main(&p.Spec)
 	w := &podWorker{name: p.Name, node: node, status: corev1.ContainerStatus{
 		Name: c.Name, Image: c.Image, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ContainerCreating"}},
 	}}
