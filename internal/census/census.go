@@ -227,7 +227,9 @@ var ErrNoWitness = errors.New("no node reports the state of consensus")
 // noWitnessError marks an error as ErrNoWitness, and keeps its text, hint and exit code.
 type noWitnessError struct{ error }
 
-func (e noWitnessError) Unwrap() error      { return e.error }
+func (e noWitnessError) Unwrap() error { return e.error }
+
+// Is makes the error an ErrNoWitness.
 func (noWitnessError) Is(target error) bool { return target == ErrNoWitness }
 
 // observe adds what the nodes report about themselves and about consensus.

@@ -56,7 +56,7 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 // about the chain and are not recorded. It returns only the error of the write.
 func recordUnreachable(ctx context.Context, s *step.Session, cause error) error {
 	if ctx.Err() != nil || !errors.Is(cause, census.ErrNoWitness) {
-		return nil
+		return nil //nolint:nilerr // the caller reports the cause
 	}
 	line, changed := step.Line(cause), false
 	n, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {

@@ -158,7 +158,7 @@ func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, 
 			chosen, refusal = r.choose(c, left)
 		}
 		if refusal != nil {
-			return false, step.Line(refusal), nil
+			return false, step.Line(refusal), nil //nolint:nilerr // a refusal may pass
 		}
 		if batch, err = r.transitions(ctx, c, chosen); err != nil {
 			return false, "", err

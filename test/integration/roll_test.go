@@ -130,7 +130,7 @@ func changed(before, after []types.UID) (n int) {
 // Real nodes restart with their pods; Kubernetes' own controller makes these.
 func TestRoll(t *testing.T) {
 	t.Parallel()
-	w, n, g := onChain(t, localnet.Options{}, nil)
+	w, n, g := onChain(t, localnet.Options{SignedBlocksWindow: 2000}, nil) // blocks are short, and a rollback needs time
 	n.WaitHeight(0, 12)
 	away := nodesOfPods(t, w, n, 4)
 	roll := map[string]string{"OPERATION": "roll"}

@@ -87,7 +87,7 @@ func render(s source) (install, argo []byte, err error) {
 		Resources:  []string{"../crds", "../base"},
 		Components: []string{"../components/backup", "../components/cronjob", "../components/watcher"},
 		Images:     []types.Image{{Name: "rollcall", NewName: s.image, Digest: s.digest}},
-		Labels: []types.Label{{Pairs: map[string]string{"app.kubernetes.io/part-of": "rollcall"}}},
+		Labels:     []types.Label{{Pairs: map[string]string{"app.kubernetes.io/part-of": "rollcall"}}},
 	}
 	raw, err := yaml.Marshal(k)
 	if err != nil {

@@ -199,7 +199,7 @@ func (g *Gate) awaitSpare(ctx context.Context, ordinal int, skip func(context.Co
 			return false, "", err
 		}
 		if refusal = plan.RefuseRestart(g.s.Network, c, ordinal); refusal != nil {
-			return false, step.Line(refusal), nil
+			return false, step.Line(refusal), nil //nolint:nilerr // a refusal may pass
 		}
 		return true, "", nil
 	})

@@ -25,6 +25,11 @@ func Start(kind v1alpha1.TransitionKind, height int64, u workload.Unit) *v1alpha
 	return t
 }
 
+// revertible reports whether a restart brings a new revision that is rolled back if it fails.
+func revertible(t *v1alpha1.Transition) bool {
+	return t.Kind == v1alpha1.TransitionRestart && t.FromRevision != t.ToRevision && !t.NoRollback
+}
+
 // PlanRestart returns the transition that restarts a validator, with the pod template if fresh.
 // It refuses a restart whose revision or key is not the intended one.
 func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, fresh bool, planned chain.Upgrade) (*v1alpha1.Transition, error) {
@@ -121,8 +126,12 @@ func CheckJailRisk(ctx context.Context, s *step.Session, c *census.Census, v cen
 	if blocks < 0 {
 		return nil
 	}
-	if signs && time.Duration(blocks)*c.Interval < plan.Outage && !control.Disabled("restart-jail-risk") {
-		return fault.New(fault.Refused, "restarting %s could have it jailed: it may miss only %s, and a restart takes up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Interval), plan.Outage).
+	need, what := plan.Outage, "a restart takes"
+	if revertible(t) {
+		need, what = 2*plan.Outage, "a restart and its rollback take"
+	}
+	if signs && time.Duration(blocks)*c.Interval < need && !control.Disabled("restart-jail-risk") {
+		return fault.New(fault.Refused, "restarting %s could have it jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Interval), what, need).
 			Hint("run again when it has signed more blocks")
 	}
 	t.JailHeight = c.Height + blocks

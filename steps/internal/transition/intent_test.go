@@ -70,6 +70,7 @@ func TestNoValidatorIsRestartedIntoJail(t *testing.T) {
 			require.False(t, after(c.deadline))
 			require.Equal(t, c.deadline > 0, after(cmp.Or(c.deadline, 1e6)+1))
 			restart.ToRevision = "new"
+			require.Equal(t, c.deadline == 15, CheckJailRisk(t.Context(), s, k, v, restart) != nil, "a new template needs the blocks of two restarts")
 			require.Equal(t, c.deadline > 15, after(c.deadline), "a rollback needs a larger reserve")
 			restart.Kind = v1alpha1.TransitionRollback
 			require.False(t, after(1e6), "nothing follows a rollback")

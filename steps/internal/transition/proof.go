@@ -82,7 +82,7 @@ func jailIsNear(c *census.Census, v *census.Validator, t *v1alpha1.Transition) b
 	}
 	outage := max(minOutageBlocks, int64(plan.Outage/c.Interval))
 	reserve := outage * 3 / 2
-	if t.FromRevision != t.ToRevision && !t.NoRollback { // a rollback on a busy node takes several times as long
+	if revertible(t) { // a rollback on a busy node takes several times as long
 		reserve = max(reserve, min(4*outage, (t.JailHeight-t.Height)/2))
 	}
 	return c.Height > max(t.Height+outage, t.JailHeight-reserve) && !control.Disabled("jail-deadline")
@@ -171,7 +171,7 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 			missing = "" // removed meanwhile
 		}
 		if p.failure = verdict(c, v, t, missing); p.failure != nil {
-			return "", nil
+			return "", nil //nolint:nilerr // the wait would retry an error with this code
 		}
 		if missing == "" {
 			p.left = p.left.Without(workload.Wanted{o})

@@ -60,23 +60,23 @@ func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted) error {
 	if len(left) == 0 || errors.Is(cause, errInconclusive) {
 		return cause
 	}
-	var revertible, changed workload.Wanted
+	var reverting, changed workload.Wanted
 	for _, o := range left {
 		t := g.pending(o)
 		if t.FromRevision != t.ToRevision && t.Kind == v1alpha1.TransitionRestart {
 			changed = append(changed, o)
-			if !t.NoRollback && plan.Predates(g.s.Network, t.FromRevision, "") == nil && !control.Disabled("rollback") {
-				revertible = append(revertible, o)
+			if revertible(t) && plan.Predates(g.s.Network, t.FromRevision, "") == nil && !control.Disabled("rollback") {
+				reverting = append(reverting, o)
 			}
 		}
 	}
-	if err := g.noteFailure(ctx, changed, revertible); err != nil {
+	if err := g.noteFailure(ctx, changed, reverting); err != nil {
 		return err
 	}
-	if len(revertible) > 0 {
-		cause = g.rollBack(ctx, revertible, cause)
+	if len(reverting) > 0 {
+		cause = g.rollBack(ctx, reverting, cause)
 	}
-	if stuck := left.Without(revertible); len(stuck) > 0 && ctx.Err() == nil {
+	if stuck := left.Without(reverting); len(stuck) > 0 && ctx.Err() == nil {
 		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s did not sign after the restart, which cannot be undone: %w", g.names(stuck), cause).
 			Hint("fix the cause, then run: kubectl rollcall roll %s", strings.ReplaceAll(g.names(stuck), ",", "")))
 	}
@@ -105,7 +105,7 @@ func (g *Gate) complete(ctx context.Context, ordinals workload.Wanted, clean boo
 }
 
 // noteFailure records the failed revisions and, in the same write, the rollbacks.
-func (g *Gate) noteFailure(ctx context.Context, changed, revertible workload.Wanted) error {
+func (g *Gate) noteFailure(ctx context.Context, changed, reverting workload.Wanted) error {
 	if len(changed) == 0 {
 		return nil
 	}
@@ -125,7 +125,7 @@ func (g *Gate) noteFailure(ctx context.Context, changed, revertible workload.Wan
 	}
 	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		network.NoteFailedRevisions(n, failed...)
-		for _, o := range revertible {
+		for _, o := range reverting {
 			t := network.Transition(n, o)
 			t.Kind, t.FromRevision, t.ToRevision = v1alpha1.TransitionRollback, t.ToRevision, t.FromRevision
 			network.SetTransition(n, o, t)

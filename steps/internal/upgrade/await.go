@@ -232,7 +232,7 @@ func (w *waiter) prove(ctx context.Context, f *Facts, behind workload.Wanted) (d
 	if running := err == nil && c.Height > w.record.Height+1; !running {
 		troubles := slices.DeleteFunc(w.troubles(subjects), func(t string) bool { return t == "" })
 		if w.failure = stuck; len(troubles) > 0 || stuck != nil {
-			return false, fault.Several(troubles), nil
+			return false, fault.Several(troubles), nil //nolint:nilerr // the pods explain why no node responds
 		}
 		return false, fmt.Sprintf("a block above height %d", w.record.Height), err
 	}

@@ -230,7 +230,7 @@ func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, ha
 		unit := u.Each[o]
 		behind := u.Set == nil && unit.Asked && !halted.Has(o) && (unit.Pod == nil && !d.pending(o) || d.needs(o, unit))
 		outdated := !d.record.Applied || d.retry && halted.Has(o) || plan.Predates(d.s.Network, "", unit.Image) != nil
-		if d.record.Image != "" && unit.Image != d.record.Image && outdated && !(behind && unit.Current == "") {
+		if d.record.Image != "" && unit.Image != d.record.Image && outdated && (!behind || unit.Current != "" && unit.Override == "") {
 			images = append(images, o)
 		}
 		if !behind && unit.Asked && (halted.Has(o) || plan.NextPredates(d.s.Network, unit) != nil) {
