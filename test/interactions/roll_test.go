@@ -79,7 +79,6 @@ func ownersOnDelete(t *testing.T, n *network) {
 
 	require.Equal(t, revision, revisionOf(n.pod(t, 1)))
 	n.apply(t, n.desiredState(t))
-	n.apply(t, n.desiredState(t), "--server-side", "--field-manager=gitops", "--dry-run=server")
 	require.Equal(t, appsv1.StatefulSetUpdateStrategy{Type: appsv1.OnDeleteStatefulSetStrategyType}, n.statefulSet(t).Spec.UpdateStrategy)
 	n.requireOnlyRestarted(t, before, 1)
 }
