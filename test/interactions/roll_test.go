@@ -33,8 +33,10 @@ func evictedRoll(t *testing.T, n *network) {
 	require.NotNil(t, exit, "termination of the retry")
 	require.Equal(t, fault.Code(exit.ExitCode), code, "the plugin must exit with the code of the last attempt")
 	require.NotEqual(t, fault.OK, code)
+	// On a busy machine the retry times out before the restored pod signs, and reconcile proves it.
+	n.reconcileUntil(t, "the proof of the rollback", func() bool { return n.rosterEntry(t, 0).Transition == nil })
+	require.Equal(t, good, revisionOf(n.pod(t, 0)), "revision after reconcile")
 	require.Contains(t, n.resource(t).Status.FailedRevisions, bad)
-	require.Nil(t, n.rosterEntry(t, 0).Transition)
 	n.requireOnlyRestarted(t, before, 0)
 	n.setImage(t, n.image)
 }
