@@ -95,7 +95,7 @@ func jailedValidator(t *testing.T, n *network) {
 	fixed := n.changeTemplate(t)
 	n.until(t, "the jailing", func() bool { return !slices.Contains(n.validatorSet(t), address) })
 
-	n.rollcall(t, "roll", validator(3), "--ready-timeout=90s")
+	n.rollcall(t, "roll", validator(3))
 	pod := n.awaitPod(t, 3, "to be ready", isReady)
 	require.Equal(t, fixed, revisionOf(pod))
 
