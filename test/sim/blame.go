@@ -89,7 +89,7 @@ func (w *world) checkStop(v *validator, how string) {
 
 func (w *world) stoppedByRollcall(v *validator, verb string) {
 	w.checkStop(v, "Rollcall "+verb)
-	v.byRollcall, v.stoppedAt = true, w.chain.Height()
+	v.byRollcall, v.stoppedAt, v.deletedAt = true, w.chain.Height(), time.Now()
 }
 
 // controllerDeletes blames Rollcall for a deletion by the StatefulSet controller, unless the user
@@ -142,8 +142,9 @@ func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool
 	ownKey := key == record.Key && (private || v.signerKey != "")
 	behind := upgrade > 0 && v.disk.Executed > 0 && v.disk.Executed < upgrade-1
 	switch {
-	// The documentation requires that nothing restarts a pod between the edit of its Secret and the command.
-	case !v.byRollcall && !ownKey:
+	// The documentation requires that nothing restarts a pod between the edit of its Secret and the
+	// command. An edit during a restart by Rollcall breaks that rule, too.
+	case !ownKey && (!v.byRollcall || v.secretEditedAt.After(v.deletedAt.Add(-visibleInAPI))):
 	// An upgrade must restart a validator whose Secret is prepared: it cannot continue with the old binary either.
 	case !ownKey && upgrade > 0 && v.disk.Executed < upgrade:
 	// Under OnDelete the user's template is what a recreated pod gets.
@@ -196,6 +197,9 @@ func (w *world) jailed(r chainmodel.Validator) {
 	w.tracef("the chain jails %s", v.name)
 	switch {
 	case v.faulted, v.stranded, v.unattended > unattendedLimit:
+	// Rollcall stopped the validator before the chain planned the upgrade, and the height came before
+	// the validator was back. The simulator's votes give less notice than a handover or a rollback takes.
+	case v.byRollcall && v.deletedAt.Before(w.plannedAt) && v.disk.Executed < w.chain.Upgraded().Height:
 	// The validator had little left of its window, and Rollcall did not choose the time: a fault
 	// stopped it, or the upgrade did.
 	case v.missed < chainmodel.MaxMissed/2 && (!v.byRollcall || w.chain.Height() < w.chain.Upgraded().Height+chainmodel.MaxMissed/2):

@@ -65,7 +65,7 @@ const (
 	HandoverOut     Kind = "put the public key into the Secret; handover NAME --out"
 )
 
-// Edits and votes.
+// Edits and votes. The generator leaves out ReorderAndForget, BreakImage and ResetManagers.
 const (
 	ScaleNetwork     Kind = "kubectl scale vnet --replicas=N"
 	ScaleSet         Kind = "kubectl scale statefulset --replicas=N"
@@ -74,6 +74,8 @@ const (
 	ReorderAndForget Kind = "move the last of spec.workload.names to the front, and recreate the network"
 	EditTemplate     Kind = "edit the template"
 	BreakTemplate    Kind = "set a template that crashes"
+	BreakImage       Kind = "set an image that cannot be pulled"
+	ResetManagers    Kind = "reset the managedFields of the StatefulSets"
 	Reapply          Kind = "reapply the manifests"
 	PrepareHandover  Kind = "put the public key into the Secret of NAME"
 	DeleteSecret     Kind = "delete the Secret of NAME if it is retired"

@@ -18,6 +18,8 @@ const (
 	settleLimit = 20 * time.Minute
 	// failedRepairs is the number of failed repairs in a row after which Stalled is the outcome.
 	failedRepairs = 2
+	// maxRepairs is more than any history needs.
+	maxRepairs = 15
 )
 
 // settle lets the commands and faults end, runs reconcile until it has nothing to do, and checks the result.
@@ -26,7 +28,7 @@ func (w *world) settle() {
 		return !slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && j != w.watcher })
 	})
 	w.tracef("> reconcile until the network has settled")
-	deadline, failures := time.Now().Add(settleLimit), 0
+	deadline, failures, repairs := time.Now().Add(settleLimit), 0, 0
 	for pause := 3 * time.Second; w.Violation == nil; pause = min(pause+time.Second, 15*time.Second) {
 		w.await("the lock is not released", commandLimit, func() bool { return w.watcher == nil || w.watcher.ended || w.lockHolder() != w.watcher.name })
 		calm := w.calm()
@@ -43,6 +45,8 @@ func (w *world) settle() {
 		}
 		if !j.locked || j.err != nil {
 			w.sleep(pause)
+		} else if repairs++; repairs > maxRepairs {
+			w.violate(Finished, "reconcile reports %d successful repairs, and starts another one", maxRepairs)
 		}
 	}
 }

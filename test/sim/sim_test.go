@@ -74,7 +74,9 @@ func (s *suite) check(name string, h History) {
 	if s.offered++; s.offered%*shards != *shard {
 		return
 	}
-	s.played++
+	if s.played++; s.played%100 == 0 {
+		fmt.Printf("%s: %d histories so far\n", s.t.Name(), s.played)
+	}
 	v := play(s.t, h, false).Violation
 	if v == nil {
 		return

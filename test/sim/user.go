@@ -45,6 +45,8 @@ type user struct {
 	// editedOnDelete are the StatefulSets that have had OnDelete since the last edit of the template.
 	editedOnDelete map[string]bool
 	editedAt       time.Time
+	// plannedAt is when Rollcall can know of the upgrade.
+	plannedAt time.Time
 	// mayRoll is false while no roll can have been meant for the current template.
 	mayRoll bool
 	// triedEdit identifies the last template that a restart has brought to a pod.
@@ -94,7 +96,7 @@ func (w *world) edit(a Action, v *validator) {
 		w.editTemplate(crashes, "")
 	case RollSilent:
 		w.editTemplate(staysSilent, "")
-	case RollUnpullable:
+	case RollUnpullable, BreakImage:
 		w.editTemplate("", missingTag)
 	case RollBadSettings:
 		w.badSettings = !w.Unguarded // only rollcall-node can restore settings
@@ -124,6 +126,10 @@ func (w *world) edit(a Action, v *validator) {
 		w.moveName()
 		w.cluster.Remove(cluster.Networks, networkName)
 		w.applyManifests()
+	case ResetManagers:
+		for _, set := range w.cluster.AllStatefulSets() {
+			w.patch(cluster.StatefulSets, set.Name, byHand, `{"metadata":{"managedFields":null}}`)
+		}
 	case Reapply:
 		w.applyManifests()
 	case Upgrade, DeclareUpgrade, StageUpgrade:
@@ -183,6 +189,7 @@ func (w *world) setTemplate(t template) {
 
 func (w *world) planUpgrade(kind Kind) {
 	if w.chain.Plan().Height == 0 {
+		w.plannedAt = time.Now().Add(time.Second + visibleInAPI)
 		w.chain.Vote(chain.Upgrade{Name: upgradeName, Height: w.chain.Height() + upgradeNotice})
 	}
 	if kind != Upgrade {
@@ -204,6 +211,7 @@ func (w *world) putNewKey(v *validator) {
 }
 
 func (w *world) replaceSecret(v *validator, entry string, key []byte) {
+	v.secretEditedAt = time.Now()
 	w.cluster.Remove(cluster.Secrets, secretName(v.index))
 	w.cluster.Put(cluster.Secrets, w.secret(v.index, entry, key))
 }

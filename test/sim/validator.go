@@ -34,7 +34,9 @@ type validator struct {
 	// container is the running container, or the last one.
 	container     *container
 	isolatedUntil time.Time
-	restart       *restart // until the next pod exists
+	// deletedAt is when Rollcall has deleted the pod last.
+	deletedAt, secretEditedAt time.Time
+	restart                   *restart // until the next pod exists
 
 	handover  bool             // the user has asked for one
 	signerKey string           // of the remote signer, once the user has started it
