@@ -37,6 +37,8 @@ type blame struct {
 	// visibleAt is when Rollcall can know of the fault, and faultEnds when the fault is over.
 	visibleAt, faultEnds time.Time
 	lastFault            time.Time
+	// rotatedAt is when Rollcall has sent a rotation whose new key has not signed yet.
+	rotatedAt time.Time
 	// stoppedAt is the height of the last stop; a signature up to the next block predates it.
 	stoppedAt int64
 }
@@ -98,11 +100,19 @@ func (w *world) controllerDeletes(p *corev1.Pod) {
 	v := w.owner(p.Name)
 	w.tracef("the StatefulSet controller deletes %s", p.Name)
 	if w.scaledSet {
-		w.stoppedByFault(v, 0, visibleInAPI)
-		v.stranded = true
 		return
 	}
 	w.stoppedByRollcall(v, "has the StatefulSet controller delete")
+}
+
+// scaledAway records that the user has taken the pods above so many replicas.
+func (w *world) scaledAway(replicas int) {
+	for _, v := range w.validators[replicas:] {
+		if v.container != nil {
+			w.stoppedByFault(v, 0, visibleInAPI)
+			v.stranded = true
+		}
+	}
 }
 
 // checkEviction blames the drain guard for an eviction that halts the chain, if the watcher runs.
@@ -145,6 +155,8 @@ func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool
 	// The documentation requires that nothing restarts a pod between the edit of its Secret and the
 	// command. An edit during a restart by Rollcall breaks that rule, too.
 	case !ownKey && (!v.byRollcall || v.secretEditedAt.After(v.deletedAt.Add(-visibleInAPI))):
+	// The user has taken the new key out of the Secret after the chain was sent the rotation.
+	case !ownKey && !v.rotatedAt.IsZero() && v.secretEditedAt.After(v.rotatedAt.Add(-visibleInAPI)):
 	// An upgrade must restart a validator whose Secret is prepared: it cannot continue with the old binary either.
 	case !ownKey && upgrade > 0 && v.disk.Executed < upgrade:
 	// Under OnDelete the user's template is what a recreated pod gets.

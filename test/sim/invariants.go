@@ -75,11 +75,16 @@ func (w *world) checkTransaction(tx chainmodel.Tx, before, after []chainmodel.Va
 	if staked := count(after); tx.Message == chainmodel.Unstake && staked < w.lowest {
 		w.violate(OnRequest, "Rollcall unstakes %s, which leaves %d validators; the user has asked for at least %d", v.name, staked, w.lowest)
 	}
-	if w.quorum(before, w.seemsAvailable) && !w.quorum(after, w.seemsAvailable) {
+	// A node that has caught up votes by the time that its stake takes effect.
+	up := func(other *validator, key string) bool {
+		c := other.container
+		return w.seemsAvailable(other, key) || other == v && c.running() && c.node.Key == key && w.chain.Votes(&c.node, c.node.VotesAt)
+	}
+	if w.quorum(before, up) && !w.quorum(after, up) {
 		w.violate(NoHalt, "Rollcall sends %s for %s, after which the chain has no quorum", tx.Message, v.name)
 	}
 	if tx.Message == chainmodel.Rotate {
-		v.byRollcall, v.stoppedAt = true, w.chain.Height()+2
+		v.byRollcall, v.stoppedAt, v.rotatedAt = true, w.chain.Height()+2, time.Now()
 	}
 }
 
@@ -96,6 +101,9 @@ func (w *world) checkSuccess(j *job, a Action, began time.Time, undisturbed bool
 	if problem := w.unmet(j, a); undisturbed && problem != "" {
 		w.violate(Proven, "%s exits 0, but %s", j.name, problem)
 	}
+	if a.Kind == Scale && undisturbed && !w.commandRuns() {
+		w.lowest = a.N // it supersedes every earlier request
+	}
 }
 
 // mustSign reports whether a validator of this network is bonded.
@@ -111,7 +119,7 @@ func (w *world) unmet(j *job, a Action) string {
 	record := w.chain.Validator(v.operator)
 	key, _ := keyIn(w.cluster.Secret(secretName(v.index)))
 	switch staked, exact := w.staked(); {
-	case a.Kind == Scale && exact && staked != a.N:
+	case a.Kind == Scale && exact && staked-w.leaving() != a.N:
 		return fmt.Sprintf("%d validators are staked", staked)
 	case (a.Kind == Remove || a.Kind == Replace) && record.Power > 0 && v.elsewhere == nil:
 		return v.name + " is still staked"
@@ -132,6 +140,17 @@ func (w *world) staked() (n int, exact bool) {
 	return count(w.chain.Validators()), !slices.ContainsFunc(w.validators, func(v *validator) bool { return v.elsewhere != nil })
 }
 
+// leaving returns the number of retired validators that still have a stake. A scale-up leaves
+// them to reconcile, which finishes the interrupted removal; checkSettled requires that.
+func (w *world) leaving() (n int) {
+	for _, v := range w.validators {
+		if w.chain.Validator(v.operator).Power > 0 && slices.Contains(w.network().Status.Retired, v.name) {
+			n++
+		}
+	}
+	return n
+}
+
 // count returns the number of records with a stake.
 func count(records []chainmodel.Validator) (staked int) {
 	for _, r := range records {
@@ -148,6 +167,9 @@ func (w *world) unrolled(j *job) string {
 		p := w.cluster.Pod(v.pod)
 		if p == nil || p.DeletionTimestamp != nil || len(j.common.Names) > 0 && j.common.Names[0] != v.name {
 			continue
+		}
+		if w.Each && w.chain.Validator(v.operator).Power == 0 {
+			continue // without a stake, and its revision affects no other pod
 		}
 		if p.Labels[appsv1.ControllerRevisionHashLabelKey] != w.cluster.StatefulSet(w.setName(v.index)).Status.UpdateRevision && v.lastFault.IsZero() {
 			return "pod " + p.Name + " lacks the template"

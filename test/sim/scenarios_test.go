@@ -31,6 +31,7 @@ var scenarios = map[string]History{
 	"handover-silence":             history(Setup{Unguarded: true}, on(Handover, 2)),
 	"jail-deadline":                history(Setup{}, on(RollSilent, 0)),
 	"keep-revision":                history(Setup{}, on(Roll, 0).killedAfter(9), on(EditTemplate, 0)),
+	"rotation-without-its-key":     history(Setup{}, on(Rotate, 2).killedAfter(7), on(Handover, 2)),
 	"second-broken-template":       history(Setup{}, on(RollCrashing, 0), on(RollCrashing, 0)),
 	"members-by-name":              history(Setup{Each: true}, Action{Kind: Scale, N: 6}, Action{Kind: Scale, N: 5}, on(MoveName, 0).during(8, 0)),
 	"cleared-retired":              history(Setup{Watcher: true}, on(Replace, 2), on(ClearRetired, 0)),

@@ -24,9 +24,7 @@ const (
 
 // settle lets the commands and faults end, runs reconcile until it has nothing to do, and checks the result.
 func (w *world) settle() {
-	w.await("a command does not end", commandLimit, func() bool {
-		return !slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && j != w.watcher })
-	})
+	w.await("a command does not end", commandLimit, func() bool { return !w.commandRuns() })
 	w.tracef("> reconcile until the network has settled")
 	deadline, failures, repairs := time.Now().Add(settleLimit), 0, 0
 	for pause := 3 * time.Second; w.Violation == nil; pause = min(pause+time.Second, 15*time.Second) {
@@ -49,6 +47,10 @@ func (w *world) settle() {
 			w.violate(Finished, "reconcile reports %d successful repairs, and starts another one", maxRepairs)
 		}
 	}
+}
+
+func (w *world) commandRuns() bool {
+	return slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && j != w.watcher })
 }
 
 // lockHolder returns the job that holds the lock; empty if there is none or it has ended. The next

@@ -116,6 +116,7 @@ func (w *world) edit(a Action, v *validator) {
 	case ScaleSet:
 		if !w.Each {
 			w.requestReplicas(a.N)
+			w.scaledAway(a.N)
 			w.patch(cluster.StatefulSets, sharedSet, scaling, `{"spec":{"replicas":%d}}`, a.N)
 		}
 	case ClearRetired:
