@@ -122,7 +122,7 @@ func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left workload.W
 		case v.Member == nil:
 		case !c.Alive(v.Identity.Address) && left.Has(v.Ordinal):
 			silent = append(silent, v)
-		case !Available(c, v) && !control.Disabled("restart-quorum"):
+		case !dependable(c, v) && !control.Disabled("restart-quorum"):
 			unavailable = append(unavailable, v)
 		case left.Has(v.Ordinal):
 			signing = append(signing, v)
@@ -148,6 +148,12 @@ func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left workload.W
 		return nil, "", refuseStop(c.Power, signing[0], c)
 	}
 	return signing[:k], "", nil
+}
+
+// dependable reports whether a member is Available beyond doubt. While the chain pauses, its last
+// commits still show a validator whose node was lost, or whose new process has not voted yet.
+func dependable(c *census.Census, v census.Validator) bool {
+	return Available(c, v) && v.NodeErr == nil && c.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
 }
 
 // RefuseRestart returns why the chain cannot spare one validator now.

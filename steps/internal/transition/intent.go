@@ -118,7 +118,8 @@ func MayMiss(ctx context.Context, s *step.Session, v *census.Validator) int64 {
 // the restart of one that signs and cannot miss the blocks of a restart.
 func CheckJailRisk(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
 	signs := c.Alive(v.Identity.Address)
-	starting := v.Pod != nil && !workload.Ready(v.Pod) && workload.Trouble(v.Pod) == ""
+	// A pod is ready some blocks before its validator signs.
+	starting := v.Pod != nil && workload.Trouble(v.Pod) == "" && (!workload.Ready(v.Pod) || time.Since(workload.Started(v.Pod)) < plan.Outage)
 	if !signs && !starting {
 		return nil // the restart is its only chance, however long it takes
 	}

@@ -70,6 +70,11 @@ func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted) error {
 			}
 		}
 	}
+	bystanders, err := g.adoptBystanders(ctx, reverting)
+	if err != nil {
+		return err
+	}
+	reverting = reverting.And(bystanders)
 	if err := g.noteFailure(ctx, changed, reverting); err != nil {
 		return err
 	}
@@ -81,6 +86,28 @@ func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted) error {
 			Hint("fix the cause, then run: kubectl rollcall roll %s", strings.ReplaceAll(g.names(stuck), ",", "")))
 	}
 	return cause
+}
+
+// adoptBystanders gives a transition to the pods that have the failed revision without one, and are
+// not ready. A pod that is lost while a shared StatefulSet has OnDelete comes back that way.
+func (g *Gate) adoptBystanders(ctx context.Context, failed workload.Wanted) (workload.Wanted, error) {
+	if len(failed) == 0 {
+		return nil, nil
+	}
+	u, err := g.Units(ctx)
+	if err != nil {
+		return nil, err
+	}
+	trial, found := g.pending(failed[0]), map[int]*v1alpha1.Transition{}
+	for o, unit := range u.Each {
+		if unit.Revision == trial.ToRevision && !workload.Ready(unit.Pod) && g.s.Wanted.Has(o) && g.pending(o) == nil {
+			found[o] = &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: trial.Height, FromRevision: trial.FromRevision, ToRevision: trial.ToRevision}
+		}
+	}
+	if len(found) == 0 {
+		return nil, nil
+	}
+	return slices.Sorted(maps.Keys(found)), g.Begin(ctx, found)
 }
 
 // complete removes proven transitions. clean is false when another validator of the batch failed,

@@ -61,11 +61,11 @@ const inFlight = 10
 func (g *Gate) sendRotation(ctx context.Context, ordinal int) (chain.Receipt, error) {
 	t := g.pending(ordinal)
 	rotator, ok := g.s.Adapter.(chain.Rotator)
-	key, _, err := secretKey(ctx, g.s, ordinal)
+	key, remote, err := secretKey(ctx, g.s, ordinal)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	if !ok || key != t.ToKey || g.inherited && t.RemoteSigner { // no user is there to swap the signers
+	if !ok || key != t.ToKey || remote != t.RemoteSigner || g.inherited && t.RemoteSigner { // no user is there to swap the signers
 		return chain.Receipt{}, g.abandonRotation(ctx, ordinal)
 	}
 	if err := g.awaitSpare(ctx, ordinal, func(ctx context.Context) bool { return g.rotated(ctx, ordinal) }); err != nil {
