@@ -98,7 +98,7 @@ func (w *world) startPod(j *job) {
 	go func() {
 		err := j.work(ctx, session)
 		cancel()
-		w.clock.Submit(j.name, func() {
+		w.clock.Submit(j.name, func() { //nolint:contextcheck // a retry is a new process
 			if p.returned = true; !p.killed {
 				p.end(err)
 			}
@@ -203,7 +203,7 @@ func (p *process) effect(ctx context.Context, what string, serve func() error) (
 		return err
 	}
 	w, j := p.w, p.job
-	w.clock.Submit(j.name+" "+what, func() {
+	w.clock.Submit(j.name+" "+what, func() { //nolint:contextcheck // a retry is a new process
 		if j.interruption == KillBefore && j.effects+1 == j.at {
 			p.kill()
 		}

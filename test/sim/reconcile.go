@@ -34,7 +34,7 @@ func (w *world) startWatcher() {
 func (w *world) reconcile() *job {
 	j := &job{work: runStep(reconcile.Step)}
 	w.do(func() { w.start("reconcile", j) })
-	w.await("reconcile does not end", commandLimit, func() bool { return j.ended })
+	w.await("reconcile does not end", func() bool { return j.ended })
 	return j
 }
 

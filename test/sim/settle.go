@@ -24,11 +24,11 @@ const (
 
 // settle lets the commands and faults end, runs reconcile until it has nothing to do, and checks the result.
 func (w *world) settle() {
-	w.await("a command does not end", commandLimit, func() bool { return !w.commandRuns() })
+	w.await("a command does not end", func() bool { return !w.commandRuns() })
 	w.tracef("> reconcile until the network has settled")
 	deadline, failures, repairs := time.Now().Add(settleLimit), 0, 0
 	for pause := 3 * time.Second; w.Violation == nil; pause = min(pause+time.Second, 15*time.Second) {
-		w.await("the lock is not released", commandLimit, func() bool { return w.watcher == nil || w.watcher.ended || w.lockHolder() != w.watcher.name })
+		w.await("the lock is not released", func() bool { return w.watcher == nil || w.watcher.ended || w.lockHolder() != w.watcher.name })
 		calm := w.calm()
 		j := w.reconcile()
 		if failures++; !j.locked || j.err == nil {

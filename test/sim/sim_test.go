@@ -173,7 +173,8 @@ func TestSameSeedGivesSameTrace(t *testing.T) {
 	for seed := range min(*seeds, 40) {
 		h := Generate(*firstSeed + seed)
 		require.Equal(t, h, Generate(h.Seed))
-		require.Equal(t, play(t, h, false).Trace, play(t, h, false).Trace, "seed %d", h.Seed)
+		first, second := play(t, h, false), play(t, h, false)
+		require.Equal(t, first.Trace, second.Trace, "seed %d", h.Seed)
 	}
 }
 

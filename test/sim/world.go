@@ -92,7 +92,7 @@ func Run(h History, verbose bool) Result {
 	var last *job
 	for _, a := range h.Actions {
 		if last != nil {
-			w.await("a command does not end", commandLimit, func() bool { return last.ended || a.During > 0 && last.effects >= a.During })
+			w.await("a command does not end", func() bool { return last.ended || a.During > 0 && last.effects >= a.During })
 		}
 		if w.sleep(a.Delay); w.Violation != nil {
 			break
@@ -110,10 +110,10 @@ func Run(h History, verbose bool) Result {
 // commandLimit is longer than the timeouts of any command in sum.
 const commandLimit = 30 * time.Minute
 
-// await runs the world until done or a violation. To reach the limit is a violation.
-func (w *world) await(what string, limit time.Duration, done func() bool) {
-	if !w.clock.RunUntil(limit, func() bool { return w.Violation != nil || done() }) {
-		w.violate(Finished, "%s within %s", what, limit)
+// await runs the world until done or a violation. To reach commandLimit is a violation.
+func (w *world) await(what string, done func() bool) {
+	if !w.clock.RunUntil(commandLimit, func() bool { return w.Violation != nil || done() }) {
+		w.violate(Finished, "%s within %s", what, commandLimit)
 	}
 }
 

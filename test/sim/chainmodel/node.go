@@ -69,7 +69,7 @@ func (c *Chain) mismatch(n *Node) string {
 	case n.Disk.Executed >= c.upgraded.Height:
 		return fmt.Sprintf("wrong app version 1, upgrade handler is missing for %s upgrade plan", c.upgraded.Name)
 	}
-	return fmt.Sprintf(`UPGRADE "%s" NEEDED at height: %d: `, c.upgraded.Name, c.upgraded.Height)
+	return fmt.Sprintf(`UPGRADE %q NEEDED at height: %d: `, c.upgraded.Name, c.upgraded.Height)
 }
 
 // peers returns the number of a node's peers.

@@ -67,12 +67,12 @@ func (c *connection) write(ctx context.Context, w Write, do func() (Object, erro
 
 func (c *connection) create(ctx context.Context, r Resource, o Object, opts Options) (Object, error) {
 	w := Write{Verb: "create", Resource: r, Name: o.GetName(), Effect: !opts.DryRun && r != Events}
-	return c.write(ctx, w, func() (Object, error) { return c.cluster.Create(r, o, opts) })
+	return c.write(ctx, w, func() (Object, error) { return c.cluster.Create(r, o, opts) }) //nolint:contextcheck // the model does not wait, so it needs no context
 }
 
 func (c *connection) patch(ctx context.Context, r Resource, name string, kind types.PatchType, patch []byte, opts Options) (Object, error) {
 	w := Write{Verb: "patch", Resource: r, Name: name, Patch: patch, Effect: !opts.DryRun}
-	return c.write(ctx, w, func() (Object, error) { return c.cluster.Patch(r, name, kind, patch, opts) })
+	return c.write(ctx, w, func() (Object, error) { return c.cluster.Patch(r, name, kind, patch, opts) }) //nolint:contextcheck // the model does not wait, so it needs no context
 }
 
 // copied returns a copy of the result of a request for its caller.
@@ -273,7 +273,7 @@ func (o objectClient) Update(ctx context.Context, u *unstructured.Unstructured, 
 	renewals, _, _ := unstructured.NestedInt64(u.Object, "spec", "renewals")
 	holder, _, _ := unstructured.NestedFieldNoCopy(u.Object, "spec", "holder")
 	w := Write{Verb: "update", Resource: o.resource, Name: u.GetName(), Effect: renewals == 0 || holder == nil}
-	return copied[*unstructured.Unstructured](o.c.write(ctx, w, func() (Object, error) {
+	return copied[*unstructured.Unstructured](o.c.write(ctx, w, func() (Object, error) { //nolint:contextcheck // the model does not wait, so it needs no context
 		return o.c.cluster.Update(o.resource, u.DeepCopy(), Options{Manager: opts.FieldManager})
 	}))
 }

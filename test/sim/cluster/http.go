@@ -104,12 +104,12 @@ func (c *connection) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 	case !namespaced || !known:
 		err = c.cluster.unsupported(r.Method + " " + r.URL.Path)
 	case r.Method == http.MethodGet:
-		err = c.caller.Read(r.Context(), func() (err error) {
-			response, err = c.serveRead(q)
+		err = c.caller.Read(r.Context(), func() (err error) { //nolint:contextcheck // q carries the context
+			response, err = c.serveRead(q) //nolint:bodyclose // the client closes it
 			return err
 		})
 	default:
-		response, err = c.serveWrite(q)
+		response, err = c.serveWrite(q) //nolint:contextcheck // q carries the context
 	}
 	if failure := (&apierrors.StatusError{}); errors.As(err, &failure) {
 		status := failure.Status()

@@ -137,7 +137,7 @@ func (s *setController) UpdateClaim(*corev1.PersistentVolumeClaim, *appsv1.State
 func (s *setController) UpdateStatefulSetStatus(_ context.Context, set *appsv1.StatefulSet, status *appsv1.StatefulSetStatus) error {
 	updated := *s.c.StatefulSet(set.Name)
 	updated.Status = *status.DeepCopy()
-	s.c.Put(StatefulSets, &updated)
+	s.c.Put(StatefulSets, &updated) //nolint:contextcheck // the next sync is an event of its own
 	return nil
 }
 
