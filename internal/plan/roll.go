@@ -129,6 +129,8 @@ func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left workload.W
 		}
 	}
 	switch {
+	case len(silent) > 0 && len(silent)+len(unavailable) > 1 && justReady(c, silent[0]):
+		return nil, c.Title(silent[0].Ordinal) + " to sign: its pod has just started, and the chain may already depend on it", nil
 	case len(silent) > 0:
 		return silent[:1], "", nil
 	case len(outside) > 0:
@@ -148,6 +150,15 @@ func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left workload.W
 		return nil, "", refuseStop(c.Power, signing[0], c)
 	}
 	return signing[:k], "", nil
+}
+
+// justReady reports whether a validator may sign already, although the commits do not show it yet.
+func justReady(c *census.Census, v census.Validator) bool {
+	if !workload.Ready(v.Pod) {
+		return false
+	}
+	started := workload.Started(v.Pod)
+	return !started.IsZero() && c.Taken.Sub(started) < Outage
 }
 
 // dependable reports whether a member is Available beyond doubt. While the chain pauses, its last

@@ -167,6 +167,13 @@ const rollbackAttempts = 3
 // error of the restart: cause, and whether the rollback worked.
 func (g *Gate) rollBack(ctx context.Context, ordinals workload.Wanted, cause error) error {
 	all := g.names(ordinals)
+	for _, o := range ordinals {
+		// Restoring that template would give the previous binary to every pod that is lost.
+		if u := plan.Predates(g.s.Network, g.pending(o).ToRevision, ""); u != nil {
+			return g.Stall(ctx, ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q: %w", all, u.Name, cause).
+				Hint("restore the node's data from a snapshot above height %d, and delete its pod", u.Height))
+		}
+	}
 	g.s.Log.Warn("rolling back "+all, "error", step.Line(cause))
 	err := errWrongRevision
 	for attempt := 0; attempt < rollbackAttempts && errors.Is(err, errWrongRevision); attempt++ {
