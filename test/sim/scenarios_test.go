@@ -35,6 +35,8 @@ var scenarios = map[string]History{
 	"restart-after-a-pause":        history(Setup{}, on(DeletePod, 4), on(DeletePod, 2), on(RollTemplate, 0)),
 	"bystander-of-a-trial":         history(Setup{}, on(RollUnpullable, 0), on(DeletePod, 1).during(8, 50*time.Millisecond)),
 	"trial-on-a-new-pod":           history(Setup{}, on(DeletePod, 3), on(RollSilent, 0).during(0, 2*time.Second)),
+	"roll-during-a-drain":          history(Setup{}, on(Drain, 3), on(RollUnpullable, 0).during(0, 1400*time.Millisecond)),
+	"rollback-after-an-upgrade":    history(Setup{}, Action{Kind: RollUnpullable, Interruption: Terminated, At: 13}, on(Upgrade, 0).during(4, 0)),
 	"second-broken-template":       history(Setup{}, on(RollCrashing, 0), on(RollCrashing, 0)),
 	"members-by-name":              history(Setup{Each: true}, Action{Kind: Scale, N: 6}, Action{Kind: Scale, N: 5}, on(MoveName, 0).during(8, 0)),
 	"cleared-retired":              history(Setup{Watcher: true}, on(Replace, 2), on(ClearRetired, 0)),
