@@ -273,10 +273,9 @@ func (d *deployment) finish(ctx context.Context, last action) (Outcome, error) {
 		if d.record.Name != "" {
 			network.SetUpgradeRecord(n, d.record)
 		}
-		for _, o := range d.scope.Without(last.unproven) {
-			if d.pending(o) {
-				network.CompleteTransition(n, o)
-			}
+		// A validator that a scale-down has removed since is no longer in the scope.
+		for _, o := range transitions(n).Without(last.unproven) {
+			network.CompleteTransition(n, o)
 		}
 	})
 	if err == nil {
