@@ -144,7 +144,7 @@ func (w *world) staked() (n int, exact bool) {
 // them to reconcile, which finishes the interrupted removal; checkSettled requires that.
 func (w *world) leaving() (n int) {
 	for _, v := range w.validators {
-		if w.chain.Validator(v.operator).Power > 0 && slices.Contains(w.network().Status.Retired, v.name) {
+		if w.chain.Validator(v.operator).Power > 0 && slices.Contains(workload.Retired(w.network()), v.name) {
 			n++
 		}
 	}

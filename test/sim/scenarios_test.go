@@ -37,6 +37,7 @@ var scenarios = map[string]History{
 	"trial-on-a-new-pod":           history(Setup{}, on(DeletePod, 3), on(RollSilent, 0).during(0, 2*time.Second)),
 	"roll-during-a-drain":          history(Setup{}, on(Drain, 3), on(RollUnpullable, 0).during(0, 1400*time.Millisecond)),
 	"rollback-after-an-upgrade":    history(Setup{}, Action{Kind: RollUnpullable, Interruption: Terminated, At: 13}, on(Upgrade, 0).during(4, 0)),
+	"scale-down-in-an-upgrade":     history(Setup{}, on(Upgrade, 0).killedAfter(16), Action{Kind: Scale, N: 4}),
 	"second-broken-template":       history(Setup{}, on(RollCrashing, 0), on(RollCrashing, 0)),
 	"members-by-name":              history(Setup{Each: true}, Action{Kind: Scale, N: 6}, Action{Kind: Scale, N: 5}, on(MoveName, 0).during(8, 0)),
 	"cleared-retired":              history(Setup{Watcher: true}, on(Replace, 2), on(ClearRetired, 0)),
