@@ -106,6 +106,10 @@ const exitSettings = 78
 // errInconclusive is in the error of a proof that failed without evidence against the new pod.
 var errInconclusive = errors.New("the restart is not proven yet")
 
+// errSyncing is in the error of a proof whose validators were jailed before their restart, and whose
+// new pods run. They lose nothing by waiting, and their previous revision did not keep them signing.
+var errSyncing = errors.New("its node has not synced yet")
+
 // errWrongRevision is the error of a rollback whose pod has another revision than the intended one.
 var errWrongRevision = errors.New("the pod has another revision")
 
@@ -117,6 +121,7 @@ type prover struct {
 	failure  error           // ends the wait
 	rejected error           // a node refused its changed settings
 	stuck    time.Time       // since when a pod fails while no block is produced
+	jailed   bool            // every validator that is left was jailed before its restart
 	blind    bool            // the last poll saw no running chain
 }
 
@@ -134,6 +139,8 @@ func (g *Gate) prove(ctx context.Context, ordinals workload.Wanted) (left worklo
 		err = p.failure
 	case fault.Is(err, fault.TimedOut) && p.blind && p.troubles() == "":
 		err = fault.New(fault.TimedOut, "%w: %w", errInconclusive, err)
+	case fault.Is(err, fault.TimedOut) && p.jailed && p.troubles() == "":
+		err = fault.New(fault.TimedOut, "%w: %w", errSyncing, err)
 	case err == nil:
 		return nil, p.rejected
 	}
@@ -164,6 +171,7 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 		return "", unheard
 	}
 	var all []string
+	p.jailed = true
 	for _, o := range p.left {
 		t, v := p.pending(o), c.Get(o)
 		missing := p.Missing(c, o, t.Pod, 0)
@@ -178,6 +186,7 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 			continue
 		}
 		all = append(all, c.Title(o)+" "+missing)
+		p.jailed = p.jailed && t.JailHeight == 0 && v != nil && v.Record.Status == chain.Jailed
 	}
 	return fault.Several(all), nil
 }

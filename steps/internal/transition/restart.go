@@ -60,6 +60,10 @@ func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted) error {
 	if len(left) == 0 || errors.Is(cause, errInconclusive) {
 		return cause
 	}
+	if errors.Is(cause, errSyncing) {
+		return g.Stall(ctx, left, fault.New(fault.TimedOut, "%s is jailed and keeps its new pod: %w", g.names(left), cause).
+			Hint("reconcile completes the restart once the node is synced; follow it with: kubectl rollcall status"))
+	}
 	var reverting, changed workload.Wanted
 	for _, o := range left {
 		t := g.pending(o)
