@@ -274,6 +274,10 @@ func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	}
 
 	n.WaitHeight(0, n.Height(0)+12) // a node that was away has signed a full window again
+	require.EqualValues(t, 3, w.network(t).Status.Signing, "the last run saw a silent validator")
+	reconcile("signs-again").is(t, 0, "no drift: 4 validators are as wanted")
+	require.EqualValues(t, 4, w.network(t).Status.Signing, "a change of health is recorded")
+
 	since, sent := time.Now(), g.sent.Load()
 	e := reconcile("as-wanted")
 	e.is(t, 0, "no drift: 4 validators are as wanted")
