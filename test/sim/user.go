@@ -226,7 +226,7 @@ func (w *world) command(a Action, v *validator) *job {
 	}
 	switch a.Kind {
 	case Scale:
-		if c.Operation, c.Wanted = step.ScaleUp, step.Validators(a.N); a.N < w.running() {
+		if c.Operation, c.Wanted = step.ScaleUp, step.Validators(a.N); w.scalesDown(a.N) {
 			c.Operation = step.ScaleDown
 		}
 		w.requestCount(a.N)
@@ -261,13 +261,13 @@ func (w *world) command(a Action, v *validator) *job {
 	return w.start(string(c.Operation), j)
 }
 
-// running returns the count from which the plugin tells a scale-down from a scale-up.
-func (w *world) running() int {
+// scalesDown chooses the direction of a scale as the plugin does.
+func (w *world) scalesDown(wanted int) bool {
 	n := w.network()
 	if w.Each {
-		return int(n.Status.Bonded)
+		return network.ScalesDown(n, workload.OrderOf(n), nil, wanted)
 	}
-	return workload.OrderOf(n).Count(workload.Replicas(w.cluster.StatefulSet(sharedSet)))
+	return network.ScalesDown(n, workload.OrderOf(n), w.cluster.StatefulSet(sharedSet), wanted)
 }
 
 // reinstate makes the plugin's edit, and runs its scale-up.

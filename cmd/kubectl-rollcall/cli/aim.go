@@ -43,12 +43,8 @@ func (o *options) aim(cmd *cobra.Command, number string) (*aim, error) {
 	if err != nil {
 		return nil, err
 	}
-	running := int(n.Status.Bonded) // a node that runs says nothing where each has its own workload
-	if units.Set != nil {
-		running = units.Order.Count(workload.Replicas(units.Set))
-	}
 	s.Common.Operation = step.ScaleUp
-	if int(wanted) < running {
+	if network.ScalesDown(n, units.Order, units.Set, int(wanted)) {
 		s.Common.Operation = step.ScaleDown
 	}
 	return &aim{
