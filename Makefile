@@ -92,7 +92,7 @@ test-api:
 		$(filter-out ./internal/lock ./test/integration ./test/lock,$(call tagged,integration))
 
 # PARALLEL is how many tests, each with its own chain, run at once.
-PARALLEL ?= 3
+PARALLEL ?= 2
 test-steps:
 	$(call say,the steps as processes on a real API server and a real chain: every operation)
 	@$(GO) test -tags integration -count=1 -parallel $(PARALLEL) -timeout 40m ./test/integration
