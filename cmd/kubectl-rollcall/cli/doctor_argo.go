@@ -47,7 +47,9 @@ func (x *examination) argo(ctx context.Context) {
 			continue
 		}
 		for _, image := range containers(t.Object) {
-			images[image] = append(images[image], "WorkflowTemplate "+name)
+			if !strings.Contains(image, "{{") { // an upgrade's trial runs the chain's image, a parameter
+				images[image] = append(images[image], "WorkflowTemplate "+name)
+			}
 		}
 	}
 	x.addProblems("workflow templates", fmt.Sprintf("all %d are there", len(templateNames())), "kubectl apply -f install-argo.yaml, or your overlay with manifests/base of this version", problems)
