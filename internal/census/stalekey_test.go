@@ -46,9 +46,6 @@ func TestAKeyChangeIsRefusedWhereAKubeletMayServeAStaleSecret(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			site := cp.NewSite(t)
-			site.CreateStatefulSet(t, "validator", scene.replicas, map[string]string{"app": "validator"}, func(s *appsv1.StatefulSetSpec) {
-				s.Template.Spec.Volumes = mounting("validator-0-keys", "validator-1-keys", "validator-2-keys")
-			})
 			scene.own.Name, scene.sibling.Name = "validator-0-keys", "validator-1-keys"
 			for _, s := range []*corev1.Secret{&scene.own, &scene.sibling} {
 				_, err := site.Admin().CoreV1().Secrets(site.NS).Create(t.Context(), s, metav1.CreateOptions{})
@@ -61,6 +58,10 @@ func TestAKeyChangeIsRefusedWhereAKubeletMayServeAStaleSecret(t *testing.T) {
 				}, metav1.CreateOptions{})
 				require.NoError(t, err)
 			}
+			// After the pod, or the StatefulSet controller may create that first.
+			site.CreateStatefulSet(t, "validator", scene.replicas, map[string]string{"app": "validator"}, func(s *appsv1.StatefulSetSpec) {
+				s.Template.Spec.Volumes = mounting("validator-0-keys", "validator-1-keys", "validator-2-keys")
+			})
 			n := &v1alpha1.ValidatorNetwork{}
 			n.Spec.Workload.StatefulSet, n.Spec.Keys.Secret = "validator", "{pod}-keys"
 			n.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 0}, {Ordinal: 1}, {Ordinal: 2}}
