@@ -91,11 +91,11 @@ test-api:
 	@$(GO) test -tags integration -count=1 -p 2 -timeout 20m \
 		$(filter-out ./internal/lock ./test/integration ./test/lock,$(call tagged,integration))
 
-# PARALLEL is how many tests, each with its own chain, run at once.
-PARALLEL ?= 2
+# PARALLEL is how many tests, each with its own chain, run at once. Two chains saturate two cores.
+PARALLEL ?= 1
 test-steps:
 	$(call say,the steps as processes on a real API server and a real chain: every operation)
-	@$(GO) test -tags integration -count=1 -parallel $(PARALLEL) -timeout 40m ./test/integration
+	@$(GO) test -tags integration -count=1 -parallel $(PARALLEL) -timeout 60m ./test/integration
 
 test-chain: ### the chain adapters on real chains; of the conformance suite only CometBFT's run
 	$(call say,chain adapters on real chains)

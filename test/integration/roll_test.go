@@ -226,7 +226,7 @@ func TestRoll(t *testing.T) {
 	t.Run("one that doesn't sign with the new template gets the old one back", func(t *testing.T) {
 		w.annotate(t, "broken", "yes")
 		before := w.pods(t, 4)
-		e := w.run(t, "run", "broken", map[string]string{"OPERATION": "roll", "READY_TIMEOUT": "10s"})
+		e := w.run(t, "run", "broken", map[string]string{"OPERATION": "roll", "READY_TIMEOUT": "30s"})
 		e.is(t, 6, "did not sign with the new pod template and was rolled back")
 		require.Equal(t, 1, changed(before, w.pods(t, 4)), "the others are untouched")
 		for i := range 4 {
@@ -267,7 +267,7 @@ func TestRoll(t *testing.T) {
 	t.Run("one that has failed isn't tried again by itself", func(t *testing.T) {
 		w.annotate(t, "broken", "yes")
 		look := w.reconciler(t)
-		e := look(map[string]string{"READY_TIMEOUT": "10s"})
+		e := look(map[string]string{"READY_TIMEOUT": "30s"})
 		e.is(t, 6)
 		before := w.pods(t, 4)
 		e = look(nil)
