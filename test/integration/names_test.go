@@ -3,8 +3,11 @@
 package integration
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -136,8 +139,16 @@ func TestValidatorsByName(t *testing.T) {
 
 	t.Run("what runs is no wish", func(t *testing.T) {
 		require.NoError(t, w.Admin().AppsV1().StatefulSets(w.NS).Delete(t.Context(), "bob-node", metav1.DeleteOptions{}))
-		e := w.reconciler(t)(nil)
-		e.is(t, 0, "no drift: 4 validators are as wanted")
+		look := w.reconciler(t)
+		// On a busy machine a validator is late for some commits, which is reported as Silent.
+		n.Eventually("no drift", func(context.Context) error {
+			e := look(nil).is(t, 0)
+			require.NotEqual(t, "repaired", e.message.Outputs["outcome"], e.log)
+			if !strings.Contains(e.message.Message, "no drift: 4 validators are as wanted") {
+				return errors.New(e.stdout)
+			}
+			return nil
+		})
 	})
 
 	t.Run("replace brings in another one first, also when it is killed in between", func(t *testing.T) {
