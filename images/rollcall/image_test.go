@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,8 +20,17 @@ import (
 func programs(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "rollcall"), []byte("#!/bin/sh\n[ \"$1\" = --list-steps ] && printf 'plan\\nstake\\n'\n"), 0o755))
+	writeScript(t, filepath.Join(dir, "rollcall"), `[ "$1" = --list-steps ] && printf 'plan\nstake\n'`)
 	return dir
+}
+
+func writeScript(t *testing.T, path, script string) {
+	t.Helper()
+	// A child that a parallel test forks during the write would keep the file open for writing,
+	// and executing it would fail with ETXTBSY.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	require.NoError(t, os.WriteFile(path, []byte("#!/bin/sh\n"+script+"\n"), 0o755))
 }
 
 // config is what the test reads of an image's configuration.
@@ -106,7 +116,7 @@ func TestLabelsCanBeOverridden(t *testing.T) {
 func TestProgramWithoutStepsIsNoImage(t *testing.T) {
 	t.Parallel()
 	bin := programs(t)
-	require.NoError(t, os.WriteFile(filepath.Join(bin, "rollcall"), []byte("#!/bin/sh\n"), 0o755))
+	writeScript(t, filepath.Join(bin, "rollcall"), "")
 	out, err := exec.CommandContext(t.Context(), "./image.sh", bin, "--tag", "rollcall:dev", "--output", filepath.Join(bin, "x.tar")).CombinedOutput()
 	require.Error(t, err)
 	require.Contains(t, string(out), "printed no steps")

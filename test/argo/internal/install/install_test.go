@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -22,6 +23,10 @@ func stub(t *testing.T, shell string) (k Kubectl, calls func() string) {
 	dir := t.TempDir()
 	log := filepath.Join(dir, "calls")
 	program := filepath.Join(dir, "kubectl")
+	// A child that a parallel test forks during the write would keep the file open for writing,
+	// and executing it would fail with ETXTBSY.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	require.NoError(t, os.WriteFile(program, []byte("#!/bin/sh\necho \"$*\" >> "+log+"\n"+shell), 0o755))
 	return Kubectl{Program: program, Kubeconfig: "/kc"}, func() string {
 		data, err := os.ReadFile(log)
