@@ -84,12 +84,12 @@ test-integration: test-lock-timing test-api test-steps ### tests against real AP
 # these and to test-steps.
 test-lock-timing:
 	$(call say,the lock: renewals and expiry and takeovers)
-	@$(GO) test -tags integration -count=1 -timeout 20m ./internal/lock
+	@$(GO) test -tags integration -count=1 -timeout 20m ./internal/state/lock
 
 test-api:
 	$(call say,integration tests on real API servers)
 	@$(GO) test -tags integration -count=1 -p 2 -timeout 20m \
-		$(filter-out ./internal/lock ./test/integration ./test/lock,$(call tagged,integration))
+		$(filter-out ./internal/state/lock ./test/integration ./test/lock,$(call tagged,integration))
 
 # PARALLEL is how many tests, each with its own chain, run at once. Two chains saturate two cores.
 PARALLEL ?= 1
@@ -135,7 +135,7 @@ test-wasmd: ### test-daemons with wasmd alone
 
 test-lock: ### lock histories in full: at least 10,000 operations, checked for linearizability
 	$(call say,lock histories in full)
-	@LOCK_OPS=10000 $(GO) test -tags integration -timeout 120m -count=1 -v ./test/lock/... ./internal/lock/...
+	@LOCK_OPS=10000 $(GO) test -tags integration -timeout 120m -count=1 -v ./test/lock/... ./internal/state/lock/...
 
 test-lock-sample:
 	$(call say,a sample of the lock histories)
@@ -152,7 +152,7 @@ test-e2e-all: ### the same with every scene but those of test-names, and the emb
 
 test-state: ### the state: definitions, conflicts, kills, member clusters, upgrades, backup and restore
 	$(call say,the state on real API servers)
-	@$(GO) test -tags integration -count=1 -timeout 40m ./api/... ./internal/network/... ./internal/backup/... ./test/integration
+	@$(GO) test -tags integration -count=1 -timeout 40m ./api/... ./internal/state/network/... ./internal/state/backup/... ./test/integration
 	$(call say,the loss of the namespace on the embedded cluster)
 	@test/e2e/run.sh -run TestSurvival -whole
 
@@ -182,7 +182,7 @@ test-names: ### validators by name: a workload for each, remove and replace, on 
 
 test-roll: ### restarts and upgrades with proof, on a real chain: killed in between, a template that doesn't sign, a vote
 	$(call say,restarts with proof)
-	@$(GO) test -tags integration -count=1 -timeout 20m -v -run '^Test(WhichTemplateARestartedPodGets|ANewImageComesToNoPodByItself)$$' ./internal/workload
+	@$(GO) test -tags integration -count=1 -timeout 20m -v -run '^Test(WhichTemplateARestartedPodGets|ANewImageComesToNoPodByItself)$$' ./internal/kube/workload
 	@$(GO) test -tags chain -count=1 -timeout 10m -v -run '^TestUpgrade$$' ./test/localnet
 	@$(GO) test -tags integration -count=1 -timeout 30m -v -run '^Test(Roll|ADisturbedRoll|Upgrade)$$' ./test/integration
 	$(call say,restarts and two node drains and an upgrade by a vote on the embedded cluster)

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/node"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/node"
 	"github.com/rollcall-dev/rollcall/internal/version"
 )
 

@@ -20,8 +20,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/cometbft"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/lock"
-	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/state/lock"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // world is a cluster and a chain that makes a block a second, and counts who is asked.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/lock"
+	"github.com/rollcall-dev/rollcall/internal/state/lock"
 )
 
 // old is how long nothing could be read until the picture says so.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
 // register writes the row of each validator.

@@ -12,7 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/lock"
+	"github.com/rollcall-dev/rollcall/internal/state/lock"
 )
 
 // Say makes the picture of the facts. It is pure: every sentence about a network comes

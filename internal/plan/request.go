@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
 // Request is what a run was told to restart, or to upgrade to.

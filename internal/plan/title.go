@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
 // Title names an operation: "scale-up to 5", or "roll". Only a scaling has a count as its goal.

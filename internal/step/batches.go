@@ -13,8 +13,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
-	"github.com/rollcall-dev/rollcall/internal/network"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // Pick is who is left to be moved into or out of consensus, and what keeps them.

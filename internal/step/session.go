@@ -22,9 +22,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/lock"
-	"github.com/rollcall-dev/rollcall/internal/network"
-	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/lock"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // Session is what a step works with: the parameters of its run, the cluster, and, as far

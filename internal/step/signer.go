@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // AskForSigners adds to the error of a wait for validators whether the remote signers of

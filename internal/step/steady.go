@@ -6,7 +6,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // steadyFor is how long a number must stand until it counts as a tool's. Flux first takes

@@ -11,7 +11,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/rollcall-dev/rollcall/internal/backup"
+	"github.com/rollcall-dev/rollcall/internal/state/backup"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/workload"
 	judge "github.com/rollcall-dev/rollcall/steps/plan"
 	"github.com/rollcall-dev/rollcall/steps/scale"
 )

@@ -23,11 +23,11 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
-	"github.com/rollcall-dev/rollcall/internal/chain/profile"
-	"github.com/rollcall-dev/rollcall/internal/devnet"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/devnet"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/workload"
 	"github.com/rollcall-dev/rollcall/steps/makegenesis"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )

@@ -26,13 +26,13 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/genesis"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/network"
-	"github.com/rollcall-dev/rollcall/internal/owners"
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/workload"
 )
 
 // Config of the step.
@@ -166,7 +166,7 @@ func scale(ctx context.Context, c *kube.Clients, set *appsv1.StatefulSet, replic
 	if err != nil {
 		return err
 	}
-	_, err = c.Kube.AppsV1().StatefulSets(set.Namespace).Patch(ctx, set.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: owners.Rollcall})
+	_, err = c.Kube.AppsV1().StatefulSets(set.Namespace).Patch(ctx, set.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
 	return err
 }
 

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/rollcall-dev/rollcall/internal/genesis"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 )
 
 // configMap is the one with the network's public files: genesis.json (or genesis.json.gz),

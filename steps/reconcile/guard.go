@@ -3,7 +3,7 @@ package reconcile
 import (
 	"context"
 
-	"github.com/rollcall-dev/rollcall/internal/guard"
+	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -14,14 +14,14 @@ func (o *Outcome) guard(ctx context.Context, s *step.Session, budgets []string, 
 	if len(budgets) == 0 {
 		return
 	}
-	g := guard.Guard{Clients: s.Clients, Budgets: budgets, Log: s.Log, Now: s.Now}
+	g := pdb.Guard{Clients: s.Clients, Budgets: budgets, Log: s.Log, Now: s.Now}
 	switch {
 	case atWork || o.Ending == Busy:
 		o.Waits, o.Unguarded = g.Close(ctx, "a run is at work")
 	case o.found == nil:
 		o.Waits, o.Unguarded = g.Close(ctx, "nobody can tell who signs")
 	default:
-		o.Waits, o.Unguarded = g.Open(ctx, func(ctx context.Context) guard.Judge {
+		o.Waits, o.Unguarded = g.Open(ctx, func(ctx context.Context) pdb.Judge {
 			// The census may be seconds old: a pod that has gone since then counts.
 			now, err := s.Workload.List(ctx)
 			if err != nil {

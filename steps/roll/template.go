@@ -8,7 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/owners"
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
 )
 
 // templateChanged reports whether the validators' template differs from the one that the roll was
@@ -33,5 +33,5 @@ func (r *roller) refuseTemplate(ctx context.Context) error {
 		}
 	}
 	return fault.New(fault.Refused, "the validators' template has changed during the roll, written last by %s: nobody else is restarted",
-		cmp.Or(owners.LastWithin(fields, "spec", "template"), "somebody")).Hint("if that template is wanted, run again")
+		cmp.Or(fieldmanager.LastWithin(fields, "spec", "template"), "somebody")).Hint("if that template is wanted, run again")
 }

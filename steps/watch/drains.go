@@ -6,7 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rollcall-dev/rollcall/internal/guard"
+	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 )
 
 // podStopped notes a pod that isn't ready any more, if it may be a validator's.
@@ -18,7 +18,7 @@ func (w *watcher) podStopped(p *corev1.Pod) {
 
 // holdDrains closes the budgets as soon as a pod has stopped; a look opens them again. It can't
 // wait for one: a look waits for that pod's node, which may take longer than its restart.
-func (w *watcher) holdDrains(ctx context.Context, g guard.Guard) {
+func (w *watcher) holdDrains(ctx context.Context, g pdb.Guard) {
 	for {
 		select {
 		case <-ctx.Done():

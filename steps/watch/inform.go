@@ -18,7 +18,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
 // inform starts the informers and waits until they have seen everything once.

@@ -34,11 +34,11 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/board"
-	"github.com/rollcall-dev/rollcall/internal/drift"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/guard"
-	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/reconcile"
 )
@@ -216,7 +216,7 @@ func (w *watcher) work(ctx context.Context) error {
 		return err
 	}
 	if len(w.c.Guard) > 0 {
-		go w.holdDrains(ctx, guard.Guard{Clients: w.s.Clients, Budgets: w.c.Guard, Log: w.s.Log, Now: w.s.Now})
+		go w.holdDrains(ctx, pdb.Guard{Clients: w.s.Clients, Budgets: w.c.Guard, Log: w.s.Log, Now: w.s.Now})
 	}
 	w.react(ctx)
 	return nil

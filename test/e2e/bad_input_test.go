@@ -21,7 +21,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
 // base is the number of validators that the scenes of bad input begin and end with.

@@ -15,7 +15,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rollcall-dev/rollcall/internal/guard"
+	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 )
 
 // TestGuard drains the demo's validators as kubectl drain does, by evictions.
@@ -45,7 +45,7 @@ func TestGuard(t *testing.T) {
 
 		d.settledChain(t, 5)
 		eventually(t, runLimit, "the budget's own setting", func(context.Context) (bool, string) {
-			why := d.budget(t).Annotations[guard.HeldAnnotation]
+			why := d.budget(t).Annotations[pdb.HeldAnnotation]
 			return why == "", why
 		})
 		require.Equal(t, budget, d.budget(t).Spec)

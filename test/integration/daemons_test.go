@@ -18,10 +18,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/conformance"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
-	"github.com/rollcall-dev/rollcall/internal/chain/profile"
 	"github.com/rollcall-dev/rollcall/test/daemons"
 	"github.com/rollcall-dev/rollcall/test/localnet"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rollcall-dev/rollcall/internal/genesis"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 )
 
 func TestAKeyIsFoundHoweverItIsWritten(t *testing.T) {

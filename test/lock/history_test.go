@@ -31,8 +31,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/lock"
-	"github.com/rollcall-dev/rollcall/internal/lock/locktest"
+	"github.com/rollcall-dev/rollcall/internal/state/lock"
+	"github.com/rollcall-dev/rollcall/internal/state/lock/locktest"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 

@@ -15,9 +15,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/network"
-	"github.com/rollcall-dev/rollcall/internal/owners"
-	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
@@ -75,8 +75,8 @@ func TestTheNumberOfPodsStaysWhateverIsApplied(t *testing.T) {
 		require.Equal(t, replicas, is())
 		set, err := w.Get(t.Context())
 		require.NoError(t, err)
-		for _, o := range owners.Writers(set.ManagedFields, "spec", "replicas") {
-			require.NotEqual(t, owners.Run, o.Kind, "Rollcall leaves the field to manifests")
+		for _, o := range fieldmanager.Writers(set.ManagedFields, "spec", "replicas") {
+			require.NotEqual(t, fieldmanager.Run, o.Kind, "Rollcall leaves the field to manifests")
 		}
 	}
 	order(5, 1)

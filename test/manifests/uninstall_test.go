@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/rollcall-dev/rollcall/internal/chain/profile"
-	"github.com/rollcall-dev/rollcall/internal/devnet"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/devnet"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 

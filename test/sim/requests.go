@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 )
 

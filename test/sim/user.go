@@ -13,9 +13,9 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/network"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/internal/workload"
 	"github.com/rollcall-dev/rollcall/steps/run"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"

@@ -15,8 +15,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/owners"
-	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/clock"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
@@ -152,7 +152,7 @@ func (w *world) install() {
 	w.must(w.cluster.Apply(cluster.Budgets, budget(), gitOps))
 	w.applyManifests()
 	if !w.Each {
-		w.patch(cluster.StatefulSets, sharedSet, cluster.Options{Manager: owners.Rollcall},
+		w.patch(cluster.StatefulSets, sharedSet, cluster.Options{Manager: fieldmanager.Rollcall},
 			`{"metadata":{"annotations":{%q:"%d"}},"spec":{"replicas":%[2]d}}`, workload.OrderAnnotation, initialValidators)
 	}
 	w.clock.Every(time.Second, w.tick)

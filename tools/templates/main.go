@@ -13,8 +13,8 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/rollcall-dev/rollcall/internal/chain/profile"
-	"github.com/rollcall-dev/rollcall/internal/devnet"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/devnet"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 )
 
 //go:embed *.yaml
@@ -58,7 +58,7 @@ func demo(files map[string]string) error {
 		if err != nil {
 			return err
 		}
-		files["manifests/components/"+file+".yaml"] = "# Written by `make generate` from internal/devnet/network.yaml, as every devnet's.\n" + string(text)
+		files["manifests/components/"+file+".yaml"] = "# Written by `make generate` from internal/bootstrap/devnet/network.yaml, as every devnet's.\n" + string(text)
 	}
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rollcall-dev/rollcall/internal/backup"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/state/backup"
 	"github.com/rollcall-dev/rollcall/steps/backupstate"
 	"github.com/rollcall-dev/rollcall/steps/restorestate"
 )

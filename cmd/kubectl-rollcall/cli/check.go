@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
-	"github.com/rollcall-dev/rollcall/internal/chain/profile"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 

@@ -11,9 +11,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rollcall-dev/rollcall/internal/network"
-	"github.com/rollcall-dev/rollcall/internal/owners"
-	"github.com/rollcall-dev/rollcall/internal/workload"
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // differs is the result of a check that found something to know, not to mend.
@@ -48,8 +48,8 @@ func (x *examination) manifests(ctx context.Context) {
 		return // each validator has its own, or another check tells
 	}
 	var by []string
-	for _, w := range owners.Writers(set.ManagedFields, "spec", "replicas") {
-		if w.Kind == owners.Manifest {
+	for _, w := range fieldmanager.Writers(set.ManagedFields, "spec", "replicas") {
+		if w.Kind == fieldmanager.Manifest {
 			by = append(by, w.Name)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/runs"
+	"github.com/rollcall-dev/rollcall/internal/kube/runs"
 )
 
 func TestALogIsToldInPlainWords(t *testing.T) {

@@ -7,13 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/devnet"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
-	"github.com/rollcall-dev/rollcall/internal/devnet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/genesis"
-	"github.com/rollcall-dev/rollcall/internal/join"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )

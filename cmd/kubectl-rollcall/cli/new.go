@@ -14,8 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/chain/profile"
-	"github.com/rollcall-dev/rollcall/internal/devnet"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/devnet"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/version"

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
-	"github.com/rollcall-dev/rollcall/internal/chain/profile"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 )
 
 // profile is the command for chains that are known.

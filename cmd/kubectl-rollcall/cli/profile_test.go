@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
-	"github.com/rollcall-dev/rollcall/internal/chain/profile"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 )
 
 // typed runs a command line and returns what it wrote, apart for standard output and error.

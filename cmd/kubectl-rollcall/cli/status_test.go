@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/lock"
+	"github.com/rollcall-dev/rollcall/internal/state/lock"
 )
 
 // recorded is a network whose last run was refused after one that succeeded.

@@ -1,4 +1,4 @@
-# Written by `make generate` from internal/devnet/network.yaml, as every devnet's.
+# Written by `make generate` from internal/bootstrap/devnet/network.yaml, as every devnet's.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,4 +1,4 @@
-# Written by `make generate` from internal/devnet/network.yaml, as every devnet's.
+# Written by `make generate` from internal/bootstrap/devnet/network.yaml, as every devnet's.
 # Names for the pods. Nodes find their peers through them before any is ready.
 apiVersion: v1
 kind: Service

@@ -1,4 +1,4 @@
-# Written by `make generate` from internal/devnet/network.yaml, as every devnet's.
+# Written by `make generate` from internal/bootstrap/devnet/network.yaml, as every devnet's.
 # The nodes. There are no replicas here on purpose: the Job genesis starts the first ones, and
 # from then on Rollcall sets the number.
 apiVersion: apps/v1

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/rollcall-dev/rollcall/internal/genesis"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/steps/makegenesis"
 	"github.com/rollcall-dev/rollcall/test/localnet"
 )

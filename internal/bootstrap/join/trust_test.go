@@ -1,0 +1,106 @@
+package join
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// node serves what a real node has said of block 8, as one at height 9 that has no more. change
+// has pairs of old and new text.
+func node(t *testing.T, change ...string) chain.Endpoint {
+	t.Helper()
+	edit := strings.NewReplacer(append(change, `"latest_block_height":"5"`, `"latest_block_height":"9"`, `"earliest_block_height":"1"`, `"earliest_block_height":"8"`)...)
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var request struct{ Method string }
+		_ = json.NewDecoder(r.Body).Decode(&request)
+		raw, err := os.ReadFile("../../chain/comet/testdata/" + request.Method + ".json")
+		if err != nil {
+			http.Error(w, "not recorded", http.StatusNotFound)
+			return
+		}
+		_, _ = io.WriteString(w, edit.Replace(string(raw)))
+	}))
+	t.Cleanup(s.Close)
+	return chain.Endpoint(s.URL)
+}
+
+// other makes a node another one than the recorded one.
+const own, other = "00326a3fb1aecf2d18025b0a231db406df37f8a3", "11326a3fb1aecf2d18025b0a231db406df37f8a3"
+
+func TestABlockIsTrustedIfBothNodesHaveIt(t *testing.T) {
+	t.Parallel()
+	raw, err := os.ReadFile("../../chain/comet/testdata/commit.json")
+	require.NoError(t, err)
+	var recorded struct {
+		Result struct {
+			Header struct {
+				Commit struct {
+					Block struct{ Hash string } `json:"block_id"`
+				} `json:"commit"`
+			} `json:"signed_header"`
+		} `json:"result"`
+	}
+	require.NoError(t, json.Unmarshal(raw, &recorded))
+	hash := recorded.Result.Header.Commit.Block.Hash
+
+	for name, scene := range map[string]struct {
+		second chain.Endpoint
+		code   fault.Code
+		want   string
+	}{
+		"they agree":        {second: node(t, own, other)},
+		"they disagree":     {node(t, own, other, hash, strings.Repeat("AB", 32)), fault.Config, "disagree about block 8: its hash is " + hash[:12] + "... for one and ABABABABABAB... for the other; one of them is on a fork, or lies"},
+		"the same one":      {node(t), fault.Config, "are the same node, which proves nothing; name two nodes of different owners"},
+		"of another chain":  {node(t, own, other, "recorded-1", "recorded-2"), fault.Config, "is a node of chain recorded-2, not of recorded-1"},
+		"still catching up": {node(t, own, other, `"catching_up":false`, `"catching_up":true`), fault.Transient, "is still catching up, at height 9; name another one, or wait"},
+		"far behind":        {node(t, own, other, `"latest_block_height":"5"`, `"latest_block_height":"5"`), fault.Transient, "no block in common: one has them from 8 on, another one up to 4"},
+		"not there":         {"http://127.0.0.1:1", fault.Transient, "connection refused"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b, err := Nodes{ChainID: "recorded-1", Endpoints: []chain.Endpoint{node(t), scene.second}, Client: comet.New()}.Trust(t.Context())
+			require.Equal(t, scene.code, fault.CodeOf(err))
+			if scene.want != "" {
+				require.ErrorContains(t, err, scene.want)
+				return
+			}
+			require.NoError(t, err)
+			require.Equal(t, Block{Height: 8, Hash: hash}, b)
+		})
+	}
+}
+
+func TestPeersOfBothNodesAreThereOnce(t *testing.T) {
+	t.Parallel()
+	all := Nodes{Endpoints: []chain.Endpoint{node(t), "http://127.0.0.1:1", node(t, own, other)}, Client: comet.New()}.Peers(t.Context())
+	require.Len(t, all, 4, "%s", all) // each tells three: itself and two of the same
+	require.Contains(t, all, own+"@127.58.216.1:26656")
+	require.Contains(t, all, other+"@127.58.216.1:26656")
+}
+
+func TestEndpoints(t *testing.T) {
+	t.Parallel()
+	all, err := Endpoints("https://rpc.example.com/key/, http://10.0.0.7:26657,tcp://node")
+	require.NoError(t, err)
+	require.Equal(t, []chain.Endpoint{"https://rpc.example.com:443/key", "http://10.0.0.7:26657", "http://node:80"}, all)
+	for list, want := range map[string]string{
+		"":                      "0 RPC nodes: joining takes two that agree; name two of different owners, apart by a comma",
+		"http://a,http://a/":    "1 RPC nodes",
+		"http://a,node.example": "isn't an http URL",
+	} {
+		_, err := Endpoints(list)
+		require.ErrorContains(t, err, want)
+		require.Equal(t, fault.Config, fault.CodeOf(err))
+	}
+}

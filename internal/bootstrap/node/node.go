@@ -1,0 +1,239 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
+	chains "github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+)
+
+// The ports of a node.
+const (
+	P2PPort     = 26656
+	RPCPort     = 26657
+	SignerPort  = 26659 // open only where a remote signer has the key
+	MetricsPort = 26660
+)
+
+// Config is where everything is, and how the node is to run.
+type Config struct {
+	// Name is the pod's, and IP the address that other nodes reach it at.
+	Name, IP string
+	// Listen is the address that the node's ports are opened at.
+	Listen string
+	// Home is the node's home on its volume, Memory a folder in memory for the rest.
+	Home, Memory string
+	// Secrets holds this node's two keys (or, where a remote signer has the one for blocks, its
+	// public half), Genesis what the network's ConfigMap has, Settings config.toml and app.toml
+	// as far as people set them.
+	Secrets, Genesis, Settings string
+	// Join says how to come to a chain that exists; empty for a new one.
+	Join Join
+	// Program and Start are the daemon and its arguments; Init are those by which it writes
+	// its default files.
+	Program     string
+	Init, Start []string
+	// Ready is the address that /readyz is served at.
+	Ready string
+	// Wait bounds the waits for the first peer's name and for a peer that tells who signs.
+	// Settle is how long names are waited for that don't resolve yet once another one does.
+	Wait, Settle time.Duration
+	// Unguarded starts the node without asking peers whether its key signs elsewhere.
+	Unguarded bool
+}
+
+// Run prepares the volume and runs the program until it ends. It returns its exit code, or an
+// error if it wasn't started or has failed with changed settings (BadSettings).
+func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) {
+	program, err := findProgram(c.Program)
+	if err != nil {
+		return 0, err
+	}
+	own, err := loadKeys(c.Secrets, c.Name)
+	if err != nil {
+		return 0, err
+	}
+	floor, err := readFloor(c.Secrets)
+	if err != nil {
+		return 0, err
+	}
+	chain, err := c.findChain(ctx, own.nodeID, log)
+	if err != nil {
+		return 0, err
+	}
+	volume, err := checkVolume(c.Home, c.Name, chain.digest)
+	if err != nil {
+		return 0, err
+	}
+	peers := slices.Concat(chain.peers, joined(ctx, chain.later))
+	s := subject{name: c.Name, address: own.address, chainID: chain.id, inGenesis: chain.inGenesis, hosts: hostsOf(peers)}
+	if chain.witnesses != nil {
+		s.hosts = chain.witnesses
+	}
+	if !own.remote() {
+		if err := c.admit(ctx, &s, volume, floor); err != nil {
+			return 0, err
+		}
+	}
+	if err := c.makeDefaults(ctx, program, chain); err != nil {
+		return 0, err
+	}
+	settings, err := c.chooseSettings(log)
+	if err != nil {
+		return 0, err
+	}
+	if err := c.configure(settings.files(), peers, own.remote()); err != nil {
+		if fault.Is(err, fault.Config) {
+			err = cmp.Or(settings.fail(err.Error()), err)
+		}
+		return 0, err
+	}
+	if err := writeFile(filepath.Join(c.Home, "config", "genesis.json"), chain.genesis); err != nil {
+		return 0, err
+	}
+	if err := own.copyTo(c.keysDir()); err != nil {
+		return 0, err
+	}
+	if err := c.awaitPeers(ctx, chain, log); err != nil {
+		return 0, err
+	}
+	if err := c.takeVolume(ctx, s, identity{ConsensusAddress: own.address, GenesisSHA256: chain.digest}, floor, log); err != nil {
+		return 0, err
+	}
+	log.Info("node prepared", "validator", c.Name, "chain", chain.id, "address", own.address, "remoteSigner", own.remote(), "inGenesis", chain.inGenesis,
+		"hasSigned", volume.lastSigned > 0 && (own.remote() || s.lastSigned > 0), "peers", len(peers), "previousSettings", settings.fallback)
+	if ctx.Err() != nil { // told to end meanwhile
+		return 0, fmt.Errorf("start %s: %w", c.Program, context.Cause(ctx))
+	}
+	return c.runDaemon(ctx, program, &monitor{
+		rpc: chains.Endpoint(fmt.Sprintf("http://%s:%d", c.Listen, RPCPort)), peers: s, remote: own.remote(), trial: settings, log: log,
+		progress: progress{started: time.Now(), usualStartup: settings.working.Startup},
+	})
+}
+
+// runDaemon runs the daemon under the monitor, and reports why it has failed.
+func (c Config) runDaemon(ctx context.Context, program string, m *monitor) (int, error) {
+	running, stop := context.WithCancel(context.WithoutCancel(ctx)) // the daemon gets the signal itself
+	defer stop()
+	var background sync.WaitGroup
+	background.Go(func() { serveReady(running, c.Ready, m) })
+	background.Go(func() { m.run(running, stop) })
+	e, err := supervise(running, program, append(c.Start, "--home", c.Home), &m.output)
+	stop()
+	background.Wait()
+	if err != nil {
+		return 0, err
+	}
+	if cause := m.verdict(e); cause != "" && ctx.Err() == nil {
+		if err := m.trial.fail(cause); err != nil {
+			return 0, err
+		}
+	}
+	if e.code != 0 {
+		// A stack trace or a usage text may have pushed the cause out of the termination message.
+		fmt.Fprintln(os.Stderr, "rollcall-node:", e)
+	}
+	return e.code, nil
+}
+
+func (c Config) keysDir() string { return filepath.Join(c.Memory, "keys") }
+
+// publicEntry is in a Secret in place of the consensus key that a remote signer has.
+const publicEntry = "pub_validator_key.json"
+
+// keyFiles are a node's key files, checked, and their public side.
+type keyFiles struct {
+	address string // empty where a remote signer has the key
+	nodeID  string
+	files   map[string][]byte
+}
+
+func (k keyFiles) remote() bool { return k.address == "" }
+
+// loadKeys reads the node's keys out of its Secret. Errors never quote them.
+func loadKeys(dir, name string) (keyFiles, error) {
+	k := keyFiles{files: map[string][]byte{}}
+	for _, file := range []string{genesis.ConsensusEntry, genesis.NodeEntry} {
+		raw, err := os.ReadFile(filepath.Join(dir, file))
+		if errors.Is(err, os.ErrNotExist) {
+			if _, err := os.Stat(filepath.Join(dir, publicEntry)); err == nil && file == genesis.ConsensusEntry {
+				continue
+			}
+			return keyFiles{}, fault.New(fault.Config, "no key for %s: Secret %s-keys doesn't exist, or has no %s", name, name, file).Hint("create it, and this pod goes on within minutes")
+		}
+		if err != nil {
+			return keyFiles{}, fmt.Errorf("read key of %s: %w", name, err)
+		}
+		k.files[file] = raw
+	}
+	var err error
+	if raw, here := k.files[genesis.ConsensusEntry]; here {
+		var public ed25519.PublicKey
+		public, err = keys.ParseConsensus(raw)
+		k.address = keys.Address(public)
+	}
+	if err == nil {
+		k.nodeID, err = genesis.NodeID(k.files[genesis.NodeEntry])
+	}
+	if err != nil {
+		return keyFiles{}, fault.New(fault.Config, "bad key for %s, in Secret %s-keys: %w", name, name, err)
+	}
+	return k, nil
+}
+
+// copyTo puts the key files into a folder, and nothing else. The program doesn't read the
+// Secret's own one: when another Secret of the same volume changes, the kubelet empties it
+// under a running container. A program whose key a remote signer has makes up one of its own.
+func (k keyFiles) copyTo(dir string) error {
+	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
+		return fmt.Errorf("keep keys in memory: %w", err)
+	}
+	for name, content := range k.files {
+		if err := writeFile(filepath.Join(dir, name), content); err != nil {
+			return fmt.Errorf("keep keys in memory: %w", err)
+		}
+	}
+	return nil
+}
+
+// writeFile writes a file so that readers see the old or the new content, never a part.
+func writeFile(path string, content []byte) error {
+	tmp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-") // mode 0600
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	_, err = tmp.Write(content)
+	err = errors.Join(err, tmp.Sync(), tmp.Close())
+	if err == nil {
+		err = os.Rename(tmp.Name(), path)
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, errors.Join(err, os.Remove(tmp.Name())))
+	}
+	return nil
+}
+
+// chainIDOf reads the chain's id out of a genesis.
+func chainIDOf(text []byte) (string, error) {
+	var doc struct {
+		ChainID string `json:"chain_id"`
+	}
+	if err := json.Unmarshal(text, &doc); err != nil || strings.TrimSpace(doc.ChainID) == "" {
+		return "", fault.New(fault.Config, "ConfigMap chain-genesis: genesis.json has no chain_id")
+	}
+	return doc.ChainID, nil
+}

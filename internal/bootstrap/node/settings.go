@@ -1,0 +1,150 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// defaultsDir is where the program writes its default files.
+func (c Config) defaultsDir() string { return filepath.Join(c.Memory, "defaults") }
+
+// preferred are settings of CometBFT that people may choose otherwise. Rollcall asks what
+// became of a transaction; Celestia's nodes keep neither by default.
+func preferred() map[string]any {
+	return map[string]any{"tx_index": map[string]any{"indexer": "kv"}, "storage": map[string]any{"discard_abci_responses": false}}
+}
+
+// configure writes the node's settings: the program's defaults, over them what people have
+// set, and over that what the pod decides. They are made anew at each start, so that a new
+// version of the program finds its new settings.
+func (c Config) configure(user settingsFiles, peers []string, remoteSigner bool) error {
+	files, err := filepath.Glob(filepath.Join(c.defaultsDir(), "config", "*.toml"))
+	if err != nil {
+		return fmt.Errorf("find default files: %w", err)
+	}
+	if err := os.MkdirAll(filepath.Join(c.Home, "config"), 0o700); err != nil {
+		return fault.New(fault.Config, "make config folder: %w", err).Hint("the volume must be writable for this user (%d)", os.Getuid())
+	}
+	for _, file := range files {
+		name := filepath.Base(file)
+		all, err := readSettings(file, "the default file "+name)
+		if err != nil {
+			return err
+		}
+		own, err := user.parse(name)
+		if err != nil {
+			return err
+		}
+		over := []map[string]any{own}
+		if name == "config.toml" {
+			over = []map[string]any{preferred(), own, c.decided(peers, remoteSigner)}
+		}
+		for _, settings := range over {
+			put(all, settings)
+		}
+		text, err := toml.Marshal(all)
+		if err != nil {
+			return fmt.Errorf("encode %s: %w", name, err)
+		}
+		if err := writeFile(filepath.Join(c.Home, "config", name), text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// decided are the settings of CometBFT that people can't choose.
+func (c Config) decided(peers []string, remoteSigner bool) map[string]any {
+	at := func(port int) string { return fmt.Sprintf("%s:%d", c.Listen, port) }
+	all := map[string]any{
+		"moniker":                 c.Name,
+		"priv_validator_key_file": filepath.Join(c.keysDir(), genesis.ConsensusEntry),
+		"node_key_file":           filepath.Join(c.keysDir(), genesis.NodeEntry),
+		"rpc":                     map[string]any{"laddr": "tcp://" + at(RPCPort)},
+		"p2p": map[string]any{
+			"laddr": "tcp://" + at(P2PPort), "external_address": fmt.Sprintf("%s:%d", c.IP, P2PPort), "persistent_peers": strings.Join(peers, ","),
+			// Pods' addresses are private, and may be one machine's.
+			"addr_book_strict": false, "allow_duplicate_ip": true,
+		},
+		"instrumentation": map[string]any{"prometheus": true, "prometheus_listen_addr": at(MetricsPort)},
+	}
+	if c.Join.ChainID == "" {
+		// Not on the volume: a book of former pods' addresses keeps CometBFT from dialling the
+		// present ones. A node that has joined finds its chain by what it has written there.
+		put(all, map[string]any{"p2p": map[string]any{"addr_book_file": filepath.Join(c.Memory, "addrbook.json")}})
+	}
+	if remoteSigner {
+		all["priv_validator_laddr"] = "tcp://" + at(SignerPort)
+		// The volume's state stays what it is: that of a key of its own.
+		all["priv_validator_state_file"] = filepath.Join(c.keysDir(), "unused_state.json")
+	}
+	return all
+}
+
+// CheckSettings refuses settings that can't be read.
+func CheckSettings(dir string) error {
+	files, err := readSettingsFiles(dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range []string{"config.toml", "app.toml", "client.toml"} {
+		if _, err := files.parse(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// parse returns the settings of one entry; none if the entry is absent.
+func (f settingsFiles) parse(name string) (map[string]any, error) {
+	return parseSettings([]byte(f[name]), "ConfigMap chain-settings, entry "+name)
+}
+
+func readSettings(path, title string) (map[string]any, error) {
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", title, err)
+	}
+	return parseSettings(raw, title)
+}
+
+func parseSettings(raw []byte, title string) (map[string]any, error) {
+	all := map[string]any{}
+	var wrong *toml.DecodeError
+	if err := toml.Unmarshal(raw, &all); errors.As(err, &wrong) {
+		line, _ := wrong.Position()
+		return nil, fault.New(fault.Config, "%s, line %d: not TOML: %w", title, line, err)
+	} else if err != nil {
+		return nil, fault.New(fault.Config, "%s: not TOML: %w", title, err)
+	}
+	return all, nil
+}
+
+// put lays settings over others. Chains write the same name with dashes or with underscores.
+func put(into, from map[string]any) {
+	plain := func(name string) string { return strings.ReplaceAll(name, "-", "_") }
+	known := map[string]string{}
+	for name := range into {
+		known[plain(name)] = name
+	}
+	for name, value := range from {
+		if is, ok := known[plain(name)]; ok {
+			name = is
+		}
+		object, isObject := into[name].(map[string]any)
+		own, ownIsObject := value.(map[string]any)
+		if isObject && ownIsObject {
+			put(object, own)
+			continue
+		}
+		into[name] = value
+	}
+}

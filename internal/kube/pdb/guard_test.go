@@ -1,0 +1,92 @@
+package pdb
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	jsonpatch "gopkg.in/evanphx/json-patch.v4"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// step is one look at a budget at so many minutes, whose patch it applies. It reports whether
+// there was one.
+func step(t *testing.T, b *policyv1.PodDisruptionBudget, why string, minute int) (changed bool) {
+	t.Helper()
+	before, err := held(b)
+	require.NoError(t, err)
+	patch := change(b, before, next(b, before, why, time.Date(2026, 1, 1, 0, minute, 0, 0, time.UTC)))
+	if patch == nil {
+		return false
+	}
+	raw, err := json.Marshal(b)
+	require.NoError(t, err)
+	p, err := json.Marshal(patch)
+	require.NoError(t, err)
+	raw, err = jsonpatch.MergePatch(raw, p)
+	require.NoError(t, err)
+	*b = policyv1.PodDisruptionBudget{}
+	require.NoError(t, json.Unmarshal(raw, b))
+	return true
+}
+
+func TestABudgetGetsItsOwnSettingBack(t *testing.T) {
+	t.Parallel()
+	number, percent := ptr.To(intstr.FromInt32(1)), ptr.To(intstr.FromString("30%"))
+	none, all := ptr.To(intstr.FromInt32(0)), ptr.To(intstr.FromString("100%"))
+	for name, c := range map[string]struct{ own, closed setting }{
+		"a number that may be away":     {setting{MaxUnavailable: number}, setting{MaxUnavailable: none}},
+		"a share that may be away":      {setting{MaxUnavailable: percent}, setting{MaxUnavailable: none}},
+		"a number that has to stay":     {setting{MinAvailable: number}, setting{MinAvailable: all}},
+		"a share that has to stay":      {setting{MinAvailable: percent}, setting{MinAvailable: all}},
+		"no setting":                    {setting{}, setting{MaxUnavailable: none}},
+		"one that lets nobody go":       {setting{MaxUnavailable: none}, setting{MaxUnavailable: none}},
+		"one by which all have to stay": {setting{MinAvailable: all}, setting{MinAvailable: all}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := &policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{MinAvailable: c.own.MinAvailable, MaxUnavailable: c.own.MaxUnavailable}}
+			require.False(t, step(t, b, "", 0), "nothing to do, nothing written")
+			guarded := !c.own.is(c.closed)
+			require.Equal(t, guarded, step(t, b, "a run is at work", 1))
+			require.Equal(t, c.closed, settingOf(b))
+			require.False(t, step(t, b, "a run is at work", 2), "written once")
+			require.Equal(t, guarded, step(t, b, "validator 2 is silent", 3), "another reason")
+			h, err := held(b)
+			require.NoError(t, err)
+			if guarded {
+				require.Equal(t, hold{setting: c.own, Why: "validator 2 is silent", Since: time.Date(2026, 1, 1, 0, 1, 0, 0, time.UTC)}, *h)
+			}
+			require.Equal(t, guarded, step(t, b, "", 4))
+			require.Equal(t, c.own, settingOf(b))
+			require.Empty(t, b.Annotations)
+		})
+	}
+}
+
+func TestWhatTheOwnerSaysMeanwhileCounts(t *testing.T) {
+	t.Parallel()
+	b := &policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{MaxUnavailable: ptr.To(intstr.FromInt32(1))}}
+	require.True(t, step(t, b, "a run is at work", 1))
+	b.Spec.MaxUnavailable = ptr.To(intstr.FromInt32(2))
+	require.True(t, step(t, b, "a run is at work", 2))
+	require.EqualValues(t, 0, b.Spec.MaxUnavailable.IntVal)
+	b.Annotations[SwitchAnnotation] = "off"
+	require.True(t, step(t, b, "a run is at work", 3))
+	require.EqualValues(t, 2, b.Spec.MaxUnavailable.IntVal)
+	require.Equal(t, map[string]string{SwitchAnnotation: "off"}, b.Annotations)
+	require.False(t, step(t, b, "a run is at work", 4))
+}
+
+func TestANoteThatCantBeReadIsTold(t *testing.T) {
+	t.Parallel()
+	_, err := held(&policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "validator", Annotations: map[string]string{HeldAnnotation: "1"}}})
+	require.True(t, fault.Is(err, fault.Config))
+	require.ErrorContains(t, err, "set the budget as you want it, and take the annotation away")
+}

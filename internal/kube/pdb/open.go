@@ -1,0 +1,165 @@
+package pdb
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/plan"
+)
+
+// Judge returns why budgets must not be open together; empty when they may.
+type Judge func(open ...plan.DisruptionBudget) string
+
+// turn is how long budgets stay open while others wait. kubectl drain retries every 5 seconds.
+const turn = 20 * time.Second
+
+// Reasons for which the guard itself keeps a budget closed.
+const (
+	whyTurn     = "other budgets are open, and the chain cannot tolerate evictions under all of them at once"
+	whyUnknown  = "another PodDisruptionBudget of the guard cannot be read or closed"
+	whyEvicting = "an eviction is in progress"
+)
+
+// Open opens as many budgets as are safe together, and closes the others. observe reads the pods
+// as they are at that moment. Open returns since when the first closed budget is closed; zero when
+// all are open. All problems are in one error.
+//
+// The watcher and the CronJob may run at once, and no write spans two budgets. So a closed budget
+// is first claimed, then all others are closed, which removes their claims, and it opens only if
+// its claim is still there. Of two concurrent calls at least one therefore sees the other.
+func (g Guard) Open(ctx context.Context, observe func(context.Context) Judge) (since time.Time, err error) {
+	var r outcome
+	var all []*budget
+	for _, name := range g.Budgets {
+		if b, err := g.read(ctx, name); err != nil {
+			r.errs = append(r.errs, err)
+		} else {
+			all = append(all, b)
+		}
+	}
+	open, closed := choose(all, observe(ctx), g.Now())
+	claim, claimed := rand.Text(), false
+	for _, b := range open {
+		if b.hold != nil && !b.switchedOff() {
+			claimed = true
+			if _, err := g.write(ctx, b.Name, nil, g.claiming(claim)); err != nil {
+				r.errs = append(r.errs, err)
+			}
+		}
+	}
+	// After a claim, what was read before it no longer counts.
+	known := func(b *budget) *budget {
+		if claimed {
+			return nil
+		}
+		return b
+	}
+	for _, b := range all {
+		if why, ok := closed[b.Name]; ok {
+			r.add(g.write(ctx, b.Name, known(b), g.closing(why)))
+		}
+	}
+	decide := g.opening(claim)
+	if claimed {
+		if why := r.recheck(ctx, observe, open); why != "" {
+			decide = g.closing(why)
+		}
+	}
+	for _, b := range open {
+		r.add(g.write(ctx, b.Name, known(b), decide))
+	}
+	return r.since, errors.Join(r.errs...)
+}
+
+// recheck returns why the chosen budgets must stay closed after all, now that the others are
+// closed. An eviction that was granted before is still in its budget's status, or shows in its pod:
+// the disruption controller removes the entry only after it has seen the deletion.
+func (o *outcome) recheck(ctx context.Context, observe func(context.Context) Judge, open []*budget) string {
+	switch {
+	case slices.ContainsFunc(o.errs, func(err error) bool { return !errors.Is(err, errMissing) }):
+		return whyUnknown
+	case o.evicting || slices.ContainsFunc(open, func(b *budget) bool { return len(b.Status.DisruptedPods) > 0 }):
+		return whyEvicting
+	}
+	return observe(ctx)(settings(open)...)
+}
+
+// claiming is the decision of write that marks a closed budget with a claim.
+func (g Guard) claiming(claim string) func(*budget) *hold {
+	return func(b *budget) *hold {
+		if b.hold == nil {
+			return nil
+		}
+		h := g.closing(b.hold.Why)(b)
+		if h != nil {
+			h.Claim = claim
+		}
+		return h
+	}
+}
+
+// opening is the decision of write that opens a budget, unless another writer has closed it or
+// removed the claim.
+func (g Guard) opening(claim string) func(*budget) *hold {
+	return func(b *budget) *hold {
+		if b.hold == nil || b.hold.Claim == claim || b.switchedOff() {
+			return nil
+		}
+		return b.hold
+	}
+}
+
+// choose returns the budgets that are to be open, and by name why each other one is closed. A
+// budget whose guard is switched off is open in any case, and uses up the margin first.
+func choose(all []*budget, judge Judge, now time.Time) (open []*budget, closed map[string]string) {
+	closed = map[string]string{}
+	for _, b := range queue(all, now) {
+		switch why := judge(b.owned); {
+		case b.switchedOff():
+			open = append(open, b)
+		case why != "":
+			closed[b.Name] = why
+		case len(open) > 0 && judge(append(settings(open), b.owned)...) != "":
+			closed[b.Name] = whyTurn
+		default:
+			open = append(open, b)
+		}
+	}
+	return open, closed
+}
+
+// queue orders budgets by their right to be open. The open ones come first during their turn, and
+// last after it; of the closed ones, the one that has been closed longest comes first.
+func queue(all []*budget, now time.Time) []*budget {
+	var off, open, waiting []*budget
+	var began time.Time // the present turn
+	for _, b := range all {
+		switch {
+		case b.switchedOff():
+			off = append(off, b)
+		case b.hold == nil:
+			open = append(open, b)
+		default:
+			waiting = append(waiting, b)
+			if b.hold.Queued.After(began) {
+				began = b.hold.Queued
+			}
+		}
+	}
+	slices.SortStableFunc(waiting, func(a, b *budget) int { return a.hold.Since.Compare(b.hold.Since) })
+	if began.IsZero() || now.Sub(began) < turn {
+		return slices.Concat(off, open, waiting)
+	}
+	return slices.Concat(off, waiting, open)
+}
+
+func settings(all []*budget) []plan.DisruptionBudget {
+	out := make([]plan.DisruptionBudget, len(all))
+	for i, b := range all {
+		out[i] = b.owned
+	}
+	return out
+}

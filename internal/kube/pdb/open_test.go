@@ -1,0 +1,59 @@
+package pdb
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+)
+
+// The API server is a fake: a real disruption controller would remove the eviction's entry at a
+// moment of its own.
+func TestTheNextTurnWaitsForAnEvictionThatWasGranted(t *testing.T) {
+	t.Parallel()
+	client, now := fake.NewClientset(), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	budgets := client.PolicyV1().PodDisruptionBudgets("ns")
+	g := Guard{Clients: &kube.Clients{Kube: client, Namespace: "ns"}, Budgets: []string{"alice", "bob"}, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }}
+	for _, name := range g.Budgets {
+		_, err := budgets.Create(t.Context(), &policyv1.PodDisruptionBudget{
+			ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt32(1))},
+		}, metav1.CreateOptions{})
+		require.NoError(t, err)
+	}
+	oneAtATime := func(open ...plan.DisruptionBudget) string {
+		if len(open) > 1 {
+			return "the chain would halt"
+		}
+		return ""
+	}
+	nextTurn := func(evicted map[string]metav1.Time) (open []string) {
+		alice, err := budgets.Get(t.Context(), "alice", metav1.GetOptions{})
+		require.NoError(t, err)
+		alice.Status.DisruptedPods = evicted
+		_, err = budgets.UpdateStatus(t.Context(), alice, metav1.UpdateOptions{})
+		require.NoError(t, err)
+		now = now.Add(turn)
+		_, err = g.Open(t.Context(), func(context.Context) Judge { return oneAtATime })
+		require.NoError(t, err)
+		for _, name := range g.Budgets {
+			b, err := g.read(t.Context(), name)
+			require.NoError(t, err)
+			if b.Spec.MaxUnavailable.IntValue() > 0 {
+				open = append(open, name)
+			}
+		}
+		return open
+	}
+	require.Equal(t, []string{"alice"}, nextTurn(nil))
+	require.Empty(t, nextTurn(map[string]metav1.Time{"alice-0": {Time: now}}))
+	require.Equal(t, []string{"bob"}, nextTurn(nil))
+}

@@ -1,0 +1,105 @@
+//go:build integration
+
+package runs_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/runs"
+	"github.com/rollcall-dev/rollcall/test/kubetest"
+)
+
+// Kubernetes' own controller makes the Jobs' pods; the test says what its kubelet would.
+func TestJobs(t *testing.T) {
+	cp := kubetest.Start(t)
+	ns := cp.NewNamespace(t, nil)
+	client := cp.Admin()
+	jobs := runs.Jobs{Kube: client, Namespace: ns}
+	r := runs.Request{Name: "scale-up-1", Template: "scale-up", Network: "demo", Parameters: map[string]string{"validators": "5", "lockWait": "0s"}}
+
+	_, err := jobs.Submit(t.Context(), r)
+	require.ErrorContains(t, err, "CronJob "+ns+"/scale-up, the template of Jobs, doesn't exist")
+	require.Equal(t, fault.Config, fault.CodeOf(err))
+
+	run := corev1.PodTemplateSpec{Spec: corev1.PodSpec{RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{
+		Name: "run", Image: "rollcall", Env: []corev1.EnvVar{{Name: "ROLLCALL_LOCK_WAIT", Value: "10m"}, {Name: "ROLLCALL_RUN_KIND", Value: "Job"}},
+	}}}}
+	_, err = client.BatchV1().CronJobs(ns).Create(t.Context(), &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Name: "scale-up"}, Spec: batchv1.CronJobSpec{
+		Schedule: "0 0 1 1 *", Suspend: ptr.To(true), JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{BackoffLimit: ptr.To[int32](0), Template: run}},
+	}}, metav1.CreateOptions{})
+	require.NoError(t, err)
+
+	name, err := jobs.Submit(t.Context(), r)
+	require.NoError(t, err)
+	job, err := client.BatchV1().Jobs(ns).Get(t.Context(), name, metav1.GetOptions{})
+	require.NoError(t, err)
+	require.Equal(t, []corev1.EnvVar{
+		{Name: "ROLLCALL_LOCK_WAIT", Value: "0s"}, {Name: "ROLLCALL_RUN_KIND", Value: "Job"},
+		{Name: "ROLLCALL_NETWORK", Value: "demo"}, {Name: "ROLLCALL_VALIDATORS", Value: "5"},
+	}, job.Spec.Template.Spec.Containers[0].Env)
+
+	exit := func(t *testing.T, job string, phase corev1.PodPhase, code int, message string) {
+		t.Helper()
+		var pods *corev1.PodList
+		require.Eventually(t, func() bool {
+			pods, err = client.CoreV1().Pods(ns).List(t.Context(), metav1.ListOptions{LabelSelector: runs.JobPods(job)})
+			return err == nil && len(pods.Items) == 1
+		}, time.Minute, 50*time.Millisecond, "the Job's pod")
+		// A patch, as the kubelet's: the scheduler writes the pod's status at the same time.
+		status := fmt.Appendf(nil, `{"status":{"phase":%q,"containerStatuses":[{"name":"run","state":{"terminated":{"exitCode":%d,"message":%q}}}]}}`, phase, code, message)
+		_, err = client.CoreV1().Pods(ns).Patch(t.Context(), pods.Items[0].Name, types.MergePatchType, status, metav1.PatchOptions{}, "status")
+		require.NoError(t, err)
+	}
+
+	t.Run("its end is told in the words of its last pod", func(t *testing.T) {
+		exit(t, name, corev1.PodFailed, 5, `{"exitCode":5,"message":"too little power","step":"run"}`)
+		o, err := jobs.Follow(t.Context(), name)
+		require.NoError(t, err)
+		require.Equal(t, runs.Outcome{Code: fault.Refused, Message: "too little power", UID: string(job.UID)}, o)
+	})
+
+	t.Run("a success is told before the pod is taken apart", func(t *testing.T) {
+		r.Name = "scale-up-quick"
+		name, err := jobs.Submit(t.Context(), r)
+		require.NoError(t, err)
+		exit(t, name, corev1.PodRunning, 0, "")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		o, err := jobs.Follow(ctx, name)
+		require.NoError(t, err)
+		require.True(t, o.Succeeded)
+	})
+
+	t.Run("one whose pod is refused is withdrawn", func(t *testing.T) {
+		quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "none"}, Spec: corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{corev1.ResourcePods: resource.MustParse("0")}}}
+		_, err := client.CoreV1().ResourceQuotas(ns).Create(t.Context(), quota, metav1.CreateOptions{})
+		require.NoError(t, err)
+		require.Eventually(t, func() bool { // a quota counts once its controller has seen it
+			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "trial"}, Spec: run.Spec}
+			_, err := client.CoreV1().Pods(ns).Create(t.Context(), pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+			return apierrors.IsForbidden(err)
+		}, time.Minute, 50*time.Millisecond)
+		r.Name = "scale-up-2"
+		name, err := jobs.Submit(t.Context(), r)
+		require.NoError(t, err)
+		_, err = jobs.Follow(t.Context(), name)
+		require.ErrorContains(t, err, "quota: none")
+		require.ErrorContains(t, err, "it is withdrawn, nothing was changed")
+		require.Equal(t, fault.Config, fault.CodeOf(err))
+		_, err = client.BatchV1().Jobs(ns).Get(t.Context(), name, metav1.GetOptions{})
+		require.True(t, apierrors.IsNotFound(err), "%v", err)
+	})
+}

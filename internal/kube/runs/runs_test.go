@@ -1,0 +1,58 @@
+package runs_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/runs"
+)
+
+func TestShortNamesStayApart(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "repair-demo-7", runs.Short("repair-demo-7", 60))
+	long := "repair-" + strings.Repeat("a-long-name.", 12)
+	seen := map[string]bool{}
+	for _, token := range []string{"7", "8", "17"} {
+		for limit := 20; limit <= 63; limit++ {
+			s := runs.Short(long+token, limit)
+			require.LessOrEqual(t, len(s), limit)
+			require.Empty(t, validation.IsDNS1123Subdomain(s), s)
+			require.Empty(t, validation.IsValidLabelValue(s), s)
+			require.False(t, seen[fmt.Sprint(limit, s)], s)
+			seen[fmt.Sprint(limit, s)] = true
+		}
+	}
+}
+
+func TestARunsEndIsReadFromTheRecord(t *testing.T) {
+	t.Parallel()
+	operation := func(uid string, phase v1alpha1.OperationPhase) v1alpha1.Operation {
+		return v1alpha1.Operation{Run: v1alpha1.RunReference{UID: uid}, Phase: phase, Step: "stake", Message: "no funds"}
+	}
+	last := operation("last", v1alpha1.OperationRunning)
+	n := &v1alpha1.ValidatorNetwork{Status: v1alpha1.ValidatorNetworkStatus{LastOperation: &last, History: []v1alpha1.Operation{
+		operation("good", v1alpha1.OperationSucceeded), operation("bad", v1alpha1.OperationFailed),
+	}}}
+	for name, c := range map[string]struct {
+		argo      runs.Outcome
+		succeeded bool
+		says      string
+	}{
+		"both say that it succeeded":                     {runs.Outcome{UID: "good", Succeeded: true}, true, ""},
+		"the work was done, the pod failed after it":     {runs.Outcome{UID: "good", Message: "lost"}, true, "lost"},
+		"both say that it failed":                        {runs.Outcome{UID: "bad", Message: "stake: Error (exit code 7)"}, false, "exit code 7"},
+		"Argo doesn't say why":                           {runs.Outcome{UID: "bad"}, false, "no funds"},
+		"the pod was lost, which Argo takes for success": {runs.Outcome{UID: "last", Succeeded: true}, false, "by the network's record it ended in step stake"},
+		"it never began, which Argo takes for success":   {runs.Outcome{UID: "other", Succeeded: true}, false, "doesn't know it"},
+		"it was refused before it was recorded":          {runs.Outcome{UID: "other", Message: "(exit code 3)"}, false, "(exit code 3)"},
+	} {
+		got := c.argo.Recorded(n)
+		require.Equal(t, c.succeeded, got.Succeeded, name)
+		require.Contains(t, got.Message, c.says, name)
+	}
+}

@@ -1,0 +1,47 @@
+package workload
+
+import (
+	"context"
+	"encoding/json"
+
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+)
+
+// disown removes Rollcall as a field manager of the update strategy and the pod template. A
+// server-side apply that changes them, such as Helm 4's, would otherwise fail with a conflict.
+func (w *statefulSet) disown(ctx context.Context, s *appsv1.StatefulSet) error {
+	return w.setManagers(ctx, s, func(s *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
+		if onDelete(s) && s.Annotations[OverrideAnnotation] == "" && override(s) != "" {
+			return nil, false // only the ownership shows that this OnDelete is Rollcall's
+		}
+		return fieldmanager.Release(s.ManagedFields, []string{"spec", "updateStrategy"}, []string{"spec", "template"})
+	})
+}
+
+// setManagers replaces metadata.managedFields with what edit returns, if edit reports a change.
+func (w *statefulSet) setManagers(ctx context.Context, s *appsv1.StatefulSet, edit func(*appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool)) error {
+	for range conflictRetries {
+		fields, changed := edit(s)
+		if !changed {
+			return nil
+		}
+		patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": s.ResourceVersion, "uid": string(s.UID), "managedFields": fields}})
+		if err != nil {
+			return err
+		}
+		// The StatefulSet controller writes the status concurrently.
+		if _, err = w.patch(ctx, types.MergePatchType, patch); !apierrors.IsConflict(err) {
+			return kube.Explain(err, "patch", "statefulsets.apps", w.clients.Namespace, w.name)
+		}
+		if s, err = w.Get(ctx); err != nil {
+			return err
+		}
+	}
+	return nil // the next change of the StatefulSet tries again
+}

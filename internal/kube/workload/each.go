@@ -1,0 +1,191 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+)
+
+// each is a StatefulSet of one pod for every validator. Others make and stop them, as a
+// Helm release for each does, unless the network names a template.
+type each struct {
+	sets
+	clients  *kube.Clients
+	template string // a StatefulSet to copy; empty when others make the workloads
+	secret   string // spec.keys.secret
+}
+
+// Order implements Workloads.
+func (w *each) Order(context.Context) (Order, error) { return w.order, nil }
+
+// List implements Workloads.
+func (w *each) List(ctx context.Context) (*Units, error) {
+	sets, err := w.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	u := &Units{Order: w.order, Each: map[int]Unit{}, foreign: w.template == ""}
+	owner := map[types.UID]int{}
+	for ordinal := range w.order.names {
+		name := w.order.StatefulSet(ordinal)
+		s := sets[name]
+		switch {
+		case s == nil:
+			u.Each[ordinal] = Unit{Lacks: "StatefulSet " + name + " doesn't exist: install it"}
+			continue
+		case Replicas(s) > 1:
+			return nil, fault.New(fault.Refused, "StatefulSet %s/%s has %d replicas: two processes with one key double-sign", w.clients.Namespace, name, Replicas(s)).
+				Hint("scale %s to 1", name)
+		}
+		unit := unitOf(s, 0)
+		if !unit.Asked {
+			unit.Lacks = "StatefulSet " + name + " is scaled to 0"
+		}
+		u.Each[ordinal], owner[s.UID] = unit, ordinal
+	}
+	// Pods of releases have no label in common.
+	return u, eachPod(ctx, w.clients, "", func(p *corev1.Pod) {
+		c := metav1.GetControllerOf(p)
+		if c == nil {
+			return
+		}
+		if ordinal, ok := owner[c.UID]; ok {
+			u.has(ordinal, p)
+		}
+	})
+}
+
+// list returns the namespace's StatefulSets by name, with only the node container of each template.
+func (w *each) list(ctx context.Context) (map[string]*appsv1.StatefulSet, error) {
+	sets := map[string]*appsv1.StatefulSet{}
+	return sets, pages(func(o metav1.ListOptions) (string, error) {
+		l, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).List(ctx, o)
+		if err != nil {
+			return "", kube.Explain(err, "list", "statefulsets.apps", w.clients.Namespace, "")
+		}
+		for i := range l.Items {
+			s := &l.Items[i]
+			s.Spec.Template = corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{templateNode(s)}}}
+			if !onDelete(s) { // otherwise they show who chose the strategy
+				s.ManagedFields = nil
+			}
+			sets[s.Name] = s
+		}
+		return l.Continue, nil
+	})
+}
+
+// Changes implements Workloads.
+func (w *each) Changes(ctx context.Context) <-chan struct{} {
+	return podChanges(ctx, w.clients, func(context.Context) (string, error) { return "", nil })
+}
+
+// Run implements Workloads.
+func (w *each) Run(ctx context.Context, wanted Wanted, c Change) (changed bool, err error) {
+	if w.template == "" {
+		return false, nil
+	}
+	err = w.toChange(ctx, wanted, func(name string, replicas int, missing *appsv1.StatefulSet) error {
+		did := true
+		var err error
+		if missing != nil {
+			err = w.create(ctx, missing, c)
+		} else {
+			did, err = w.set(name).scale(ctx, c, func(*appsv1.StatefulSet) int { return replicas })
+		}
+		changed = changed || did && err == nil
+		return err
+	})
+	return changed, err
+}
+
+// MayRun implements Workloads.
+func (w *each) MayRun(ctx context.Context, wanted Wanted) error {
+	if w.template == "" {
+		return nil
+	}
+	return w.toChange(ctx, wanted, func(name string, replicas int, missing *appsv1.StatefulSet) error {
+		if missing == nil {
+			return w.set(name).mayScale(ctx, replicas)
+		}
+		_, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).
+			Create(ctx, missing, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll}})
+		return w.explainCreate(err, name)
+	})
+}
+
+func (w *each) set(name string) *statefulSet { return &statefulSet{clients: w.clients, name: name} }
+
+// toChange calls do for each StatefulSet that isn't as wanted: with the replicas that it
+// needs, or with the copy that is to be made. All problems are in one error.
+func (w *each) toChange(ctx context.Context, wanted Wanted, do func(name string, replicas int, missing *appsv1.StatefulSet) error) error {
+	sets, err := w.list(ctx)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for ordinal := range w.order.names {
+		name, replicas := w.order.StatefulSet(ordinal), 0
+		if wanted.Has(ordinal) {
+			replicas = 1
+		}
+		s := sets[name]
+		var missing *appsv1.StatefulSet
+		switch {
+		case s == nil && replicas == 0, s != nil && Replicas(s) == replicas:
+			continue
+		case s == nil:
+			if missing, err = w.copyFor(ctx, ordinal); err != nil {
+				errs = append(errs, err)
+				continue
+			}
+		default:
+			if by := ownedBy(s); by != "" {
+				errs = append(errs, fault.New(fault.Config, "StatefulSet %s/%s belongs to %s, which would undo a change of Rollcall's", w.clients.Namespace, name, by).
+					Hint("leave out spec.workload.template: then its owner starts and stops it"))
+				continue
+			}
+		}
+		errs = append(errs, do(name, replicas, missing))
+	}
+	return errors.Join(errs...)
+}
+
+// ownedBy names the tool or object that would undo a change; empty when there is none.
+func ownedBy(s *appsv1.StatefulSet) string {
+	if c := metav1.GetControllerOf(s); c != nil {
+		return c.Kind + " " + c.Name
+	}
+	marks := []struct{ key, tool string }{
+		{"meta.helm.sh/release-name", "Helm"}, {"argocd.argoproj.io/tracking-id", "Argo CD"}, {"argocd.argoproj.io/instance", "Argo CD"},
+		{"kustomize.toolkit.fluxcd.io/name", "Flux"}, {"helm.toolkit.fluxcd.io/name", "Flux"},
+	}
+	i := slices.IndexFunc(marks, func(m struct{ key, tool string }) bool { return s.Annotations[m.key] != "" || s.Labels[m.key] != "" })
+	if i < 0 {
+		return ""
+	}
+	return marks[i].tool
+}
+
+func (w *each) create(ctx context.Context, s *appsv1.StatefulSet, c Change) error {
+	s.Annotations = map[string]string{TokenAnnotation: strconv.FormatInt(c.Token, 10), OrderAnnotation: "1", NetworkAnnotation: c.Network}
+	if err := c.Check(ctx); err != nil {
+		return err
+	}
+	_, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).Create(ctx, s, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall})
+	return w.explainCreate(err, s.Name)
+}
+
+func (w *each) explainCreate(err error, name string) error {
+	return kube.Explain(err, "create", "statefulsets.apps", w.clients.Namespace, name)
+}

@@ -1,0 +1,176 @@
+package workload
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+)
+
+// Members returns the names of the validators that the last plan accepted. It is empty for a
+// network that has not been compared with the chain yet. Releases without status.members
+// recorded only a count, so their members are derived from the roster.
+func Members(n *v1alpha1.ValidatorNetwork) []string {
+	if len(n.Status.Members) > 0 || !HasAcceptedPlan(n) {
+		return n.Status.Members
+	}
+	var staked, others []string
+	for _, e := range n.Status.Roster {
+		switch name := entryName(n, e); {
+		case slices.Contains(n.Spec.Retired, name) || slices.Contains(n.Status.Retired, name):
+		case hasStake(e) || chain.Status(e.State) == chain.Moved:
+			staked = append(staked, name)
+		default:
+			others = append(others, name)
+		}
+	}
+	count := cmp.Or(int(n.Status.Wanted), int(n.Spec.Wanted), int(n.Spec.Validators), len(staked))
+	all := slices.Concat(staked, others)
+	return all[:min(count, len(all))]
+}
+
+// HasAcceptedPlan reports whether a run of any release has accepted a count for the network.
+func HasAcceptedPlan(n *v1alpha1.ValidatorNetwork) bool {
+	setCount := func(op v1alpha1.Operation) bool {
+		return op.Phase == v1alpha1.OperationSucceeded && slices.Contains([]string{"scale-up", "scale-down", "remove", "replace", "restore-state"}, op.Type)
+	}
+	if op := n.Status.LastOperation; op != nil && setCount(*op) {
+		return true
+	}
+	return slices.ContainsFunc(n.Status.History, setCount) ||
+		slices.ContainsFunc(n.Status.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By == fieldmanager.Rollcall })
+}
+
+func entryName(n *v1alpha1.ValidatorNetwork, e v1alpha1.RosterEntry) string {
+	return cmp.Or(e.Name, PodName(n.Spec.Workload.StatefulSet, int(e.Ordinal)))
+}
+
+func hasStake(e v1alpha1.RosterEntry) bool {
+	s := chain.Status(e.State)
+	return s == chain.Bonded || s == chain.Waiting || s == chain.Jailed
+}
+
+// preferred returns the validators that join before any other candidate: those that still have
+// a stake, then those that a user has cleared from spec.retired since the last accepted plan.
+func preferred(n *v1alpha1.ValidatorNetwork) []string {
+	var staked, cleared []string
+	for _, e := range n.Status.Roster {
+		switch name := entryName(n, e); {
+		case hasStake(e):
+			staked = append(staked, name)
+		case slices.Contains(n.Status.Retired, name):
+			cleared = append(cleared, name)
+		}
+	}
+	return slices.Concat(staked, cleared)
+}
+
+// HasMembers reports whether the network has accepted members. Without them, only the order of
+// the list decides who is a validator.
+func (o Order) HasMembers() bool { return len(o.members) > 0 }
+
+// Members returns the accepted members that are not retired.
+func (o Order) Members() Wanted { return Wanted(o.active(o.members)).And(nil) }
+
+// active returns the ordinals of the names that exist and are not retired, in the same order.
+func (o Order) active(names []string) (ordinals []int) {
+	for _, name := range names {
+		if ordinal, ok := o.Ordinal(name); ok && ordinal >= o.first && !o.IsRetired(ordinal) {
+			ordinals = append(ordinals, ordinal)
+		}
+	}
+	return ordinals
+}
+
+// Names returns the names of validators.
+func (o Order) Names(w Wanted) []string {
+	names := make([]string, len(w))
+	for i, ordinal := range w {
+		names[i] = o.Name(ordinal)
+	}
+	return names
+}
+
+// Listed returns the validators of spec.workload.names; none with one shared StatefulSet.
+func (o Order) Listed() (all Wanted) {
+	for ordinal := range o.listed {
+		all = append(all, ordinal)
+	}
+	return all
+}
+
+// First returns the validators of a network with the given count. A count below the number of
+// members drops the last members, and a higher count adds the next candidates. With the error
+// that there are too few candidates it returns all of them.
+func (o Order) First(count int) (Wanted, error) {
+	w := o.Members()
+	if len(w) >= count {
+		return w[:count], nil
+	}
+	add := func(ordinal int) {
+		if i, found := slices.BinarySearch(w, ordinal); !found && len(w) < count && !o.IsRetired(ordinal) && !o.Unlisted(ordinal) {
+			w = slices.Insert(w, i, ordinal)
+		}
+	}
+	for _, ordinal := range o.active(o.preferred) {
+		add(ordinal)
+	}
+	for ordinal := o.first; len(w) < count; ordinal++ {
+		if o.Unlisted(ordinal) {
+			return w, fault.New(fault.Config, "%d validators are wanted, but only %d of %d names aren't retired", count, len(w), o.listed).
+				Hint("add a name to spec.workload.names, or ask for fewer")
+		}
+		add(ordinal)
+	}
+	return w, nil
+}
+
+// Skipped returns the validators that are neither members nor retired, and precede a member in
+// the order. They result from an edit of spec.retired or spec.workload.names.
+func (o Order) Skipped() (skipped Wanted) {
+	members := o.Members().Below(o.end())
+	if len(members) == 0 {
+		return nil
+	}
+	for ordinal := o.first; ordinal < members[len(members)-1]; ordinal++ {
+		if !members.Has(ordinal) && !o.IsRetired(ordinal) {
+			skipped = append(skipped, ordinal)
+		}
+	}
+	return skipped
+}
+
+// IsIdle reports whether a validator's pod does not count as a validator: it is retired or skipped.
+func (o Order) IsIdle(ordinal int) bool { return o.IsRetired(ordinal) || o.Skipped().Has(ordinal) }
+
+// Count returns the number of validators that the replicas of the shared StatefulSet stand for.
+// A skipped validator's pod runs only because members follow it, so it does not count. Replicas
+// beyond the last member ask for more validators, and skipped validators join before those.
+func (o Order) Count(replicas int) int {
+	var pods Wanted
+	for ordinal := o.first; ordinal < o.first+replicas; ordinal++ {
+		if !o.IsRetired(ordinal) {
+			pods = append(pods, ordinal)
+		}
+	}
+	counted := pods.Without(o.Skipped())
+	if len(counted.Without(o.Members())) > 0 {
+		return len(pods)
+	}
+	return len(counted)
+}
+
+// withMembers returns the order with the network's accepted members.
+func (o Order) withMembers(n *v1alpha1.ValidatorNetwork) Order {
+	if control.Disabled("members-by-name") {
+		return o
+	}
+	if o.members = Members(n); o.HasMembers() {
+		o.preferred = preferred(n)
+	}
+	return o
+}

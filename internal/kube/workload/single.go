@@ -1,0 +1,354 @@
+package workload
+
+import (
+	"context"
+	"encoding/json"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sethvargo/go-retry"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/watch"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+)
+
+// TokenAnnotation of a StatefulSet holds the fencing token of the run that
+// last changed its replicas.
+const TokenAnnotation = "rollcall.dev/token"
+
+// NetworkAnnotation of a StatefulSet holds the name of the ValidatorNetwork whose run wrote
+// TokenAnnotation.
+const NetworkAnnotation = "rollcall.dev/network"
+
+// OrderAnnotation of a StatefulSet holds the replicas that Rollcall has set last.
+const OrderAnnotation = "rollcall.dev/replicas"
+
+// KeptAnnotation of a StatefulSet is written by the admission policy keep-replicas when
+// Rollcall scales it: the token of that run. Nobody but Rollcall can change the number
+// then, so that manifests may have the field.
+const KeptAnnotation = "rollcall.dev/kept"
+
+const conflictRetries = 8
+
+// Single is one StatefulSet that runs all validators of a network.
+type Single struct {
+	statefulSet
+	sets
+}
+
+// statefulSet is one that runs validators.
+type statefulSet struct {
+	clients *kube.Clients
+	name    string
+}
+
+// PodName is a StatefulSet's name for a pod.
+func PodName(statefulSet string, ordinal int) string {
+	return statefulSet + "-" + strconv.Itoa(ordinal)
+}
+
+// Ordinal is the inverse of PodName.
+func Ordinal(statefulSet, pod string) (int, bool) {
+	s, ok := strings.CutPrefix(pod, statefulSet+"-")
+	if !ok {
+		return 0, false
+	}
+	n, err := strconv.Atoi(s)
+	return n, err == nil && n >= 0 && strconv.Itoa(n) == s
+}
+
+// Get reads the StatefulSet.
+func (w *statefulSet) Get(ctx context.Context) (*appsv1.StatefulSet, error) {
+	s, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).Get(ctx, w.name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, fault.New(fault.Config, "get validators: StatefulSet %s/%s doesn't exist", w.clients.Namespace, w.name).
+			Hint("set spec.workload.statefulSet of the ValidatorNetwork")
+	}
+	if err != nil {
+		return nil, kube.Explain(err, "get", "statefulsets.apps", w.clients.Namespace, w.name)
+	}
+	return s, nil
+}
+
+// Set returns the StatefulSet that runs a validator.
+func (o Order) Set(ctx context.Context, c *kube.Clients, ordinal int) (*appsv1.StatefulSet, error) {
+	return (&statefulSet{c, o.StatefulSet(ordinal)}).Get(ctx)
+}
+
+// start is the lowest ordinal of a StatefulSet's pods.
+func start(s *appsv1.StatefulSet) int {
+	if s.Spec.Ordinals == nil {
+		return 0
+	}
+	return int(s.Spec.Ordinals.Start)
+}
+
+// Order implements Workloads.
+func (w *Single) Order(ctx context.Context) (Order, error) {
+	s, err := w.Get(ctx)
+	if err != nil {
+		return w.order, err
+	}
+	o := w.order
+	o.first = start(s)
+	return o, nil
+}
+
+// List implements Workloads.
+func (w *Single) List(ctx context.Context) (*Units, error) {
+	s, err := w.Get(ctx)
+	if err != nil {
+		return nil, err
+	}
+	pods, err := w.Pods(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	u := UnitsOf(w.order, s)
+	for o, p := range pods {
+		u.has(o, p)
+	}
+	return u, nil
+}
+
+// UnitsOf returns the units that one StatefulSet asks for.
+func UnitsOf(o Order, s *appsv1.StatefulSet) *Units {
+	u := &Units{Order: o, Set: s, Each: map[int]Unit{}}
+	u.Order.first = start(s)
+	for ordinal := start(s); ordinal < start(s)+Replicas(s); ordinal++ {
+		u.Each[ordinal] = unitOf(s, ordinal-start(s))
+	}
+	return u
+}
+
+// Run implements Workloads.
+func (w *Single) Run(ctx context.Context, wanted Wanted, c Change) (changed bool, err error) {
+	return w.scale(ctx, c, func(s *appsv1.StatefulSet) int { return replicasFor(s, wanted) })
+}
+
+// replicasFor is how many replicas it takes for all of the wanted to run.
+func replicasFor(s *appsv1.StatefulSet, wanted Wanted) int {
+	if len(wanted) == 0 {
+		return 0
+	}
+	return wanted[len(wanted)-1] + 1 - start(s)
+}
+
+// MayRun implements Workloads.
+func (w *Single) MayRun(ctx context.Context, wanted Wanted) error {
+	s, err := w.Get(ctx)
+	if err != nil {
+		return err
+	}
+	return w.mayScale(ctx, replicasFor(s, wanted))
+}
+
+// Ordered is the number of replicas that Rollcall has set last, if it ever has.
+func Ordered(s *appsv1.StatefulSet) (replicas int, ok bool) {
+	replicas, err := strconv.Atoi(s.Annotations[OrderAnnotation])
+	return replicas, err == nil
+}
+
+// Replicas returns the replicas asked for; Kubernetes' default is 1.
+func Replicas(s *appsv1.StatefulSet) int {
+	if s.Spec.Replicas == nil {
+		return 1
+	}
+	return int(*s.Spec.Replicas)
+}
+
+// Pods returns the StatefulSet's pods by ordinal, those that are ending included,
+// without their specifications.
+func (w *Single) Pods(ctx context.Context, s *appsv1.StatefulSet) (map[int]*corev1.Pod, error) {
+	pods := map[int]*corev1.Pod{}
+	err := eachPod(ctx, w.clients, metav1.FormatLabelSelector(s.Spec.Selector), func(p *corev1.Pod) {
+		if o, ok := Ordinal(w.name, p.Name); ok && metav1.IsControlledBy(p, s) {
+			pods[o] = p
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return pods, nil
+}
+
+// watchPause is how long to wait between two watches. One ends with the time-out
+// of a request.
+const watchPause = time.Second
+
+// Changes implements Workloads.
+func (w *Single) Changes(ctx context.Context) <-chan struct{} {
+	return podChanges(ctx, w.clients, func(ctx context.Context) (string, error) {
+		s, err := w.Get(ctx)
+		if err != nil {
+			return "", err
+		}
+		return metav1.FormatLabelSelector(s.Spec.Selector), nil
+	})
+}
+
+// podChanges says that one of the pods with a selector has changed.
+func podChanges(ctx context.Context, c *kube.Clients, selector func(context.Context) (string, error)) <-chan struct{} {
+	changed := make(chan struct{}, 1)
+	go func() {
+		for ctx.Err() == nil {
+			labels, err := selector(ctx)
+			var events watch.Interface
+			if err == nil {
+				events, err = c.Kube.CoreV1().Pods(c.Namespace).Watch(ctx, metav1.ListOptions{LabelSelector: labels})
+			}
+			if err == nil {
+				for range events.ResultChan() {
+					select {
+					case changed <- struct{}{}:
+					default: // a wake-up is on its way already
+					}
+				}
+				events.Stop()
+			}
+			select {
+			case <-ctx.Done():
+			case <-time.After(watchPause):
+			}
+		}
+	}()
+	return changed
+}
+
+// Ready reports whether a pod is ready and not ending.
+func Ready(p *corev1.Pod) bool {
+	if p == nil || p.DeletionTimestamp != nil {
+		return false
+	}
+	for _, c := range p.Status.Conditions {
+		if c.Type == corev1.PodReady {
+			return c.Status == corev1.ConditionTrue
+		}
+	}
+	return false
+}
+
+// Started is when the newest process of a pod's containers began; zero when nobody says it.
+func Started(p *corev1.Pod) (at time.Time) {
+	for _, c := range p.Status.ContainerStatuses {
+		if r := c.State.Running; r != nil && r.StartedAt.After(at) {
+			at = r.StartedAt.Time
+		}
+	}
+	return at
+}
+
+// Scale sets the replicas as the run with the token. It returns false when they are right
+// already. The number is noted as Rollcall's order: what is there later and differs is
+// somebody else's.
+func (w *statefulSet) Scale(ctx context.Context, replicas int, token int64, check func(context.Context) error) (changed bool, err error) {
+	return w.scale(ctx, Change{Token: token, Check: check}, func(*appsv1.StatefulSet) int { return replicas })
+}
+
+// scale is Scale to a number that depends on the StatefulSet.
+func (w *statefulSet) scale(ctx context.Context, c Change, to func(*appsv1.StatefulSet) (replicas int)) (changed bool, err error) {
+	s, err := w.change(ctx, "scale", c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string) {
+		replicas := to(s)
+		if is, ok := Ordered(s); Replicas(s) == replicas && (!ok || is == replicas) {
+			return nil, nil
+		}
+		changed = Replicas(s) != replicas
+		return map[string]any{"replicas": replicas}, map[string]string{OrderAnnotation: strconv.Itoa(replicas)}
+	})
+	if err != nil || s == nil {
+		return false, err
+	}
+	w.leaveToManifests(ctx, s, c.Token)
+	return changed, nil
+}
+
+// change writes a part of the specification, with annotations, as the run with the token, and
+// returns what is there then; nil when to has nothing to write. Who wrote in between has the
+// whole decision made anew.
+func (w *statefulSet) change(ctx context.Context, verb string, c Change, to func(*appsv1.StatefulSet) (spec map[string]any, annotations map[string]string)) (now *appsv1.StatefulSet, err error) {
+	b := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
+	err = retry.Do(ctx, b, func(ctx context.Context) error {
+		s, err := w.Get(ctx)
+		if err != nil {
+			return err
+		}
+		if err := w.fenced(s, verb, c); err != nil {
+			return err
+		}
+		spec, annotations := to(s)
+		if now = nil; spec == nil {
+			return nil
+		}
+		if err := c.Check(ctx); err != nil {
+			return err
+		}
+		all := map[string]any{TokenAnnotation: strconv.FormatInt(c.Token, 10)}
+		if c.Network != "" {
+			all[NetworkAnnotation] = c.Network
+		}
+		for key, value := range annotations {
+			if all[key] = value; value == "" {
+				all[key] = nil // removes the annotation
+			}
+		}
+		patch, err := json.Marshal(map[string]any{
+			"metadata": map[string]any{"resourceVersion": s.ResourceVersion, "uid": string(s.UID), "annotations": all}, "spec": spec,
+		})
+		if err != nil {
+			return err
+		}
+		// Of lists, such as containers, it changes the entries that it names.
+		now, err = w.patch(ctx, types.StrategicMergePatchType, patch)
+		if apierrors.IsConflict(err) {
+			return retry.RetryableError(fault.New(fault.Transient, "%s StatefulSet %s: %w", verb, w.name, err))
+		}
+		return kube.Explain(err, "patch", "statefulsets.apps", w.clients.Namespace, w.name)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return now, nil
+}
+
+// fenced refuses a run whose token is older than that of the StatefulSet's last change.
+func (w *statefulSet) fenced(s *appsv1.StatefulSet, verb string, c Change) error {
+	if last, err := strconv.ParseInt(s.Annotations[TokenAnnotation], 10, 64); err == nil && last > c.Token {
+		return fault.New(fault.LockLost, "%s StatefulSet %s: a run with token %d has changed it since, this run has %d", verb, w.name, last, c.Token)
+	}
+	return nil
+}
+
+func (w *statefulSet) patch(ctx context.Context, kind types.PatchType, patch []byte) (*appsv1.StatefulSet, error) {
+	return w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).Patch(ctx, w.name, kind, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
+}
+
+// leaveToManifests takes Rollcall's name off spec.replicas, if the admission policy keeps
+// the number: whoever applies a manifest without force would meet a conflict otherwise.
+// Without the policy that conflict is what saves the pods. A failure means no more than
+// the conflict.
+func (w *statefulSet) leaveToManifests(ctx context.Context, s *appsv1.StatefulSet, token int64) {
+	_ = w.setManagers(ctx, s, func(s *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
+		if s.Annotations[KeptAnnotation] != strconv.FormatInt(token, 10) {
+			return nil, false
+		}
+		return fieldmanager.Without(s.ManagedFields, "spec", "replicas")
+	})
+}
+
+func (w *statefulSet) mayScale(ctx context.Context, replicas int) error {
+	patch, err := json.Marshal(map[string]any{"spec": map[string]any{"replicas": replicas}})
+	if err != nil {
+		return err
+	}
+	_, err = w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).
+		Patch(ctx, w.name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll}})
+	return kube.Explain(err, "patch", "statefulsets.apps", w.clients.Namespace, w.name)
+}

@@ -1,0 +1,169 @@
+package workload
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/sethvargo/go-retry"
+	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+)
+
+// The update strategy decides which revision a recreated pod gets. Below a partition that is
+// status.currentRevision, which advances only when every replica is updated and ready. With
+// OnDelete it is status.updateRevision, the revision of the pod template.
+//
+// Rollcall pauses rollouts with a partition above every ordinal, because the StatefulSet
+// controller checks readiness and not signatures. It switches to OnDelete while pods must get
+// the template. An OnDelete that the StatefulSet's owner chose is never changed.
+
+// pausePartition is a partition above the ordinal of every validator.
+const pausePartition = 1000
+
+// OverrideAnnotation marks a StatefulSet whose OnDelete strategy Rollcall has set. Its value is
+// an Override.
+const OverrideAnnotation = "rollcall.dev/on-delete"
+
+// Override is the reason why Rollcall has set OnDelete.
+type Override string
+
+const (
+	// OverrideRestart lasts until the replacement of a deleted pod exists.
+	OverrideRestart Override = "restart"
+	// OverridePinned lasts until every replica is updated and ready: status.currentRevision must
+	// not run again.
+	OverridePinned Override = "pinned"
+)
+
+func onDelete(s *appsv1.StatefulSet) bool {
+	return s.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
+}
+
+// partition is the number of pods that are created from status.currentRevision.
+func partition(s *appsv1.StatefulSet) int {
+	if r := s.Spec.UpdateStrategy.RollingUpdate; !onDelete(s) && r != nil && r.Partition != nil {
+		return int(*r.Partition)
+	}
+	return 0
+}
+
+// paused reports whether a template change restarts no pod.
+func paused(s *appsv1.StatefulSet) bool { return onDelete(s) || partition(s) >= pausePartition }
+
+// nextRevision is the revision that the pod at an index, counted from the first ordinal, gets
+// when it is recreated.
+func nextRevision(s *appsv1.StatefulSet, index int) string {
+	if index < partition(s) {
+		return s.Status.CurrentRevision
+	}
+	return s.Status.UpdateRevision
+}
+
+// override returns why Rollcall has set OnDelete; empty if it has not.
+func override(s *appsv1.StatefulSet) Override {
+	if !onDelete(s) {
+		return ""
+	}
+	writers := fieldmanager.Writers(s.ManagedFields, "spec", "updateStrategy", "type")
+	if slices.ContainsFunc(writers, func(w fieldmanager.Writer) bool { return w.Kind != fieldmanager.Run }) {
+		return "" // the owner has applied OnDelete since
+	}
+	if o := s.Annotations[OverrideAnnotation]; o != "" {
+		return Override(o)
+	}
+	if len(writers) > 0 {
+		return OverrideRestart // left by a release that wrote no annotation
+	}
+	return ""
+}
+
+// rolledOut reports whether every replica is updated and ready. Older controllers do not advance
+// status.currentRevision under OnDelete, so the revisions cannot be compared.
+func rolledOut(s *appsv1.StatefulSet) bool {
+	n := int32(Replicas(s))
+	return observed(s) && s.Status.Replicas == n && s.Status.UpdatedReplicas == n && s.Status.ReadyReplicas == n
+}
+
+func observed(s *appsv1.StatefulSet) bool { return s.Status.ObservedGeneration >= s.Generation }
+
+// pause leaves the StatefulSet with a strategy that restarts no pod, and ends an override that
+// has served its purpose.
+func (w *statefulSet) pause(ctx context.Context, c Change) error {
+	s, err := w.awaitObserved(ctx)
+	if err != nil {
+		return err
+	}
+	pinned := override(s) == OverridePinned
+	if pinned && !rolledOut(s) {
+		return w.disown(ctx, s)
+	}
+	if s, err = w.setStrategy(ctx, "", c); err != nil {
+		return err
+	}
+	if pinned && s.Status.CurrentRevision != s.Status.UpdateRevision { // a pod stopped in between
+		_, err = w.setStrategy(ctx, OverridePinned, c)
+	}
+	return err
+}
+
+// pin makes recreated pods get the template until every replica has it.
+func (w *statefulSet) pin(ctx context.Context, c Change) error {
+	if control.Disabled("pin-revision") {
+		return w.pause(ctx, c)
+	}
+	_, err := w.setStrategy(ctx, OverridePinned, c)
+	return err
+}
+
+// setStrategy sets OnDelete for a reason, or the partition when the reason is empty. It returns
+// the StatefulSet once its controller has observed the strategy.
+func (w *statefulSet) setStrategy(ctx context.Context, reason Override, c Change) (*appsv1.StatefulSet, error) {
+	return w.update(ctx, c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string) {
+		mark := map[string]string{OverrideAnnotation: string(reason)}
+		own := override(s)
+		switch {
+		case onDelete(s) && own == "" && !control.Disabled("respect-on-delete"), own == reason && paused(s):
+			if own == "" && s.Annotations[OverrideAnnotation] != "" {
+				return map[string]any{}, map[string]string{OverrideAnnotation: ""}
+			}
+			return nil, nil
+		case reason != "":
+			return map[string]any{"updateStrategy": map[string]any{"type": appsv1.OnDeleteStatefulSetStrategyType, "rollingUpdate": nil}}, mark
+		}
+		return map[string]any{"updateStrategy": map[string]any{
+			"type": appsv1.RollingUpdateStatefulSetStrategyType, "rollingUpdate": map[string]int{"partition": pausePartition},
+		}}, mark
+	})
+}
+
+// update changes the strategy or the template, waits for the controller, and gives up the
+// ownership of what was written.
+func (w *statefulSet) update(ctx context.Context, c Change, to func(*appsv1.StatefulSet) (map[string]any, map[string]string)) (*appsv1.StatefulSet, error) {
+	if _, err := w.change(ctx, "update", c, to); err != nil {
+		return nil, err
+	}
+	s, err := w.awaitObserved(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s, w.disown(ctx, s)
+}
+
+// controllerLimit is how long the StatefulSet controller may take to observe a change.
+const controllerLimit = time.Minute
+
+// awaitObserved returns the StatefulSet once its status describes its spec.
+func (w *statefulSet) awaitObserved(ctx context.Context) (*appsv1.StatefulSet, error) {
+	return retry.DoValue(ctx, retry.WithMaxDuration(controllerLimit, retry.NewConstant(50*time.Millisecond)), func(ctx context.Context) (*appsv1.StatefulSet, error) {
+		s, err := w.Get(ctx)
+		if err != nil || observed(s) {
+			return s, err
+		}
+		return nil, retry.RetryableError(fault.New(fault.TimedOut, "the controller of StatefulSet %s has not observed generation %d", w.name, s.Generation).
+			Hint("check that kube-controller-manager is running"))
+	})
+}

@@ -1,0 +1,125 @@
+//go:build integration
+
+package workload_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/test/kubetest"
+)
+
+// rollout is a StatefulSet of two ready pods under the real controller.
+type rollout struct {
+	site
+	w *workload.Single
+	c workload.Change
+}
+
+func newRollout(t *testing.T) rollout {
+	t.Helper()
+	s := site{kubetest.NewSite(t)}
+	s.kubelet(t)
+	s.createStatefulSet(t, "validator", appsv1.ParallelPodManagement)
+	s.settled(t, 2)
+	s.versions(t)
+	return rollout{s, s.workload(t, "roller"), workload.Change{Token: 7, Check: allowed}}
+}
+
+func (r rollout) unit(t *testing.T, ordinal int) workload.Unit {
+	t.Helper()
+	u, err := r.w.List(t.Context())
+	require.NoError(t, err)
+	return u.Each[ordinal]
+}
+
+func (r rollout) recreate(t *testing.T, ordinal int, revision string) error {
+	t.Helper()
+	return r.w.Recreate(t.Context(), []workload.Replacement{{Pod: r.unit(t, ordinal).Pod, Revision: revision}}, r.c)
+}
+
+// apply is a server-side apply without force, as Helm 4 does it.
+func (r rollout) apply(t *testing.T, spec string) error {
+	t.Helper()
+	manifest := fmt.Appendf(nil, `{"apiVersion":"apps/v1","kind":"StatefulSet","metadata":{"name":"validator"},"spec":%s}`, spec)
+	_, err := r.Admin().AppsV1().StatefulSets(r.NS).Patch(t.Context(), "validator", types.ApplyPatchType, manifest, metav1.PatchOptions{FieldManager: "helm"})
+	return err
+}
+
+func TestTheOwnersOnDeleteIsLeftAlone(t *testing.T) {
+	t.Parallel()
+	r := newRollout(t)
+	_, err := r.Admin().AppsV1().StatefulSets(r.NS).Patch(t.Context(), "validator", types.MergePatchType,
+		[]byte(`{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}`), metav1.PatchOptions{FieldManager: "helm"})
+	require.NoError(t, err)
+	old := r.unit(t, 0).Revision
+	r.template(t, "2")
+	require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+	require.NoError(t, r.w.Pin(t.Context(), both, r.c))
+	require.Equal(t, fault.Refused, fault.CodeOf(r.recreate(t, 0, old)), "the pod would get the template")
+	require.NoError(t, r.recreate(t, 0, r.unit(t, 0).Template))
+	require.Equal(t, [2]string{"2", ""}, r.versions(t))
+
+	restored, err := r.w.RestoreTemplate(t.Context(), 0, old, r.c)
+	require.NoError(t, err)
+	require.Equal(t, old, restored)
+	require.NoError(t, r.recreate(t, 0, old))
+	require.Equal(t, [2]string{"", ""}, r.versions(t))
+	set := r.StatefulSet(t, "validator")
+	require.Equal(t, appsv1.StatefulSetUpdateStrategy{Type: appsv1.OnDeleteStatefulSetStrategyType}, set.Spec.UpdateStrategy)
+	require.NotContains(t, set.Annotations, workload.OverrideAnnotation)
+}
+
+func TestAPinLastsUntilEveryPodHasTheTemplate(t *testing.T) {
+	t.Parallel()
+	r := newRollout(t)
+	require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+	r.template(t, "2")
+	require.NoError(t, r.w.Pin(t.Context(), both, r.c))
+	require.NoError(t, r.recreate(t, 0, r.unit(t, 0).Template))
+	require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+	require.Equal(t, [2]string{"2", ""}, r.versions(t))
+
+	require.NoError(t, r.Admin().CoreV1().Pods(r.NS).Delete(t.Context(), "validator-0", metav1.DeleteOptions{}))
+	require.Equal(t, [2]string{"2", ""}, r.versions(t), "an evicted pod keeps the new revision")
+
+	require.NoError(t, r.recreate(t, 1, r.unit(t, 1).Template))
+	require.Eventually(t, func() bool { return r.unit(t, 0).Unpinnable }, time.Minute, 50*time.Millisecond)
+	require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+	u := r.unit(t, 0)
+	require.Empty(t, u.Override)
+	require.True(t, u.Parked)
+	require.Equal(t, u.Template, u.Next)
+}
+
+func TestAManifestAppliesWithoutConflictAfterwards(t *testing.T) {
+	t.Parallel()
+	r := newRollout(t)
+	require.NoError(t, r.w.SetImage(t.Context(), both, "chain:2", r.c))
+	require.NoError(t, r.w.Pin(t.Context(), both, r.c))
+	require.NoError(t, r.apply(t, `{"updateStrategy":{"type":"RollingUpdate","rollingUpdate":{"partition":2000}},"template":{"spec":{"containers":[{"name":"node","image":"chain:3"}]}}}`))
+	require.Equal(t, [2]string{"", ""}, r.versions(t))
+}
+
+func TestTheImageGoesToTheNodeAndNotToASidecar(t *testing.T) {
+	t.Parallel()
+	r := newRollout(t)
+	require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+	_, err := r.Admin().AppsV1().StatefulSets(r.NS).Patch(t.Context(), "validator", types.StrategicMergePatchType, []byte(`{"spec":{"template":{
+		"metadata":{"annotations":{"kubectl.kubernetes.io/default-container":"node"}},"spec":{"containers":[{"name":"exporter","image":"other"}]}}}}`), metav1.PatchOptions{})
+	require.NoError(t, err)
+	require.NoError(t, r.w.SetImage(t.Context(), both, "chain:2", r.c))
+	images := []string{}
+	for _, c := range r.StatefulSet(t, "validator").Spec.Template.Spec.Containers {
+		images = append(images, c.Name+"="+c.Image)
+	}
+	require.Equal(t, []string{"exporter=other", "node=chain:2"}, images)
+}

@@ -1,0 +1,297 @@
+// Package drift compares what a network should be with what it is, and decides
+// which one operation, if any, brings the two together. It is pure.
+//
+// It guarantees that every difference is named with its cause and with what is
+// done about it; that only validators of the deployment's own roster are touched;
+// that a repair stays within the network's limits and the caller's budget; and
+// that of a network as it should be nothing is said. It doesn't guarantee that a
+// repair is safe for consensus: the steps refuse one that isn't.
+package drift
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// Kind of a difference.
+type Kind string
+
+// The kinds of differences.
+const (
+	Wish          Kind = "WishChanged"     // another number is wanted than the last operation had
+	Replicas      Kind = "ReplicasChanged" // the StatefulSet was scaled by somebody else
+	OutOfBounds   Kind = "OutOfBounds"     // the StatefulSet has fewer or more pods than safety allows
+	Unstaked      Kind = "NotStaked"       // runs, but has no stake
+	Staked        Kind = "StakedButGone"   // has a stake, but is not wanted any more
+	Jailed        Kind = "Jailed"
+	Tombstoned    Kind = "Tombstoned"
+	Waiting       Kind = "OutsideActiveSet" // staked, but the chain's maximum of validators is reached
+	Silent        Kind = "Silent"           // in the consensus set and running, but doesn't sign
+	PodMissing    Kind = "PodMissing"
+	PodStuck      Kind = "PodStuck"         // can't start by itself
+	Foreign       Kind = "ForeignValidator" // in the consensus set, but not of this deployment
+	StateLost     Kind = "StateLost"        // the record lacks validators that are in consensus
+	RunDied       Kind = "RunDied"          // an operation ended without a word
+	TemplateWaits Kind = "TemplateWaits"    // pods lack their StatefulSet's present template, and it is parked
+
+	TransitionPending  Kind = "TransitionPending"  // a restart or key change is not proven, and no run continues it
+	MixedRevisions     Kind = "MixedRevisions"     // a lost pod would be recreated from an earlier revision
+	StrategyOverridden Kind = "StrategyOverridden" // a StatefulSet still has the OnDelete that a run has set
+	UpgradePending     Kind = "UpgradePending"     // the height of an entry of spec.upgrades is near
+	UpgradeIncomplete  Kind = "UpgradeIncomplete"  // a node lacks the binary of a started upgrade, or would lose it
+)
+
+// Kinds lists every kind.
+var Kinds = []Kind{
+	Wish, Replicas, OutOfBounds, Unstaked, Staked, Jailed, Tombstoned, Waiting, Silent, PodMissing, PodStuck, Foreign, StateLost, RunDied, TemplateWaits,
+	OrderChanged, OrderContradicted, Halted, TransitionPending, MixedRevisions, StrategyOverridden, UpgradePending, UpgradeIncomplete,
+}
+
+// Options of a comparison.
+type Options struct {
+	// Budget is the largest number of validators that one repair may change. A roll has none:
+	// it restarts one after another.
+	Budget int
+	// Dead says how the run that holds the lock ended; empty when nobody holds it.
+	Dead string
+	// Token is the highest one that the lock remembers.
+	Token    int64
+	Upgrades Upgrades
+}
+
+// finder makes one report.
+type finder struct {
+	n *v1alpha1.ValidatorNetwork
+	c *census.Census
+	o Options
+	Report
+	order  workload.Order
+	wanted workload.Wanted // the validators that Target comes to
+	// up and down are the ordinals that a scale-up or a scale-down changes.
+	up, down map[int]bool
+	// needed is true when an operation is to run even if no validator changes.
+	needed bool
+	// stops are reasons why a scale-up can't succeed.
+	stops []string
+	// stalled is true when a transition waits for a user.
+	stalled bool
+}
+
+// Find compares the network with the facts. The caller has made sure that no run
+// is at work.
+func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
+	f := &finder{n: n, c: c, o: o, order: c.Units.Order, up: map[int]bool{}, down: map[int]bool{}}
+	f.Height, f.Interval, f.Power = c.Height, c.Interval, c.Power
+	f.Faults = c.Faults(int(n.Spec.Safety.SignedBlocks))
+	f.target()
+	f.chain()
+	for i := range c.Validators {
+		f.validator(&c.Validators[i])
+	}
+	if toldOfOthers(n) {
+		f.Others = len(c.Others)
+	}
+	for _, m := range c.Others[f.Others:] {
+		f.add(Foreign, m.Address, fmt.Sprintf("has power %d of %d in consensus and no place in this deployment", m.Power, c.Power.Total), "left alone: it isn't ours")
+	}
+	f.record()
+	accepted := f.accepted()
+	f.decide()
+	// Accepted work comes first. A halted chain may need its pods back before anything can be proven.
+	if accepted != nil && (f.Repair == nil || !c.Halted() || accepted.Operation == plan.Upgrade) {
+		f.Repair, f.Blocked = accepted, ""
+	}
+	// Last: a network with only these differences works as it should, and the first one is the reason.
+	f.template()
+	f.upgradeDue()
+	return f.Report
+}
+
+func (f *finder) upgradeDue() {
+	if u := f.o.Upgrades; u.Due {
+		f.add(UpgradePending, u.Planned, "is near, and no run waits for it", "deployed when the nodes halt")
+	}
+}
+
+// ofOthers ends a summary that has validators of others which were told before.
+const ofOthers = "others have validators in consensus, too"
+
+// toldOfOthers reports whether the Drifted condition has told of validators that aren't
+// this deployment's, or remembers that it did.
+func toldOfOthers(n *v1alpha1.ValidatorNetwork) bool {
+	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionDrifted)
+	return c != nil && (strings.Contains(c.Message, string(Foreign)+": ") || strings.Contains(c.Message, ofOthers))
+}
+
+func (f *finder) add(k Kind, subject, found, answer string) {
+	f.Differences = append(f.Differences, Difference{k, subject, found, answer})
+}
+
+// answer is what is done, by the policy.
+func (f *finder) answer(does string) string {
+	if f.n.Spec.Drift.Policy == v1alpha1.DriftReport {
+		return "reported only (policy report)"
+	}
+	return does
+}
+
+// record compares what is written down with the facts.
+func (f *finder) record() {
+	var lost []string
+	for _, v := range f.c.Validators {
+		if e := network.Entry(f.n, v.Ordinal); v.Member != nil && f.wanted.Has(v.Ordinal) && (e == nil || e.JoinedHeight == 0) {
+			lost = append(lost, f.order.Name(v.Ordinal))
+		}
+	}
+	if len(lost) > 0 {
+		f.needed = true
+		f.add(StateLost, f.n.Kind+" "+f.n.Name, "the record knows nothing of "+strings.Join(lost, ", ")+", which take part in consensus", f.answer("recorded again from the facts"))
+	}
+	if op := f.n.Status.LastOperation; resumes(op) || op != nil && op.Phase == v1alpha1.OperationRunning {
+		f.died(op)
+	}
+}
+
+// died tells of an operation whose run ended without a word.
+func (f *finder) died(op *v1alpha1.Operation) {
+	what := plan.Title(op)
+	found := fmt.Sprintf("%s by %s ended without a word in step %s", what, op.User, op.Step)
+	if f.o.Dead != "" {
+		found += ": " + f.o.Dead + ", and still holds the lock"
+	}
+	f.needed = true
+	f.add(RunDied, strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), found, f.answer("finished, its lock taken over"))
+}
+
+// resumes reports whether an operation's run died, and its own kind is to finish it.
+func resumes(op *v1alpha1.Operation) bool { return network.Died(op) && plan.Resumes(op.Type) }
+
+// Resume reports the work that must continue although no census can be taken: at an upgrade's
+// height the previous binary may not even start, and a restarted validator may be the only node.
+// ok is false when there is none.
+func Resume(n *v1alpha1.ValidatorNetwork, o Options) (r Report, ok bool) {
+	f := &finder{n: n, o: o, Report: Report{Target: int(network.Target(n, network.Facts{}))}}
+	if op := n.Status.LastOperation; resumes(op) && op.Type == plan.Upgrade && n.Spec.Drift.Policy != v1alpha1.DriftReport {
+		f.died(op)
+		f.Repair = rest(op)
+	}
+	f.Repair = cmp.Or(f.accepted(), f.Repair)
+	f.upgradeDue()
+	return f.Report, f.Repair != nil
+}
+
+// rest is the repair that finishes an operation whose run died.
+func rest(op *v1alpha1.Operation) *Repair {
+	return &Repair{Operation: op.Type, Wanted: int(op.Validators), Resume: true}
+}
+
+// decide picks the one operation: whoever is to be staked comes before whoever is
+// to go, since more power makes the rest safer.
+func (f *finder) decide() {
+	if !f.needed && len(f.up) == 0 && len(f.down) == 0 {
+		return
+	}
+	if op := f.n.Status.LastOperation; resumes(op) && f.n.Spec.Drift.Policy != v1alpha1.DriftReport {
+		// First: its plan is lost once another operation begins.
+		f.Repair = rest(op)
+		return
+	}
+	r := &Repair{Operation: "scale-up", Wanted: f.Target, Changes: len(f.up)}
+	is := f.c.Running()
+	if is > f.Target || is == f.Target && len(f.down) > 0 && len(f.up) == 0 {
+		r = &Repair{Operation: "scale-down", Wanted: f.Target, Changes: len(f.down)}
+	}
+	switch {
+	case f.n.Spec.Drift.Policy == v1alpha1.DriftReport:
+		f.Blocked = "the policy is report"
+	case r.Operation == "scale-up" && len(f.stops) > 0:
+		f.Blocked = strings.Join(f.stops, "; ")
+	case r.Changes > f.o.Budget:
+		f.Blocked = fmt.Sprintf("%d validators would change, more than the budget of %d: run %s to %d by hand", r.Changes, f.o.Budget, r.Operation, r.Wanted)
+	default:
+		f.Repair = r
+	}
+}
+
+// template tells of templates that wait. It has them brought to the pods when there is nothing
+// else to repair.
+func (f *finder) template() {
+	lack, pods := map[string]int{}, 0 // by StatefulSet
+	var waiting workload.Wanted
+	for _, o := range plan.Covered(f.c, f.wanted) {
+		// A pod from before an upgrade is reported with that upgrade.
+		if unit := f.c.Units.Each[o]; unit.Old && unit.Parked && plan.PodPredates(f.n, unit) == nil {
+			lack[f.order.StatefulSet(o)]++
+			pods, waiting = pods+1, append(waiting, o)
+		}
+	}
+	if pods == 0 {
+		return
+	}
+	answer, rolls := f.mayRoll(waiting)
+	for _, set := range slices.Sorted(maps.Keys(lack)) {
+		f.add(TemplateWaits, "StatefulSet "+set, "has a new template that waits for "+plan.Count(lack[set], "pod"), answer)
+	}
+	switch {
+	case f.Repair != nil || f.needed: // the number of validators first
+	case rolls:
+		f.Repair, f.Blocked = &Repair{Operation: plan.Roll, Wanted: f.Target, Changes: pods}, ""
+	case f.n.Spec.Drift.Roll:
+		f.Blocked = cmp.Or(f.Blocked, answer)
+	}
+}
+
+// mayRoll says what is done about a template that waits, and whether that is a roll.
+func (f *finder) mayRoll(waiting workload.Wanted) (answer string, rolls bool) {
+	var refusal error
+	for _, o := range waiting {
+		refusal = cmp.Or(refusal, plan.RefuseRevision(f.n, f.c.Units, o, f.c.Units.Each[o].Template, chain.Upgrade{}))
+	}
+	switch {
+	case refusal != nil && len(f.n.Status.Upgrades)+len(f.n.Spec.Upgrades) > 0:
+		return "left alone: " + refusal.Error(), false
+	case f.n.Spec.Drift.Policy == v1alpha1.DriftReport:
+		return f.answer(""), false
+	case !f.n.Spec.Drift.Roll:
+		return "left alone: bring it by kubectl rollcall roll, or set spec.drift.roll", false
+	case f.o.Upgrades.Planned != "":
+		return "waits for " + f.o.Upgrades.Planned, false
+	case f.halted() || f.stalled:
+		return "waits until all validators sign", false
+	case f.failed(waiting):
+		return "left alone: a roll has failed with it; mend it, or run kubectl rollcall roll", false
+	}
+	return "brought to one validator after another", true
+}
+
+// failed reports whether a validator did not sign with one of the waiting templates. Tried again
+// and again, that would have it jailed.
+func (f *finder) failed(waiting workload.Wanted) bool {
+	if control.Disabled("failed-revisions") {
+		return false
+	}
+	if plan.FailedBefore(f.n, f.c.Units, waiting) {
+		return true
+	}
+	// Earlier releases recorded a failed template only in the last operation.
+	op, stalled := f.n.Status.LastOperation, meta.FindStatusCondition(f.n.Status.Conditions, v1alpha1.ConditionStalled)
+	if op == nil || op.Type != plan.Roll || op.Phase != v1alpha1.OperationFailed || stalled == nil || stalled.Reason != fault.TimedOut.String() {
+		return false
+	}
+	p, err := plan.Recorded(op)
+	return err == nil && p.Rolling != nil && p.Rolling.Template == f.c.Units.Templates(p.Rolling.Ordinals)
+}

@@ -1,0 +1,107 @@
+package drift
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// The kinds of differences in the membership.
+const (
+	// OrderChanged: an edit of spec.retired or spec.workload.names does not match the members.
+	OrderChanged Kind = "OrderChanged"
+	// OrderContradicted: the network has no members yet, and its spec does not match the chain.
+	OrderContradicted Kind = "OrderContradictsChain"
+)
+
+// unverified reports a network without accepted members whose spec would move stake by accident,
+// and blocks the repair. The validators are then compared as they are on the chain.
+func (f *finder) unverified(asked network.Wish, count, running int) bool {
+	if f.order.HasMembers() {
+		return false
+	}
+	holders := plan.Holders(f.c)
+	var found, next string
+	switch err := plan.Contradiction(f.c); {
+	case err != nil:
+		found, next = err.Err.Error(), err.Advice
+	case f.order.Named() && len(holders) > count && asked.New == nil:
+		found = fmt.Sprintf("the count of %d contradicts the chain: %d listed validators have a stake", count, len(holders))
+		next = fmt.Sprintf("keep them with kubectl rollcall scale %d, or unstake the last with kubectl rollcall scale %d", len(holders), count)
+	default:
+		return false
+	}
+	f.add(OrderContradicted, f.n.Kind+" "+f.n.Name, "has no accepted members, and "+found, "no stake is moved: "+next)
+	// With these values the only possible repair is a scale-up, which the stop blocks.
+	f.Target, f.wanted, f.needed = running, holders, true
+	for _, v := range f.c.Validators {
+		if v.Staked() {
+			f.wanted = f.wanted.And(workload.Wanted{v.Ordinal})
+		}
+	}
+	f.stops = append(f.stops, found)
+	return true
+}
+
+// membership reports edits that do not change the members, and puts a pending replacement
+// before the removal of the validator that it replaces.
+func (f *finder) membership() {
+	for _, o := range f.order.Skipped().Without(f.wanted) {
+		name := f.order.Name(o)
+		f.add(OrderChanged, name, "is neither a member nor retired, but precedes a member",
+			"no stake is moved: add it with kubectl rollcall reinstate "+name+", or undo the edit of spec.retired or spec.workload.names")
+	}
+	for _, o := range f.wanted {
+		if name := f.order.Name(o); f.order.Unlisted(o) {
+			f.add(OrderChanged, name, "is a member, but is missing from spec.workload.names",
+				"no stake is moved: list it again, then run kubectl rollcall remove "+name)
+			f.stops = append(f.stops, name+" is missing from spec.workload.names")
+		}
+	}
+	leaving := func(v census.Validator) bool { return v.Member != nil && f.order.IsRetired(v.Ordinal) }
+	if !slices.ContainsFunc(f.c.Validators, leaving) || control.Disabled("replacement-first") {
+		return
+	}
+	for _, v := range plan.Joining(f.c, f.wanted) {
+		if s := v.Record.Status; s != chain.Jailed && s != chain.Tombstoned {
+			f.up[v.Ordinal] = true
+		}
+	}
+}
+
+// unstaked reports a desired validator that has no stake.
+func (f *finder) unstaked(v *census.Validator, name string) {
+	if v.Member != nil || v.Pod == nil { // leaves the set within two blocks, or isn't started yet
+		return
+	}
+	found := "runs without a stake"
+	if e := network.Entry(f.n, v.Ordinal); e != nil && e.JoinedHeight > 0 && e.LeftHeight == 0 {
+		found = "runs, but somebody else withdrew its stake"
+	}
+	f.up[v.Ordinal] = true
+	f.add(Unstaked, name, found, f.answer("staked"))
+}
+
+func (f *finder) leaver(v *census.Validator, name string) {
+	switch v.Record.Status {
+	case chain.Bonded, chain.Waiting, chain.Jailed:
+	default:
+		return
+	}
+	found := fmt.Sprintf("is %s on the chain, though only %d validators are wanted", strings.ToLower(string(v.Record.Status)), f.Target)
+	if f.order.IsRetired(v.Ordinal) {
+		found = fmt.Sprintf("is %s on the chain, though it is retired", strings.ToLower(string(v.Record.Status)))
+	}
+	if v.Pod == nil {
+		found += " and its pod is gone"
+	}
+	f.down[v.Ordinal] = true
+	f.add(Staked, name, found, f.answer("unstaked with its own key"))
+}

@@ -1,0 +1,95 @@
+package drift
+
+import (
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// Upgrades is the state of the chain's upgrades.
+type Upgrades struct {
+	// Planned names the chain's next upgrade; empty if there is none. Due is true when a run must
+	// start for it now.
+	Planned string
+	Due     bool
+	// Started names an upgrade that is incomplete, and Remaining is what it lacks. Actionable is
+	// true when a run can do something about that.
+	Started, Remaining string
+	Actionable         bool
+}
+
+// accepted reports the work that a user has requested and that no run is doing, and returns the
+// run that continues it. Such work is finished under every drift policy.
+func (f *finder) accepted() (next *Repair) {
+	order, u := workload.OrderOf(f.n), f.o.Upgrades
+	resume := func(operation string) *Repair {
+		return &Repair{Operation: operation, Wanted: int(network.Target(f.n, network.Facts{})), Resume: true}
+	}
+	for _, o := range network.InTransition(f.n) {
+		t := network.Transition(f.n, o)
+		switch found := "has an unfinished " + plan.Noun(t.Kind); {
+		case t.Kind == v1alpha1.TransitionUpgrade: // reported with its upgrade
+		case t.Stalled != "" && (f.c == nil || !plan.Unblocked(f.c, o, t)):
+			f.add(TransitionPending, order.Name(o), found, t.Stalled)
+			if f.wanted.Has(o) && !f.halted() {
+				f.stops = append(f.stops, order.Name(o)+" "+found)
+			}
+			f.stalled = true
+		default:
+			f.add(TransitionPending, order.Name(o), found, "completed or reverted")
+			if next == nil && !control.Disabled("finish-transitions") {
+				next = resume(plan.Finisher(t.Kind))
+			}
+		}
+	}
+	if u.Remaining != "" {
+		answer := "left alone: check that node and its pod template"
+		if u.Actionable {
+			answer = "completed"
+		}
+		f.add(UpgradeIncomplete, u.Started, "is incomplete: "+u.Remaining, answer)
+	}
+	if u.Due || u.Actionable {
+		return resume(plan.Upgrade)
+	}
+	if f.c != nil && f.strategies() && next == nil {
+		next = resume(plan.Roll)
+	}
+	return next
+}
+
+func (f *finder) halted() bool { return f.c != nil && f.c.Halted() }
+
+// strategies reports StatefulSets that would give a lost pod another revision than it has, apart
+// from a template that waits. It returns whether a run can correct an update strategy.
+func (f *finder) strategies() (correctable bool) {
+	units := f.c.Units
+	if units.Unobserved() || len(network.InTransition(f.n)) > 0 {
+		return false
+	}
+	unpinned := plan.Unpinned(f.n, units)
+	var reported []string
+	for _, o := range units.Asked() {
+		unit, set := units.Each[o], "StatefulSet "+units.Order.StatefulSet(o)
+		switch {
+		case slices.Contains(reported, set):
+			continue
+		case unit.Override == workload.OverrideRestart || unit.Unpinnable:
+			f.add(StrategyOverridden, set, "still has the OnDelete strategy that a run has set", "its partition is restored")
+			correctable = true
+		case !unit.Parked || unit.Pod == nil || unit.Revision == unit.Next || unit.Next == unit.Template:
+			continue
+		case unpinned.Has(o) && f.n.Spec.Drift.Policy != v1alpha1.DriftReport:
+			f.add(MixedRevisions, set, "would create a lost pod from an earlier revision, because a pod is not ready", "OnDelete is set until all pods are ready")
+			correctable = true
+		default:
+			f.add(MixedRevisions, set, "would create pod "+unit.Pod.Name+" from an earlier revision if it were lost", "left alone: run kubectl rollcall roll")
+		}
+		reported = append(reported, set)
+	}
+	return correctable
+}

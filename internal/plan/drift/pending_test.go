@@ -1,0 +1,55 @@
+package drift_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+func TestAcceptedWorkIsFinishedUnderEveryPolicy(t *testing.T) {
+	t.Parallel()
+	pending := func(t v1alpha1.Transition) func(*scene) { return func(s *scene) { network.SetTransition(s.n, 2, &t) } }
+	for name, c := range map[string]struct {
+		change func(*scene)
+		kind   drift.Kind
+		repair string
+	}{
+		"a restart":                    {pending(v1alpha1.Transition{Kind: v1alpha1.TransitionRestart}), drift.TransitionPending, "roll"},
+		"a rollback":                   {pending(v1alpha1.Transition{Kind: v1alpha1.TransitionRollback}), drift.TransitionPending, "roll"},
+		"a rotation":                   {pending(v1alpha1.Transition{Kind: v1alpha1.TransitionRotate}), drift.TransitionPending, "rotate"},
+		"a handover":                   {pending(v1alpha1.Transition{Kind: v1alpha1.TransitionHandover}), drift.TransitionPending, "handover"},
+		"a handover that needs a user": {pending(v1alpha1.Transition{Kind: v1alpha1.TransitionHandover, Stalled: "stop the other signer"}), drift.TransitionPending, ""},
+		"an upgrade that is near":      {func(s *scene) { s.o.Upgrades = drift.Upgrades{Planned: "v2", Due: true} }, drift.UpgradePending, "upgrade"},
+		"a node that has halted late":  {func(s *scene) { s.o.Upgrades = drift.Upgrades{Started: "v2", Remaining: "halted", Actionable: true} }, drift.UpgradeIncomplete, "upgrade"},
+		"a node that is behind":        {func(s *scene) { s.o.Upgrades = drift.Upgrades{Started: "v2", Remaining: "behind"} }, drift.UpgradeIncomplete, ""},
+		"a strategy that a run left":   {func(s *scene) { s.c.Units.Each[0] = workload.Unit{Asked: true, Override: workload.OverrideRestart} }, drift.StrategyOverridden, "roll"},
+	} {
+		for _, policy := range []v1alpha1.DriftPolicy{v1alpha1.DriftAdopt, v1alpha1.DriftReport} {
+			s := settled(5)
+			s.n.Spec.Drift.Policy = policy
+			c.change(s)
+			r := drift.Find(s.n, s.c, s.o)
+			require.Equal(t, string(c.kind), r.Reason(), name)
+			if c.repair == "" {
+				require.Nil(t, r.Repair, name)
+				continue
+			}
+			require.Equal(t, &drift.Repair{Operation: c.repair, Wanted: 5, Resume: true}, r.Repair, name)
+		}
+	}
+}
+
+func TestAFailedRevisionOutlivesOtherOperations(t *testing.T) {
+	t.Parallel()
+	s := settled(5).waits(5).rolls()
+	network.NoteFailedRevisions(s.n, "new")
+	s.ended("scale-up", 5, v1alpha1.OperationSucceeded)
+	r := drift.Find(s.n, s.c, s.o)
+	require.Nil(t, r.Repair)
+	require.Contains(t, r.Blocked, "a roll has failed with it")
+}

@@ -1,0 +1,139 @@
+package drift
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// target decides which validators the network should have, from the wish, the StatefulSet
+// and the policy.
+func (f *finder) target() {
+	is := f.c.Running()
+	facts := network.Facts{Runs: int32(is), Token: f.o.Token}
+	wish := int(network.Target(f.n, facts))
+	f.Target = wish
+	if f.unverified(network.WishFor(f.n, facts), wish, is) {
+		return
+	}
+	if wish != is {
+		if f.c.Units.Set != nil {
+			f.scaled(network.WishFor(f.n, facts), wish, is)
+		} else if asked := network.WishFor(f.n, facts); asked.New != nil {
+			f.newWish(asked, wish, is)
+		}
+	}
+	f.wanted = f.first(f.Target)
+	f.membership()
+	if !f.needed {
+		return
+	}
+	now, then := f.first(is), f.first(wish)
+	for _, o := range now.Without(then).And(then.Without(now)) {
+		if f.wanted.Has(o) {
+			f.up[o] = true
+		} else {
+			f.down[o] = true
+		}
+	}
+}
+
+// first returns so many validators, or all if there are fewer.
+func (f *finder) first(count int) workload.Wanted {
+	w, err := f.order.First(count)
+	if err != nil && !slices.Contains(f.stops, err.Error()) {
+		f.stops = append(f.stops, err.Error())
+	}
+	return w
+}
+
+// newWish tells of a number that somebody has asked for since the last operation.
+func (f *finder) newWish(asked network.Wish, wish, is int) {
+	since := "since the last operation"
+	if asked.New != nil {
+		since = "by " + asked.New.Name
+	}
+	f.add(Wish, f.n.Kind+" "+f.n.Name, fmt.Sprintf("%d validators are wanted %s, %d run", wish, since, is), f.answer(fmt.Sprintf("brought to %d", wish)))
+	f.needed = true
+}
+
+// scaled tells of a StatefulSet whose number isn't the wanted one.
+func (f *finder) scaled(asked network.Wish, wish, is int) {
+	f.needed = true
+	if f.wishIsNewer(asked) {
+		f.newWish(asked, wish, is)
+		return
+	}
+	by, means := network.Scaler(f.c.Units.Set)
+	set := "StatefulSet " + f.n.Spec.Workload.StatefulSet
+	safety := f.n.Spec.Safety
+	to := fmt.Sprintf("brought to %d", wish)
+	switch {
+	case is < int(safety.MinValidators):
+		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, below the safety minimum of %d", wish, is, by, safety.MinValidators), f.answer(to))
+	case !f.bearable():
+		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s: without those that went, the rest has no quorum", wish, is, by), f.answer(to+", so that the chain goes on"))
+	case is > int(safety.MaxValidators):
+		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, above the limit of %d", wish, is, by, safety.MaxValidators), f.answer(to))
+	case !means && (f.n.Status.Wanted > 0 || f.n.Status.LastOperation != nil): // before that, it is what the network was made with
+		f.add(Replicas, set, fmt.Sprintf("was set from %d to %d by %s, which may only repeat an old number; ask the network for another one", wish, is, by), f.answer(to))
+	case f.n.Spec.Drift.Policy == v1alpha1.DriftRestore:
+		f.add(Replicas, set, fmt.Sprintf("was scaled from %d to %d by %s", wish, is, by), f.answer(to))
+	default:
+		f.Target = is
+		f.add(Replicas, set, fmt.Sprintf("was scaled from %d to %d by %s", wish, is, by), f.answer(fmt.Sprintf("adopted: %d validators are wanted now", is)))
+	}
+}
+
+// wishIsNewer reports whether the wish came after the StatefulSet was scaled last: what
+// changed last is what somebody wants.
+func (f *finder) wishIsNewer(asked network.Wish) bool {
+	if asked.New != nil {
+		return true
+	}
+	wish := asked.Wanted
+	if wish == 0 {
+		return false // nobody has said one
+	}
+	if ordered, ok := workload.Ordered(f.c.Units.Set); ok && f.n.Status.Wanted > 0 {
+		return f.order.Count(ordered) != int(wish) // if it was brought there, what is there now came later
+	}
+	// The run that scaled last wanted this very number: what is there now came later.
+	scaler, err := strconv.ParseInt(f.c.Units.Set.Annotations[workload.TokenAnnotation], 10, 64)
+	for _, op := range network.Operations(f.n) {
+		if err == nil && op.Token == scaler && op.Validators == wish {
+			return false
+		}
+	}
+	if settled := Settled(f.n); settled > 0 {
+		return int(wish) != settled
+	}
+	return f.n.Generation > 1 && f.n.Status.ObservedGeneration < f.n.Generation
+}
+
+// bearable reports whether the chain goes on without the pods that nobody asks for any
+// more, and whose keys are still in the consensus set.
+func (f *finder) bearable() bool {
+	p := f.c.Power
+	for _, v := range f.c.Validators {
+		if !f.c.Units.Each[v.Ordinal].Asked && v.Member != nil && f.c.Alive(v.Identity.Address) {
+			p.Live -= v.Member.Power // its last signatures are still among those that were looked at
+		}
+	}
+	return p.OK()
+}
+
+// Settled is the number of validators that the newest operation that succeeded
+// left; 0 when none is known.
+func Settled(n *v1alpha1.ValidatorNetwork) int {
+	for _, op := range network.Operations(n) {
+		if op.Phase == v1alpha1.OperationSucceeded && op.Type != "restore-state" {
+			return int(op.Validators)
+		}
+	}
+	return 0
+}

@@ -1,0 +1,103 @@
+package drift
+
+import (
+	"fmt"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// Halted is the difference of a chain that produces no blocks.
+const Halted = Kind(census.ReasonHalted)
+
+// chain reports a halted chain. Its members are then reported only for their pods.
+func (f *finder) chain() {
+	if h := f.c.ChainHealth(); h.State == census.Down {
+		f.add(Halted, "chain "+f.n.Spec.Chain.ChainID, fmt.Sprintf("is halted at height %d", f.c.Height), "left alone: run kubectl rollcall doctor and read the nodes' logs")
+	}
+}
+
+// validator compares one validator of the deployment.
+func (f *finder) validator(v *census.Validator) {
+	name := f.order.Name(v.Ordinal)
+	if v.Elsewhere() {
+		return // another network looks after it
+	}
+	if !f.wanted.Has(v.Ordinal) {
+		f.leaver(v, name)
+		return
+	}
+	if f.pod(v, name) {
+		return
+	}
+	switch v.Record.Status {
+	case chain.Tombstoned:
+		const stop = "is tombstoned: its key double-signed and can never be used again"
+		f.add(Tombstoned, name, stop, "left alone: give it new keys and an empty volume")
+		f.stops = append(f.stops, name+" "+stop)
+	case chain.Jailed:
+		f.jailed(v, name)
+	case chain.Waiting:
+		f.add(Waiting, name, "is staked, but the chain's maximum of validators is reached", "left alone: raise the chain's maximum or the stake")
+		f.stops = append(f.stops, name+" is outside of the active set")
+	case chain.Unstaked, chain.Unstaking:
+		f.unstaked(v, name)
+	default:
+		f.silent(v, name)
+	}
+}
+
+// silent reports a member that does not sign, whatever the state of its pod.
+func (f *finder) silent(v *census.Validator, name string) {
+	pod := f.order.Pod(v.Ordinal)
+	switch h := f.c.Health(*v); {
+	case h.State != census.Down, h.Reason == census.ReasonHalted:
+	case h.Reason == census.ReasonSilent:
+		f.add(Silent, name, "is ready and in consensus, but doesn't sign", "left alone: read its log (kubectl logs "+pod+")")
+	case workload.Ready(v.Pod):
+		f.add(Silent, name, "is in consensus, but doesn't sign: "+h.Message, "left alone: read its log (kubectl logs "+pod+")")
+	default:
+		f.add(Silent, name, "is in consensus, but doesn't sign: "+h.Message, "left alone: inspect the pod (kubectl describe pod "+pod+")")
+	}
+}
+
+func (f *finder) jailed(v *census.Validator, name string) {
+	found := "is jailed"
+	if e := v.Record.JailedUntil; !e.IsZero() {
+		found += " until " + e.UTC().Format("15:04:05")
+	}
+	switch {
+	case !f.n.Spec.Safety.Unjail:
+		f.add(Jailed, name, found, "left alone: find out why, then unjail it or set spec.safety.unjail")
+		f.stops = append(f.stops, name+" is jailed")
+	case v.Record.JailedUntil.After(f.c.BlockTime):
+		f.add(Jailed, name, found, "unjailed as soon as the chain allows it")
+		f.stops = append(f.stops, name+" can't be unjailed yet")
+	default:
+		f.up[v.Ordinal] = true
+		f.add(Jailed, name, found, f.answer("unjailed"))
+	}
+}
+
+// pod compares a validator's pod, and reports whether that explains all the rest.
+func (f *finder) pod(v *census.Validator, name string) bool {
+	if !f.c.Units.Each[v.Ordinal].Asked && f.c.Units.Set != nil {
+		return true // the target says so already
+	}
+	switch reason, problem := census.PodProblem(v.Pod, f.c.Taken); {
+	case reason == census.ReasonPodMissing && f.c.Units.Each[v.Ordinal].Lacks != "":
+		f.add(PodMissing, name, "has no pod: "+f.c.Units.Each[v.Ordinal].Lacks, "left alone: its workload belongs to somebody else")
+	case reason == census.ReasonPodMissing:
+		f.add(PodMissing, name, "has no pod", "left to Kubernetes, which starts it again")
+	case reason == census.ReasonPodOverdue:
+		f.add(PodStuck, name, problem, "left alone: check its Kubernetes node, and never force the deletion while that node may still run the pod")
+		f.stops = append(f.stops, name+" doesn't stop")
+	case reason == census.ReasonPodCrashing, reason == census.ReasonPodStuck:
+		f.add(PodStuck, name, problem, "left alone: fix the pod (kubectl describe pod "+f.order.Pod(v.Ordinal)+")")
+		f.stops = append(f.stops, name+" doesn't start")
+	default:
+		return false
+	}
+	return v.Member != nil
+}

@@ -1,0 +1,217 @@
+// Package backup turns a network's state into one document and back.
+//
+// It guarantees that a document carries no key unless the user named who may
+// read it, and then only encrypted; that one which was cut short, edited or
+// written by a newer version is refused before anything is changed; and that
+// restoring it twice is the same as once. A restore creates no private consensus key that is
+// known to have moved or been replaced. It doesn't hold the chain's data, nor
+// what the deployment's manifests bring along.
+package backup
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	utiljson "k8s.io/apimachinery/pkg/util/json"
+	"sigs.k8s.io/yaml"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// Kind of the document.
+const Kind = "Backup"
+
+// MaxSize of a document, in bytes; 1,000 validators with their keys take less
+// than half of it.
+const MaxSize = 4 << 20
+
+// Document is a backup of one network.
+type Document struct {
+	APIVersion string    `json:"apiVersion"`
+	Kind       string    `json:"kind"`
+	CreatedAt  time.Time `json:"createdAt"`
+	CreatedBy  string    `json:"createdBy,omitempty"`
+	// Version of the Rollcall that wrote it.
+	Version string `json:"version"`
+	Source  Source `json:"source"`
+	Network Object `json:"network"`
+	// Lock is absent when the network never had one.
+	Lock *Lock `json:"lock,omitempty"`
+	// Keys are the validators' Secrets, encrypted; absent unless asked for.
+	Keys *Keys `json:"keys,omitempty"`
+	// Digest of all the rest: sha256 in hex of its canonical JSON.
+	Digest string `json:"digest"`
+}
+
+// Source says where the network was.
+type Source struct {
+	Namespace string `json:"namespace"`
+	UID       string `json:"uid"`
+}
+
+// Object is the network, with what this version doesn't know.
+type Object struct {
+	Name        string            `json:"name"`
+	Labels      map[string]string `json:"labels,omitempty"`
+	Annotations map[string]string `json:"annotations,omitempty"`
+	Spec        fields            `json:"spec"`
+	Status      fields            `json:"status,omitempty"`
+}
+
+// fields keeps whole numbers whole, however large.
+type fields map[string]any
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (f *fields) UnmarshalJSON(b []byte) error {
+	m := map[string]any{}
+	if err := utiljson.Unmarshal(b, &m); err != nil {
+		return err
+	}
+	*f = m
+	return nil
+}
+
+// Lock is what the lock remembers. Who held it at the time isn't restored.
+type Lock struct {
+	Token    int64                     `json:"token"`
+	Previous []v1alpha1.PreviousHolder `json:"previous,omitempty"`
+}
+
+// Keys are Secrets encrypted with age (age-encryption.org).
+type Keys struct {
+	// Secrets whose entries are inside.
+	Secrets []string `json:"secrets"`
+	// Recipients are the public keys that they are encrypted for.
+	Recipients []string `json:"recipients"`
+	Armored    string   `json:"armored"`
+	// Remote are validators whose consensus key isn't inside, since a remote signer has it.
+	// Only the document's writer knows them.
+	Remote []string `json:"-"`
+}
+
+// Token is the highest fencing token that the document knows.
+func (d *Document) Token() (top int64) {
+	if d.Lock != nil {
+		top = d.Lock.Token
+	}
+	for _, part := range []fields{d.Network.Spec, d.Network.Status} {
+		if t, ok := part["token"].(int64); ok {
+			top = max(top, t)
+		}
+	}
+	return top
+}
+
+// Previous holders of the lock, newest first.
+func (d *Document) Previous() []v1alpha1.PreviousHolder {
+	if d.Lock == nil {
+		return nil
+	}
+	return d.Lock.Previous
+}
+
+// digest of the document without its digest.
+func (d Document) digest() (string, error) {
+	d.Digest = ""
+	b, err := json.Marshal(d)
+	if err != nil {
+		return "", fmt.Errorf("encode backup: %w", err)
+	}
+	// Maps are in order then, and numbers have one form, however they came.
+	var m any
+	if err := utiljson.Unmarshal(b, &m); err != nil {
+		return "", fmt.Errorf("encode backup: %w", err)
+	}
+	if b, err = json.Marshal(m); err != nil {
+		return "", fmt.Errorf("encode backup: %w", err)
+	}
+	sum := sha256.Sum256(b)
+	return hex.EncodeToString(sum[:]), nil
+}
+
+// Marshal writes the document as YAML, with its digest.
+func (d Document) Marshal() ([]byte, error) {
+	var err error
+	if d.Digest, err = d.digest(); err != nil {
+		return nil, err
+	}
+	b, err := yaml.Marshal(d)
+	if err != nil {
+		return nil, fmt.Errorf("encode backup: %w", err)
+	}
+	if len(b) > MaxSize {
+		return nil, fault.New(fault.Config, "the backup has %d bytes, more than %d", len(b), MaxSize)
+	}
+	return b, nil
+}
+
+// Parse reads a document. from names where it came from. Errors are
+// fault.Config and say what to do.
+func Parse(b []byte, from string) (*Document, error) {
+	bad := func(format string, args ...any) *fault.Error {
+		return fault.New(fault.Config, "read backup %s: %w", from, fmt.Errorf(format, args...))
+	}
+	if len(b) > MaxSize {
+		return nil, bad("it has more than %d bytes", MaxSize)
+	}
+	var head struct {
+		APIVersion string `json:"apiVersion"`
+		Kind       string `json:"kind"`
+		Version    string `json:"version"`
+	}
+	if err := yaml.Unmarshal(b, &head); err != nil {
+		return nil, bad("it isn't YAML: %w", err)
+	}
+	switch {
+	case head.Kind != Kind:
+		return nil, bad("its kind is %q, not %s", head.Kind, Kind).Hint("give a document that backup-state wrote")
+	case head.APIVersion != v1alpha1.GroupVersion.String():
+		return nil, bad("its version is %q, this Rollcall reads %s", head.APIVersion, v1alpha1.GroupVersion).Hint("use the Rollcall that wrote it: %s", head.Version)
+	}
+	d := &Document{}
+	if err := yaml.UnmarshalStrict(b, d); err != nil {
+		return nil, bad("it has what this version doesn't know: %w", err).Hint("use the Rollcall that wrote it: %s", head.Version)
+	}
+	want, err := d.digest()
+	if err != nil {
+		return nil, bad("%w", err)
+	}
+	if d.Digest != want {
+		return nil, bad("its digest is %q, its content has %s: it was changed or cut short", d.Digest, want).Hint("take another copy of the backup")
+	}
+	return d, nil
+}
+
+// network decodes the document's network in this version's schema, and refuses
+// fields that would be lost.
+func (d *Document) network() (*v1alpha1.ValidatorNetwork, error) {
+	object := map[string]any{
+		"apiVersion": d.APIVersion, "kind": v1alpha1.NetworkKind.Kind, "metadata": map[string]any{"name": d.Network.Name},
+		"spec": map[string]any(d.Network.Spec), "status": map[string]any(d.Network.Status),
+	}
+	for _, u := range network.Upgrades {
+		u(object)
+	}
+	b, err := json.Marshal(object)
+	if err != nil {
+		return nil, fmt.Errorf("encode network: %w", err)
+	}
+	n := &v1alpha1.ValidatorNetwork{}
+	dec := json.NewDecoder(bytes.NewReader(b))
+	dec.DisallowUnknownFields()
+	if err := dec.Decode(n); err != nil {
+		return nil, fault.New(fault.Config, "read the backup's network: %s", strings.TrimPrefix(err.Error(), "json: ")).
+			Hint("use the Rollcall that wrote it: %s", d.Version)
+	}
+	if n.Name == "" || n.Spec.Chain.ChainID == "" {
+		return nil, fault.New(fault.Config, "read the backup's network: it has no name or no chain id")
+	}
+	return n, nil
+}

@@ -1,0 +1,203 @@
+package backup
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	udiff "github.com/aymanbagabas/go-udiff"
+	"sigs.k8s.io/yaml"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// The CRD's limits.
+const (
+	maxHistory         = 20
+	maxFailedRevisions = 32
+	maxUpgradeSpecs    = 64
+	maxUpgradeStatuses = 8
+)
+
+// Target is the network as it will be after restoring the document over what is
+// there; existing is nil in an empty namespace. The decisions come from the
+// document; facts that are known here are newer and stay. A document of another
+// network is refused: another chain, or other keys for the same validators.
+func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.ValidatorNetwork, error) {
+	n, err := d.network()
+	if err != nil {
+		return nil, err
+	}
+	n.Labels, n.Annotations = d.Network.Labels, d.Network.Annotations
+	wanted := network.Target(n, network.Facts{})
+	dropPodTransitions(n.Status.Roster)
+	if existing == nil {
+		n.Spec.Validators = wanted
+		return n, nil
+	}
+	if a, b := existing.Spec.Chain.ChainID, n.Spec.Chain.ChainID; a != b {
+		return nil, fault.New(fault.Refused, "restore network %s: the backup is of chain %q, the network here is of chain %q", n.Name, b, a).
+			Hint("restore it under the name and in the namespace of its own network")
+	}
+	for _, e := range n.Status.Roster {
+		i := indexOf(existing.Status.Roster, e)
+		if i < 0 {
+			continue
+		}
+		if now := existing.Status.Roster[i]; now.Address != "" && e.Address != "" && now.Address != e.Address {
+			return nil, fault.New(fault.Refused, "restore network %s: validator %d has consensus address %s in the backup, but %s here", n.Name, e.Ordinal, e.Address, now.Address).
+				Hint("it is a backup of another deployment, or the key was changed since; use a newer backup, and never restore the keys of a running network into a second namespace")
+		}
+	}
+	n.ObjectMeta = *existing.ObjectMeta.DeepCopy()
+	n.Spec.Token = existing.Spec.Token
+	// What a manifest says here is left to it, unless another number is restored.
+	n.Spec.Wanted, n.Spec.Validators = wanted, wanted
+	if network.Target(existing, network.Facts{}) == wanted {
+		n.Spec.Wanted, n.Spec.Validators = existing.Spec.Wanted, existing.Spec.Validators
+	}
+	status := *existing.Status.DeepCopy()
+	status.History = history(n, existing)
+	status.Roster = roster(n.Status.Roster, existing.Status.Roster, n.Spec.Workload.Names)
+	if len(status.Members) == 0 && len(existing.Status.Roster) == 0 {
+		status.Members = n.Status.Members
+	}
+	// An upgrade or a failure that is missing in an old backup has happened nevertheless.
+	n.Spec.Upgrades = union(existing.Spec.Upgrades, n.Spec.Upgrades, maxUpgradeSpecs, func(u v1alpha1.UpgradeSpec) string { return u.Name })
+	status.Upgrades = union(status.Upgrades, n.Status.Upgrades, maxUpgradeStatuses, func(u v1alpha1.UpgradeStatus) string { return u.Name })
+	status.FailedRevisions = union(status.FailedRevisions, n.Status.FailedRevisions, maxFailedRevisions, func(name string) string { return name })
+	n.Status = status
+	return n, nil
+}
+
+// dropPodTransitions removes the restarts that were in progress when a backup was taken. They
+// refer to pods and revisions of that time. Key transitions stay, because they guard a key.
+func dropPodTransitions(roster []v1alpha1.RosterEntry) {
+	for i, e := range roster {
+		if t := e.Transition; t != nil && t.Kind != v1alpha1.TransitionHandover && t.Kind != v1alpha1.TransitionRotate {
+			roster[i].Transition = nil
+		}
+	}
+}
+
+// union returns the live items followed by those that only the backup has, up to limit.
+func union[T any](live, backup []T, limit int, key func(T) string) []T {
+	all := slices.Clone(live)
+	for _, item := range backup {
+		if len(all) < limit && !slices.ContainsFunc(all, func(known T) bool { return key(known) == key(item) }) {
+			all = append(all, item)
+		}
+	}
+	return all
+}
+
+// indexOf finds the same validator in another roster. Names count where they exist, because an
+// edit of spec.workload.names changes ordinals.
+func indexOf(roster []v1alpha1.RosterEntry, e v1alpha1.RosterEntry) int {
+	return slices.IndexFunc(roster, func(x v1alpha1.RosterEntry) bool {
+		if x.Name != "" && e.Name != "" {
+			return x.Name == e.Name
+		}
+		return x.Ordinal == e.Ordinal
+	})
+}
+
+// roster merges two rosters, in the order of names if there are any. The live entries are newer.
+func roster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1.RosterEntry {
+	all := slices.Clone(live)
+	for _, e := range backup {
+		i := indexOf(all, e)
+		switch {
+		case i < 0:
+			all = append(all, e)
+		case all[i].Address == "":
+			e.Transition, e.RemoteSigner = cmp.Or(all[i].Transition, e.Transition), all[i].RemoteSigner || e.RemoteSigner
+			if elsewhere(all[i]) {
+				e.State = all[i].State
+			}
+			all[i] = e
+		}
+	}
+	names = slices.Clone(names)
+	for i, e := range all {
+		if len(names) == 0 || e.Name == "" {
+			continue
+		}
+		if !slices.Contains(names, e.Name) {
+			names = append(names, e.Name)
+		}
+		all[i].Ordinal = int32(slices.Index(names, e.Name))
+	}
+	slices.SortFunc(all, func(a, b v1alpha1.RosterEntry) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
+	return all
+}
+
+// Leaving returns the names of the staked validators that the restored network does not want: the
+// next reconciliation or scale-down unstakes them. order is the restored network's.
+func Leaving(target *v1alpha1.ValidatorNetwork, order workload.Order) (names []string) {
+	wanted, _ := order.First(int(network.Target(target, network.Facts{}))) // with too few names, all are wanted
+	for _, e := range target.Status.Roster {
+		staked := slices.Contains([]chain.Status{chain.Bonded, chain.Waiting, chain.Jailed}, chain.Status(e.State))
+		if staked && !wanted.Has(int(e.Ordinal)) {
+			names = append(names, order.Name(int(e.Ordinal)))
+		}
+	}
+	return names
+}
+
+// history of both, each operation once, newest first.
+func history(backup, existing *v1alpha1.ValidatorNetwork) (all []v1alpha1.Operation) {
+	seen := map[string]bool{}
+	last := existing.Status.LastOperation
+	if last != nil {
+		seen[id(*last)] = true // it stays the last one
+	}
+	from := slices.Concat(existing.Status.History, backup.Status.History)
+	if op := backup.Status.LastOperation; op != nil {
+		ended := *op
+		if ended.Phase == v1alpha1.OperationRunning {
+			ended.Phase, ended.Message = v1alpha1.OperationFailed, "was running when the backup was taken"
+		}
+		from = append(from, ended)
+	}
+	for _, op := range from {
+		if !seen[id(op)] {
+			seen[id(op)] = true
+			all = append(all, op)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b v1alpha1.Operation) int { return cmp.Compare(b.Token, a.Token) })
+	return all[:min(len(all), maxHistory)]
+}
+
+func id(op v1alpha1.Operation) string { return fmt.Sprint(op.Run.UID, " ", op.Token, " ", op.Type) }
+
+// Diff is a unified diff from what is there to what will be; empty when there
+// is nothing to restore.
+func Diff(existing, target *v1alpha1.ValidatorNetwork) (string, error) {
+	a, err := readable(existing)
+	if err != nil {
+		return "", err
+	}
+	b, err := readable(target)
+	if err != nil {
+		return "", err
+	}
+	return udiff.Unified("here", "backup", a, b), nil
+}
+
+// readable is the part of a network that a restore may change, as YAML.
+func readable(n *v1alpha1.ValidatorNetwork) (string, error) {
+	if n == nil {
+		return "", nil
+	}
+	b, err := yaml.Marshal(map[string]any{"spec": n.Spec, "status": n.Status})
+	if err != nil {
+		return "", fmt.Errorf("encode network: %w", err)
+	}
+	return string(b), nil
+}

@@ -1,0 +1,76 @@
+package backup
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/lock"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/version"
+)
+
+// Options of a backup.
+type Options struct {
+	By string // who takes it
+	// Recipients are age public keys; the validators' Secrets are included,
+	// encrypted for them, when there are any.
+	Recipients []string
+	Now        func() time.Time
+}
+
+// Take reads the network and its lock. It changes nothing and needs no lock: a
+// backup of a running operation says so, and restoring it ends that operation.
+func Take(ctx context.Context, c *kube.Clients, store *network.Store, lk *lock.Lock, o Options) (*Document, error) {
+	object, n, err := store.Document(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d := &Document{
+		APIVersion: v1alpha1.GroupVersion.String(), Kind: Kind, CreatedAt: o.Now().UTC().Truncate(time.Second), CreatedBy: o.By,
+		Version: version.String(), Source: Source{Namespace: n.Namespace, UID: string(n.UID)},
+		Network: Object{Name: n.Name, Labels: n.Labels, Annotations: maps.Clone(n.Annotations)},
+	}
+	delete(d.Network.Annotations, "kubectl.kubernetes.io/last-applied-configuration")
+	d.Network.Spec, _ = object["spec"].(map[string]any)
+	d.Network.Status, _ = object["status"].(map[string]any)
+	info, err := lk.Inspect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if info.Token > 0 {
+		d.Lock = &Lock{Token: info.Token, Previous: info.Previous}
+	}
+	if len(o.Recipients) == 0 {
+		return d, nil
+	}
+	var names []string
+	for _, e := range n.Status.Roster {
+		names = append(names, census.SecretName(n, int(e.Ordinal)))
+	}
+	s, err := readSecrets(ctx, c, names)
+	if err != nil {
+		return nil, err
+	}
+	if d.Keys, err = encrypt(s, o.Recipients); err != nil {
+		return nil, err
+	}
+	d.Keys.Remote = remote(n, s)
+	return d, nil
+}
+
+// remote names the validators whose Secret holds only the public half of their consensus
+// key. One that can't be read is backed up as it is, and counts as whole.
+func remote(n *v1alpha1.ValidatorNetwork, s secrets) (names []string) {
+	for _, e := range n.Status.Roster {
+		k, err := census.LoadKeys(n, s[census.SecretName(n, int(e.Ordinal))], "", int(e.Ordinal))
+		if err == nil && k.Remote {
+			names = append(names, workload.OrderOf(n).Name(int(e.Ordinal)))
+		}
+	}
+	return names
+}

@@ -1,0 +1,164 @@
+package network
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// Membership is who the validators of a network are, by name.
+type Membership struct {
+	Members []string
+	Retired []string
+}
+
+// MembershipOf returns the membership in which the given validators are the members.
+func MembershipOf(o workload.Order, members workload.Wanted) Membership {
+	return Membership{Members: o.Names(members), Retired: o.RetiredNames()}
+}
+
+// adoptMembers records the members of a network that has none in its status, if that needs no
+// decision: an earlier release accepted them, or exactly the first validators have a stake.
+func adoptMembers(n *v1alpha1.ValidatorNetwork) (changed bool) {
+	if len(n.Status.Members) > 0 || n.Status.Wanted == 0 {
+		return false
+	}
+	members := workload.Members(n)
+	if len(members) == 0 {
+		members = stakedInOrder(n)
+	}
+	if len(members) != int(n.Status.Wanted) {
+		return false
+	}
+	n.Status.Members = members
+	return true
+}
+
+// stakedInOrder returns the roster's validators with a stake, or nil if one of them follows a
+// validator that has none and is not retired.
+func stakedInOrder(n *v1alpha1.ValidatorNetwork) (names []string) {
+	o := workload.OrderOf(n)
+	var staked, unstaked workload.Wanted
+	for _, e := range n.Status.Roster {
+		switch chain.Status(e.State) {
+		case chain.Bonded, chain.Waiting, chain.Jailed, chain.Moved:
+			staked = append(staked, int(e.Ordinal))
+		default:
+			unstaked = append(unstaked, int(e.Ordinal))
+		}
+	}
+	staked = slices.DeleteFunc(staked, o.IsRetired)
+	unstaked = slices.DeleteFunc(unstaked.And(o.Listed().Without(staked)), o.IsRetired)
+	if len(staked) == 0 || len(unstaked.Below(staked[len(staked)-1])) > 0 {
+		return nil
+	}
+	return o.Names(staked)
+}
+
+// Request is a user's edit of the desired count and the retired validators.
+type Request struct {
+	Wanted  int32    `json:"wanted"`
+	Retired []string `json:"retired"`
+}
+
+// Apply makes the edit in a copy of the network that is held in memory.
+func (r Request) Apply(n *v1alpha1.ValidatorNetwork) {
+	// An absent list would fall back to status.retired.
+	n.Spec.Wanted, n.Spec.Retired = r.Wanted, append([]string{}, r.Retired...)
+	n.ManagedFields = nil // the count is the user's, whichever tool wrote the field before
+}
+
+// Request writes a user's edit into the spec in one write, without the lock. decide computes
+// the edit from the current network, and is called again after a conflict. With several
+// clusters it writes this cluster's copy, as kubectl patch does, and the next run spreads it.
+func (s *Store) Request(ctx context.Context, decide func(*v1alpha1.ValidatorNetwork) (Request, error)) error {
+	return s.retryConflicts(ctx, func(ctx context.Context) error {
+		r, err := s.read(ctx)
+		if err != nil {
+			return err
+		}
+		request, err := decide(r.network)
+		if err != nil {
+			return err
+		}
+		own := s.replica(ctx, s.cluster, s.clients)
+		switch {
+		case own.err != nil:
+			return explain(own.err, "get", s.clients.Namespace, s.name)
+		case own.network.ResourceVersion != r.network.ResourceVersion:
+			return apierrors.NewConflict(v1alpha1.NetworkResource.GroupResource(), s.name, fmt.Errorf("it changed after version %s", r.network.ResourceVersion))
+		case own.network.Spec.Token < r.network.Spec.Token:
+			return fault.New(fault.Refused, "update network %s: this cluster's copy is outdated, so an edit here would be ignored: %s", s.name, own.lag(r)).
+				Hint("run the command in another member cluster, or update this copy with: kubectl rollcall scale %d", Target(r.network, Facts{}))
+		}
+		request.Retired = append([]string{}, request.Retired...) // null would delete the list
+		patch, err := json.Marshal(document{"metadata": document{"resourceVersion": own.network.ResourceVersion}, "spec": request})
+		if err != nil {
+			return fmt.Errorf("encode network: %w", err)
+		}
+		return s.send(ctx, &own, patch)
+	})
+}
+
+// KeepOrder makes later updates present the roster in the order of n's spec.workload.names. A
+// step identifies validators by their index in the list that it read. Without this, an edit of
+// the list during the step would make it write one validator's facts into another's entry.
+func (s *Store) KeepOrder(n *v1alpha1.ValidatorNetwork) {
+	order := listOrder{listed: slices.Clone(n.Spec.Workload.Names)}
+	for _, e := range n.Status.Roster {
+		if len(order.listed) > 0 && int(e.Ordinal) >= len(order.listed) {
+			order.unlisted = append(order.unlisted, e.Name)
+		}
+	}
+	s.order.Store(&order)
+}
+
+// InKeptOrder returns the network in the order that KeepOrder has set.
+func (s *Store) InKeptOrder(n *v1alpha1.ValidatorNetwork) *v1alpha1.ValidatorNetwork {
+	order := s.order.Load()
+	if n == nil || order == nil || len(order.listed) == 0 || len(n.Spec.Workload.Names) == 0 || slices.Equal(order.listed, n.Spec.Workload.Names) {
+		return n
+	}
+	n = n.DeepCopy()
+	order.apply(n)
+	return n
+}
+
+// listOrder assigns ordinals to names: first the listed names, then those only in the roster.
+type listOrder struct{ listed, unlisted []string }
+
+func (o listOrder) apply(n *v1alpha1.ValidatorNetwork) {
+	n.Spec.Workload.Names = slices.Clone(o.listed)
+	names := slices.Concat(o.listed, o.unlisted)
+	for i := range n.Status.Roster {
+		e := &n.Status.Roster[i]
+		if !slices.Contains(names, e.Name) {
+			names = append(names, e.Name)
+		}
+		e.Ordinal = int32(slices.Index(names, e.Name))
+	}
+	slices.SortFunc(n.Status.Roster, func(a, b v1alpha1.RosterEntry) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
+}
+
+// updateInKeptOrder is update for a caller that identifies validators by ordinal.
+func (s *Store) updateInKeptOrder(ctx context.Context, token int64, e extent, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
+	out, err := s.update(ctx, token, e, func(n *v1alpha1.ValidatorNetwork) bool {
+		kept := s.InKeptOrder(n)
+		changed := mutate(kept)
+		if kept != n {
+			listOrder{listed: n.Spec.Workload.Names}.apply(kept)
+			*n = *kept
+		}
+		return changed
+	})
+	return s.InKeptOrder(out), err
+}

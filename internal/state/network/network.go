@@ -1,0 +1,342 @@
+// Package network keeps the ValidatorNetwork: the deployment's recorded
+// decisions and facts, and the story of what was done to it.
+//
+// It guarantees that every write is a compare-and-swap that carries the run's
+// fencing token, and that a run with an older token than the object's is told
+// so (fault.LockLost) instead of writing; and that a network in several clusters
+// is read from and written to a majority of them, those that lag being brought
+// up to date and named in the log. It doesn't guarantee that the record
+// is true today: facts come from the chain, and a run resumes from those.
+package network
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/sethvargo/go-retry"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+)
+
+const resource = "validatornetworks.rollcall.dev"
+
+// conflictRetries bounds how often a write that lost a race is tried again.
+const conflictRetries = 8
+
+// fieldManager owns what Rollcall writes.
+const fieldManager = fieldmanager.Rollcall
+
+// Store reads and writes one ValidatorNetwork, in one cluster or in several.
+type Store struct {
+	clients  *kube.Clients
+	name     string
+	now      func() time.Time
+	upgrades []Upgrade
+	order    atomic.Pointer[listOrder] // see KeepOrder
+
+	cluster string
+	members func() (map[string]*kube.Clients, error)
+	log     *slog.Logger
+}
+
+// Open returns the store of the named network, without looking whether it exists.
+func Open(c *kube.Clients, name string) *Store {
+	return &Store{clients: c, name: name, now: time.Now, upgrades: Upgrades, log: slog.New(slog.DiscardHandler)}
+}
+
+// Across lets the store keep a network with spec.clusters in all of them.
+// cluster is the name of the one that the store's clients speak to, members
+// gives the clients of all by name, and is asked only for such a network. A
+// store without this keeps to its own cluster.
+func (s *Store) Across(cluster string, members func() (map[string]*kube.Clients, error), log *slog.Logger) {
+	s.cluster, s.members, s.log = cluster, members, log
+}
+
+// Find returns the store of the named network, or of the only one in the
+// namespace when name is empty.
+func Find(ctx context.Context, c *kube.Clients, name string) (*Store, error) {
+	if name != "" {
+		return Open(c, name), nil
+	}
+	l, err := c.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(c.Namespace).List(ctx, metav1.ListOptions{Limit: 10})
+	if err != nil {
+		return nil, explain(err, "list", c.Namespace, "")
+	}
+	var names []string
+	for _, o := range l.Items {
+		names = append(names, o.GetName())
+	}
+	switch len(names) {
+	case 1:
+		return Open(c, names[0]), nil
+	case 0:
+		return nil, fault.New(fault.Config, "find network: %w in namespace %s", ErrNone, c.Namespace).
+			Hint("create one (kubectl apply -f network.yaml) or set ROLLCALL_NAMESPACE")
+	}
+	return nil, fault.New(fault.Config, "find network: namespace %s has several ValidatorNetworks: %s", c.Namespace, strings.Join(names, ", ")).
+		Hint("set ROLLCALL_NETWORK")
+}
+
+// Others returns the other networks of the namespace in this cluster.
+func (s *Store) Others(ctx context.Context) (others []*v1alpha1.ValidatorNetwork, err error) {
+	l, err := s.clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(s.clients.Namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, explain(err, "list", s.clients.Namespace, "")
+	}
+	for i := range l.Items {
+		if l.Items[i].GetName() == s.name {
+			continue
+		}
+		var r replica
+		if r.set(&l.Items[i], s.upgrades); r.err != nil {
+			return nil, r.err
+		}
+		others = append(others, r.network)
+	}
+	return others, nil
+}
+
+// Name of the network.
+func (s *Store) Name() string { return s.name }
+
+// ErrNone is in the error of Find where no network has been created yet.
+var ErrNone = errors.New("there is no ValidatorNetwork")
+
+// ErrNotFound is in the error of a network that isn't there.
+var ErrNotFound = errors.New("doesn't exist")
+
+func explain(err error, verb, namespace, name string) error {
+	if apierrors.IsNotFound(err) {
+		if name != "" && strings.Contains(err.Error(), name) {
+			return fault.New(fault.Config, "%s network: ValidatorNetwork %s/%s %w", verb, namespace, name, ErrNotFound).
+				Hint("check ROLLCALL_NETWORK and ROLLCALL_NAMESPACE; kubectl get vnet -A lists all")
+		}
+		return fault.New(fault.Config, "%s network: the cluster doesn't know %s: %w", verb, resource, err).
+			Hint("install the custom resources: kubectl apply --server-side -k manifests/crds")
+	}
+	if apierrors.IsInvalid(err) && strings.Contains(err.Error(), "fenced:") {
+		return fault.New(fault.LockLost, "%s network %s/%s: refused by the API server: %w", verb, namespace, name, err)
+	}
+	return kube.Explain(err, verb, resource, namespace, name)
+}
+
+// Get reads the network; one in several clusters from a majority of them.
+func (s *Store) Get(ctx context.Context) (*v1alpha1.ValidatorNetwork, error) {
+	r, err := s.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return r.network, nil
+}
+
+// Document is Get with the object as it is stored, brought to this version's
+// schema, with the fields that this version doesn't know.
+func (s *Store) Document(ctx context.Context) (map[string]any, *v1alpha1.ValidatorNetwork, error) {
+	r, err := s.read(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	return r.document, r.network, nil
+}
+
+// Create makes the network from its description, without a status, in this
+// run's cluster; one that exists already stays as it is. UpdateStatus and
+// Replace bring it to the other clusters.
+func (s *Store) Create(ctx context.Context, n *v1alpha1.ValidatorNetwork) error {
+	object, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&v1alpha1.ValidatorNetwork{
+		ObjectMeta: metav1.ObjectMeta{Name: s.name, Labels: n.Labels, Annotations: n.Annotations}, Spec: n.Spec,
+	})
+	if err != nil {
+		return fmt.Errorf("encode network: %w", err)
+	}
+	delete(object, "status")
+	u := &unstructured.Unstructured{Object: object}
+	u.SetGroupVersionKind(v1alpha1.NetworkKind)
+	_, err = s.clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(s.clients.Namespace).Create(ctx, u, metav1.CreateOptions{FieldManager: fieldManager})
+	if err == nil || apierrors.IsAlreadyExists(err) {
+		return nil
+	}
+	return explain(err, "create", s.clients.Namespace, s.name)
+}
+
+// Replace writes a spec and a status as the run with the token.
+func (s *Store) Replace(ctx context.Context, token int64, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
+	return s.update(ctx, token, specToo, func(n *v1alpha1.ValidatorNetwork) bool {
+		changed := mutate(n)
+		n.Spec.Token, n.Status.Token = token, token
+		n.Status.Revision++
+		return changed
+	})
+}
+
+func fromUnstructured(u *unstructured.Unstructured) (*v1alpha1.ValidatorNetwork, error) {
+	n := &v1alpha1.ValidatorNetwork{}
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, n); err != nil {
+		return nil, fault.New(fault.Config, "read network %s/%s: %w", u.GetNamespace(), u.GetName(), err)
+	}
+	return n, nil
+}
+
+// Token returns the highest fencing token that the network remembers; 0 when
+// it remembers none.
+func (s *Store) Token(ctx context.Context) (int64, error) {
+	n, err := s.Get(ctx)
+	if err != nil {
+		return 0, err
+	}
+	return max(n.Status.Token, n.Spec.Token), nil
+}
+
+// UpdateStatus changes the status as the run with the given token. mutate may
+// be called several times, each time on a fresh copy; it returns false when
+// there is nothing to write. It sends a patch of the difference only, so fields
+// that this version doesn't know stay.
+func (s *Store) UpdateStatus(ctx context.Context, token int64, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
+	return s.updateInKeptOrder(ctx, token, statusOnly, func(n *v1alpha1.ValidatorNetwork) bool {
+		changed := mutate(n)
+		count(n)
+		n.Status.Token = token
+		n.Status.Revision++
+		return changed
+	})
+}
+
+// SetWanted records the members, their count and the retired validators as the run with the
+// token, together with the counts that manifests have specified until then.
+func (s *Store) SetWanted(ctx context.Context, token int64, m Membership) (*v1alpha1.ValidatorNetwork, error) {
+	return s.updateInKeptOrder(ctx, token, specToo, func(n *v1alpha1.ValidatorNetwork) bool { return accept(n, token, m) })
+}
+
+// Accepted reports whether SetWanted would change nothing but the token.
+func Accepted(n *v1alpha1.ValidatorNetwork, m Membership) bool {
+	return !accept(n.DeepCopy(), n.Spec.Token, m)
+}
+
+// accept makes a membership the desired one.
+func accept(n *v1alpha1.ValidatorNetwork, token int64, m Membership) (changed bool) {
+	before, validators := n.DeepCopy(), int32(len(m.Members))
+	if !slices.Equal(m.Retired, n.Spec.Retired) || !slices.Equal(m.Retired, n.Status.Retired) {
+		n.Spec.Retired, n.Status.Retired = slices.Clone(m.Retired), slices.Clone(m.Retired)
+	}
+	n.Status.Members = slices.Clone(m.Members)
+	Note(n)
+	if len(n.Status.Manifests) == 0 || n.Status.Manifests[0].By != fieldManager || n.Status.Manifests[0].Validators != validators {
+		noteOwn(&n.Status.Manifests, validators)
+	}
+	// In spec.validators for those who read the number there; put leaves the field to
+	// manifests.
+	n.Spec.Wanted, n.Status.Wanted, n.Spec.Validators, n.Spec.Token = validators, validators, validators, token
+	if reflect.DeepEqual(before, n) {
+		return false
+	}
+	n.Status.Token = token
+	n.Status.Revision++
+	return true
+}
+
+// Settle writes down, without a run, what a look has found: mutate is that of
+// UpdateStatus. When nobody has said a new number, the accepted one is put back where a
+// tool has taken it away, and what manifests say is noted.
+func (s *Store) Settle(ctx context.Context, token int64, f Facts, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
+	return s.updateInKeptOrder(ctx, token, wantedToo, func(n *v1alpha1.ValidatorNetwork) bool {
+		changed := settle(n, f)
+		changed = mutate(n) || changed
+		changed = adoptMembers(n) || changed // after mutate, which may record the first roster
+		n.Status.Token = token
+		n.Status.Revision++
+		return changed
+	})
+}
+
+// settle is what Settle changes by itself.
+func settle(n *v1alpha1.ValidatorNetwork, f Facts) (changed bool) {
+	w := WishFor(n, f)
+	if w.Wanted == 0 || w.New != nil && w.Wanted != f.Runs {
+		return false // nobody has said one, or a plan accepts it
+	}
+	if n.Status.Wanted == 0 && f.Runs > 0 && f.Runs != w.Wanted {
+		return false // what runs may be what is meant: the first plan tells
+	}
+	_, owned := fieldmanager.Without(n.ManagedFields, "spec", "validators")
+	changed = Note(n) || owned && n.Spec.Validators == w.Wanted || n.Spec.Wanted != w.Wanted || n.Status.Wanted != w.Wanted
+	n.Spec.Wanted, n.Status.Wanted = w.Wanted, w.Wanted
+	return changed
+}
+
+// Unsettled reports whether Settle would change the network by itself.
+func Unsettled(n *v1alpha1.ValidatorNetwork, f Facts) bool {
+	n = n.DeepCopy()
+	return settle(n, f) || adoptMembers(n)
+}
+
+func (s *Store) update(ctx context.Context, token int64, e extent, mutate func(*v1alpha1.ValidatorNetwork) bool) (out *v1alpha1.ValidatorNetwork, err error) {
+	err = s.retryConflicts(ctx, func(ctx context.Context) error {
+		r, err := s.read(ctx)
+		if err != nil {
+			return err
+		}
+		if t := max(r.network.Status.Token, r.network.Spec.Token); t > token {
+			return fault.New(fault.LockLost, "update network %s: a run with token %d has written it since, this run has %d", s.name, t, token)
+		}
+		changed := r.network.DeepCopy()
+		if !mutate(changed) {
+			out = r.network
+			return nil
+		}
+		out, err = s.write(ctx, r, changed, e)
+		return err
+	})
+	return out, err
+}
+
+// retryConflicts repeats a read and a write while another writer gets between them.
+func (s *Store) retryConflicts(ctx context.Context, attempt func(context.Context) error) error {
+	b := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
+	return retry.Do(ctx, b, func(ctx context.Context) error {
+		err := attempt(ctx)
+		if apierrors.IsConflict(err) {
+			return retry.RetryableError(fault.New(fault.Transient, "update network %s: %w", s.name, err))
+		}
+		return err
+	})
+}
+
+// EventType is Normal or Warning.
+type EventType string
+
+// Event types.
+const (
+	Normal  EventType = "Normal"
+	Warning EventType = "Warning"
+)
+
+// Event records an event about the network. Events are for people: a failure
+// is returned for the log, and never stops an operation.
+func (s *Store) Event(ctx context.Context, n *v1alpha1.ValidatorNetwork, t EventType, reason, action, note string) error {
+	e := kube.Event{
+		Regarding: corev1.ObjectReference{
+			APIVersion: v1alpha1.GroupVersion.String(), Kind: v1alpha1.NetworkKind.Kind,
+			Namespace: n.Namespace, Name: n.Name, UID: n.UID, ResourceVersion: n.ResourceVersion,
+		},
+		Type: string(t), Reason: reason, Action: action, Note: note,
+	}
+	if op := n.Status.LastOperation; op != nil {
+		e.Instance = op.Run.Name
+	}
+	return s.clients.Record(ctx, e, s.now())
+}

@@ -1,0 +1,251 @@
+package network
+
+import (
+	"slices"
+	"sort"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+)
+
+// maxHistory is how many ended operations are kept; the CRD allows 20.
+const maxHistory = 20
+
+// maxMessage is the CRD's limit for an operation's message, in bytes.
+const maxMessage = 1024
+
+// Begin records that op runs now. An operation that was left running by
+// another run is moved to the history as failed: its run can't end it any more.
+func Begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
+	if last := n.Status.LastOperation; last != nil {
+		// A process that runs one operation after the other has one UID for all.
+		if last.Run.UID == op.Run.UID && (last.Token == op.Token || last.Phase != v1alpha1.OperationSucceeded) {
+			op.StartedAt, op.Plan = last.StartedAt, last.Plan
+		} else {
+			// The facts alone don't tell whether a validator was restarted, or a key let go, nor,
+			// afterwards, at which height an upgrade was: the plan does.
+			// A run without a request of its own, as reconcile starts it, continues only a run that died.
+			continues := op.Plan != "" || !plan.Resumes(op.Type) || Died(last)
+			if plan.Restarts(op.Type) && last.Type == op.Type && last.Phase != v1alpha1.OperationSucceeded && continues {
+				op.Plan = last.Plan
+			}
+			archive(n, now, wordless+last.Step)
+		}
+	}
+	if op.StartedAt == nil {
+		t := metav1.NewTime(now)
+		op.StartedAt = &t
+	}
+	op.Phase, op.FinishedAt = v1alpha1.OperationRunning, nil
+	n.Status.LastOperation = &op
+	n.Status.ObservedGeneration = n.Generation
+	condition(n, v1alpha1.ConditionReconciling, true, "Operation", op.Type+" is running")
+	condition(n, v1alpha1.ConditionStalled, false, "Operation", op.Type+" is running")
+}
+
+// wordless begins what is said of a run that died.
+const wordless = "ended without a word in step "
+
+// Abandon records that the run's operation is over though no step has said how it ended. It
+// returns false when the operation isn't this run's, or has ended.
+func Abandon(n *v1alpha1.ValidatorNetwork, uid string, now time.Time) bool {
+	op := n.Status.LastOperation
+	return op != nil && op.Phase == v1alpha1.OperationRunning && Fail(n, uid, "", fault.Unexpected.String(), "the run "+wordless+op.Step, now)
+}
+
+// Died reports whether no step has said how an operation ended. The caller has made sure that
+// no run is at work.
+func Died(op *v1alpha1.Operation) bool {
+	return op != nil && (op.Phase == v1alpha1.OperationRunning ||
+		op.Phase == v1alpha1.OperationFailed && strings.HasPrefix(op.Message, "the run "+wordless))
+}
+
+// archive moves the last operation to the history.
+func archive(n *v1alpha1.ValidatorNetwork, now time.Time, ending string) {
+	last := *n.Status.LastOperation
+	last.Plan = ""
+	if last.Phase == v1alpha1.OperationRunning {
+		t := metav1.NewTime(now)
+		last.Phase, last.FinishedAt, last.Message = v1alpha1.OperationFailed, &t, ending
+	}
+	n.Status.History = slices.Insert(n.Status.History, 0, last)
+	n.Status.History = n.Status.History[:min(len(n.Status.History), maxHistory)]
+}
+
+// Reach records the step that the run is in; it returns false when that is
+// known already or the operation isn't this run's.
+func Reach(n *v1alpha1.ValidatorNetwork, uid, step string) bool {
+	op := n.Status.LastOperation
+	if op == nil || op.Run.UID != uid || (op.Step == step && op.Phase == v1alpha1.OperationRunning) {
+		return false
+	}
+	op.Step, op.Phase, op.FinishedAt = step, v1alpha1.OperationRunning, nil
+	return true
+}
+
+// Planned records the plan of the run's operation; it returns false when that
+// is known already or the operation isn't this run's.
+func Planned(n *v1alpha1.ValidatorNetwork, uid, text string) bool {
+	op := n.Status.LastOperation
+	if op == nil || op.Run.UID != uid || op.Plan == text {
+		return false
+	}
+	op.Plan = text
+	return true
+}
+
+// Fail records that the run's operation failed in step. It returns false when
+// the operation isn't this run's or has ended.
+func Fail(n *v1alpha1.ValidatorNetwork, uid, step, reason, message string, now time.Time) bool {
+	op := n.Status.LastOperation
+	if op == nil || op.Run.UID != uid || op.Phase == v1alpha1.OperationSucceeded {
+		return false
+	}
+	end(op, v1alpha1.OperationFailed, step, message, now)
+	acknowledge(n, Facts{})
+	condition(n, v1alpha1.ConditionReconciling, false, reason, op.Message)
+	condition(n, v1alpha1.ConditionStalled, true, reason, op.Message)
+	return true
+}
+
+// Succeed records that the run's operation reached its goal.
+func Succeed(n *v1alpha1.ValidatorNetwork, uid, step, message string, now time.Time) {
+	if op := n.Status.LastOperation; op != nil && op.Run.UID == uid {
+		end(op, v1alpha1.OperationSucceeded, step, message, now)
+	}
+	condition(n, v1alpha1.ConditionReconciling, false, "Succeeded", message)
+	if !stallForTransitions(n) {
+		condition(n, v1alpha1.ConditionStalled, false, "Succeeded", message)
+	}
+}
+
+// stallForTransitions sets the Stalled condition if a transition waits for a user, and reports
+// whether one does.
+func stallForTransitions(n *v1alpha1.ValidatorNetwork) bool {
+	why := stalledTransitions(n)
+	if why != "" {
+		condition(n, v1alpha1.ConditionStalled, true, "TransitionStalled", why)
+	}
+	return why != ""
+}
+
+// clip shortens a message to the CRD's limit. A character that is cut in two would become a
+// longer replacement.
+func clip(message string) string {
+	return strings.ToValidUTF8(message[:min(len(message), maxMessage)], "")
+}
+
+func end(op *v1alpha1.Operation, p v1alpha1.OperationPhase, step, message string, now time.Time) {
+	t := metav1.NewTime(now)
+	op.Phase, op.FinishedAt, op.Message = p, &t, clip(message)
+	if step != "" {
+		op.Step = step
+	}
+}
+
+// SetReady sets the Ready condition from facts.
+func SetReady(n *v1alpha1.ValidatorNetwork, ready bool, reason, message string) {
+	condition(n, v1alpha1.ConditionReady, ready, reason, message)
+}
+
+// SetDrifted sets the Drifted condition from a comparison; it returns false when
+// it says so already. A network as it should be isn't stalled either, however the
+// last operation ended.
+func SetDrifted(n *v1alpha1.ValidatorNetwork, drifted bool, reason, message string) bool {
+	message = clip(message)
+	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionDrifted)
+	if drifted {
+		stalls := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && stallForTransitions(n)
+		if c != nil && c.Status == metav1.ConditionTrue && c.Reason == reason && c.Message == message {
+			return stalls
+		}
+		condition(n, v1alpha1.ConditionDrifted, true, reason, message)
+		return true
+	}
+	was := c != nil && c.Status == metav1.ConditionTrue
+	stalled := meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled)
+	if was {
+		condition(n, v1alpha1.ConditionDrifted, false, reason, message)
+	}
+	if stalled {
+		condition(n, v1alpha1.ConditionStalled, false, reason, message)
+	}
+	return was || stalled
+}
+
+func condition(n *v1alpha1.ValidatorNetwork, t string, on bool, reason, message string) {
+	s := metav1.ConditionFalse
+	if on {
+		s = metav1.ConditionTrue
+	}
+	meta.SetStatusCondition(&n.Status.Conditions, metav1.Condition{
+		Type: t, Status: s, Reason: reason, Message: message, ObservedGeneration: n.Generation,
+	})
+}
+
+// Entry returns the roster's entry of an ordinal, or nil.
+func Entry(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
+	for i := range n.Status.Roster {
+		if int(n.Status.Roster[i].Ordinal) == ordinal {
+			return &n.Status.Roster[i]
+		}
+	}
+	return nil
+}
+
+// unknown is the bond state of a validator that no census has told of yet.
+const unknown v1alpha1.BondState = "Unknown"
+
+// Ensure returns the roster's entry of an ordinal, made in its place if need be.
+func Ensure(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
+	if e := Entry(n, ordinal); e != nil {
+		return e
+	}
+	i := sort.Search(len(n.Status.Roster), func(i int) bool { return int(n.Status.Roster[i].Ordinal) > ordinal })
+	e := v1alpha1.RosterEntry{Ordinal: int32(ordinal), State: unknown}
+	if o := workload.OrderOf(n); o.Named() {
+		e.Name = o.Name(ordinal)
+	}
+	n.Status.Roster = slices.Insert(n.Status.Roster, i, e)
+	return &n.Status.Roster[i]
+}
+
+// Enroll records the public identities of validators; it returns false when
+// the roster has them already.
+func Enroll(n *v1alpha1.ValidatorNetwork, ids map[int]chain.Identity) (changed bool) {
+	for o, id := range ids {
+		e := Ensure(n, o)
+		if e.Address != id.Address || e.Operator != id.Operator {
+			e.Address, e.Operator, changed = id.Address, id.Operator, true
+		}
+	}
+	return changed
+}
+
+// NoteSigners records for validators whether a remote signer has their consensus key; it
+// returns false when the roster says so already.
+func NoteSigners(n *v1alpha1.ValidatorNetwork, remote map[int]bool) (changed bool) {
+	for o, is := range remote {
+		if e := Ensure(n, o); e.RemoteSigner != is {
+			e.RemoteSigner, changed = is, true
+		}
+	}
+	return changed
+}
+
+// SendAway records that another network has a validator's key from now on.
+func SendAway(n *v1alpha1.ValidatorNetwork, ordinal int) {
+	e := Ensure(n, ordinal)
+	e.State, e.Signing, e.Tx = v1alpha1.BondState(chain.Moved), false, ""
+}
+
+// TakeIn is the opposite: the validator is this network's, and the next census tells its state.
+func TakeIn(n *v1alpha1.ValidatorNetwork, ordinal int) { Ensure(n, ordinal).State = unknown }

@@ -1,0 +1,232 @@
+package network
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// Record writes a census into the status: the roster, the counters, and
+// whether the network is as wanted.
+func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
+	st := &n.Status
+	st.Height, st.Validators = c.Height, 0
+	if c.Units.Set != nil { // pods of workloads of their own have no selector in common
+		st.Selector = metav1.FormatLabelSelector(c.Units.Set.Spec.Selector)
+	}
+	for _, v := range c.Validators {
+		e := Ensure(n, v.Ordinal)
+		e.Address, e.Operator = v.Identity.Address, v.Identity.Operator
+		e.State, e.Power = v1alpha1.BondState(v.Record.Status), v.Power()
+		e.Signing = c.Signs(v)
+		switch {
+		case v.Member != nil && (e.JoinedHeight == 0 || e.LeftHeight > 0):
+			e.JoinedHeight, e.LeftHeight = firstIn(c, e.Address), 0
+		case v.Member == nil && e.JoinedHeight > 0 && e.LeftHeight == 0:
+			e.LeftHeight = c.Set.Height - int64(c.Out(e.Address))
+		}
+		if e.Signing || (v.Member == nil && e.LeftHeight > 0) {
+			e.Tx = "" // proven
+		}
+		if v.Pod != nil && !c.Units.Order.IsIdle(v.Ordinal) {
+			st.Validators++
+		}
+	}
+	count(n)
+	f := Facts{Runs: int32(c.Running())}
+	observe(n, f)
+	judge(n, c, f)
+}
+
+// Recheck updates only who signs and Ready from a census. Unlike Record it accepts no validator,
+// key or stake into the roster, which a run that has failed must not do.
+func Recheck(n *v1alpha1.ValidatorNetwork, c *census.Census) {
+	for i := range n.Status.Roster {
+		e := &n.Status.Roster[i]
+		v := c.Get(int(e.Ordinal))
+		e.Signing = v != nil && v.Identity.Address == e.Address && c.Signs(*v)
+	}
+	count(n)
+	judge(n, c, Facts{})
+}
+
+// judge sets Ready, once the roster and the counters are those of the census.
+func judge(n *v1alpha1.ValidatorNetwork, c *census.Census, f Facts) {
+	if h := c.ChainHealth(); h.State == census.Down {
+		SetReady(n, false, string(h.Reason), h.Message)
+		return
+	}
+	ready, reason, message := readiness(n, f)
+	SetReady(n, ready, reason, message)
+}
+
+// Reasons of the Ready condition, besides census.ReasonHalted.
+const (
+	ReasonAllSigning        = "AllSigning"
+	ReasonNotAllSigning     = "NotAllSigning"
+	ReasonTransitionPending = "TransitionPending"
+	// ReasonUnreachable: no census is possible, because no node responds or none is synced.
+	ReasonUnreachable = "ChainUnreachable"
+	// ReasonUnverified: a run has failed, and the chain has not been checked since.
+	ReasonUnverified = "Unverified"
+)
+
+// Changes reports whether recording a census would change Ready, a counter or a validator's
+// state. A new height or voting power alone is no change: a healthy network causes no writes.
+func Changes(n *v1alpha1.ValidatorNetwork, c *census.Census) bool {
+	after := n.DeepCopy()
+	Record(after, c)
+	was, is := &n.Status, &after.Status
+	if was.Validators != is.Validators || was.Bonded != is.Bonded || was.Signing != is.Signing || was.Jailed != is.Jailed {
+		return true
+	}
+	for _, e := range was.Roster {
+		if now := Entry(after, int(e.Ordinal)); now.State != e.State || now.Signing != e.Signing {
+			return true
+		}
+	}
+	a, b := meta.FindStatusCondition(was.Conditions, v1alpha1.ConditionReady), meta.FindStatusCondition(is.Conditions, v1alpha1.ConditionReady)
+	return a == nil || a.Status != b.Status || a.Reason != b.Reason || a.Message != b.Message
+}
+
+// RecordUnreachable records that no census is possible, so that no validator is known to sign. It
+// returns false when the status has that already. The first cause is kept: its wording varies
+// from one attempt to the next.
+func RecordUnreachable(n *v1alpha1.ValidatorNetwork, cause string) bool {
+	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); c != nil && c.Reason == ReasonUnreachable && c.ObservedGeneration == n.Generation {
+		return false
+	}
+	for i := range n.Status.Roster {
+		n.Status.Roster[i].Signing = false
+	}
+	count(n)
+	SetReady(n, false, ReasonUnreachable, strings.ToValidUTF8(cause[:min(len(cause), maxMessage)], ""))
+	return true
+}
+
+// DescribeTransitions names the validators that have a pending transition, such as "restart of
+// validator-2". It is empty when there is none.
+func DescribeTransitions(n *v1alpha1.ValidatorNetwork) string {
+	const most = 5
+	var all []string
+	order := workload.OrderOf(n)
+	for _, e := range n.Status.Roster {
+		if e.Transition != nil {
+			all = append(all, strings.ToLower(string(e.Transition.Kind))+" of "+order.Name(int(e.Ordinal)))
+		}
+	}
+	if len(all) > most {
+		all = append(all[:most], fmt.Sprintf("and %d more", len(all)-most))
+	}
+	return strings.Join(all, ", ")
+}
+
+// count makes the counters those of the roster. Every status write of a run passes here, so Ready
+// becomes false in the write that records a transition.
+func count(n *v1alpha1.ValidatorNetwork) {
+	st := &n.Status
+	if len(st.Roster) == 0 {
+		return
+	}
+	st.Bonded, st.Signing, st.Jailed = 0, 0, 0
+	for i := range st.Roster {
+		e := &st.Roster[i]
+		if in := e.JoinedHeight > 0 && e.LeftHeight == 0; in {
+			st.Bonded++
+		} else {
+			e.Signing = false
+		}
+		if e.Signing {
+			st.Signing++
+		}
+		if s := chain.Status(e.State); s == chain.Jailed || s == chain.Tombstoned {
+			st.Jailed++
+		}
+	}
+	if pending := DescribeTransitions(n); pending != "" && meta.IsStatusConditionTrue(st.Conditions, v1alpha1.ConditionReady) {
+		SetReady(n, false, ReasonTransitionPending, "in progress: "+pending)
+	}
+}
+
+// acknowledge makes the status answer the present spec after a failed run, which has no census.
+// Recorded values can show that the network is not ready, but never that it is.
+func acknowledge(n *v1alpha1.ValidatorNetwork, f Facts) {
+	observe(n, f)
+	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); c != nil && (c.Reason == ReasonUnreachable || c.Reason == string(census.ReasonHalted)) {
+		return
+	}
+	ready, reason, message := readiness(n, f)
+	if ready {
+		reason, message = ReasonUnverified, "a run has failed and the chain has not been checked since; the next reconciliation or run checks it"
+	}
+	SetReady(n, false, reason, message)
+}
+
+// observe marks the status as the answer to the present spec: clients wait for that after an edit.
+func observe(n *v1alpha1.ValidatorNetwork, f Facts) {
+	st := &n.Status
+	st.ObservedGeneration = n.Generation
+	for i := range st.Conditions {
+		st.Conditions[i].ObservedGeneration = n.Generation
+	}
+	overridden(n, f)
+}
+
+// readiness compares the roster and the counters with the desired validators.
+func readiness(n *v1alpha1.ValidatorNetwork, f Facts) (ready bool, reason, message string) {
+	if pending := DescribeTransitions(n); pending != "" {
+		return false, ReasonTransitionPending, "in progress: " + pending
+	}
+	st, want := &n.Status, Target(n, f)
+	wanted, _ := workload.OrderOf(n).First(int(want)) // too few names are told of where they count
+	here := want - int32(len(wanted)-len(wanted.Without(census.Elsewhere(n))))
+	if st.Validators == want && st.Bonded == here && st.Signing == here {
+		return true, ReasonAllSigning, fmt.Sprintf("all %d validators are in consensus and sign", here)
+	}
+	return false, ReasonNotAllSigning, fmt.Sprintf("%d wanted, %d run, %d in consensus, %d sign", want, st.Validators, st.Bonded, st.Signing)
+}
+
+// overridden tells in the condition of that name whether a manifest says a number that
+// doesn't count.
+func overridden(n *v1alpha1.ValidatorNetwork, f Facts) {
+	w := WishFor(n, f)
+	if w.Overridden != nil {
+		condition(n, v1alpha1.ConditionOverridden, true, "ManifestSaysAnother", w.Advice(n))
+		return
+	}
+	if meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionOverridden) {
+		condition(n, v1alpha1.ConditionOverridden, false, "AsWanted", "no manifest says another number")
+	}
+}
+
+// Forget removes from the roster who was enrolled and never came: no census was
+// recorded since, no pod runs and the chain knows no stake. It returns false when
+// there is nobody like that.
+func Forget(n *v1alpha1.ValidatorNetwork, c *census.Census) (changed bool) {
+	for _, v := range c.Validators {
+		e := Entry(n, v.Ordinal)
+		if e != nil && e.State == unknown && e.Transition == nil && v.Pod == nil && v.Member == nil && v.Record.Status == chain.Unstaked {
+			n.Status.Roster = slices.DeleteFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return int(e.Ordinal) == v.Ordinal })
+			changed = true
+		}
+	}
+	return changed
+}
+
+// firstIn is the first height of the census at which a key was proven in the set.
+func firstIn(c *census.Census, address string) int64 {
+	for _, k := range c.Commits {
+		if _, ok := k.Votes[address]; ok {
+			return k.Height
+		}
+	}
+	return c.Set.Height
+}

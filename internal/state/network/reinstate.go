@@ -1,0 +1,62 @@
+package network
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// Reinstate returns the edit that adds the named validators to the members and changes no other
+// validator. For validators that are desired already it returns the current values, so that the
+// command can be repeated. order is the network's order as its workloads report it.
+func Reinstate(n *v1alpha1.ValidatorNetwork, order workload.Order, names []string) (Request, error) {
+	if _, err := order.Retiring(names); err != nil { // rejects unknown names
+		return Request{}, err
+	}
+	if !order.HasMembers() {
+		return Request{}, fault.New(fault.Refused, "cannot reinstate %s: ValidatorNetwork %s has no accepted members yet", strings.Join(names, ", "), n.Name).
+			Hint("accept the current validators first with: kubectl rollcall scale N")
+	}
+	wanted, err := order.First(int(Target(n, Facts{})))
+	if err != nil {
+		return Request{}, err
+	}
+	for _, name := range names {
+		o, _ := order.Ordinal(name)
+		if err := mayReinstate(n, order, o); err != nil {
+			return Request{}, err
+		}
+		wanted = wanted.And(workload.Wanted{o})
+	}
+	if limit := n.Spec.Safety.MaxValidators; len(wanted) > int(limit) {
+		return Request{}, fault.New(fault.Config, "cannot reinstate %s: %d validators are above the limit of %d", strings.Join(names, ", "), len(wanted), limit).
+			Hint("raise spec.safety.maxValidators of ValidatorNetwork %s/%s", n.Namespace, n.Name)
+	}
+	order = order.Clearing(names)
+	next, err := order.First(len(wanted))
+	if err != nil {
+		return Request{}, err
+	}
+	if others := order.Names(next.Without(wanted)); len(others) > 0 {
+		return Request{}, fault.New(fault.Refused, "cannot reinstate %s: a higher count would add %s first", strings.Join(names, ", "), strings.Join(others, ", ")).
+			Hint("add %s to spec.retired, or reinstate all with: kubectl rollcall reinstate %s", strings.Join(others, ", "), strings.Join(slices.Concat(others, names), " "))
+	}
+	return Request{Wanted: int32(len(wanted)), Retired: order.RetiredNames()}, nil
+}
+
+// mayReinstate refuses a validator that a scale-up could not stake, according to the roster.
+func mayReinstate(n *v1alpha1.ValidatorNetwork, order workload.Order, ordinal int) error {
+	name := order.Name(ordinal)
+	switch e := Entry(n, ordinal); {
+	case order.Unlisted(ordinal):
+		return fault.New(fault.Config, "cannot reinstate %s: it is not in spec.workload.names", name).Hint("list it there, and run the command again")
+	case e != nil && chain.Status(e.State) == chain.Moved:
+		return fault.New(fault.Refused, "cannot reinstate %s: another network has its key", name).
+			Hint("clear the name from spec.retired, and bring the key back with: kubectl rollcall handover %s --in", name)
+	}
+	return nil
+}

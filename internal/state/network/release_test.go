@@ -1,0 +1,71 @@
+package network_test
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"sigs.k8s.io/yaml"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// The objects are those that release 4080499 left on a cluster after a scale-up from 4 to
+// 5: every field of them is known, stays, and means the same.
+func TestObjectsOfTheLastReleaseOpenWhole(t *testing.T) {
+	t.Parallel()
+	n, l := &v1alpha1.ValidatorNetwork{}, &v1alpha1.DeploymentLock{}
+	for file, o := range map[string]any{"stored-network.yaml": n, "stored-lock.yaml": l} {
+		raw, err := os.ReadFile(filepath.Join("testdata", file))
+		require.NoError(t, err)
+		require.NoError(t, yaml.UnmarshalStrict(raw, o))
+		again, err := json.Marshal(o)
+		require.NoError(t, err)
+		var was, is map[string]any
+		require.NoError(t, yaml.Unmarshal(raw, &was))
+		require.NoError(t, json.Unmarshal(again, &is))
+		for _, part := range []string{"spec", "status"} {
+			require.Subset(t, is[part], was[part], "%s of %s", part, file)
+		}
+	}
+	w := network.WishFor(n, network.Facts{Runs: 5, Token: l.Spec.Token})
+	require.EqualValues(t, 5, w.Wanted)
+	require.Nil(t, w.New, "nothing is to be done")
+	require.Nil(t, w.Overridden)
+}
+
+// The status functions of release 1922415 produced these objects from stored-network.yaml, without
+// a cluster: "remove validator-1", followed by an unfinished roll or an unfinished scale-up to 5.
+func TestNetworksOfRelease1922415GetTheirMembersFromTheRoster(t *testing.T) {
+	t.Parallel()
+	for file, members := range map[string][]string{
+		"stored-1922415-roll.yaml":  {"validator-0", "validator-2", "validator-3", "validator-4"},
+		"stored-1922415-scale.yaml": {"validator-0", "validator-2", "validator-3", "validator-4", "validator-5"},
+	} {
+		t.Run(file, func(t *testing.T) {
+			t.Parallel()
+			raw, err := os.ReadFile(filepath.Join("testdata", file))
+			require.NoError(t, err)
+			n := &v1alpha1.ValidatorNetwork{}
+			require.NoError(t, yaml.UnmarshalStrict(raw, n))
+			require.Empty(t, n.Status.Members)
+			w := network.WishFor(n, network.Facts{})
+			require.Nil(t, w.New)
+			desired := func() []string {
+				order := workload.OrderOf(n)
+				wanted, err := order.First(int(w.Wanted))
+				require.NoError(t, err)
+				return order.Names(wanted)
+			}
+			require.Equal(t, members, desired())
+			n.Spec.Retired = []string{}
+			require.Equal(t, members, desired(), "after spec.retired was cleared")
+			require.True(t, network.AdoptMembers(n))
+			require.Equal(t, members, n.Status.Members)
+		})
+	}
+}
