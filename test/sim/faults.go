@@ -2,6 +2,8 @@ package sim
 
 import (
 	"time"
+
+	"github.com/rollcall-dev/rollcall/test/history"
 )
 
 const (
@@ -11,26 +13,26 @@ const (
 )
 
 // inject injects a fault.
-func (w *world) inject(a Action, v *validator) {
+func (w *world) inject(a history.Action, v *validator) {
 	p, length := w.cluster.Pod(v.pod), time.Duration(a.N)*time.Second
 	switch {
-	case a.Kind == KillWatcher:
+	case a.Kind == history.KillWatcher:
 		if w.watcher != nil {
 			w.watcher.process.kill()
 		}
-	case a.Kind == Drain:
+	case a.Kind == history.Drain:
 		w.drain([]*validator{v, w.validators[(v.index+1)%initialValidators]}, time.Now().Add(drainLimit))
 	case p == nil:
-	case a.Kind == DeletePod:
+	case a.Kind == history.DeletePod:
 		w.stoppedByFault(v, 0, visibleInAPI)
 		w.cluster.Evict(p)
-	case a.Kind == CrashNode && v.container.running():
+	case a.Kind == history.CrashNode && v.container.running():
 		w.stoppedByFault(v, 0, visibleOnChain)
 		v.container.exit(exitFailure, "fatal error: out of memory")
-	case a.Kind == Isolate:
+	case a.Kind == history.Isolate:
 		w.stoppedByFault(v, length, visibleOnChain)
 		v.isolatedUntil = time.Now().Add(length)
-	case a.Kind == LoseNode:
+	case a.Kind == history.LoseNode:
 		for _, other := range w.cluster.AllPods() {
 			if other.Spec.NodeName == p.Spec.NodeName {
 				w.stoppedByFault(w.owner(other.Name), length, visibleOnChain)

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
@@ -69,11 +70,11 @@ func (w *world) checkReleased(v *validator, key string) {
 // checkTransaction checks a transaction that changes the records from before to after.
 func (w *world) checkTransaction(tx chainmodel.Tx, before, after []chainmodel.Validator) {
 	v := w.operatedBy(tx.Operator)
-	if !w.allows(tx.Message, v) || v.elsewhere != nil {
+	if tx.Message == chainmodel.Stake && !w.AllowsStake(v.name) || tx.Message == chainmodel.Unstake && !w.AllowsUnstake(v.name) || v.elsewhere != nil {
 		w.violate(OnRequest, "Rollcall sends %s for %s, which the user has not asked for", tx.Message, v.name)
 	}
-	if staked := count(after); tx.Message == chainmodel.Unstake && staked < w.lowest {
-		w.violate(OnRequest, "Rollcall unstakes %s, which leaves %d validators; the user has asked for at least %d", v.name, staked, w.lowest)
+	if staked := count(after); tx.Message == chainmodel.Unstake && staked < w.Lowest {
+		w.violate(OnRequest, "Rollcall unstakes %s, which leaves %d validators; the user has asked for at least %d", v.name, staked, w.Lowest)
 	}
 	// A node that has caught up votes by the time that its stake takes effect.
 	up := func(other *validator, key string) bool {
@@ -89,20 +90,20 @@ func (w *world) checkTransaction(tx chainmodel.Tx, before, after []chainmodel.Va
 }
 
 // checkSuccess checks a command that has exited 0. undisturbed is false if the user has acted since its start.
-func (w *world) checkSuccess(j *job, a Action, began time.Time, undisturbed bool) {
+func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undisturbed bool) {
 	for _, v := range j.restarted {
 		if w.mustSign(v) && v.lastFault.Before(began) && !(v.container.running() && v.container.signed) {
 			w.violate(Proven, "%s exits 0, but %s has not signed since its restart", j.name, v.name)
 		}
 	}
-	if upgrade := w.chain.Upgraded().Height; a.Kind == Upgrade && (upgrade == 0 || w.chain.Height() <= upgrade) {
+	if upgrade := w.chain.Upgraded().Height; a.Kind == history.Upgrade && (upgrade == 0 || w.chain.Height() <= upgrade) {
 		w.violate(Proven, "%s exits 0 before the first block after the upgrade", j.name)
 	}
 	if problem := w.unmet(j, a); undisturbed && problem != "" {
 		w.violate(Proven, "%s exits 0, but %s", j.name, problem)
 	}
-	if a.Kind == Scale && undisturbed && !w.commandRuns() {
-		w.lowest = a.N // it supersedes every earlier request
+	if a.Kind == history.Scale && undisturbed && !w.commandRuns() {
+		w.Lowest = a.N // it supersedes every earlier request
 	}
 }
 
@@ -114,18 +115,18 @@ func (w *world) mustSign(v *validator) bool {
 }
 
 // unmet returns how the network differs from the request of a command.
-func (w *world) unmet(j *job, a Action) string {
+func (w *world) unmet(j *job, a history.Action) string {
 	v := w.validators[a.Validator]
 	record := w.chain.Validator(v.operator)
 	key, _ := keyIn(w.cluster.Secret(secretName(v.index)))
 	switch staked, exact := w.staked(); {
-	case a.Kind == Scale && exact && staked-w.leaving() != a.N:
+	case a.Kind == history.Scale && exact && staked-w.leaving() != a.N:
 		return fmt.Sprintf("%d validators are staked", staked)
-	case (a.Kind == Remove || a.Kind == Replace) && record.Power > 0 && v.elsewhere == nil:
+	case (a.Kind == history.Remove || a.Kind == history.Replace) && record.Power > 0 && v.elsewhere == nil:
 		return v.name + " is still staked"
-	case a.Kind == Reinstate && record.Power == 0:
+	case a.Kind == history.Reinstate && record.Power == 0:
 		return v.name + " is not staked"
-	case a.Kind == Rotate && record.Power > 0 && (record.Key != key.address || v.container.node.Key != key.address):
+	case a.Kind == history.Rotate && record.Power > 0 && (record.Key != key.address || v.container.node.Key != key.address):
 		return v.name + " does not run with the key of its Secret"
 	case j.common.Operation == step.Handover && v.container.running() && v.container.key == record.Key:
 		return "the pod of " + v.name + " still holds the key"

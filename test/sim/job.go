@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
@@ -46,7 +47,7 @@ type job struct {
 	// finished is called when the last pod has ended.
 	finished func()
 
-	interruption Interruption
+	interruption history.Interruption
 	at           int
 
 	process   *process
@@ -115,7 +116,7 @@ func (p *process) end(err error) {
 		w.tracef("%s exits %d: %s", j.name, int(fault.CodeOf(err)), step.Line(err))
 	}
 	w.abandoned = w.abandoned || p.killed || p.terminated
-	transient := j.interruption != Terminated && fault.Is(err, fault.Transient)
+	transient := j.interruption != history.Terminated && fault.Is(err, fault.Transient)
 	if err != nil && (p.retry || transient) && j.pods <= retries && j.common.Operation != "" {
 		w.clock.After(retryDelay, func() {
 			if !j.ended {
@@ -204,7 +205,7 @@ func (p *process) effect(ctx context.Context, what string, serve func() error) (
 	}
 	w, j := p.w, p.job
 	w.clock.Submit(j.name+" "+what, func() { //nolint:contextcheck // a retry is a new process
-		if j.interruption == KillBefore && j.effects+1 == j.at {
+		if j.interruption == history.KillBefore && j.effects+1 == j.at {
 			p.kill()
 		}
 		if p.killed {
@@ -228,11 +229,11 @@ func (p *process) effect(ctx context.Context, what string, serve func() error) (
 // interrupt interrupts the process after an effect, and returns the error that replaces the reply.
 func (p *process) interrupt() error {
 	p.w.tracef("%s is %s that effect", p.job.name, p.job.interruption)
-	p.retry = p.job.interruption == Retried || p.job.interruption == Evicted
+	p.retry = p.job.interruption == history.Retried || p.job.interruption == history.Evicted
 	switch p.job.interruption {
-	case LostReply:
+	case history.LostReply:
 		return errLostReply
-	case Terminated, Evicted:
+	case history.Terminated, history.Evicted:
 		p.terminated = true
 		p.terminate()
 		return nil

@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/test/history"
 )
 
 const (
@@ -27,7 +28,7 @@ const (
 	sharedSet   = "validator"
 	budgetName  = "validator"
 
-	initialValidators = 5
+	initialValidators = history.InitialValidators
 	maxValidators     = 9
 	stakePower        = 100
 
@@ -82,23 +83,23 @@ func keyIn(s *corev1.Secret) (k consensusKey, private bool) {
 
 func operatorKey(i int) []byte { return fmt.Appendf(nil, "%064x", i+1) }
 
-func (s Setup) secret(i int, entry string, key []byte) *corev1.Secret {
+func (w *world) secret(i int, entry string, key []byte) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: secretName(i)}, Immutable: &s.Immutable,
+		ObjectMeta: metav1.ObjectMeta{Name: secretName(i)}, Immutable: &w.Immutable,
 		Data: map[string][]byte{entry: key, operatorEntry: operatorKey(i)},
 	}
 }
 
-func (s Setup) setName(i int) string {
-	if s.Each {
+func (w *world) setName(i int) string {
+	if w.Each {
 		return validatorName(i) + "-node"
 	}
 	return sharedSet
 }
 
-func (s Setup) podName(i int) string {
-	if s.Each {
-		return workload.PodName(s.setName(i), 0)
+func (w *world) podName(i int) string {
+	if w.Each {
+		return workload.PodName(w.setName(i), 0)
 	}
 	return validatorName(i)
 }
@@ -110,14 +111,14 @@ type template struct {
 	edits    int
 }
 
-func (s Setup) containers(t template) []corev1.Container {
+func (w *world) containers(t template) []corev1.Container {
 	node := corev1.Container{Name: "node", Image: t.image, Env: []corev1.EnvVar{
 		{Name: behaviorVariable, Value: cmp.Or(t.behavior, "sign")}, {Name: "EDITS", Value: strconv.Itoa(t.edits)},
 	}}
-	if !s.Unguarded {
+	if !w.Unguarded {
 		node.Command = []string{"rollcall-node"}
 	}
-	if !s.Sidecar {
+	if !w.Sidecar {
 		return []corev1.Container{node}
 	}
 	node.Ports = []corev1.ContainerPort{{ContainerPort: 26656}}
@@ -125,10 +126,10 @@ func (s Setup) containers(t template) []corev1.Container {
 }
 
 // statefulSet returns the manifest of the StatefulSet that runs a validator. It has no replicas.
-func (s Setup) statefulSet(i int, t template) *appsv1.StatefulSet {
+func (w *world) statefulSet(i int, t template) *appsv1.StatefulSet {
 	labels := map[string]string{"app": sharedSet}
 	keysVolume := corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{}}
-	if s.Each {
+	if w.Each {
 		labels[workload.ValidatorLabel] = validatorName(i)
 		keysVolume = corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secretName(i)}}
 	} else {
@@ -137,25 +138,25 @@ func (s Setup) statefulSet(i int, t template) *appsv1.StatefulSet {
 			keysVolume.Projected.Sources = append(keysVolume.Projected.Sources, corev1.VolumeProjection{Secret: source})
 		}
 	}
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: s.setName(i)}, Spec: appsv1.StatefulSetSpec{
+	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: w.setName(i)}, Spec: appsv1.StatefulSetSpec{
 		ServiceName: sharedSet, PodManagementPolicy: appsv1.ParallelPodManagement, Selector: &metav1.LabelSelector{MatchLabels: labels},
 		UpdateStrategy: appsv1.StatefulSetUpdateStrategy{
 			Type: appsv1.RollingUpdateStatefulSetStrategyType, RollingUpdate: &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(1000))},
 		},
 		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{
-			Containers: s.containers(t), Volumes: []corev1.Volume{{Name: "keys", VolumeSource: keysVolume}},
+			Containers: w.containers(t), Volumes: []corev1.Volume{{Name: "keys", VolumeSource: keysVolume}},
 		}},
 		VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}}},
 	}}
-	if s.OnDelete {
+	if w.OnDelete {
 		set.Spec.UpdateStrategy = appsv1.StatefulSetUpdateStrategy{Type: appsv1.OnDeleteStatefulSetStrategyType}
 	}
 	return set
 }
 
 // sets returns the number of StatefulSets that have a manifest.
-func (s Setup) sets() int {
-	if s.Each {
+func (w *world) sets() int {
+	if w.Each {
 		return initialValidators
 	}
 	return 1
@@ -167,24 +168,24 @@ func budget() *policyv1.PodDisruptionBudget {
 	}}
 }
 
-// network returns the manifest of the ValidatorNetwork, with the names in the given order.
-func (s Setup) network(names []string) *unstructured.Unstructured {
+// networkManifest returns the manifest of the ValidatorNetwork, with the names in the given order.
+func (w *world) networkManifest(names []string) *unstructured.Unstructured {
 	spec := map[string]any{
 		"validators": int64(initialValidators),
 		"chain":      map[string]any{"chainID": chainID, "rpc": "http://{pod}"},
 		"stake":      map[string]any{"amount": fmt.Sprintf("%d000000stake", stakePower)},
-		"safety":     map[string]any{"maxValidators": int64(maxValidators), "signedBlocks": int64(3), "unjail": s.Unjail},
-		"drift":      map[string]any{"roll": s.DriftRoll},
+		"safety":     map[string]any{"maxValidators": int64(maxValidators), "signedBlocks": int64(3), "unjail": w.Unjail},
+		"drift":      map[string]any{"roll": w.DriftRoll},
 	}
-	if s.Each {
+	if w.Each {
 		var list []any
 		for _, name := range names {
 			list = append(list, name)
 		}
-		spec["workload"] = map[string]any{"statefulSet": "{name}-node", "names": list, "template": s.setName(0)}
+		spec["workload"] = map[string]any{"statefulSet": "{name}-node", "names": list, "template": w.setName(0)}
 		spec["keys"] = map[string]any{"secret": "{name}-keys"}
 	}
-	if s.ByOrdinal {
+	if w.ByOrdinal {
 		spec["keys"] = map[string]any{"secret": "validator-{ordinal}-keys"}
 	}
 	n := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}

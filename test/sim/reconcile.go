@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/reconcile"
 	"github.com/rollcall-dev/rollcall/steps/watch"
+	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
 
@@ -46,22 +47,22 @@ func runStep(s step.Step) func(context.Context, *step.Session) error {
 }
 
 // adoptions are the objects that the first reconcile leaves, by the options of the network's manifest.
-var adoptions = map[Setup]adoption{}
+var adoptions = map[history.Setup]adoption{}
 
 type adoption struct{ network, lock cluster.Object }
 
-func (s Setup) manifestOptions() Setup {
-	return Setup{Each: s.Each, DriftRoll: s.DriftRoll, Unjail: s.Unjail, ByOrdinal: s.ByOrdinal}
+func manifestOptions(s history.Setup) history.Setup {
+	return history.Setup{Each: s.Each, DriftRoll: s.DriftRoll, Unjail: s.Unjail, ByOrdinal: s.ByOrdinal}
 }
 
 // Prepare lets reconcile adopt a network with the setup, once for all histories that start from
 // it. It must be called before Run, in a bubble of its own.
-func Prepare(s Setup) error {
-	s = s.manifestOptions()
+func Prepare(s history.Setup) error {
+	s = manifestOptions(s)
 	if _, ok := adoptions[s]; ok {
 		return nil
 	}
-	w := newWorld(History{Setup: s}, false)
+	w := newWorld(history.History{Setup: s}, false)
 	w.install()
 	defer w.shutDown()
 	w.reconcile() // the second one clears the Drifted condition
@@ -74,7 +75,7 @@ func Prepare(s Setup) error {
 
 // adopt stores the objects that Prepare has left.
 func (w *world) adopt() {
-	a := adoptions[w.manifestOptions()]
+	a := adoptions[manifestOptions(w.Setup)]
 	w.cluster.Restore(cluster.Networks, a.network)
 	w.cluster.Restore(cluster.Locks, a.lock)
 }

@@ -1,9 +1,13 @@
 package sim
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/test/history"
+)
 
 // Shrink returns a simpler history for which fails still reports true.
-func Shrink(h History, fails func(History) bool) History {
+func Shrink(h history.History, fails func(history.History) bool) history.History {
 	for {
 		candidates := simpler(h)
 		i := slices.IndexFunc(candidates, fails)
@@ -15,8 +19,8 @@ func Shrink(h History, fails func(History) bool) History {
 }
 
 // simpler returns the histories that differ from h by one simplification, the largest ones first.
-func simpler(h History) (all []History) {
-	try := func(change func(*History)) {
+func simpler(h history.History) (all []history.History) {
+	try := func(change func(*history.History)) {
 		c := h
 		c.Actions = slices.Clone(h.Actions)
 		if change(&c); c.Setup != h.Setup || !slices.Equal(c.Actions, h.Actions) {
@@ -24,15 +28,15 @@ func simpler(h History) (all []History) {
 		}
 	}
 	for i := range h.Actions {
-		try(func(c *History) { c.Actions = slices.Delete(c.Actions, i, i+1) })
+		try(func(c *history.History) { c.Actions = slices.Delete(c.Actions, i, i+1) })
 	}
 	for i := range h.Actions {
-		try(func(c *History) { c.Actions[i].Interruption, c.Actions[i].At = "", 0 })
-		try(func(c *History) { c.Actions[i].During = 0 })
-		try(func(c *History) { c.Actions[i].Delay = 0 })
+		try(func(c *history.History) { c.Actions[i].Interruption, c.Actions[i].At = "", 0 })
+		try(func(c *history.History) { c.Actions[i].During = 0 })
+		try(func(c *history.History) { c.Actions[i].Delay = 0 })
 	}
-	for i := range h.Setup.options() {
-		try(func(c *History) { *c.Setup.options()[i].on = false })
+	for i := range h.Setup.Options() {
+		try(func(c *history.History) { *c.Setup.Options()[i].On = false })
 	}
 	return all
 }

@@ -17,6 +17,7 @@ import (
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/klog/v2"
 
+	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
 
@@ -43,7 +44,7 @@ func TestMain(m *testing.M) {
 }
 
 // play runs a history in a bubble of its own.
-func play(t *testing.T, h History, verbose bool) (r Result) {
+func play(t *testing.T, h history.History, verbose bool) (r Result) {
 	t.Helper()
 	// The steps print their plans.
 	discard, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
@@ -69,7 +70,7 @@ type suite struct {
 	violations      int
 }
 
-func (s *suite) check(name string, h History) {
+func (s *suite) check(name string, h history.History) {
 	s.t.Helper()
 	if s.offered++; s.offered%*shards != *shard {
 		return
@@ -99,9 +100,9 @@ func (s *suite) finish() {
 	}
 }
 
-func shrunk(t *testing.T, h History, i Invariant) History {
+func shrunk(t *testing.T, h history.History, i Invariant) history.History {
 	t.Helper()
-	return Shrink(h, func(h History) bool {
+	return Shrink(h, func(h history.History) bool {
 		v := play(t, h, false).Violation
 		return v != nil && v.Invariant == i
 	})
@@ -110,34 +111,34 @@ func shrunk(t *testing.T, h History, i Invariant) History {
 func TestRandomHistories(t *testing.T) {
 	s := suite{t: t}
 	for seed := range *seeds {
-		s.check(fmt.Sprint(*firstSeed+seed), Generate(*firstSeed+seed))
+		s.check(fmt.Sprint(*firstSeed+seed), history.Generate(*firstSeed+seed))
 	}
 	s.finish()
 }
 
-var shapes = []Setup{{}, {Each: true}}
+var shapes = []history.Setup{{}, {Each: true}}
 
 // pair identifies a history of two operations, the first of which is killed after an effect; 0 for not at all.
 type pair struct{ shape, first, effect, second int }
 
 const pairName = "pair-%d-%d-%d-%d"
 
-func (p pair) history() History {
-	first, second := Operations()[p.first], Operations()[p.second]
+func (p pair) history() history.History {
+	first, second := history.Operations()[p.first], history.Operations()[p.second]
 	if p.effect > 0 {
-		first.Interruption, first.At = KillAfter, p.effect
+		first.Interruption, first.At = history.KillAfter, p.effect
 	}
-	return History{Setup: shapes[p.shape], Actions: []Action{first, second}}
+	return history.History{Setup: shapes[p.shape], Actions: []history.Action{first, second}}
 }
 
 func TestPairs(t *testing.T) {
 	s, n := suite{t: t}, 0
 	for shape := range shapes {
-		for first, a := range Operations() {
-			alone := play(t, History{Setup: shapes[shape], Actions: []Action{a}}, false)
+		for first, a := range history.Operations() {
+			alone := play(t, history.History{Setup: shapes[shape], Actions: []history.Action{a}}, false)
 			// A kill after the last effect is the same as none.
 			for effect := range alone.Commands[0].Effects {
-				for second := range Operations() {
+				for second := range history.Operations() {
 					// The offset varies the second operation, whatever the sample's size.
 					if n++; (n+effect)%*sample == 0 {
 						s.check(fmt.Sprintf(pairName, shape, first, effect, second), pair{shape, first, effect, second}.history())
@@ -151,18 +152,18 @@ func TestPairs(t *testing.T) {
 
 // A simulator in which every command is refused would find no violation.
 func TestEachCommandAlone(t *testing.T) {
-	failing := []Kind{RollCrashing, RollSilent, RollUnpullable, RollNoRollback, RollBadSettings}
-	for _, setup := range []Setup{{}, {Each: true, Watcher: true}, {OnDelete: true, ExitsAtHalt: true, Unguarded: true}} {
-		for _, kind := range slices.Compact(slices.Clone(commands)) {
-			h := History{Setup: setup, Actions: []Action{{Kind: kind, Validator: 2, N: initialValidators + 1}}}
-			if kind == Reinstate {
-				h.Actions = slices.Insert(h.Actions, 0, Action{Kind: Remove, Validator: 2})
+	failing := []history.Kind{history.RollCrashing, history.RollSilent, history.RollUnpullable, history.RollNoRollback, history.RollBadSettings}
+	for _, setup := range []history.Setup{{}, {Each: true, Watcher: true}, {OnDelete: true, ExitsAtHalt: true, Unguarded: true}} {
+		for _, kind := range history.Commands() {
+			h := history.History{Setup: setup, Actions: []history.Action{{Kind: kind, Validator: 2, N: initialValidators + 1}}}
+			if kind == history.Reinstate {
+				h.Actions = slices.Insert(h.Actions, 0, history.Action{Kind: history.Remove, Validator: 2})
 			}
 			t.Run(string(kind), func(t *testing.T) {
 				r := play(t, h, false)
 				report := fmt.Sprintf("%s\n%s", h, strings.Join(r.Trace, "\n"))
 				require.Nil(t, r.Violation, report)
-				fails := slices.Contains(failing, kind) && !(kind == RollBadSettings && setup.Unguarded)
+				fails := slices.Contains(failing, kind) && !(kind == history.RollBadSettings && setup.Unguarded)
 				require.Equal(t, fails, r.Commands[len(r.Commands)-1].Err != nil, report)
 			})
 		}
@@ -171,15 +172,15 @@ func TestEachCommandAlone(t *testing.T) {
 
 func TestSameSeedGivesSameTrace(t *testing.T) {
 	for seed := range min(*seeds, 40) {
-		h := Generate(*firstSeed + seed)
-		require.Equal(t, h, Generate(h.Seed))
+		h := history.Generate(*firstSeed + seed)
+		require.Equal(t, h, history.Generate(h.Seed))
 		first, second := play(t, h, false), play(t, h, false)
 		require.Equal(t, first.Trace, second.Trace, "seed %d", h.Seed)
 	}
 }
 
 // named returns the history of a seed, a pair or a scenario.
-func named(t *testing.T, name string) History {
+func named(t *testing.T, name string) history.History {
 	t.Helper()
 	var p pair
 	if _, err := fmt.Sscanf(name, pairName, &p.shape, &p.first, &p.effect, &p.second); err == nil {
@@ -190,7 +191,7 @@ func named(t *testing.T, name string) History {
 	}
 	seed, err := strconv.ParseUint(name, 10, 64)
 	require.NoError(t, err, "SEED must be a number, or the name of a pair or a scenario")
-	return Generate(seed)
+	return history.Generate(seed)
 }
 
 // TestReplay prints the trace of the history that -replay names. A history with a violation is shrunk first.

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/run"
+	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
@@ -53,11 +54,11 @@ type user struct {
 	triedEdit int
 	// rolledBack is true once Rollcall has reported the rollback of the current template.
 	rolledBack bool
-	requests
+	history.Requests
 }
 
 func newUser() user {
-	u := user{template: template{image: oldImage}, requests: newRequests(), editedOnDelete: map[string]bool{}}
+	u := user{template: template{image: oldImage}, Requests: history.NewRequests(), editedOnDelete: map[string]bool{}}
 	for i := range maxValidators {
 		u.names = append(u.names, validatorName(i))
 	}
@@ -65,18 +66,18 @@ func newUser() user {
 }
 
 // perform carries out an action, and returns its job if it is a command.
-func (w *world) perform(a Action) (j *job) {
+func (w *world) perform(a history.Action) (j *job) {
 	v := w.validators[a.Validator]
 	w.do(func() {
 		w.tracef("> %s", a)
-		if slices.Contains(faults, a.Kind) {
+		if a.Kind.IsFault() {
 			w.inject(a, v)
 			return
 		}
 		w.edits, w.editedAt = w.edits+1, time.Now()
 		w.edit(a, v)
 	})
-	if !slices.Contains(commands, a.Kind) {
+	if !a.Kind.IsCommand() {
 		return nil
 	}
 	// A vote needs a block, and the StatefulSet controller sees an edit before a Job starts.
@@ -86,60 +87,60 @@ func (w *world) perform(a Action) (j *job) {
 }
 
 // edit makes the edits of an action.
-func (w *world) edit(a Action, v *validator) {
+func (w *world) edit(a history.Action, v *validator) {
 	byHand := cluster.Options{Manager: "kubectl-patch"}
 	scaling := cluster.Options{Manager: "kubectl", Subresource: "scale"}
 	switch a.Kind {
-	case RollTemplate, EditTemplate:
+	case history.RollTemplate, history.EditTemplate:
 		w.editTemplate("", "")
-	case RollCrashing, RollNoRollback, BreakTemplate:
+	case history.RollCrashing, history.RollNoRollback, history.BreakTemplate:
 		w.editTemplate(crashes, "")
-	case RollSilent:
+	case history.RollSilent:
 		w.editTemplate(staysSilent, "")
-	case RollUnpullable, BreakImage:
+	case history.RollUnpullable, history.BreakImage:
 		w.editTemplate("", missingTag)
-	case RollBadSettings:
+	case history.RollBadSettings:
 		w.badSettings = !w.Unguarded // only rollcall-node can restore settings
-	case Rotate:
+	case history.Rotate:
 		w.putNewKey(v)
-	case Handover, HandoverOut, PrepareHandover:
+	case history.Handover, history.HandoverOut, history.PrepareHandover:
 		if key, private := keyIn(w.cluster.Secret(secretName(v.index))); private {
 			w.replaceSecret(v, publicEntry, key.public)
 		}
-	case DeleteSecret:
+	case history.DeleteSecret:
 		if slices.Contains(w.network().Status.Retired, v.name) && w.chain.Validator(v.operator).Power == 0 {
 			w.cluster.Remove(cluster.Secrets, secretName(v.index))
 		}
-	case ScaleNetwork:
-		w.requestCount(a.N)
+	case history.ScaleNetwork:
+		w.RequestCount(a.N)
 		w.patch(cluster.Networks, networkName, scaling, `{"spec":{"wanted":%d}}`, a.N)
-	case ScaleSet:
+	case history.ScaleSet:
 		if !w.Each {
-			w.requestReplicas(a.N)
+			w.RequestCount(workload.OrderOf(w.network()).Count(a.N))
 			w.scaledAway(a.N)
 			w.patch(cluster.StatefulSets, sharedSet, scaling, `{"spec":{"replicas":%d}}`, a.N)
 		}
-	case ClearRetired:
+	case history.ClearRetired:
 		w.patch(cluster.Networks, networkName, byHand, `{"spec":{"retired":[]}}`)
-	case MoveName:
+	case history.MoveName:
 		w.moveName()
-	case ReorderAndForget:
+	case history.ReorderAndForget:
 		w.moveName()
 		w.cluster.Remove(cluster.Networks, networkName)
 		w.applyManifests()
-	case ResetManagers:
+	case history.ResetManagers:
 		for _, set := range w.cluster.AllStatefulSets() {
 			w.patch(cluster.StatefulSets, set.Name, byHand, `{"metadata":{"managedFields":null}}`)
 		}
-	case Reapply:
+	case history.Reapply:
 		w.applyManifests()
-	case Upgrade, DeclareUpgrade, StageUpgrade:
+	case history.Upgrade, history.DeclareUpgrade, history.StageUpgrade:
 		w.planUpgrade(a.Kind)
-	case PostponeUpgrade:
+	case history.PostponeUpgrade:
 		if plan := w.chain.Plan(); plan.Height > 0 {
 			w.chain.Vote(chain.Upgrade{Name: plan.Name, Height: plan.Height + upgradeNotice})
 		}
-	case CancelUpgrade:
+	case history.CancelUpgrade:
 		w.chain.Vote(chain.Upgrade{})
 	}
 }
@@ -153,7 +154,7 @@ func (w *world) patch(r cluster.Resource, name string, opts cluster.Options, for
 func (w *world) moveName() {
 	if w.Each && !w.ByOrdinal {
 		w.names = slices.Concat(w.names[maxValidators-1:], w.names[:maxValidators-1])
-		w.must(w.cluster.Apply(cluster.Networks, w.Setup.network(w.names), gitOps))
+		w.must(w.cluster.Apply(cluster.Networks, w.networkManifest(w.names), gitOps))
 	}
 }
 
@@ -165,7 +166,7 @@ func (w *world) applyManifests() {
 			w.violate(Finished, "the manifests can no longer be applied: %v", err)
 		}
 	}
-	w.must(w.cluster.Apply(cluster.Networks, w.Setup.network(w.names), gitOps))
+	w.must(w.cluster.Apply(cluster.Networks, w.networkManifest(w.names), gitOps))
 }
 
 // editTemplate gives every StatefulSet a new template, with the image for the chain's height.
@@ -188,16 +189,16 @@ func (w *world) setTemplate(t template) {
 	}
 }
 
-func (w *world) planUpgrade(kind Kind) {
+func (w *world) planUpgrade(kind history.Kind) {
 	if w.chain.Plan().Height == 0 {
 		w.plannedAt = time.Now().Add(time.Second + visibleInAPI)
 		w.chain.Vote(chain.Upgrade{Name: upgradeName, Height: w.chain.Height() + upgradeNotice})
 	}
-	if kind != Upgrade {
+	if kind != history.Upgrade {
 		w.patch(cluster.Networks, networkName, cluster.Options{Manager: "kubectl-patch"}, `{"spec":{"upgrades":[{"name":%q,"image":%q}]}}`, upgradeName, newImage)
 	}
 	// Under OnDelete the early image would be the owner's mistake.
-	if kind == StageUpgrade && !w.OnDelete {
+	if kind == history.StageUpgrade && !w.OnDelete {
 		w.setTemplate(template{image: newImage, edits: w.template.edits})
 	}
 }
@@ -218,38 +219,38 @@ func (w *world) replaceSecret(v *validator, entry string, key []byte) {
 }
 
 // command starts the Job that the plugin would submit.
-func (w *world) command(a Action, v *validator) *job {
+func (w *world) command(a history.Action, v *validator) *job {
 	j := &job{work: runStep(run.Step), interruption: a.Interruption, at: a.At, variables: map[string]any{}}
 	c := &j.common
 	if strings.Contains(string(a.Kind), "NAME") {
 		c.Names = step.Names{v.name}
 	}
 	switch a.Kind {
-	case Scale:
+	case history.Scale:
 		if c.Operation, c.Wanted = step.ScaleUp, step.Validators(a.N); w.scalesDown(a.N) {
 			c.Operation = step.ScaleDown
 		}
-		w.requestCount(a.N)
-	case Remove:
+		w.RequestCount(a.N)
+	case history.Remove:
 		c.Operation = step.Remove
-		w.requestRemoval(v)
-	case Replace:
+		w.RequestRemoval(v.name)
+	case history.Replace:
 		c.Operation = step.Replace
-		w.requestReplacement(v)
-	case Reinstate:
+		w.RequestReplacement(v.name)
+	case history.Reinstate:
 		c.Operation, j.work = step.ScaleUp, reinstate
-		w.requestReturn(v)
-	case Upgrade:
+		w.RequestReturn(v.name)
+	case history.Upgrade:
 		c.Operation, j.variables["Image"] = step.Upgrade, newImage
-	case Rotate:
+	case history.Rotate:
 		c.Operation = step.Rotate
-	case Handover, HandoverOut:
-		if c.Operation, v.handover = step.Handover, true; a.Kind == HandoverOut {
+	case history.Handover, history.HandoverOut:
+		if c.Operation, v.handover = step.Handover, true; a.Kind == history.HandoverOut {
 			c.Side = step.Out
 		}
 	default:
-		c.Operation, j.variables["NoRollback"] = step.Roll, a.Kind == RollNoRollback
-		w.mayRoll, w.noRollback = true, w.noRollback || a.Kind == RollNoRollback
+		c.Operation, j.variables["NoRollback"] = step.Roll, a.Kind == history.RollNoRollback
+		w.mayRoll, w.noRollback = true, w.noRollback || a.Kind == history.RollNoRollback
 	}
 	index, edits, began := len(w.Commands), w.edits, time.Now()
 	w.Commands = append(w.Commands, Command{})

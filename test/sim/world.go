@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/clock"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
@@ -46,7 +47,7 @@ type Command struct {
 
 // world is the state of one history.
 type world struct {
-	Setup
+	history.Setup
 	Result
 	clock   *clock.Clock
 	cluster *cluster.Cluster
@@ -72,7 +73,7 @@ type world struct {
 	decodedFrom cluster.Object
 }
 
-func newWorld(h History, verbose bool) *world {
+func newWorld(h history.History, verbose bool) *world {
 	w := &world{Setup: h.Setup, clock: clock.New(), random: rand.New(rand.NewPCG(h.Seed, 1)), began: time.Now(), verbose: verbose}
 	if w.log = slog.New(slog.DiscardHandler); verbose {
 		w.log = slog.New(slog.NewTextHandler(traceWriter{w}, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
@@ -81,7 +82,7 @@ func newWorld(h History, verbose bool) *world {
 }
 
 // Run plays a history. It must be called in a testing/synctest bubble, after cluster.LoadCRDs and Prepare.
-func Run(h History, verbose bool) Result {
+func Run(h history.History, verbose bool) Result {
 	w := newWorld(h, verbose)
 	w.install()
 	w.adopt()

@@ -1,4 +1,4 @@
-package sim
+package history
 
 import (
 	"math/rand/v2"
@@ -21,6 +21,15 @@ var (
 	interruptions = []Interruption{KillBefore, KillAfter, KillAfter, Retried, Terminated, Evicted, LostReply}
 )
 
+// IsCommand reports whether the kind runs an operation.
+func (k Kind) IsCommand() bool { return slices.Contains(commands, k) }
+
+// IsFault reports whether the kind is a fault, and not an action of the user.
+func (k Kind) IsFault() bool { return slices.Contains(faults, k) }
+
+// Commands returns the kinds that run an operation.
+func Commands() []Kind { return slices.Compact(slices.Clone(commands)) }
+
 func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
 
 // Generate returns the random history of a seed.
@@ -32,11 +41,11 @@ func Generate(seed uint64) History {
 		Immutable: oneIn(8), Unguarded: oneIn(3), ExitsAtHalt: oneIn(3), Sidecar: oneIn(8), ByOrdinal: oneIn(8),
 	}}
 	// Most interactions need two actions on the same validator.
-	focus := r.IntN(initialValidators)
+	focus := r.IntN(InitialValidators)
 	for i := range 2 + r.IntN(3) {
 		a := Action{Validator: focus}
 		if oneIn(3) {
-			a.Validator = r.IntN(initialValidators)
+			a.Validator = r.IntN(InitialValidators)
 		}
 		upgrading := i > 0 && slices.Contains([]Kind{Upgrade, DeclareUpgrade, StageUpgrade}, h.Actions[i-1].Kind)
 		switch group := r.IntN(10); {
@@ -55,7 +64,7 @@ func Generate(seed uint64) History {
 		case LoseNode, Isolate:
 			a.N = pick(r, []int{10, 25, 45, 70})
 		}
-		command := slices.Contains(commands, a.Kind)
+		command := a.Kind.IsCommand()
 		if command && oneIn(2) {
 			a.Interruption, a.At = pick(r, interruptions), 1+r.IntN(18)
 		}
@@ -73,7 +82,7 @@ func Generate(seed uint64) History {
 // Operations returns one action for each operation, for the suite of pairs.
 func Operations() []Action {
 	const target = 2
-	all := []Action{{Kind: Scale, N: initialValidators + 1}, {Kind: Scale, N: initialValidators - 1}}
+	all := []Action{{Kind: Scale, N: InitialValidators + 1}, {Kind: Scale, N: InitialValidators - 1}}
 	for _, k := range []Kind{Remove, Replace, RollTemplate, Upgrade, Rotate, Handover} {
 		all = append(all, Action{Kind: k, Validator: target})
 	}

@@ -1,10 +1,15 @@
-package sim
+// Package history describes and generates sequences of commands, edits and faults. The simulator
+// (test/sim) plays them on models, and the soak test (test/interactions) on a real cluster.
+package history
 
 import (
 	"fmt"
 	"strings"
 	"time"
 )
+
+// InitialValidators is the number of validators with which every history starts.
+const InitialValidators = 5
 
 // History is a network and what happens to it.
 type History struct {
@@ -28,18 +33,19 @@ type Setup struct {
 	ByOrdinal   bool // spec.keys.secret uses {ordinal}
 }
 
-// options returns the fields of a setup with their names.
-func (s *Setup) options() []option {
-	return []option{
+// Options returns the fields of a setup with their names.
+func (s *Setup) Options() []Option {
+	return []Option{
 		{"each", &s.Each}, {"watcher", &s.Watcher}, {"on-delete", &s.OnDelete}, {"drift.roll", &s.DriftRoll}, {"unjail", &s.Unjail},
 		{"immutable", &s.Immutable}, {"unguarded", &s.Unguarded}, {"exits-at-halt", &s.ExitsAtHalt}, {"sidecar", &s.Sidecar},
 		{"by-ordinal", &s.ByOrdinal},
 	}
 }
 
-type option struct {
-	name string
-	on   *bool
+// Option is one field of a Setup.
+type Option struct {
+	Name string
+	On   *bool
 }
 
 // Kind is the kind of an action. In its text, NAME stands for the validator and N for the count.
@@ -59,7 +65,7 @@ const (
 	RollUnpullable  Kind = "set an image that cannot be pulled; roll"
 	RollNoRollback  Kind = "set a template that crashes; roll --no-rollback"
 	RollBadSettings Kind = "set bad node settings; roll"
-	Upgrade         Kind = "vote for upgrade v2; upgrade " + newImage
+	Upgrade         Kind = "vote for upgrade v2; upgrade IMAGE"
 	Rotate          Kind = "put a new key into the Secret; rotate NAME"
 	Handover        Kind = "put the public key into the Secret; handover NAME"
 	HandoverOut     Kind = "put the public key into the Secret; handover NAME --out"
@@ -123,7 +129,7 @@ type Action struct {
 }
 
 func (a Action) String() string {
-	text := strings.NewReplacer("NAME", validatorName(a.Validator), "N", fmt.Sprint(a.N)).Replace(string(a.Kind))
+	text := strings.NewReplacer("NAME", fmt.Sprint("validator-", a.Validator), "N", fmt.Sprint(a.N)).Replace(string(a.Kind))
 	if a.Delay > 0 {
 		text = fmt.Sprintf("wait %s; %s", a.Delay, text)
 	}
@@ -138,9 +144,9 @@ func (a Action) String() string {
 
 func (h History) String() string {
 	text := "  network: five validators"
-	for _, o := range h.Setup.options() {
-		if *o.on {
-			text += ", " + o.name
+	for _, o := range h.Setup.Options() {
+		if *o.On {
+			text += ", " + o.Name
 		}
 	}
 	for i, a := range h.Actions {
