@@ -203,7 +203,7 @@ func (f *Facts) trouble(ms []member) string {
 	case reason == census.ReasonPodNotReady, reason == census.ReasonPodTerminating:
 		return "The pod is not ready."
 	default:
-		return "P" + strings.TrimPrefix(sentence(message), "p") // each begins with "pod"
+		return capitalize(sentence(message))
 	}
 }
 

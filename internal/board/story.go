@@ -142,13 +142,19 @@ func history(f *Facts) (all []Past) {
 		if op.StartedAt != nil {
 			p.Said = "Took " + age(op.FinishedAt.Sub(op.StartedAt.Time)) + ". "
 		}
-		// The operation's own name begins its message; that is the heading here.
-		_, ending, ok := strings.Cut(op.Message, " done at ")
-		if ok {
-			ending = "Done at " + ending
-		}
-		p.Said += sentence(cmp.Or(ending, op.Message))
+		p.Said += sentence(withoutTitle(&op))
 		all = append(all, p)
 	}
 	return all
+}
+
+// withoutTitle returns an operation's message without the leading type and count, which the
+// heading already shows.
+func withoutTitle(op *v1alpha1.Operation) string {
+	for _, title := range []string{op.Type + " to " + plan.Count(int(op.Validators), "validator"), fmt.Sprintf("%s to %d validators", op.Type, op.Validators), op.Type} {
+		if rest, ok := strings.CutPrefix(op.Message, title+" "); ok {
+			return capitalize(rest)
+		}
+	}
+	return op.Message
 }

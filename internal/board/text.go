@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -25,6 +26,14 @@ func sentence(s string) string {
 		return s
 	}
 	return s + "."
+}
+
+func capitalize(s string) string {
+	first, size := utf8.DecodeRuneInString(s)
+	if size == 0 {
+		return s
+	}
+	return string(unicode.ToUpper(first)) + s[size:]
 }
 
 // plain is a foreign text without the characters that nobody sees, some of which turn the

@@ -201,7 +201,7 @@ func TestRoll(t *testing.T) {
 			middle := w.pods(t, 4)
 			e := look(nil)
 			require.Equal(t, "repaired", e.message.Outputs["outcome"], e.log)
-			require.Regexp(t, `RunDied +Pod gone +roll by tester ended without a word in step roll`, e.stdout)
+			require.Regexp(t, `RunDied +Pod gone +roll by tester ended unexpectedly in step roll`, e.stdout)
 			after := w.pods(t, 4)
 			require.Equal(t, restarts, changed(before, after))
 			require.Less(t, changed(middle, after), restarts, "who was done is left alone")

@@ -53,7 +53,7 @@ func TestTheRecordTellsWhoWorksAndHowItEnded(t *testing.T) {
 	n = w.network(t)
 	require.Empty(t, n.Status.LockHolder)
 	require.Equal(t, v1alpha1.OperationFailed, n.Status.LastOperation.Phase)
-	require.Contains(t, n.Status.LastOperation.Message, "ended without a word in step acquire-lock")
+	require.Contains(t, n.Status.LastOperation.Message, "ended unexpectedly in step acquire-lock")
 	w.must(t, "release-lock", "a", nil) // again is fine
 	w.must(t, "release-lock", "b", nil) // so is an exit handler that never had it
 }

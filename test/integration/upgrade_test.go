@@ -60,7 +60,7 @@ func TestUpgrade(t *testing.T) {
 			p.kill(t)
 			e := w.reconciler(t)(nil) // which isn't told the image
 			require.Equal(t, "repaired", e.message.Outputs["outcome"], e.log)
-			require.Contains(t, e.stdout, "upgrade by tester ended without a word in step roll")
+			require.Contains(t, e.stdout, "upgrade by tester ended unexpectedly in step roll")
 			w.requireUpgraded(t, "chain:v3")
 		})
 	})

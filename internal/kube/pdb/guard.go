@@ -180,7 +180,7 @@ func (g Guard) write(ctx context.Context, name string, b *budget, decide func(*b
 func (g Guard) tell(name string, before, now *hold) {
 	switch {
 	case now != nil && now.Claim != "":
-	case cmp.Or(now, before) != nil && cmp.Or(now, before).Why == whyTurn:
+	case cmp.Or(now, before) != nil && !cmp.Or(now, before).Queued.IsZero():
 		g.Log.Debug("budgets take turns", "budget", name, "open", now == nil) // several times a minute
 	case now != nil:
 		g.Log.Info("node drains have to wait", "budget", name, "why", now.Why)
@@ -226,7 +226,7 @@ func next(b *policyv1.PodDisruptionBudget, before *hold, why string, now time.Ti
 	}
 	if why == whyTurn {
 		h.Queued = now.UTC().Truncate(time.Second)
-		if before != nil && before.Why == whyTurn {
+		if before != nil && !before.Queued.IsZero() {
 			h.Queued = before.Queued
 		}
 	}

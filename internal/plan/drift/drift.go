@@ -45,7 +45,7 @@ const (
 	PodStuck      Kind = "PodStuck"         // can't start by itself
 	Foreign       Kind = "ForeignValidator" // in the consensus set, but not of this deployment
 	StateLost     Kind = "StateLost"        // the record lacks validators that are in consensus
-	RunDied       Kind = "RunDied"          // an operation ended without a word
+	RunDied       Kind = "RunDied"          // an operation's run ended without reporting a result
 	TemplateWaits Kind = "TemplateWaits"    // pods lack their StatefulSet's present template, and it is parked
 
 	TransitionPending  Kind = "TransitionPending"  // a restart or key change is not proven, and no run continues it
@@ -102,7 +102,7 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 	for i := range c.Validators {
 		f.validator(&c.Validators[i])
 	}
-	if toldOfOthers(n) {
+	if externalReported(n) {
 		f.Others = len(c.Others)
 	}
 	for _, m := range c.Others[f.Others:] {
@@ -127,14 +127,17 @@ func (f *finder) upgradeDue() {
 	}
 }
 
-// ofOthers ends a summary that has validators of others which were told before.
-const ofOthers = "others have validators in consensus, too"
+// externalNote keeps the code Foreign in the Drifted condition after external validators were
+// reported, so that no release reports them again.
+const externalNote = string(Foreign) + ": the consensus set also has external validators, which are ignored"
 
-// toldOfOthers reports whether the Drifted condition has told of validators that aren't
-// this deployment's, or remembers that it did.
-func toldOfOthers(n *v1alpha1.ValidatorNetwork) bool {
+// legacyExternalNote is what releases without externalNote stored.
+const legacyExternalNote = "others have validators in consensus, too"
+
+// externalReported reports whether the Drifted condition has already reported external validators.
+func externalReported(n *v1alpha1.ValidatorNetwork) bool {
 	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionDrifted)
-	return c != nil && (strings.Contains(c.Message, string(Foreign)+": ") || strings.Contains(c.Message, ofOthers))
+	return c != nil && (strings.Contains(c.Message, string(Foreign)+": ") || strings.Contains(c.Message, legacyExternalNote))
 }
 
 func (f *finder) add(k Kind, subject, found, answer string) {
@@ -166,10 +169,10 @@ func (f *finder) record() {
 	}
 }
 
-// died tells of an operation whose run ended without a word.
+// died reports an operation whose run ended without a result.
 func (f *finder) died(op *v1alpha1.Operation) {
 	what := plan.Title(op)
-	found := fmt.Sprintf("%s by %s ended without a word in step %s", what, op.User, op.Step)
+	found := fmt.Sprintf("%s by %s ended unexpectedly in step %s", what, op.User, op.Step)
 	if f.o.Dead != "" {
 		found += ": " + f.o.Dead + ", and still holds the lock"
 	}

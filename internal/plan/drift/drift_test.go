@@ -359,3 +359,22 @@ func TestValidatorsOfOthersAreToldOnce(t *testing.T) {
 		require.False(t, drifted || news, "and then there is nothing to say")
 	}
 }
+
+func TestExternalValidatorsAreReportedOnceAcrossReleases(t *testing.T) {
+	t.Parallel()
+	for name, stored := range map[string]string{
+		"1922415 reported them":   "ForeignValidator: X has power 100 of 600 in consensus and no place in this deployment",
+		"1922415 remembered them": "no drift: 5 validators are as wanted at height 100; others have validators in consensus, too",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := settled(5)
+			s.c.Others = []chain.Member{{Address: "X", Power: power}}
+			network.SetDrifted(s.n, true, "AsWanted", stored)
+			r := drift.Find(s.n, s.c, s.o)
+			require.Empty(t, r.Differences)
+			require.Equal(t, 1, r.Others)
+			require.Contains(t, r.Summary(), "ForeignValidator: ", "1922415 recognizes this code")
+		})
+	}
+}

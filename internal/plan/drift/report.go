@@ -69,7 +69,7 @@ func (r Report) Summary() string {
 		all = append(all, fmt.Sprintf("no drift: %d validators are as wanted at height %d", r.Target, r.Height))
 	}
 	if r.Others > 0 {
-		all = append(all, ofOthers) // not how many: that changes, and would be news each time
+		all = append(all, externalNote) // without their number, whose changes would cause writes
 	}
 	for _, d := range r.Differences {
 		all = append(all, fmt.Sprintf("%s: %s %s", d.Kind, d.Subject, d.Found))

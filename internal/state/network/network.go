@@ -120,16 +120,29 @@ var ErrNone = errors.New("there is no ValidatorNetwork")
 // ErrNotFound is in the error of a network that isn't there.
 var ErrNotFound = errors.New("doesn't exist")
 
+// fencedCode starts the message of the CRD's fencing rules in every release.
+const fencedCode = "fenced:"
+
+// objectMissing distinguishes a missing object from a missing CRD.
+func objectMissing(err error, name string) bool {
+	var status apierrors.APIStatus
+	if name == "" || !missing(err) || !errors.As(err, &status) {
+		return false
+	}
+	details := status.Status().Details
+	return details != nil && details.Name == name
+}
+
 func explain(err error, verb, namespace, name string) error {
 	if apierrors.IsNotFound(err) {
-		if name != "" && strings.Contains(err.Error(), name) {
+		if objectMissing(err, name) {
 			return fault.New(fault.Config, "%s network: ValidatorNetwork %s/%s %w", verb, namespace, name, ErrNotFound).
 				Hint("check ROLLCALL_NETWORK and ROLLCALL_NAMESPACE; kubectl get vnet -A lists all")
 		}
 		return fault.New(fault.Config, "%s network: the cluster doesn't know %s: %w", verb, resource, err).
 			Hint("install the custom resources: kubectl apply --server-side -k manifests/crds")
 	}
-	if apierrors.IsInvalid(err) && strings.Contains(err.Error(), "fenced:") {
+	if apierrors.IsInvalid(err) && strings.Contains(err.Error(), fencedCode) {
 		return fault.New(fault.LockLost, "%s network %s/%s: refused by the API server: %w", verb, namespace, name, err)
 	}
 	return kube.Explain(err, verb, resource, namespace, name)

@@ -37,7 +37,7 @@ func Begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
 			if plan.Restarts(op.Type) && last.Type == op.Type && last.Phase != v1alpha1.OperationSucceeded && continues {
 				op.Plan = last.Plan
 			}
-			archive(n, now, wordless+last.Step)
+			archive(n, now, diedMessage(last.Step))
 		}
 	}
 	if op.StartedAt == nil {
@@ -51,21 +51,33 @@ func Begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
 	condition(n, v1alpha1.ConditionStalled, false, "Operation", op.Type+" is running")
 }
 
-// wordless begins what is said of a run that died.
-const wordless = "ended without a word in step "
+// ReasonRunDied is the code that starts the message of an operation whose run reported no result.
+// It is not a field of its own: an older CRD would prune the field, and an older binary would
+// leave it in place for the next operation.
+const ReasonRunDied = "RunDied"
 
-// Abandon records that the run's operation is over though no step has said how it ended. It
-// returns false when the operation isn't this run's, or has ended.
-func Abandon(n *v1alpha1.ValidatorNetwork, uid string, now time.Time) bool {
-	op := n.Status.LastOperation
-	return op != nil && op.Phase == v1alpha1.OperationRunning && Fail(n, uid, "", fault.Unexpected.String(), "the run "+wordless+op.Step, now)
+// legacyDiedPrefix is what releases without ReasonRunDied stored.
+const legacyDiedPrefix = "the run ended without a word in step "
+
+func diedMessage(step string) string {
+	return ReasonRunDied + ": the run ended unexpectedly in step " + step
 }
 
-// Died reports whether no step has said how an operation ended. The caller has made sure that
-// no run is at work.
+// Abandon records that a run has ended although no step reported a result. It returns false when
+// the operation belongs to another run or has already ended.
+func Abandon(n *v1alpha1.ValidatorNetwork, uid string, now time.Time) bool {
+	op := n.Status.LastOperation
+	return op != nil && op.Phase == v1alpha1.OperationRunning && Fail(n, uid, "", fault.Unexpected.String(), diedMessage(op.Step), now)
+}
+
+// Died reports whether an operation's run ended without reporting a result. The caller must have
+// verified that no run is in progress.
 func Died(op *v1alpha1.Operation) bool {
-	return op != nil && (op.Phase == v1alpha1.OperationRunning ||
-		op.Phase == v1alpha1.OperationFailed && strings.HasPrefix(op.Message, "the run "+wordless))
+	if op == nil {
+		return false
+	}
+	abandoned := strings.HasPrefix(op.Message, ReasonRunDied+": ") || strings.HasPrefix(op.Message, legacyDiedPrefix)
+	return op.Phase == v1alpha1.OperationRunning || op.Phase == v1alpha1.OperationFailed && abandoned
 }
 
 // archive moves the last operation to the history.
