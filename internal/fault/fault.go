@@ -1,8 +1,7 @@
-// Package fault is the one place where an error gets its meaning: the exit
-// code a step ends with, whether a retry can help, and what the reader can do.
+// Package fault gives an error its exit code, its cause and the user's next step, and formats
+// these for a terminal.
 //
-// It guarantees that wrapping with %w keeps the code, and that an error without
-// one counts as Unexpected. It does not decide log levels or print anything.
+// Wrapping with %w keeps all three. An error without a code counts as Unexpected.
 package fault
 
 import (
@@ -24,12 +23,12 @@ const (
 	OK         Code = 0  // done, or nothing to do
 	Unexpected Code = 1  // a bug or an error nobody classified
 	Config     Code = 2  // bad configuration or parameter; a retry can't help
-	LockBusy   Code = 3  // somebody else is working on the network
+	LockBusy   Code = 3  // another run holds the lock
 	LockLost   Code = 4  // the lock was lost or taken over while working
 	Refused    Code = 5  // refused for the safety of the network
 	TimedOut   Code = 6  // a bounded wait ended
 	Chain      Code = 7  // the chain refused
-	Transient  Code = 75 // an outside part failed in a way that may pass
+	Transient  Code = 75 // an external service failed temporarily
 )
 
 // Codes lists every code with its meaning, in the order documentation shows it.
@@ -38,15 +37,15 @@ var Codes = []struct {
 	Name    string
 	Meaning string
 }{
-	{OK, "OK", "done, or nothing to do"},
+	{OK, "OK", "succeeded, or nothing to do"},
 	{Unexpected, "Unexpected", "unexpected error; see the log"},
-	{Config, "BadConfiguration", "bad configuration or parameter; nothing was changed"},
+	{Config, "BadConfiguration", "invalid configuration or parameter; nothing was changed"},
 	{LockBusy, "LockBusy", "another run holds the lock; nothing was changed"},
-	{LockLost, "LockLost", "the lock was lost or taken over; this run stopped working"},
+	{LockLost, "LockLost", "the lock was lost or taken over; this run stopped"},
 	{Refused, "Refused", "refused for the safety of the network; nothing was changed by this step"},
-	{TimedOut, "TimedOut", "a bounded wait ended; run again to resume"},
-	{Chain, "ChainRefused", "the chain refused a transaction or a query"},
-	{Transient, "Transient", "a temporary failure of an outside part; run again"},
+	{TimedOut, "TimedOut", "a wait timed out; run again to resume"},
+	{Chain, "ChainRefused", "the chain rejected a transaction or a query"},
+	{Transient, "Transient", "an external service failed temporarily; run again"},
 }
 
 // String returns the code's name, as used in event and condition reasons.
@@ -82,7 +81,25 @@ func New(c Code, format string, args ...any) *Error {
 	return &Error{Code: c, Err: fmt.Errorf(format, args...)}
 }
 
-// Hint adds advice for the reader.
+// Because adds the cause of the failure; format may use %w.
+func (e *Error) Because(format string, args ...any) *Error {
+	e.Err = &causedError{what: e.Err, cause: fmt.Errorf(format, args...)}
+	return e
+}
+
+// causedError keeps a failure and its cause apart, so that Describe need not guess the boundary.
+type causedError struct{ what, cause error }
+
+func (c *causedError) Error() string {
+	if c.cause.Error() == "" {
+		return c.what.Error()
+	}
+	return c.what.Error() + ": " + c.cause.Error()
+}
+
+func (c *causedError) Unwrap() []error { return []error{c.what, c.cause} }
+
+// Hint adds the user's next step: a command or an instruction.
 func (e *Error) Hint(format string, args ...any) *Error {
 	e.Advice = fmt.Sprintf(format, args...)
 	return e
