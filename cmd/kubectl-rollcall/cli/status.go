@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -71,7 +72,7 @@ func (o *options) status() *cobra.Command {
 				if output == "json" || output == "yaml" {
 					return p.write(cmd.OutOrStdout(), output)
 				}
-				if p.census, p.unread = liveCensus(ctx, d, n); p.unread == nil {
+				if p.census, p.unread = live.Census(ctx, d, n); p.unread == nil {
 					writeHeadline(cmd.OutOrStdout(), p.headline(standing))
 					return p.write(cmd.OutOrStdout(), output)
 				}

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -113,7 +114,7 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 	}
 	for _, v := range p.census.Validators {
 		name := workload.OrderOf(n).Name(v.Ordinal)
-		if h := p.census.Health(v); needsAttention(h) && !slices.Contains(retired, name) {
+		if h := p.census.Health(v); live.NeedsAttention(h) && !slices.Contains(retired, name) {
 			row("Not signing", paint(w, yellow, name+": "+h.Message))
 		}
 	}

@@ -58,8 +58,3 @@ func TestStatusShowsUnfinishedWork(t *testing.T) {
 		require.Contains(t, text, want)
 	}
 }
-
-func TestDoctorChecksTheTemplateOfEveryOperation(t *testing.T) {
-	t.Parallel()
-	require.Equal(t, []string{"handover", "remove", "repair", "replace", "roll", "rotate", "scale-down", "scale-up", "upgrade"}, templateNames())
-}

@@ -1,4 +1,4 @@
-package cli
+package doctor
 
 import (
 	"context"
@@ -33,7 +33,7 @@ func (x *examination) argo(ctx context.Context) {
 	images := map[string][]string{} // by image, who uses it
 	defer func() { x.versions(ctx, images) }()
 	if _, err := x.d.Clients.Kube.Discovery().ServerResourcesForGroupVersion("argoproj.io/v1alpha1"); apierrors.IsNotFound(err) {
-		x.add("Argo", none, "install Argo Workflows, then kubectl apply -f install-argo.yaml; or leave it so", "this cluster has no Argo Workflows: runs are plain Jobs (docs/install.md, \"Without Argo\")")
+		x.add("Argo", Absent, "install Argo Workflows, then kubectl apply -f install-argo.yaml; or leave it so", "this cluster has no Argo Workflows: runs are plain Jobs (docs/install.md, \"Without Argo\")")
 		return
 	}
 	resource := func(name string) schema.GroupVersionResource {
@@ -55,7 +55,7 @@ func (x *examination) argo(ctx context.Context) {
 	x.addProblems("workflow templates", fmt.Sprintf("all %d are there", len(templateNames())), "kubectl apply -f install-argo.yaml, or your overlay with manifests/base of this version", problems)
 
 	if l, err := x.d.Clients.Dynamic.Resource(resource("workflows")).Namespace(ns).List(ctx, metav1.ListOptions{}); err != nil {
-		x.add("Argo", unknown, "install Argo Workflows, or use Jobs", "workflows can't be listed: %v", err)
+		x.add("Argo", Unknown, "install Argo Workflows, or use Jobs", "workflows can't be listed: %v", err)
 	} else {
 		problems = nil
 		for _, w := range l.Items {
@@ -72,7 +72,7 @@ func (x *examination) versions(ctx context.Context, images map[string][]string) 
 	ns := x.d.Clients.Namespace
 	jobs, err := x.d.Clients.Kube.BatchV1().CronJobs(ns).List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/part-of=rollcall"})
 	if err != nil {
-		x.add("image", unknown, "", "%v", err)
+		x.add("image", Unknown, "", "%v", err)
 		return
 	}
 	for _, j := range jobs.Items {

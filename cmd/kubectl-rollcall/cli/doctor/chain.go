@@ -1,4 +1,4 @@
-package cli
+package doctor
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -23,21 +24,21 @@ const (
 
 // nodes takes a census through the API server, and reports the nodes and consensus.
 func (x *examination) nodes(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 2*censusLimit)
+	ctx, cancel := context.WithTimeout(ctx, 2*live.Timeout)
 	defer cancel()
 	n := x.n.DeepCopy()
 	for i := range n.Status.Roster {
 		n.Status.Roster[i].Signing = false // a census queries only some of the nodes known to sign
 	}
-	t, err := outsideTaker(ctx, x.d, n)
+	t, err := live.Taker(ctx, x.d, n)
 	switch {
-	case errors.Is(err, errInsideOnly):
+	case errors.Is(err, live.ErrInsideOnly):
 		return
 	case apierrors.IsForbidden(err):
-		x.add(checkNodes, unknown, "", "%v", err)
+		x.add(checkNodes, Unknown, "", "%v", err)
 		return
 	case err != nil:
-		x.add(checkNodes, wrong, fixNodes, "%s", step.Line(err))
+		x.add(checkNodes, Failed, fixNodes, "%s", step.Line(err))
 		return
 	}
 	c, err := t.Take(ctx, census.Options{})
@@ -68,7 +69,7 @@ func (x *examination) withoutCensus(ctx context.Context, t *census.Taker, cause 
 	var problems []string
 	for _, o := range slices.Sorted(maps.Keys(errs)) {
 		if apierrors.IsForbidden(errs[o]) {
-			x.add(checkNodes, unknown, "", "you may not use the API server's proxy to pods")
+			x.add(checkNodes, Unknown, "", "you may not use the API server's proxy to pods")
 			return
 		}
 		problems = append(problems, x.unanswered(t, o, errs[o]))
@@ -77,9 +78,9 @@ func (x *examination) withoutCensus(ctx context.Context, t *census.Taker, cause 
 	switch {
 	case len(nodes) == 0:
 	case errors.Is(cause, census.ErrNoWitness):
-		x.add(checkConsensus, wrong, "read the nodes' logs", "%s", step.Line(cause))
+		x.add(checkConsensus, Failed, "read the nodes' logs", "%s", step.Line(cause))
 	default:
-		x.add(checkConsensus, unknown, "", "%s", step.Line(cause))
+		x.add(checkConsensus, Unknown, "", "%s", step.Line(cause))
 	}
 }
 
@@ -99,14 +100,9 @@ func (x *examination) consensus(c *census.Census) {
 		problems = append(problems, chain.Message)
 	}
 	for _, v := range c.Validators {
-		if h := c.Health(v); slices.Contains(x.ordinals(), v.Ordinal) && needsAttention(h) {
+		if h := c.Health(v); slices.Contains(x.ordinals(), v.Ordinal) && live.NeedsAttention(h) {
 			problems = append(problems, x.order.Name(v.Ordinal)+" does not sign: "+h.Message)
 		}
 	}
 	x.addProblems(checkConsensus, chain.Message, "kubectl rollcall status shows who signs; the nodes' logs show why the others do not", problems)
-}
-
-// needsAttention reports whether a validator has stopped signing for a reason of its own.
-func needsAttention(h census.Verdict) bool {
-	return h.State == census.Down && h.Reason != census.ReasonHalted || h.Reason == census.ReasonJailed || h.Reason == census.ReasonTombstoned
 }

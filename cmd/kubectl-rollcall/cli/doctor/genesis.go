@@ -1,4 +1,4 @@
-package cli
+package doctor
 
 import (
 	"cmp"
@@ -26,12 +26,12 @@ func (x *examination) genesis(ctx context.Context) {
 	})
 	switch why := cmp.Or(ending(&last), workload.Trouble(&last)); {
 	case last.Status.Phase == corev1.PodSucceeded:
-		x.add(check, fine, "", "made by pod %s", last.Name)
+		x.add(check, OK, "", "made by pod %s", last.Name)
 	case why != "":
-		x.add(check, wrong, fmt.Sprintf("correct the network's file and apply it again; if nothing follows within minutes, the Job has given up: "+
+		x.add(check, Failed, fmt.Sprintf("correct the network's file and apply it again; if nothing follows within minutes, the Job has given up: "+
 			"first kubectl -n %s delete job -l app.kubernetes.io/component=genesis", x.n.Namespace), "%s", why)
 	default:
-		x.add(check, unknown, "", "pod %s is making them", last.Name)
+		x.add(check, Unknown, "", "pod %s is making them", last.Name)
 	}
 }
 

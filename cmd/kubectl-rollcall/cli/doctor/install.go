@@ -1,4 +1,4 @@
-package cli
+package doctor
 
 import (
 	"context"
@@ -27,12 +27,12 @@ func (x *examination) resources() bool {
 	client := x.d.Clients.Kube.Discovery()
 	if v, err := client.ServerVersion(); err == nil {
 		if now, err := version.ParseGeneric(v.GitVersion); err == nil && now.LessThan(oldest) {
-			x.add("Kubernetes", unknown, "", "this cluster is %s; Rollcall is tested from %d.%d on", v.GitVersion, oldest.Major(), oldest.Minor())
+			x.add("Kubernetes", Unknown, "", "this cluster is %s; Rollcall is tested from %d.%d on", v.GitVersion, oldest.Major(), oldest.Minor())
 		}
 	}
 	l, err := client.ServerResourcesForGroupVersion(v1alpha1.GroupVersion.String())
 	if err != nil && !apierrors.IsNotFound(err) {
-		x.add(check, wrong, "check the cluster and your kubeconfig", "the API server doesn't answer: %v", err)
+		x.add(check, Failed, "check the cluster and your kubeconfig", "the API server doesn't answer: %v", err)
 		return false
 	}
 	var missing []string
@@ -55,13 +55,13 @@ func (x *examination) volumes(ctx context.Context) {
 	var names []string
 	for _, c := range classes.Items {
 		if c.Annotations["storageclass.kubernetes.io/is-default-class"] == "true" {
-			x.add(check, fine, "", "StorageClass %s is the default", c.Name)
+			x.add(check, OK, "", "StorageClass %s is the default", c.Name)
 			return
 		}
 		names = append(names, c.Name)
 	}
 	open := "a claim that names none"
-	result := none
+	result := Absent
 	if x.n != nil {
 		set := x.set(ctx)
 		if set == nil {
@@ -69,10 +69,10 @@ func (x *examination) volumes(ctx context.Context) {
 		}
 		without := slices.IndexFunc(set.Spec.VolumeClaimTemplates, func(c corev1.PersistentVolumeClaim) bool { return c.Spec.StorageClassName == nil })
 		if without < 0 {
-			x.add(check, fine, "", "the claims of StatefulSet %s name their StorageClass", set.Name)
+			x.add(check, OK, "", "the claims of StatefulSet %s name their StorageClass", set.Name)
 			return
 		}
-		open, result = fmt.Sprintf("the claim %s of StatefulSet %s", set.Spec.VolumeClaimTemplates[without].Name, set.Name), wrong
+		open, result = fmt.Sprintf("the claim %s of StatefulSet %s", set.Spec.VolumeClaimTemplates[without].Name, set.Name), Failed
 	}
 	there := "there is no StorageClass"
 	do := "install a storage driver"
@@ -104,7 +104,7 @@ func (x *examination) rights(ctx context.Context) {
 	}
 	ns := x.d.Clients.Namespace
 	if _, err := x.d.Clients.Kube.CoreV1().ServiceAccounts(ns).Get(ctx, x.account, metav1.GetOptions{}); apierrors.IsNotFound(err) {
-		x.add(check, wrong, x.withoutAccount(ctx), "ServiceAccount %s/%s doesn't exist", ns, x.account)
+		x.add(check, Failed, x.withoutAccount(ctx), "ServiceAccount %s/%s doesn't exist", ns, x.account)
 		return
 	}
 	var problems []string
@@ -116,7 +116,7 @@ func (x *examination) rights(ctx context.Context) {
 		}}
 		got, err := x.d.Clients.Kube.AuthorizationV1().LocalSubjectAccessReviews(ns).Create(ctx, review, metav1.CreateOptions{})
 		if err != nil {
-			x.add(check, unknown, "", "you may not ask what ServiceAccount %s may do: %v", x.account, err)
+			x.add(check, Unknown, "", "you may not ask what ServiceAccount %s may do: %v", x.account, err)
 			return
 		}
 		if !got.Status.Allowed {
@@ -173,7 +173,7 @@ func (x *examination) image(ctx context.Context) {
 		"&& kubectl -n %s patch serviceaccount %s -p '{\"imagePullSecrets\":[{\"name\":\"registry\"}]}'", ns, ns, strings.Join(accounts, " "))
 	pods, err := x.d.Clients.Kube.CoreV1().Pods(ns).List(ctx, metav1.ListOptions{FieldSelector: "status.phase=Pending"})
 	if err != nil {
-		x.add(check, unknown, "", "pods can't be listed: %v", err)
+		x.add(check, Unknown, "", "pods can't be listed: %v", err)
 		return
 	}
 	var problems []string
@@ -222,7 +222,7 @@ func (x *examination) pods(ctx context.Context) {
 	j, err := x.d.Clients.Kube.BatchV1().CronJobs(ns).Get(ctx, "verify", metav1.GetOptions{})
 	if err != nil {
 		if apierrors.IsNotFound(err) {
-			x.add(check, wrong, "kubectl apply -f install.yaml, or your overlay of manifests/base", "CronJob %s/verify, of which the first is made, doesn't exist", ns)
+			x.add(check, Failed, "kubectl apply -f install.yaml, or your overlay of manifests/base", "CronJob %s/verify, of which the first is made, doesn't exist", ns)
 		}
 		return
 	}
@@ -232,10 +232,10 @@ func (x *examination) pods(ctx context.Context) {
 	}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 	switch {
 	case err == nil:
-		x.add(check, fine, "", "this cluster would take them")
+		x.add(check, OK, "", "this cluster would take them")
 	case apierrors.IsForbidden(err) && kube.Refusal(err.Error()) == "":
-		x.add(check, unknown, "", "you may not create pods, so this can't be tried")
+		x.add(check, Unknown, "", "you may not create pods, so this can't be tried")
 	default:
-		x.add(check, wrong, kube.Refusal(err.Error()), "the cluster refuses them: %v", err)
+		x.add(check, Failed, kube.Refusal(err.Error()), "the cluster refuses them: %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package cli
+package doctor
 
 import (
 	"context"
@@ -15,9 +15,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
-
-// differs is the result of a check that found something to know, not to mend.
-const differs = "differs"
 
 // wanted is how many validators the network should have.
 func (x *examination) wanted() int {
@@ -39,9 +36,9 @@ func (x *examination) manifests(ctx context.Context) {
 	wish := network.WishFor(x.n, network.Facts{Runs: x.n.Status.Validators})
 	switch {
 	case wish.Copied != "":
-		x.add(check, wrong, "take the line spec.wanted out of the manifest: it isn't for manifests", "%s applies a ValidatorNetwork with spec.wanted", wish.Copied)
+		x.add(check, Failed, "take the line spec.wanted out of the manifest: it isn't for manifests", "%s applies a ValidatorNetwork with spec.wanted", wish.Copied)
 	case wish.Overridden != nil:
-		x.add(check, differs, "", "%s", wish.Advice(x.n))
+		x.add(check, Differs, "", "%s", wish.Advice(x.n))
 	}
 	set := x.set(ctx)
 	if set == nil {
@@ -55,7 +52,7 @@ func (x *examination) manifests(ctx context.Context) {
 	}
 	if len(by) == 0 {
 		if wish.Copied == "" && wish.Overridden == nil {
-			x.add(check, fine, "", "none has a number that Rollcall must know of")
+			x.add(check, OK, "", "none has a number that Rollcall must know of")
 		}
 		return
 	}
@@ -63,11 +60,11 @@ func (x *examination) manifests(ctx context.Context) {
 	kept, err := x.kept(ctx, set)
 	switch {
 	case err != nil:
-		x.add(check, unknown, "", "%s applies StatefulSet %s with its replicas, and whether they are kept can't be asked: %v", who, set.Name, err)
+		x.add(check, Unknown, "", "%s applies StatefulSet %s with its replicas, and whether they are kept can't be asked: %v", who, set.Name, err)
 	case kept:
-		x.add(check, fine, "", "%s applies StatefulSet %s with its replicas, and the API server keeps the number", who, set.Name)
+		x.add(check, OK, "", "%s applies StatefulSet %s with its replicas, and the API server keeps the number", who, set.Name)
 	default:
-		x.add(check, wrong, "install manifests/components/keep-replicas (Kubernetes 1.36), or let the tool ignore the field: docs/gitops.md",
+		x.add(check, Failed, "install manifests/components/keep-replicas (Kubernetes 1.36), or let the tool ignore the field: docs/gitops.md",
 			"%s applies StatefulSet %s with its replicas: that stops validators which are still in consensus", who, set.Name)
 	}
 }

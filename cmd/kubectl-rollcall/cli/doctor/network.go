@@ -1,4 +1,4 @@
-package cli
+package doctor
 
 import (
 	"cmp"
@@ -27,22 +27,22 @@ func (x *examination) network(ctx context.Context, name string) bool {
 		x.n, err = store.Get(ctx)
 	}
 	if errors.Is(err, network.ErrNone) {
-		x.add(check, wrong, "describe yours in a file and kubectl apply it (docs/install.md, \"Describe the network\"); or choose another namespace by -n",
+		x.add(check, Failed, "describe yours in a file and kubectl apply it (docs/install.md, \"Describe the network\"); or choose another namespace by -n",
 			"there is no ValidatorNetwork in namespace %s yet", x.d.Clients.Namespace)
 		return false
 	}
 	if err != nil {
-		x.add(check, wrong, "", "%v", step.InWordsOf(step.Plugin, err))
+		x.add(check, Failed, "", "%v", step.InWordsOf(step.Plugin, err))
 		return false
 	}
 	if err := x.d.Use(x.n); err != nil {
-		x.add(check, wrong, "", "%v", err)
+		x.add(check, Failed, "", "%v", err)
 		return false
 	}
 	if x.order, err = x.d.Workload.Order(ctx); err != nil {
 		x.order = x.d.Order // told by the next check
 	}
-	x.add(check, fine, "", "%s/%s wants %d validators on chain %s", x.n.Namespace, x.n.Name, x.wanted(), x.n.Spec.Chain.ChainID)
+	x.add(check, OK, "", "%s/%s wants %d validators on chain %s", x.n.Namespace, x.n.Name, x.wanted(), x.n.Spec.Chain.ChainID)
 	return true
 }
 
@@ -59,7 +59,7 @@ func (x *examination) workload(ctx context.Context) {
 	const check = "validators' pods"
 	units, err := x.d.Workload.List(ctx)
 	if err != nil {
-		x.add(check, wrong, "", "%v", err)
+		x.add(check, Failed, "", "%v", err)
 		return
 	}
 	x.units = units
@@ -96,7 +96,7 @@ func (x *examination) keys(ctx context.Context) {
 		name := census.SecretName(x.n, o)
 		s, err := x.d.Clients.Kube.CoreV1().Secrets(x.n.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if apierrors.IsForbidden(err) {
-			x.add(check, unknown, "", "you may not read Secret %s; the runs' account is checked below", name)
+			x.add(check, Unknown, "", "you may not read Secret %s; the runs' account is checked below", name)
 			return
 		}
 		if err != nil {
@@ -129,19 +129,19 @@ func (x *examination) lock(ctx context.Context) {
 	const check = "lock"
 	l, err := x.d.LockView(x.n)
 	if err != nil {
-		x.add(check, wrong, "", "%v", err)
+		x.add(check, Failed, "", "%v", err)
 		return
 	}
 	s, err := l.Look(ctx)
 	switch {
 	case err != nil:
-		x.add(check, unknown, "", "%v", err)
+		x.add(check, Unknown, "", "%v", err)
 	case !s.Info.Held:
-		x.add(check, fine, "", "free (last token %d)", s.Info.Token)
+		x.add(check, OK, "", "free (last token %d)", s.Info.Token)
 	case s.Over != "":
-		x.add(check, wrong, "start a run: it takes the lock over at once (kubectl rollcall scale N)", "%s, but its %s", s.Line(), s.Over)
+		x.add(check, Failed, "start a run: it takes the lock over at once (kubectl rollcall scale N)", "%s, but its %s", s.Line(), s.Over)
 	default:
-		x.add(check, fine, "", "%s", s.Line())
+		x.add(check, OK, "", "%s", s.Line())
 	}
 }
 

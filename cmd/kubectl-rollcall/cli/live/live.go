@@ -1,4 +1,5 @@
-package cli
+// Package live takes a census from outside the cluster, through the API server's proxy to the pods.
+package live
 
 import (
 	"context"
@@ -14,17 +15,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// censusLimit bounds a census of the plugin. It allows for a node that times out, and for the
+// Timeout bounds a census of the plugin. It allows for a node that times out, and for the
 // confirmation of a halt.
-const censusLimit = 15 * time.Second
+const Timeout = 15 * time.Second
 
-// errInsideOnly is why the plugin takes no census of a chain that is not on CometBFT.
-var errInsideOnly = errors.New("the nodes of this chain can be queried only inside the cluster")
+// ErrInsideOnly is why the plugin takes no census of a chain that is not on CometBFT.
+var ErrInsideOnly = errors.New("the nodes of this chain can be queried only inside the cluster")
 
-// outsideTaker returns a census taker that goes through the API server's proxy to the pods.
-func outsideTaker(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
+// Taker returns a census taker that goes through the API server's proxy to the pods.
+func Taker(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
 	if !adapters.OnCometBFT(n.Spec.Chain.Adapter) {
-		return nil, errInsideOnly
+		return nil, ErrInsideOnly
 	}
 	units, err := workload.New(d.Clients, n).List(ctx)
 	if err != nil {
@@ -46,11 +47,11 @@ func outsideTaker(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNet
 	return board.ThroughAPIServer(d.Clients, n, slices.Concat(ready, others))
 }
 
-// liveCensus takes a census from outside the cluster.
-func liveCensus(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Census, error) {
-	ctx, cancel := context.WithTimeout(ctx, censusLimit)
+// Census takes a census from outside the cluster.
+func Census(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Census, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	t, err := outsideTaker(ctx, d, n)
+	t, err := Taker(ctx, d, n)
 	if err != nil {
 		return nil, err
 	}
@@ -59,4 +60,9 @@ func liveCensus(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwo
 		return nil, err
 	}
 	return c, nil
+}
+
+// NeedsAttention reports whether a validator has stopped signing for a reason of its own.
+func NeedsAttention(h census.Verdict) bool {
+	return h.State == census.Down && h.Reason != census.ReasonHalted || h.Reason == census.ReasonJailed || h.Reason == census.ReasonTombstoned
 }

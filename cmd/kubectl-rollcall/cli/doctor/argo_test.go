@@ -1,0 +1,12 @@
+package doctor
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestDoctorChecksTheTemplateOfEveryOperation(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, []string{"handover", "remove", "repair", "replace", "roll", "rotate", "scale-down", "scale-up", "upgrade"}, templateNames())
+}

@@ -1,0 +1,90 @@
+// Package doctor checks an installation of Rollcall and its network, and suggests a fix for each
+// problem. It changes nothing: the only write requests that it sends are dry runs and access reviews.
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// Result is the result of a check.
+type Result string
+
+// The results of a check. Only Failed makes the command fail.
+const (
+	OK      Result = "ok"
+	Failed  Result = "WRONG"
+	Unknown Result = "unknown" // the check could not be made, usually for lack of permission
+	Absent  Result = "none"    // an optional part is not installed
+	Differs Result = "differs" // worth knowing, but needs no fix
+)
+
+// Check is one finding.
+type Check struct {
+	Name    string `json:"name"`
+	Result  Result `json:"result"`
+	Message string `json:"message"`
+	Fix     string `json:"fix,omitempty"`
+}
+
+// Run makes all checks. network may be empty if the namespace has only one; account is the
+// ServiceAccount of the runs.
+func Run(ctx context.Context, s *step.Session, network, account string) []Check {
+	x := &examination{d: s, account: account}
+	x.run(ctx, network)
+	return x.checks
+}
+
+// examination is one run of the doctor.
+type examination struct {
+	d       *step.Session
+	account string
+	n       *v1alpha1.ValidatorNetwork
+	order   workload.Order
+	units   *workload.Units // nil until the pods are listed
+	checks  []Check
+}
+
+func (x *examination) add(check string, result Result, fix, format string, args ...any) {
+	if result == OK {
+		fix = ""
+	}
+	x.checks = append(x.checks, Check{Name: check, Result: result, Message: fmt.Sprintf(format, args...), Fix: fix})
+}
+
+// addProblems adds one check for a list of problems. It passes if the list is empty.
+func (x *examination) addProblems(check, okMessage, fix string, problems []string) {
+	if len(problems) == 0 {
+		x.add(check, OK, "", "%s", okMessage)
+		return
+	}
+	x.add(check, Failed, fix, "%s", strings.Join(problems, "; "))
+}
+
+func (x *examination) run(ctx context.Context, name string) {
+	if !x.resources() {
+		return
+	}
+	found := x.network(ctx, name)
+	if found {
+		x.genesis(ctx)
+		x.workload(ctx)
+		x.manifests(ctx)
+		x.keys(ctx)
+	}
+	x.volumes(ctx)
+	x.rights(ctx)
+	x.argo(ctx)
+	x.image(ctx)
+	x.pods(ctx)
+	if found {
+		x.nodes(ctx)
+		x.lock(ctx)
+		x.record()
+	}
+}
