@@ -227,8 +227,9 @@ generate: ## make the CRDs, deep copies, workflow templates and the reference fr
 	@manifests/components/monitoring/operator.sh
 	@docs/generate.sh
 
-docs-check: ### fail if the reference is not current
+docs-check: ### check that the reference is current, that links resolve, and that user-facing text uses standard terms
 	@docs/generate.sh --check
+	@$(GO) run ./tools/doclint
 
 lint: docs-check lint-static ## all linters, and the overlays against a real API server
 	@$(GO) test -tags integration -count=1 ./test/manifests

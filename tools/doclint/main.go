@@ -1,0 +1,90 @@
+// Doclint checks the documentation and all other text that users read.
+//
+//	go run ./tools/doclint [PATH...]
+//
+// It runs in the repository's root, and checks the given files and directories, or everything. It reports:
+//
+//   - a Markdown link, or a docs/ path in product code or a manifest, whose file or heading does not exist;
+//   - a non-standard term (see terms.go) in user-facing text (see text.go).
+//
+// Clusters still hold messages that earlier releases stored. A Go string literal that must match such a message is
+// exempt if its line, or the line above it, has the comment //doclint:stored.
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+func main() {
+	findings, err := lint(os.DirFS("."), os.Args[1:])
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "doclint:", err)
+		os.Exit(2)
+	}
+	for _, line := range findings {
+		fmt.Println(line)
+	}
+	if len(findings) > 0 {
+		os.Exit(1)
+	}
+}
+
+// finding is a problem at a byte offset of a file.
+type finding struct {
+	offset  int
+	message string
+}
+
+// buildOutput lists the directories that hold no source.
+var buildOutput = []string{".git", "bin", "dist", "out"}
+
+// lint checks the files below paths, and returns one line for each finding.
+func lint(repo fs.FS, paths []string) ([]string, error) {
+	if len(paths) == 0 {
+		paths = []string{"."}
+	}
+	var lines []string
+	visit := func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && (slices.Contains(buildOutput, name) || entry.Name() == "testdata"):
+			return fs.SkipDir
+		case entry.IsDir() || kindOf(name) == ignored:
+			return nil
+		}
+		found, err := lintFile(repo, name)
+		lines = append(lines, found...)
+		return err
+	}
+	for _, root := range paths {
+		if err := fs.WalkDir(repo, filepath.ToSlash(filepath.Clean(root)), visit); err != nil {
+			return nil, err
+		}
+	}
+	return lines, nil
+}
+
+func lintFile(repo fs.FS, name string) ([]string, error) {
+	source, err := fs.ReadFile(repo, name)
+	if err != nil {
+		return nil, err
+	}
+	text, err := userText(name, source)
+	if err != nil {
+		return nil, err
+	}
+	findings := append(checkTerms(text), checkLinks(repo, name, source)...)
+	slices.SortStableFunc(findings, func(a, b finding) int { return cmp.Compare(a.offset, b.offset) })
+	var lines []string
+	for _, f := range findings {
+		lines = append(lines, fmt.Sprintf("%s:%d: %s", name, 1+bytes.Count(source[:f.offset], []byte("\n")), f.message))
+	}
+	return lines, nil
+}
