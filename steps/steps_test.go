@@ -1,6 +1,8 @@
 package steps_test
 
 import (
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -9,22 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps"
-	"github.com/rollcall-dev/rollcall/steps/acquirelock"
-	"github.com/rollcall-dev/rollcall/steps/forceunlock"
-	"github.com/rollcall-dev/rollcall/steps/loadkeys"
-	"github.com/rollcall-dev/rollcall/steps/plan"
-	"github.com/rollcall-dev/rollcall/steps/reconcile"
-	"github.com/rollcall-dev/rollcall/steps/releaselock"
 	"github.com/rollcall-dev/rollcall/steps/run"
-	"github.com/rollcall-dev/rollcall/steps/savestate"
-	"github.com/rollcall-dev/rollcall/steps/scale"
-	"github.com/rollcall-dev/rollcall/steps/stake"
-	"github.com/rollcall-dev/rollcall/steps/unstake"
-	"github.com/rollcall-dev/rollcall/steps/verifyconsensus"
-	"github.com/rollcall-dev/rollcall/steps/waitready"
-	"github.com/rollcall-dev/rollcall/steps/watch"
 )
 
 func TestEveryStepExplainsItself(t *testing.T) {
@@ -56,43 +46,70 @@ func TestEveryStepExplainsItself(t *testing.T) {
 	require.False(t, ok)
 }
 
-// Variables are listed and checked by the harness and read by envconfig; both
-// must mean the same ones in every step.
+// configOf returns a pointer to a step's empty configuration, which is the argument of With.
+func configOf(s step.Step) any {
+	return reflect.New(reflect.ValueOf(s).MethodByName("With").Type().In(0)).Interface()
+}
+
+// variables returns the variables that envconfig reads for a step, with their defaults.
+func variables(t *testing.T, s step.Step) (names []string, defaults map[string]string) {
+	t.Helper()
+	var lines strings.Builder
+	require.NoError(t, envconfig.Usagef(step.Prefix, configOf(s), &lines, "{{range .}}{{usage_key .}}={{usage_default .}}\n{{end}}"))
+	defaults = map[string]string{}
+	for line := range strings.Lines(lines.String()) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		names, defaults[name] = append(names, name), value
+	}
+	return names, defaults
+}
+
+// The help derives the variables' names by its own rule, which must agree with envconfig's.
 func TestHelpListsTheVariablesThatEnvconfigReads(t *testing.T) {
 	t.Parallel()
-	for name, config := range map[string]any{
-		"acquire-lock": &acquirelock.Config{}, "load-keys": &loadkeys.Config{}, "plan": &plan.Config{}, "release-lock": &releaselock.Config{},
-		"run": &run.Config{}, "save-state": &savestate.Config{}, "scale": &scale.Config{}, "stake": &stake.Config{}, "unstake": &unstake.Config{},
-		"verify-consensus": &verifyconsensus.Config{}, "wait-ready": &waitready.Config{}, "force-unlock": &forceunlock.Config{},
-		"reconcile": &reconcile.Config{}, "watch": &watch.Config{},
-	} {
-		s, ok := steps.Find(name)
-		require.True(t, ok, name)
-		var help, keys strings.Builder
+	for _, s := range steps.All {
+		var help strings.Builder
 		require.NoError(t, s.Help(&help))
-		require.NoError(t, envconfig.Usagef(step.Prefix, config, &keys, "{{range .}}{{usage_key .}}\n{{end}}"))
 		var listed []string
 		for line := range strings.Lines(help.String()) {
 			if strings.HasPrefix(line, step.Prefix+"_") {
 				listed = append(listed, strings.Fields(line)[0])
 			}
 		}
-		require.Equal(t, strings.Fields(keys.String()), listed, name)
+		names, _ := variables(t, s)
+		require.Equal(t, names, listed, s.Name())
 	}
 }
 
-// Safety stands on the order: synced before staked, out of the set before stopped.
-func TestChainsKeepTheOrder(t *testing.T) {
+func TestEveryParameterHasAConfigFieldInAStepOfItsOperation(t *testing.T) {
 	t.Parallel()
-	names := func(op step.Operation) string {
-		var all []string
-		for _, s := range run.Chains[op] {
-			all = append(all, s.Name())
+	for _, o := range operation.Templates() {
+		names := o.StepNames()
+		if o.Name == operation.RepairName {
+			names = operation.Of(operation.ScaleUp).StepNames()
 		}
-		return strings.Join(all, " ")
+		for _, p := range o.Parameters() {
+			read := false
+			for _, name := range names {
+				s, ok := steps.Find(name)
+				require.True(t, ok, name)
+				_, defaults := variables(t, s)
+				own, has := defaults[p.Variable()]
+				read = read || has
+				// A Job gets the step's default unless its CronJob sets the variable.
+				if has && !p.InCronJob && !p.Required && (own != "" || p.Default != "false") {
+					require.Equal(t, p.Default, own, "%s: the default of %s differs in step %s", o.Name, p.Name, name)
+				}
+			}
+			require.True(t, read, "%s: no step reads %s", o.Name, p.Variable())
+		}
 	}
-	require.Equal(t, "acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock", names(step.ScaleUp))
-	require.Equal(t, "acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock", names(step.ScaleDown))
-	require.Equal(t, names(step.ScaleDown), names(step.Remove))
-	require.Equal(t, "acquire-lock load-keys plan scale wait-ready stake verify-consensus unstake verify-consensus scale wait-ready save-state release-lock", names(step.Replace))
+}
+
+func TestChainsRunTheStepsOfTheTable(t *testing.T) {
+	t.Parallel()
+	for _, o := range operation.All {
+		same := func(s step.Step, name string) bool { return s.Name() == name }
+		require.True(t, slices.EqualFunc(run.Chains[o.Name], o.StepNames(), same), o.Name)
+	}
 }

@@ -10,10 +10,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
-	"github.com/rollcall-dev/rollcall/internal/step"
-	runstep "github.com/rollcall-dev/rollcall/steps/run"
 )
 
 // work says who is changing the network, and how far that has come.
@@ -32,11 +31,11 @@ func work(f *Facts, r *roll) Work {
 		return w
 	}
 	w.Does = r.does()
-	for n, s := range runstep.Chains[step.Operation(run.Type)] {
-		w.Steps = append(w.Steps, s.Name())
+	for n, s := range operation.Of(run.Type).Steps {
+		w.Steps = append(w.Steps, s.Name)
 		// An operation that takes validators out after others have joined has some steps twice.
-		if s.Name() == cmp.Or(run.Step, h.Step) && (w.At < 0 || r.departed()) {
-			w.At, w.Now = n, s.Summary()
+		if s.Name == cmp.Or(run.Step, h.Step) && (w.At < 0 || r.departed()) {
+			w.At, w.Now = n, s.Summary
 		}
 	}
 	return w
@@ -51,15 +50,9 @@ func (r *roll) does() string {
 		}
 	}
 	from, to := r.run.plan.Replicas, int(r.run.Validators)
-	switch {
-	case r.run.Type == plan.Roll:
-		return "restarts the validators one after another"
-	case r.run.Type == plan.Handover:
-		return "hands a validator’s key over to another signer"
-	case r.run.Type == plan.Rotate:
-		return "gives a validator a new key"
-	case r.run.Type == plan.Upgrade:
-		return "brings the chain's upgrade to the validators"
+	switch activity := operation.Of(r.run.Type).Activity; {
+	case activity != "":
+		return activity
 	case r.run.Type == plan.Replace && len(goes) > 0:
 		return "replaces " + list(goes, "and")
 	case r.run.Type == plan.Remove && len(goes) > 0:

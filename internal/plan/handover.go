@@ -12,9 +12,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// Handover is the operation that moves a validator's consensus key to another signer.
-const Handover = "handover"
-
 // Silence is for how many blocks a key signs nothing before another process may start with it.
 const Silence = 20
 

@@ -1,13 +1,21 @@
 package plan
 
-import "slices"
+import "github.com/rollcall-dev/rollcall/internal/operation"
 
-// Restarts reports whether an operation restarts validators, or has another process or
-// key sign for them, and changes nobody's stake. What such a one has done already only its recorded plan tells.
-func Restarts(operation string) bool {
-	return slices.Contains([]string{Roll, Upgrade, Handover, Rotate}, operation)
-}
+// The names of the operations.
+const (
+	ScaleUp   = operation.ScaleUp
+	ScaleDown = operation.ScaleDown
+	Remove    = operation.Remove
+	Replace   = operation.Replace
+	Roll      = operation.Roll
+	Upgrade   = operation.Upgrade
+	Handover  = operation.Handover
+	Rotate    = operation.Rotate
+)
 
-// Resumes reports whether an operation is finished by its own kind after its run died. A
-// scaling isn't: what it was to reach is on record as the number that is wanted.
-func Resumes(operation string) bool { return operation == Roll || operation == Upgrade }
+// Restarts reports the operation's trait of that name.
+func Restarts(name string) bool { return operation.Of(name).Restarts }
+
+// Resumes reports the operation's trait of that name.
+func Resumes(name string) bool { return operation.Of(name).Resumes }

@@ -155,14 +155,6 @@ func Budget(s v1alpha1.SafetySpec) int {
 	return int(*s.FaultBudget)
 }
 
-// The operations.
-const (
-	ScaleUp   = "scale-up"
-	ScaleDown = "scale-down"
-	Remove    = "remove"
-	Replace   = "replace"
-)
-
 // Direction checks that the operation moves towards wanted.
 func Direction(op string, wanted, running int) error {
 	switch {

@@ -13,9 +13,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// Roll is the operation that restarts validators one after another.
-const Roll = "roll"
-
 // Rolling is what a roll is to restart. It is recorded, so that a run that follows a killed
 // one leaves out who has been restarted already.
 type Rolling struct {

@@ -8,9 +8,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// Rotate is the operation that gives a validator a new consensus key.
-const Rotate = "rotate"
-
 // Outage is how long a validator is silent at most while its pod is restarted, if all is well.
 const Outage = 15 * time.Second
 

@@ -1,69 +1,72 @@
 package plan
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// Title names an operation: "scale-up to 5", or "roll". Only a scaling has a count as its goal.
-func Title(op *v1alpha1.Operation) string {
-	if op.Type == ScaleUp || op.Type == ScaleDown {
-		return fmt.Sprintf("%s to %d", op.Type, op.Validators)
-	}
-	return op.Type
-}
+// Title names a recorded operation, such as "scale-up to 5" or "roll".
+func Title(op *v1alpha1.Operation) string { return operation.Of(op.Type).Headline(int(op.Validators)) }
 
 // RetryArgs returns the arguments of kubectl rollcall that continue a failed operation, such as
 // "rotate validator-2". It is empty when the recorded plan does not show what was requested: a
 // guess could restart or remove other validators.
 func RetryArgs(op *v1alpha1.Operation, order workload.Order) string {
-	p, err := Recorded(op)
-	var args []string
-	switch {
-	case op.Type == ScaleUp, op.Type == ScaleDown:
-		return "scale " + strconv.Itoa(int(op.Validators))
-	case err != nil, op.Plan == "":
-		return ""
-	case op.Type == Roll:
-		args = p.rollArgs(order)
-	case op.Type == Upgrade:
-		return strings.TrimSpace(Upgrade + " " + p.image())
-	case op.Type == Handover && p.Moving != nil:
-		args = p.Moving.args(order)
-	case op.Type == Rotate, op.Type == Remove, op.Type == Replace:
-		for _, c := range p.Changes {
-			if op.Type == Rotate || c.Transaction == "unstake" {
-				args = append(args, order.Name(c.Ordinal))
-			}
-		}
-	}
-	if args == nil {
+	definition := operation.Of(op.Type)
+	values := retryValues(definition.Retry, op, order)
+	if values == nil {
 		return ""
 	}
-	return strings.Join(append([]string{op.Type}, args...), " ")
+	return definition.CommandLine(values)
 }
 
-// rollArgs is empty for a roll of all validators, and nil when the plan has no roll.
-func (p *Plan) rollArgs(order workload.Order) []string {
-	args := []string{}
+// retryValues recovers a run's parameters from its record; nil if the record lacks them.
+func retryValues(source operation.RetrySource, op *v1alpha1.Operation, order workload.Order) operation.Values {
+	if source == operation.RetryCount {
+		return operation.Values{operation.ParamValidators: strconv.Itoa(int(op.Validators))}
+	}
+	p, err := Recorded(op)
+	if err != nil || op.Plan == "" {
+		return nil
+	}
+	switch source {
+	case operation.RetryRestarted:
+		return p.rollValues(order)
+	case operation.RetryImage:
+		return operation.Values{operation.ParamImage: p.image()}
+	case operation.RetryHandover:
+		return p.Moving.values(order)
+	case operation.RetryChanged, operation.RetryUnstaked:
+		var names []string
+		for _, c := range p.Changes {
+			if source == operation.RetryChanged || c.Transaction == "unstake" {
+				names = append(names, order.Name(c.Ordinal))
+			}
+		}
+		if names != nil {
+			return operation.Values{operation.ParamNames: strings.Join(names, ",")}
+		}
+	}
+	return nil
+}
+
+// rollValues has no names for a roll of all validators, and is nil if the plan has no roll.
+func (p *Plan) rollValues(order workload.Order) operation.Values {
+	var names []string
 	switch {
 	case p.Asked != nil:
-		args = append(args, p.Asked.Names...)
+		names = p.Asked.Names
 	case p.Rolling == nil:
 		return nil
 	case len(p.Rolling.Ordinals) < p.Wanted:
-		for _, o := range p.Rolling.Ordinals {
-			args = append(args, order.Name(o))
-		}
+		names = order.Names(p.Rolling.Ordinals)
 	}
-	if p.Asked != nil && p.Asked.NoRollback || p.Rolling != nil && p.Rolling.NoRollback {
-		args = append(args, "--no-rollback")
-	}
-	return args
+	noRollback := p.Asked != nil && p.Asked.NoRollback || p.Rolling != nil && p.Rolling.NoRollback
+	return operation.Values{operation.ParamNames: strings.Join(names, ","), operation.ParamNoRollback: strconv.FormatBool(noRollback)}
 }
 
 func (p *Plan) image() string {
@@ -76,14 +79,14 @@ func (p *Plan) image() string {
 	return ""
 }
 
-// args leaves out --old-is-stopped: only a user can confirm that.
-func (m *Moving) args(order workload.Order) []string {
-	args := []string{order.Name(m.Ordinal)}
-	if m.Side != "" {
-		args = append(args, "--"+m.Side)
+// values omits oldIsStopped: only a user can confirm that.
+func (m *Moving) values(order workload.Order) operation.Values {
+	if m == nil {
+		return nil
 	}
+	values := operation.Values{operation.ParamNames: order.Name(m.Ordinal), operation.ParamSide: m.Side}
 	if m.Side == In && m.Floor > 0 {
-		args = append(args, "--floor", strconv.FormatInt(m.Floor, 10))
+		values[operation.ParamFloor] = strconv.FormatInt(m.Floor, 10)
 	}
-	return args
+	return values
 }

@@ -15,10 +15,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// Upgrade is the operation that replaces all validators when the chain has stopped at the
-// height of its upgrade.
-const Upgrade = "upgrade"
-
 // Upgrading is what an upgrade is about. It is recorded: after its height the chain doesn't
 // tell of it any more.
 type Upgrading struct {

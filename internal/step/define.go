@@ -141,13 +141,8 @@ type as struct {
 	operation Operation
 }
 
-// As returns steps that work as those of an operation, in a run of another one.
-func As(op Operation, steps ...Step) (all []Step) {
-	for _, s := range steps {
-		all = append(all, as{s, op})
-	}
-	return all
-}
+// As returns a step that follows the rules of an operation within a run of another operation.
+func As(op Operation, s Step) Step { return as{s, op} }
 
 // In implements Step.
 func (a as) In(ctx context.Context, run *Session) (Result, error) {

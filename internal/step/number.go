@@ -5,6 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -42,7 +43,7 @@ func (s *Session) Choose(ctx context.Context, f network.Facts) error {
 }
 
 // retires reports whether the run retires the validators that it names.
-func (c Common) retires() bool { return c.Operation == Remove || c.Operation == Replace }
+func (c Common) retires() bool { return operation.Of(c.Operation).Retires }
 
 // arrive has the network want the validator, too, whose key comes from another one.
 func (s *Session) arrive(count int) (err error) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
@@ -33,36 +34,20 @@ type Common struct {
 	ClustersKubeconfig string `split_words:"true" default:"/etc/rollcall/clusters/kubeconfig" desc:"kubeconfig with a context per member cluster; read only when the network has spec.clusters"`
 }
 
-// Operation is what a run is about.
-type Operation string
+// Operation is the name of an operation in the table.
+type Operation = operation.Name
 
 // The operations.
 const (
-	ScaleUp   Operation = plan.ScaleUp
-	ScaleDown Operation = plan.ScaleDown
-	// Remove takes validators out that are named, and Replace puts others in their places
-	// first.
-	Remove  Operation = plan.Remove
-	Replace Operation = plan.Replace
-	// Roll restarts validators one after another.
-	Roll Operation = plan.Roll
-	// Upgrade replaces all at the height of the chain's upgrade.
-	Upgrade Operation = plan.Upgrade
-	// Handover moves a validator's consensus key to another signer.
-	Handover Operation = plan.Handover
-	// Rotate gives a validator a new consensus key.
-	Rotate Operation = plan.Rotate
+	ScaleUp   Operation = operation.ScaleUp
+	ScaleDown Operation = operation.ScaleDown
+	Remove    Operation = operation.Remove
+	Replace   Operation = operation.Replace
+	Roll      Operation = operation.Roll
+	Upgrade   Operation = operation.Upgrade
+	Handover  Operation = operation.Handover
+	Rotate    Operation = operation.Rotate
 )
-
-// UnmarshalText accepts the known operations.
-func (o *Operation) UnmarshalText(b []byte) error {
-	switch v := Operation(b); v {
-	case ScaleUp, ScaleDown, Remove, Replace, Roll, Upgrade, Handover, Rotate:
-		*o = v
-		return nil
-	}
-	return fmt.Errorf("must be %s, %s, %s, %s, %s, %s, %s or %s, not %s", ScaleUp, ScaleDown, Remove, Replace, Roll, Upgrade, Handover, Rotate, quote(string(b)))
-}
 
 // Side of a handover between two networks; empty when a key moves inside of one.
 type Side string

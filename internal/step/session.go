@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net/http"
 	"os"
@@ -38,6 +39,8 @@ type Session struct {
 	Now    func() time.Time
 	// Way to the nodes of a chain on CometBFT; nil goes straight to their addresses.
 	Way http.RoundTripper
+	// Out receives tables for users, such as the plan.
+	Out io.Writer
 	// Preview edits the network in memory when a dry run reads it; nil for none.
 	Preview func(*v1alpha1.ValidatorNetwork)
 	// MinToken is below the token of a lock that this run acquires, whatever the
@@ -79,7 +82,7 @@ func Connect(step string, c Common, config *rest.Config, ns string, log *slog.Lo
 	if err != nil {
 		return nil, err
 	}
-	s := &Session{Step: step, Common: c, Config: config, Now: time.Now, Taker: census.Taker{Clients: clients}, log: log}
+	s := &Session{Step: step, Common: c, Config: config, Now: time.Now, Out: os.Stdout, Taker: census.Taker{Clients: clients}, log: log}
 	s.members = sync.OnceValues(func() (map[string]*kube.Clients, error) { return kube.Contexts(c.ClustersKubeconfig, ns) })
 	s.LogTo(log)
 	return s, nil
@@ -102,7 +105,7 @@ func (s *Session) next(step string) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.Way, n.Preview, n.passed, n.part = s.Way, s.Preview, s.passed, s.part
+	n.Way, n.Out, n.Preview, n.passed, n.part = s.Way, s.Out, s.Preview, s.passed, s.part
 	return n, nil
 }
 

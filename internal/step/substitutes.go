@@ -2,6 +2,7 @@ package step
 
 import (
 	"log/slog"
+	"os"
 	"time"
 
 	"k8s.io/client-go/rest"
@@ -26,7 +27,7 @@ type Substitutes struct {
 
 // Open returns a session that uses the substitutes. config is for clients of other kinds.
 func (u *Substitutes) Open(step string, c Common, config *rest.Config, log *slog.Logger) *Session {
-	s := &Session{Step: step, Common: c, Config: config, Now: time.Now, Taker: census.Taker{Clients: u.Clients}, substitutes: u}
+	s := &Session{Step: step, Common: c, Config: config, Now: time.Now, Out: os.Stdout, Taker: census.Taker{Clients: u.Clients}, substitutes: u}
 	s.LogTo(log)
 	return s
 }

@@ -39,7 +39,7 @@ func judgeArrival(ctx context.Context, s *step.Session, k keys.Validator, floor 
 		return step.Result{}, err
 	}
 	p := plan.MakeArrival(s.Order, m, id, len(s.Wanted), len(u.Asked()))
-	res, err := show(p)
+	res, err := show(s, p)
 	if err != nil || s.Held == nil {
 		return res, err
 	}

@@ -70,7 +70,7 @@ func judgeHandover(ctx context.Context, s *step.Session, cfg Config) (step.Resul
 	if err != nil {
 		return step.Result{}, err
 	}
-	res, err := show(p)
+	res, err := show(s, p)
 	if err != nil || s.Held == nil {
 		return res, err
 	}

@@ -11,7 +11,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -72,8 +71,8 @@ func nothingToDo(ctx context.Context, s *step.Session, why string) (res step.Res
 }
 
 // show prints a plan.
-func show(p *plan.Plan) (step.Result, error) {
-	if err := p.Write(os.Stdout); err != nil {
+func show(s *step.Session, p *plan.Plan) (step.Result, error) {
+	if err := p.Write(s.Out); err != nil {
 		return step.Result{}, fmt.Errorf("write plan: %w", err)
 	}
 	b, err := json.Marshal(p)
@@ -86,7 +85,7 @@ func show(p *plan.Plan) (step.Result, error) {
 // accept prints a plan of restarts. Under the lock it checks the permission to delete each pod,
 // and records the plan.
 func accept(ctx context.Context, s *step.Session, p *plan.Plan) (step.Result, error) {
-	res, err := show(p)
+	res, err := show(s, p)
 	if err != nil || s.Held == nil {
 		return res, err
 	}

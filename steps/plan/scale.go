@@ -48,7 +48,7 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64)
 	if err != nil {
 		return step.Result{}, err
 	}
-	res, err := show(p)
+	res, err := show(s, p)
 	if err != nil || s.Held == nil {
 		return res, err
 	}

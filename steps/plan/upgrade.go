@@ -23,7 +23,7 @@ func planUpgrade(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 		if err != nil {
 			return step.Result{}, err
 		}
-		return show(p)
+		return show(s, p)
 	}
 	p, err := awaitheight.Planned(ctx, s, cfg.Target)
 	if err != nil {

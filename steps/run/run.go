@@ -1,9 +1,8 @@
-// Package run is the step that runs a whole operation in one process: in a Job, and in
-// every workflow except scale-up and scale-down.
+// Package run runs all steps of an operation in one process. Jobs use it, and so does every
+// workflow except scale-up and scale-down.
 //
-// It guarantees the same order, the same rules and the same record as the
-// workflow: it runs the same steps. It releases the lock however it ends,
-// unless it is killed; then the next run takes over.
+// The steps, their order and their safety checks are the same as with a container for each step.
+// The lock is released on every exit. If the process is killed, the next run takes the lock over.
 package run
 
 import (
@@ -16,44 +15,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/acquirelock"
-	"github.com/rollcall-dev/rollcall/steps/awaitheight"
-	"github.com/rollcall-dev/rollcall/steps/handover"
 	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/loadkeys"
-	"github.com/rollcall-dev/rollcall/steps/plan"
 	"github.com/rollcall-dev/rollcall/steps/releaselock"
 	"github.com/rollcall-dev/rollcall/steps/roll"
-	"github.com/rollcall-dev/rollcall/steps/rotate"
-	"github.com/rollcall-dev/rollcall/steps/savestate"
-	"github.com/rollcall-dev/rollcall/steps/scale"
-	"github.com/rollcall-dev/rollcall/steps/stake"
-	"github.com/rollcall-dev/rollcall/steps/unstake"
-	"github.com/rollcall-dev/rollcall/steps/verifyconsensus"
-	"github.com/rollcall-dev/rollcall/steps/waitready"
-)
-
-// Chains are the steps of each operation, in order. Up: a node is synced before
-// it is staked. Down: a validator leaves consensus before its pod goes. Replace: others have
-// joined before the first one leaves. Rotate: the chain takes the new key before the pod does.
-// Upgrade: the lock is taken only when the height is near, and no key is needed.
-var Chains = map[step.Operation][]step.Step{
-	step.ScaleUp: {acquirelock.Step, loadkeys.Step, plan.Step, scale.Step, waitready.Step,
-		stake.Step, verifyconsensus.Step, savestate.Step, releaselock.Step},
-	step.ScaleDown: {acquirelock.Step, loadkeys.Step, plan.Step, unstake.Step, verifyconsensus.Step,
-		scale.Step, waitready.Step, savestate.Step, releaselock.Step},
-	step.Remove: slices.Concat([]step.Step{acquirelock.Step, loadkeys.Step, plan.Step}, leave, end),
-	step.Replace: slices.Concat([]step.Step{acquirelock.Step, loadkeys.Step, plan.Step}, step.As(step.ScaleUp,
-		scale.Step, waitready.Step, stake.Step, verifyconsensus.Step), leave, end),
-	step.Roll:     slices.Concat([]step.Step{acquirelock.Step, loadkeys.Step, plan.Step, roll.Step}, end),
-	step.Handover: slices.Concat([]step.Step{acquirelock.Step, loadkeys.Step, plan.Step, handover.Step}, end),
-	step.Rotate:   slices.Concat([]step.Step{acquirelock.Step, loadkeys.Step, plan.Step, rotate.Step, roll.Step}, end),
-	step.Upgrade:  slices.Concat([]step.Step{awaitheight.Step, acquirelock.Step, plan.Step, roll.Step}, end),
-}
-
-// The parts that operations have in common.
-var (
-	leave = step.As(step.ScaleDown, unstake.Step, verifyconsensus.Step, scale.Step, waitready.Step)
-	end   = []step.Step{savestate.Step, releaselock.Step}
 )
 
 // Config of the step: the steps of the chain read their own variables, too.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
@@ -72,6 +73,10 @@ func TestInstallationOnAnEmptyCluster(t *testing.T) {
 	install, argo := files(t)
 	c.says("default", `custom resources +WRONG +validatornetworks isn't defined`, `to mend: kubectl apply -f install.yaml`)
 
+	cronJobs := []string{"reconcile", "verify"}
+	for _, o := range operation.All {
+		cronJobs = append(cronJobs, string(o.Name))
+	}
 	for _, namespace := range []string{"rollcall", "my-chain"} {
 		text := strings.ReplaceAll(string(install), "rollcall # namespace", namespace)
 		for range 2 {
@@ -83,7 +88,7 @@ func TestInstallationOnAnEmptyCluster(t *testing.T) {
 		for _, j := range jobs.Items {
 			names = append(names, j.Name)
 		}
-		require.ElementsMatch(t, []string{"reconcile", "remove", "replace", "roll", "scale-down", "scale-up", "upgrade", "verify"}, names)
+		require.ElementsMatch(t, cronJobs, names)
 	}
 	out, err := c.kubectl(string(argo), "apply", "-f", "-")
 	require.Error(t, err)

@@ -6,20 +6,24 @@ import (
 	"strings"
 	"testing"
 
+	wfv1 "github.com/argoproj/argo-workflows/v3/pkg/apis/workflow/v1alpha1"
 	"github.com/stretchr/testify/require"
 	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
+
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 func TestWhatIsGeneratedIsCurrent(t *testing.T) {
 	t.Parallel()
 	files, err := render()
 	require.NoError(t, err)
-	require.Len(t, files, len(operations)+2+4)
+	require.NotEmpty(t, files)
 	for path, want := range files {
 		is, err := os.ReadFile(filepath.Join("..", "..", path))
 		require.NoError(t, err)
-		require.Equal(t, want, string(is), "%s isn't current: make generate", path)
+		require.Equal(t, want, string(is), "%s is outdated: run make generate", path)
 	}
 }
 
@@ -42,4 +46,53 @@ func TestTheHelmHookHasEverythingThatTheRemoveJobHas(t *testing.T) {
 	require.Subset(t, hooked.Env, container.Env)
 	container.Image, container.Env = "{{ .Values.rollcallImage }}", hooked.Env
 	require.Equal(t, want, hook.Spec)
+}
+
+func committed(t *testing.T, path string) []byte {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("..", "..", path))
+	require.NoError(t, err, "run make generate")
+	return text
+}
+
+func TestEveryOperationHasAnInstalledWorkflowTemplateWithItsParameters(t *testing.T) {
+	t.Parallel()
+	var kustomization struct{ Resources []string }
+	require.NoError(t, yaml.Unmarshal(committed(t, "workflows/templates/kustomization.yaml"), &kustomization))
+	for _, o := range operation.Templates() {
+		file := string(o.Name) + ".yaml"
+		require.Contains(t, kustomization.Resources, file)
+		var template wfv1.WorkflowTemplate
+		require.NoError(t, yaml.UnmarshalStrict(committed(t, "workflows/templates/"+file), &template))
+		require.EqualValues(t, o.Name, template.Name)
+		for _, p := range o.Parameters() {
+			declared := template.Spec.Arguments.GetParameterByName(p.Name)
+			require.NotNil(t, declared, "%s: %s", o.Name, p.Name)
+			require.Equal(t, p.Required, declared.Value == nil, "%s: %s", o.Name, p.Name)
+			require.Equal(t, p.Default, declared.GetValue(), "%s: %s", o.Name, p.Name)
+			for _, c := range template.Spec.Templates[0].ContainerSet.Containers {
+				require.Contains(t, c.Env, corev1.EnvVar{Name: p.Variable(), Value: "{{workflow.parameters." + p.Name + "}}"}, o.Name)
+			}
+		}
+	}
+}
+
+func TestEveryOperationHasAWorkflowAndASuspendedCronJob(t *testing.T) {
+	t.Parallel()
+	cronJobs := map[string]batchv1.CronJob{}
+	for document := range strings.SplitSeq(string(committed(t, "manifests/base/jobs.yaml")), "\n---\n") {
+		var c batchv1.CronJob
+		require.NoError(t, yaml.UnmarshalStrict([]byte(document), &c))
+		cronJobs[c.Name] = c
+	}
+	for _, o := range operation.All {
+		name := string(o.Name)
+		var w wfv1.Workflow
+		require.NoError(t, yaml.UnmarshalStrict(committed(t, "workflows/"+name+".yaml"), &w))
+		require.Equal(t, name, w.Spec.WorkflowTemplateRef.Name)
+
+		require.Contains(t, cronJobs, name)
+		require.True(t, *cronJobs[name].Spec.Suspend, name)
+		require.Contains(t, cronJobs[name].Spec.JobTemplate.Spec.Template.Spec.Containers[0].Env, corev1.EnvVar{Name: "ROLLCALL_OPERATION", Value: name})
+	}
 }

@@ -1,4 +1,4 @@
-# The workflow templates that write a network's state down and bring it back.
+# The WorkflowTemplates that back up and restore a network's state.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,6 +1,5 @@
-# An artifact store that isn't one: Rollcall's workflows have no artifacts, and this is
-# how a workflow says that its logs aren't to be archived. Who wants them archived takes
-# artifactRepositoryRef out of the templates.
+# An empty artifact repository. Rollcall's workflows refer to it to disable log archiving.
+# To archive their logs, remove artifactRepositoryRef from the WorkflowTemplates.
 apiVersion: v1
 kind: ConfigMap
 metadata:

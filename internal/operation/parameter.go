@@ -1,0 +1,103 @@
+package operation
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Kind is the type of a parameter's value.
+type Kind int
+
+// The kinds of parameters.
+const (
+	Text Kind = iota
+	Integer
+	Boolean
+	Duration
+)
+
+// Parameter is an input of an operation. It has three spellings: lockWait in a workflow,
+// --lock-wait in the plugin, and ROLLCALL_LOCK_WAIT in a step's environment.
+type Parameter struct {
+	Name string
+	Kind Kind
+	// Description is one sentence.
+	Description string
+	Default     string
+	Required    bool
+	// Choices restrict a text. The plugin has a Boolean flag for each choice.
+	Choices []Choice
+
+	// Implicit is true if the plugin determines the value itself, and has no flag for it.
+	Implicit bool
+	// AlwaysSent is true if the plugin submits the default too. Otherwise the installed template's
+	// default applies, which its owner may have changed.
+	AlwaysSent bool
+	// InCronJob is true if the CronJob sets the default. Otherwise the step's own default applies.
+	InCronJob bool
+}
+
+// Choice is an allowed value of a parameter.
+type Choice struct{ Value, Description string }
+
+// Values are the values of a run's parameters, by name.
+type Values map[string]string
+
+// Parameters returns the operation's own parameters, followed by the shared ones.
+func (o Operation) Parameters() []Parameter {
+	if o.Name == RepairName {
+		return o.Own
+	}
+	var own []Parameter
+	common := slices.Clone(shared)
+	for _, p := range o.Own {
+		if i := slices.IndexFunc(common, p.sameName); i >= 0 {
+			common[i] = p
+		} else {
+			own = append(own, p)
+		}
+	}
+	return append(own, common...)
+}
+
+// Parameter returns the operation's parameter with a name.
+func (o Operation) Parameter(name string) (Parameter, bool) {
+	all := o.Parameters()
+	i := slices.IndexFunc(all, Parameter{Name: name}.sameName)
+	if i < 0 {
+		return Parameter{}, false
+	}
+	return all[i], true
+}
+
+func (p Parameter) sameName(other Parameter) bool { return p.Name == other.Name }
+
+// with returns a copy with another default and description.
+func (p Parameter) with(defaultValue, description string) Parameter {
+	p.Default, p.Description = defaultValue, description
+	return p
+}
+
+// Variable returns the parameter's environment variable.
+func (p Parameter) Variable() string { return Variable(p.Name) }
+
+// Variable returns the environment variable of a parameter: lockWait is ROLLCALL_LOCK_WAIT.
+func Variable(parameter string) string {
+	return "ROLLCALL_" + strings.ToUpper(splitWords(parameter, '_'))
+}
+
+// Flag returns the parameter's name in the form of a flag, without the leading dashes.
+func (p Parameter) Flag() string { return splitWords(p.Name, '-') }
+
+// splitWords converts camel case to lower case with a separator.
+func splitWords(name string, separator rune) string {
+	var b strings.Builder
+	for _, r := range name {
+		if unicode.IsUpper(r) {
+			b.WriteRune(separator)
+		}
+		b.WriteRune(unicode.ToLower(r))
+	}
+	return b.String()
+}

@@ -1,0 +1,284 @@
+package operation
+
+import "slices"
+
+// The names of the operations. They are untyped because the API stores them as strings.
+const (
+	ScaleUp   = "scale-up"
+	ScaleDown = "scale-down"
+	Remove    = "remove"
+	Replace   = "replace"
+	Roll      = "roll"
+	Upgrade   = "upgrade"
+	Handover  = "handover"
+	Rotate    = "rotate"
+)
+
+// The names of the parameters that code outside of the table refers to.
+const (
+	ParamValidators   = "validators"
+	ParamNames        = "names"
+	ParamImage        = "image"
+	ParamNoRollback   = "noRollback"
+	ParamSide         = "side"
+	ParamFloor        = "floor"
+	ParamNetwork      = "network"
+	ParamLockWait     = "lockWait"
+	ParamReadyTimeout = "readyTimeout"
+	ParamTroubleAfter = "troubleAfter"
+	ParamDryRun       = "dryRun"
+	ParamUser         = "user"
+	ParamReason       = "reason"
+)
+
+// shared are the parameters of every operation.
+var shared = []Parameter{
+	{Name: ParamNetwork, Implicit: true, Description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."},
+	{
+		Name: ParamLockWait, Kind: Duration, Default: "10m", AlwaysSent: true, InCronJob: true,
+		Description: "How long to wait while another run holds the lock; 0s fails immediately with exit code 3.",
+	},
+	readyTimeout,
+	{
+		Name: ParamTroubleAfter, Kind: Duration, Default: "45s", InCronJob: true,
+		Description: "How long a new pod may have a startup error, such as a missing image, before the run fails.",
+	},
+	{Name: ParamDryRun, Kind: Boolean, Default: "false", Description: "Print the plan and stop, without taking the lock or changing anything."},
+	{Name: ParamUser, Implicit: true, Description: "User who started the run, shown in the lock and in the history."},
+	{Name: ParamReason, Description: "Reason for the run, shown to users who wait for the lock."},
+}
+
+// Parameters that several operations have or adapt.
+var (
+	readyTimeout = Parameter{
+		Name: ParamReadyTimeout, Kind: Duration, Default: "10m", InCronJob: true,
+		Description: "How long pods may take to become ready and synced or to terminate, including the provisioning of nodes and volumes.",
+	}
+	validators   = Parameter{Name: ParamValidators, Kind: Integer, Required: true, Description: "Desired number of validators, in decimal digits."}
+	leaving      = Parameter{Name: ParamNames, Required: true, Description: "Comma-separated names of the validators to remove; pod names if they share a StatefulSet."}
+	oneValidator = Parameter{Name: ParamNames, Required: true, Description: "Name of the validator; its pod name if the validators share a StatefulSet."}
+)
+
+// Steps that several operations have.
+var (
+	acquireLock = Step{Name: "acquire-lock", Summary: "acquire the network's lock"}
+	makePlan    = Step{Name: "plan", Summary: "plan the operation and check that it is safe"}
+
+	begin = []Step{acquireLock, {Name: "load-keys", Summary: "validate the validators' keys"}, makePlan}
+	// A node is synced before it is staked.
+	join = []Step{
+		{Name: "scale", Summary: "start the new validators' pods"},
+		{Name: "wait-ready", Summary: "wait until the new nodes are synced"},
+		{Name: "stake", Summary: "stake the new validators in safe batches"},
+		{Name: "verify-consensus", Summary: "verify that the new validators sign blocks"},
+	}
+	// A validator leaves consensus before its pod stops.
+	leave = []Step{
+		{Name: "unstake", Summary: "unstake the departing validators in safe batches"},
+		{Name: "verify-consensus", Summary: "verify that the departing validators have left consensus"},
+		{Name: "scale", Summary: "stop the removed validators' pods"},
+		{Name: "wait-ready", Summary: "wait until the removed pods have terminated"},
+	}
+	end = []Step{
+		{Name: "save-state", Summary: "record the result in the ValidatorNetwork's status"},
+		{Name: "release-lock", Summary: "release the network's lock"},
+	}
+)
+
+// as returns steps that follow the rules of another operation than their run's.
+func as(name Name, steps []Step) []Step {
+	steps = slices.Clone(steps)
+	for i := range steps {
+		steps[i].As = name
+	}
+	return steps
+}
+
+var scale = Command{
+	Name: "scale", Argument: ParamValidators, Args: "N",
+	Short: "Scale the validator set to N validators",
+	Notes: "The command submits the operation that leads to N validators.",
+	Example: `  kubectl rollcall scale 5 --reason "more capacity"
+  kubectl rollcall scale 7 --ready-timeout 30m   # nodes are provisioned slowly`,
+}
+
+// All is the table of operations.
+var All = []Operation{
+	{
+		Name:  ScaleUp,
+		Title: "Scale the validator set up",
+		Description: `Starts pods up to the desired count and waits until their nodes are synced. Then stakes
+them in batches that keep the quorum, and verifies that they sign blocks. Repeating the
+operation with the same count changes nothing.`,
+		Steps:   slices.Concat(begin, join, end),
+		Own:     []Parameter{validators},
+		Command: scale,
+		Retry:   RetryCount,
+		Repairs: true, ContainerPerStep: true,
+	},
+	{
+		Name:  ScaleDown,
+		Title: "Scale the validator set down",
+		Description: `Unstakes the validators above the desired count in batches that keep the quorum, and
+verifies that they have left consensus. Then stops their pods. Keys and volumes are kept.`,
+		Steps:   slices.Concat(begin, leave, end),
+		Own:     []Parameter{validators},
+		Command: scale,
+		Retry:   RetryCount,
+		Repairs: true, ContainerPerStep: true,
+	},
+	{
+		Name:  Remove,
+		Title: "Remove validators by name",
+		Description: `Unstakes the named validators in batches that keep the quorum, and verifies that they have
+left consensus. Then stops their pods, if Rollcall manages them. The desired count is
+lowered accordingly.`,
+		Steps: slices.Concat(begin, as(ScaleDown, leave), end),
+		Own:   []Parameter{leaving},
+		Command: Command{
+			Name: Remove, Argument: ParamNames, Args: "NAME...",
+			Example: `  kubectl rollcall remove bob && helm uninstall bob
+  kubectl rollcall remove validator-2 --reason "failing disk"`,
+		},
+		Retry:   RetryUnstaked,
+		Retires: true,
+	},
+	{
+		Name:  Replace,
+		Title: "Replace validators by name",
+		Description: `Adds the next candidates and verifies that they sign blocks. Then removes the named
+validators, so the validator set never shrinks.`,
+		Steps: slices.Concat(begin, as(ScaleUp, join), as(ScaleDown, leave), end),
+		Own:   []Parameter{leaving},
+		Command: Command{
+			Name: Replace, Argument: ParamNames, Args: "NAME...",
+			Example: `  kubectl rollcall replace carol && helm uninstall carol`,
+		},
+		Retry:   RetryUnstaked,
+		Retires: true,
+	},
+	{
+		Name:  Roll,
+		Title: "Restart validators, waiting for each to sign again",
+		Description: `Deploys the pod template to each validator that lacks it, or restarts all validators if
+none does. With names, only those validators are restarted. Each validator must sign again
+before the next one restarts. A validator that does not sign with a new template is rolled back.`,
+		Activity: "restarts the validators in turn",
+		Steps:    slices.Concat(begin, []Step{{Name: "roll", Summary: "restart the validators and verify that each signs again"}}, end),
+		Own: []Parameter{
+			{Name: ParamNames, Description: "Comma-separated names of the validators to restart, or empty for all; pod names if they share a StatefulSet."},
+			{
+				Name: "atOnce", Kind: Integer, Default: "1", AlwaysSent: true,
+				Description: "Maximum number of concurrent restarts, if the quorum allows them; the first validator restarts alone.",
+			},
+			{
+				Name: ParamNoRollback, Kind: Boolean, Default: "false", InCronJob: true,
+				Description: "Keep the new pod template on a validator that does not sign with it, for releases that migrate data.",
+			},
+			readyTimeout.with("10m", "How long a restarted validator may take to sign again."),
+		},
+		Command: Command{
+			Name: Roll, Argument: ParamNames, Args: "[NAME...]",
+			Example: `  kubectl rollcall roll --reason "new image"
+  kubectl rollcall roll validator-2`,
+		},
+		Retry:    RetryRestarted,
+		Restarts: true, Resumes: true, Repairs: true,
+	},
+	{
+		Name:  Upgrade,
+		Title: "Deploy a new binary at the chain's upgrade height",
+		Description: `Adds the image to spec.upgrades for the chain's planned upgrade, and waits for the upgrade
+height without holding the lock. Each node that halts there gets the image and must sign
+above that height. An upgrade is never rolled back. If the run is lost, the watcher or the
+reconcile CronJob carries out the upgrade.`,
+		Activity: "deploys the chain upgrade",
+		// The lock is acquired only when the height is near, and no key is needed.
+		Steps: slices.Concat([]Step{
+			{Name: "await-height", Summary: "record the upgrade and wait until its height is near"},
+			acquireLock, makePlan,
+			{Name: "roll", Summary: "replace each pod when its node halts, and verify that it signs again"},
+		}, end),
+		Own: []Parameter{
+			{Name: ParamImage, Description: "Image with the new binary; if empty, the pods get their current pod template."},
+			{Name: "height", Kind: Integer, Description: "Expected upgrade height; the run fails if the chain plans another height."},
+			readyTimeout.with("1h", "How long the new binary may take until each validator signs, including migrations."),
+		},
+		Command: Command{
+			Name: Upgrade, Argument: ParamImage, Args: "[IMAGE]",
+			Notes: "Without an image, the pods get their current pod template.",
+			Example: `  kubectl rollcall upgrade registry.example.com/chain:v2
+  kubectl rollcall upgrade --dry-run`,
+		},
+		Retry:    RetryImage,
+		Restarts: true, Resumes: true, Repairs: true, WaitsForHeight: true,
+	},
+	{
+		Name:  Handover,
+		Title: "Move a validator's consensus key to another signer",
+		Description: `Removes the key from its current signer and verifies that the key has stopped signing. Then
+prints the height from which the new signer may sign, and waits for the new signer. The key
+is never active in two places. First replace the private key in the validator's Secret with
+its public key. A move between two networks takes runs in both networks.`,
+		Activity: "moves a consensus key to another signer",
+		Steps:    slices.Concat(begin, []Step{{Name: "handover", Summary: "release the key and wait for the new signer"}}, end),
+		Own: []Parameter{
+			oneValidator,
+			{
+				Name: "oldIsStopped", Kind: Boolean, Default: "false", AlwaysSent: true,
+				Description: "Confirm that the remote signer that had the key is stopped and cannot sign again.",
+			},
+			{
+				Name: ParamSide, Description: "For a move between networks: in for the destination, out for the source.",
+				Choices: []Choice{{"in", "Move the key from another network to this network."}, {"out", "Move the key from this network to another network."}},
+			},
+			{
+				Name: ParamFloor, Kind: Integer,
+				Description: "In the destination network, the minimum signing height that the source printed; if unset, the node runs without the key.",
+			},
+			readyTimeout.with("10m", "How long to wait for the new signer to start and for the validator to sign again."),
+		},
+		Command: Command{
+			Name: Handover, Argument: ParamNames, Args: "NAME", Exclusive: []string{"out", ParamFloor}, PlanInCluster: true,
+			Notes: `To move a validator to another network:
+  1. In the destination, put a temporary key in the Secret and run with --in. The run ends
+     when the node is synced.
+  2. In the source, run with --out. The run prints the minimum signing height N.
+  3. In the destination, put the validator's key in the Secret and run with --in --floor N.`,
+			Example: `  kubectl rollcall handover validator-2 --dry-run
+  kubectl rollcall handover validator-2                    # from its Secret to a remote signer
+  kubectl rollcall handover validator-2 --old-is-stopped   # from one remote signer to another
+
+  kubectl rollcall --context east handover validator-0 --in   # to another network
+  kubectl rollcall handover validator-2 --out
+  kubectl rollcall --context east handover validator-0 --in --floor 48231`,
+		},
+		Retry:    RetryHandover,
+		Restarts: true, Repairs: true,
+	},
+	{
+		Name:  Rotate,
+		Title: "Rotate a validator's consensus key",
+		Description: `Registers the key in the validator's Secret with the chain, restarts the pod, and verifies
+that the new key signs. First put the new key in the Secret, and keep the old key until the
+run has ended. With a remote signer, put the new public key in the Secret; the run reports
+when to switch signers.`,
+		Activity: "rotates a consensus key",
+		// The chain accepts the new key before the pod loads it.
+		Steps: slices.Concat(begin, []Step{
+			{Name: "rotate", Summary: "register the new consensus key with the chain"},
+			{Name: "roll", Summary: "restart the validator and verify that the new key signs"},
+		}, end),
+		Own: []Parameter{
+			oneValidator,
+			readyTimeout.with("10m", "How long the validator may take to sign with the new key, including the switch of remote signers."),
+		},
+		Command: Command{
+			Name: Rotate, Argument: ParamNames, Args: "NAME", PlanInCluster: true,
+			Example: `  kubectl rollcall rotate validator-2 --dry-run
+  kubectl rollcall rotate validator-2 --reason "the old key was on a laptop"`,
+		},
+		Retry:    RetryChanged,
+		Restarts: true, Repairs: true,
+	},
+}

@@ -1,0 +1,40 @@
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: reconcile
+  labels: {app.kubernetes.io/name: rollcall}
+  annotations:
+    rollcall.dev/description: Detects drift and repairs it according to the network's drift policy.
+spec:
+  schedule: "*/5 * * * *"
+  timeZone: Etc/UTC
+  concurrencyPolicy: Forbid
+  startingDeadlineSeconds: 120
+  successfulJobsHistoryLimit: 3
+  failedJobsHistoryLimit: 3
+  jobTemplate:
+    metadata:
+      labels:
+        app.kubernetes.io/part-of: rollcall
+        rollcall.dev/operation: reconcile
+    spec:
+      backoffLimit: 2
+      # ROLLCALL_REPAIR_TIMEOUT ends a repair. This deadline ends only a Job whose pod never starts.
+      activeDeadlineSeconds: 86400
+      ttlSecondsAfterFinished: 86400
+      podFailurePolicy:
+        rules:
+[[include "ignoreDisruption" . 10]]
+          # A retry cannot fix these exit codes, and the next scheduled run follows anyway.
+          - action: FailJob
+            onExitCodes: {containerName: reconcile, operator: In, values: [1, 2, 3, 4, 5, 7]}
+      template:
+        metadata:
+          labels:
+            app.kubernetes.io/part-of: rollcall
+            rollcall.dev/operation: reconcile
+          annotations:
+[[include "noMesh" . 12]]
+        spec:
+          restartPolicy: Never
+[[include "pod" . 10]]

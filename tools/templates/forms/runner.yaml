@@ -1,0 +1,201 @@
+[[/* The specification of every pod that runs Rollcall's steps. Jobs and the watcher include "pod".
+Argo assembles its pods from several fields, so workflows include the parts. */]]
+
+[[define "pod"]]
+serviceAccountName: [[.ServiceAccount]]
+automountServiceAccountToken: true
+enableServiceLinks: false
+terminationGracePeriodSeconds: 30
+securityContext:
+[[include "podSecurity" false 2]]
+containers:
+  - name: [[.Container]]
+    image: [[.Image]]
+    command: [[printf "[%s]" .Command]]
+    env:
+[[- range .Env]]
+      - {name: [[.Name]], value: [[.Value]]}
+[[- end]]
+[[- with .Kind]]
+[[include "identity" . 6]]
+[[- end]]
+[[include "location" . 6]]
+[[- if .Reconciles]]
+      - name: ROLLCALL_GUARD
+        valueFrom: {configMapKeyRef: {name: rollcall-guard, key: budgets, optional: true}}
+[[- end]]
+    envFrom:
+[[include "settings" . 6]]
+    volumeMounts:
+[[include "mounts" . 6]]
+    securityContext:
+[[include "containerSecurity" . 6]]
+    resources:
+[[include "resources" .Serves 6]]
+[[- if .Serves]]
+    ports:
+      - {name: metrics, containerPort: 8080}
+    livenessProbe:
+      httpGet: {path: /healthz, port: metrics}
+    startupProbe:
+      httpGet: {path: /healthz, port: metrics}
+      periodSeconds: 1
+      failureThreshold: 30
+    readinessProbe:
+      httpGet: {path: /readyz, port: metrics}
+      periodSeconds: 2
+[[- end]]
+volumes:
+[[include "volumes" . 2]]
+[[end]]
+
+[[define "noMesh"]]
+# The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
+sidecar.istio.io/inject: "false"
+linkerd.io/inject: disabled
+[[end]]
+
+[[/* The argument is true for a pod that writes to volumes. */]]
+[[define "podSecurity"]]
+runAsNonRoot: true
+runAsUser: 65532
+runAsGroup: 65532
+[[- if .]]
+fsGroup: 65532
+[[- end]]
+seccompProfile: {type: RuntimeDefault}
+[[end]]
+
+[[/* The argument is the kind of the object that holds the lock. */]]
+[[define "identity"]]
+- {name: ROLLCALL_RUN_KIND, value: [[.]]}
+[[- if eq . "Workflow"]]
+- {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
+- {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
+[[- else if eq . "Job"]]
+- name: ROLLCALL_RUN_NAME
+  valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/job-name']"}}
+- name: ROLLCALL_RUN_UID
+  valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']"}}
+[[- else if eq . "Pod"]]
+- name: ROLLCALL_RUN_NAME
+  valueFrom: {fieldRef: {fieldPath: metadata.name}}
+- name: ROLLCALL_RUN_UID
+  valueFrom: {fieldRef: {fieldPath: metadata.uid}}
+[[- end]]
+[[end]]
+
+[[define "location"]]
+- name: ROLLCALL_POD
+  valueFrom: {fieldRef: {fieldPath: metadata.name}}
+- name: ROLLCALL_HOST
+  valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+- name: ROLLCALL_CLUSTER
+  valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
+[[end]]
+
+[[define "settings"]]
+# Settings for all of Rollcall's pods, such as an HTTP proxy.
+- configMapRef: {name: rollcall-settings, optional: true}
+- secretRef: {name: rollcall-settings, optional: true}
+[[end]]
+
+[[define "containerSecurity"]]
+allowPrivilegeEscalation: false
+readOnlyRootFilesystem: true
+capabilities: {drop: [ALL]}
+[[end]]
+
+[[/* The argument is true for the watcher, which keeps caches. */]]
+[[define "resources"]]
+requests: {cpu: 10m, memory: [[if .]]32Mi[[else]]24Mi[[end]]}
+limits: {memory: 128Mi}
+[[end]]
+
+[[define "mounts"]]
+- {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
+- {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
+[[end]]
+
+[[define "volumes"]]
+# The kubeconfig of the member clusters, for a network with spec.clusters.
+- name: clusters
+  secret: {secretName: rollcall-clusters, optional: true}
+# Private certificate authorities, for HTTPS endpoints.
+- name: ca
+  configMap: {name: rollcall-ca, optional: true}
+[[end]]
+
+[[define "ignoreDisruption"]]
+# A pod that is evicted or lost with its node is always replaced.
+- action: Ignore
+  onPodConditions:
+    - {type: DisruptionTarget, status: "True"}
+[[end]]
+
+[[/* The argument is the name of the CronJob. */]]
+[[define "suspendedCronJob"]]
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: [[.]]
+  annotations:
+    rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+spec:
+  schedule: "0 0 1 1 *"
+  suspend: true
+  successfulJobsHistoryLimit: 20
+  failedJobsHistoryLimit: 20
+  concurrencyPolicy: Forbid
+[[end]]
+
+[[/* The argument is the name of the WorkflowTemplate. */]]
+[[define "workflowPod"]]
+# Disables log archiving. Otherwise a run would depend on Argo's artifact store and its Secret.
+artifactRepositoryRef: {configMap: rollcall-artifacts, key: none}
+ttlStrategy:
+  secondsAfterCompletion: 86400
+workflowMetadata:
+  labels:
+    app.kubernetes.io/part-of: rollcall
+    rollcall.dev/operation: [[.]]
+podMetadata:
+  labels:
+    app.kubernetes.io/part-of: rollcall
+    rollcall.dev/operation: [[.]]
+  annotations:
+[[include "noMesh" . 4]]
+securityContext:
+[[include "podSecurity" true 2]]
+# Argo's init and wait containers must pass Pod Security "restricted" and a memory quota,
+# regardless of the controller's configuration.
+podSpecPatch: |
+  enableServiceLinks: false
+  automountServiceAccountToken: true
+  terminationGracePeriodSeconds: 30
+  initContainers:
+    - name: init
+      securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+  containers:
+    - name: wait
+      securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+      resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+[[end]]
+
+[[/* Later containers of the same file use the anchors. */]]
+[[define "workflowContainer"]]
+envFrom: &settings
+[[include "settings" . 2]]
+securityContext: &restricted
+[[include "containerSecurity" . 2]]
+resources: &resources
+[[include "resources" false 2]]
+[[end]]
+
+[[define "workflowRetry"]]
+# A pod is retried after an eviction, the loss of its node or a transient error. A step's own
+# failure (exit codes 1 to 7), an out-of-memory kill and a deadline are final.
+retryPolicy: Always
+expression: "lastRetry.status == 'Error' || !(lastRetry.message matches '^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)')"
+[[end]]

@@ -1,0 +1,21 @@
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: rollcall-watch
+  labels: {app.kubernetes.io/name: rollcall}
+spec:
+  replicas: 1 # more replicas are safe: they elect a leader
+  selector:
+    matchLabels:
+      rollcall.dev/component: watch
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/part-of: rollcall
+        rollcall.dev/component: watch
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "8080"
+[[include "noMesh" . 8]]
+    spec:
+[[include "pod" . 6]]
