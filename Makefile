@@ -210,7 +210,7 @@ bench: ## measure times, counts and sizes against their goals; 40 minutes with R
 bench-cold: ### where the time of a first `make demo` goes, on a machine that has nothing of it: a quarter of an hour
 	@test/bench-cold.sh
 
-session: ### run README's quick start on the embedded cluster and record it in docs/session.txt
+session: ### run README's quick start on the embedded cluster and record it in test/e2e/testdata/session.txt
 	@test/e2e/run.sh -run TestDemo/main_story -record
 
 FUZZTIME ?= 20s
@@ -225,10 +225,10 @@ generate: ## make the CRDs, deep copies, workflow templates and the reference fr
 	@bin/controller-gen object crd paths=./api/... output:crd:dir=manifests/crds
 	@$(GO) run ./tools/templates .
 	@manifests/components/monitoring/operator.sh
-	@docs/generate.sh
+	@$(GO) run ./tools/docgen
 
 docs-check: ### check that the reference is current, that links resolve, and that user-facing text uses standard terms
-	@docs/generate.sh --check
+	@$(GO) run ./tools/docgen -check
 	@$(GO) run ./tools/doclint
 
 lint: docs-check lint-static ## all linters, and the overlays against a real API server

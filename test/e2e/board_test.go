@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// theBoard looks at the page's data as a person with the rights of docs/safety.md.
+// theBoard looks at the page's data as a person with the rights of docs/reference/rbac.md.
 func theBoard(t *testing.T, d *demo) string {
 	const who = "board-viewer"
 	n := d.network(t, networkName)

@@ -15,10 +15,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// record asks for docs/session.txt to be written anew.
-var record = flag.Bool("record", false, "write docs/session.txt from what the commands of README's quick start print")
+// record asks for sessionFile to be rewritten.
+var record = flag.Bool("record", false, "write "+sessionFile+" from what the commands of README's quick start print")
 
-const sessionFile = "docs/session.txt"
+const sessionFile = "test/e2e/testdata/session.txt"
 
 // session runs the commands of README's quick start, and keeps what they print.
 type session struct {

@@ -89,10 +89,10 @@ func TestMetricsAreTheOnesThatThereAre(t *testing.T) {
 			require.True(t, known[n], "no metric %s for %s", n, expr)
 		}
 	}
-	docs := string(read("docs", "operations.md"))
+	docs := string(read("docs", "reference", "metrics.md"))
 	for n := range known {
 		short := regexp.MustCompile(`^rollcall_network_validators`).ReplaceAllString(n, "")
-		require.Contains(t, docs, short, "docs/operations.md")
+		require.Contains(t, docs, short, "docs/reference/metrics.md")
 	}
 }
 

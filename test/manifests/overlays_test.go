@@ -74,15 +74,15 @@ func TestEveryOverlayIsAcceptedAndRestricted(t *testing.T) {
 	}
 }
 
-// documentedExample is the installation that docs/install.md describes, as its reader makes it.
+// documentedExample is the installation that the guides describe, as their reader makes it.
 func documentedExample(t *testing.T) string {
 	t.Helper()
-	manual, err := os.ReadFile(filepath.Join(root, "docs", "install.md"))
-	require.NoError(t, err)
 	dir := besideManifests(t, "my-chain")
-	for _, name := range []string{"kustomization.yaml", "network.yaml"} {
-		_, after, ok := strings.Cut(string(manual), "`my-chain/"+name+"`")
-		require.True(t, ok, "docs/install.md tells of %s", name)
+	for name, page := range map[string]string{"kustomization.yaml": "install.md", "network.yaml": "adopt-a-network.md"} {
+		guide, err := os.ReadFile(filepath.Join(root, "docs", "guides", page))
+		require.NoError(t, err)
+		_, after, ok := strings.Cut(string(guide), "`my-chain/"+name+"`")
+		require.True(t, ok, "%s does not describe %s", page, name)
 		_, after, _ = strings.Cut(after, "```yaml\n")
 		text, _, ok := strings.Cut(after, "```")
 		require.True(t, ok)

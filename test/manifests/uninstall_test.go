@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
-// uninstall is the selector with which docs/install.md removes Rollcall and keeps the validators.
+// uninstall is the selector with which docs/guides/upgrade-rollcall.md removes Rollcall and keeps the validators.
 var uninstall = labels.SelectorFromSet(labels.Set{"app.kubernetes.io/name": "rollcall"})
 
 func requireSelected(t *testing.T, want bool, manifest []byte) {

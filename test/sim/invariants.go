@@ -19,7 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
 
-// Invariant is one of the promises of docs/safety.md.
+// Invariant is one of the promises of docs/concepts/safety.md.
 type Invariant string
 
 // The invariants.

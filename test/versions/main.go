@@ -1,6 +1,6 @@
 // Command versions runs the end-to-end suite's main story, a Job and a drift on pairs of
 // releases of Kubernetes and Argo Workflows, prints how each did, and, when all
-// have passed, writes the table in docs/versions.md.
+// have passed, writes the table in docs/reference/compatibility.md.
 //
 //	go run ./test/versions [KUBERNETES+ARGO...]
 //
@@ -29,7 +29,7 @@ var covering = []string{"1.30+3.6", "1.37+3.7", "1.37+4.1"}
 // Job, and the watcher.
 const scenes = "TestDemo/main_story|TestDemo/without_Argo/kubectl_scale_and_a_Job|TestDrift/hand_scales_up"
 
-const document = "docs/versions.md"
+const document = "docs/reference/compatibility.md"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)

@@ -123,7 +123,7 @@ func TestInstallationOnAnEmptyCluster(t *testing.T) {
 // block is the first YAML block below a headline of the manual.
 func block(t *testing.T, headline string) string {
 	t.Helper()
-	raw, err := os.ReadFile("../../docs/install.md")
+	raw, err := os.ReadFile("../../docs/guides/cluster-requirements.md")
 	require.NoError(t, err)
 	_, text, ok := strings.Cut(string(raw), "# "+headline+"\n")
 	require.True(t, ok, headline)

@@ -1,7 +1,0 @@
-processor:
-  ignoreFields:
-    - "TypeMeta$"
-  ignoreTypes:
-    - "List$"
-render:
-  kubernetesVersion: "1.37"
