@@ -4,7 +4,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // interrupted is the cause of a context that a signal has ended.
@@ -28,16 +26,18 @@ func main() {
 	go func() {
 		s, _ := (<-signals).(syscall.Signal)
 		stop(interrupted{s})
-		signal.Reset() // a second one ends the program as it is
+		signal.Reset() // a second signal ends the process immediately
 	}()
-	err := cli.Command().ExecuteContext(ctx)
+	root := cli.Command()
+	root.SetArgs(cli.Args(os.Args))
+	err := root.ExecuteContext(ctx)
 	if err == nil {
 		return
 	}
-	fmt.Fprintln(os.Stderr, "error:", step.InWordsOf(step.Plugin, err))
+	cli.PrintError(os.Stderr, err)
 	code := int(fault.CodeOf(err))
 	if i := (interrupted{}); errors.As(context.Cause(ctx), &i) {
-		code = 128 + int(i.Signal) // as shells have it
+		code = 128 + int(i.Signal) // the shell convention
 	}
 	os.Exit(code)
 }

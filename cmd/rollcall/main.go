@@ -1,6 +1,5 @@
-// Command rollcall is every step in one binary: the image holds it once, with a
-// link per step, as busybox does. The name it is called by, or its first
-// argument, says which step runs.
+// Command rollcall contains every step. The image has one link to it for each step, like busybox.
+// The name of the link, or else the first argument, selects the step.
 package main
 
 import (
@@ -40,7 +39,7 @@ func realMain(args []string) int {
 			usage(os.Stdout)
 			break
 		}
-		fmt.Fprintf(os.Stderr, "rollcall: there is no step %q\n\n", name)
+		fmt.Fprintf(os.Stderr, "rollcall: unknown step %q\n\n", name)
 		usage(os.Stderr)
 		return int(fault.Config)
 	}
@@ -48,11 +47,11 @@ func realMain(args []string) int {
 }
 
 func usage(w io.Writer) {
-	fmt.Fprint(w, "rollcall runs the life of a validator set on Kubernetes, step by step.\n\nUsage: rollcall STEP [--help]\n\nSteps:\n")
+	fmt.Fprint(w, "rollcall runs one step of an operation on a validator set in Kubernetes.\n\nUsage: rollcall STEP [--help]\n\nSteps:\n")
 	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
 	for _, s := range steps.All {
 		fmt.Fprintf(t, "  %s\t%s\n", s.Name(), s.Summary())
 	}
 	_ = t.Flush()
-	fmt.Fprint(w, "\nOther: --list-steps, --version\n")
+	fmt.Fprint(w, "\nFlags: --list-steps, --version\n")
 }

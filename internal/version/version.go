@@ -1,15 +1,42 @@
-// Package version says which build this is.
+// Package version identifies the running build.
 package version
 
 import (
 	"fmt"
+	"regexp"
 	"runtime"
+	"runtime/debug"
+	"strings"
 )
 
-// Version is stamped by the build (-ldflags -X).
-var Version = "dev"
+const unknown = "dev"
 
-// String is the version with the Go version and platform.
+// Version is set by the build (-ldflags -X). Otherwise it is the module version that Go recorded,
+// as after go install, or "dev".
+var Version = unknown
+
+func init() {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		Version = resolve(Version, info.Main.Version)
+	}
+}
+
+func resolve(stamped, module string) string {
+	if stamped == unknown && strings.HasPrefix(module, "v") {
+		return module
+	}
+	return stamped
+}
+
+// untagged matches the versions that Go derives for a commit without a tag or for a modified tree.
+var untagged = regexp.MustCompile(`\d{14}-[0-9a-f]{12}$|\+dirty$`)
+
+// HasImage reports whether an image is expected to exist for a version.
+func HasImage(version string) bool {
+	return strings.HasPrefix(version, "v") && !untagged.MatchString(version)
+}
+
+// String returns the version with the Go version and the platform.
 func String() string {
 	return fmt.Sprintf("rollcall %s (%s, %s/%s)", Version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }

@@ -15,11 +15,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -104,6 +102,9 @@ func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 	}
 	if err := Write(os.Stdout, found); err != nil {
 		return step.Result{}, err
+	}
+	if s.Held == nil { // kubectl rollcall verify -o json reads this entry
+		s.Log.Info("verification report", "verification", reportOf(found))
 	}
 	here := len(wanted.Without(census.Elsewhere(s.Network)))
 	msg := fmt.Sprintf("proven at height %d: %d validators signed %d blocks in a row; %s", found.Height, here-len(silent), n, found.Power)
@@ -196,18 +197,4 @@ func missing(c *census.Census, v *census.Validator, wanted workload.Wanted, n in
 		return fmt.Sprintf("to stay out of the consensus set for %d blocks (%d so far)", n, c.Out(a)), n - c.Out(a)
 	}
 	return "", 0
-}
-
-// Write writes the roll call as a table.
-func Write(w io.Writer, c *census.Census) error {
-	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "VALIDATOR\tSTATE\tIN SET\tPOWER\tSIGNED\tADDRESS")
-	for _, v := range c.Validators {
-		in := "no"
-		if v.Member != nil {
-			in = "yes"
-		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d of %d\t%s\n", c.Units.Order.Name(v.Ordinal), v.Record.Status, in, v.Power(), v.Signed, len(c.Commits), v.Identity.Address)
-	}
-	return t.Flush()
 }

@@ -48,7 +48,7 @@ func plugin(t *testing.T, d *demo) {
 	d.scene(t, "kubectl rollcall status, verify and doctor agree", func(t *testing.T) string {
 		n := d.network(t, networkName)
 		// The counts are live, and a validator on a busy machine misses a block now and then.
-		counts := fmt.Sprintf("%[1]d wanted, %[1]d run, %[1]d in consensus, %[1]d sign, 0 jailed", n.Spec.Validators)
+		counts := fmt.Sprintf("%[1]d desired, %[1]d running, %[1]d in consensus, %[1]d signing, 0 jailed", n.Spec.Validators)
 		eventually(t, runLimit, counts, func(context.Context) (bool, string) {
 			out, code := d.rollcall(t, "status")
 			require.Zero(t, code, out)
@@ -181,21 +181,21 @@ var breakages = []breakage{
 			"stringData": map[string]any{"priv_validator_key.json": "{}", "operator.mnemonic": "not words"}})
 		return func() { d.kubectl(t, "delete", "secret/validator-2-keys"); mend() }
 	}},
-	{"the service account is missing", `rights +WRONG +ServiceAccount rollcall-demo/rollcall doesn't exist`, without("serviceaccount/rollcall")},
-	{"the service account lacks its role", `rights +WRONG +ServiceAccount rollcall may not .*patch statefulsets`, without("rolebinding/rollcall")},
+	{"the service account is missing", `permissions +WRONG +ServiceAccount rollcall-demo/rollcall does not exist`, without("serviceaccount/rollcall")},
+	{"the service account lacks its role", `permissions +WRONG +ServiceAccount rollcall lacks permission to .*patch statefulsets`, without("rolebinding/rollcall")},
 	{"a workflow template is missing", `workflow templates +WRONG +WorkflowTemplate scale-down: .*not found`, without("workflowtemplate/scale-down")},
 	{"images are mixed", `image +WRONG +versions are mixed: .*old`, patched("cronjob/verify",
 		m{"spec": m{"jobTemplate": m{"spec": m{"template": m{"spec": m{"containers": []any{m{"name": "run", "image": "local.test/rollcall:old"}}}}}}}},
 		m{"spec": m{"jobTemplate": m{"spec": m{"template": m{"spec": m{"containers": []any{m{"name": "run", "image": "local.test/rollcall:dev"}}}}}}}})},
-	{"the RPC is elsewhere", `nodes' RPC +WRONG +validator-0 doesn't answer on port 26000`, patched("vnet/"+networkName,
+	{"the RPC is elsewhere", `nodes' RPC +WRONG +validator-0 does not respond on port 26000`, patched("vnet/"+networkName,
 		m{"spec": m{"chain": m{"rpc": "http://{pod}.validator.{namespace}:26000"}}}, m{"spec": m{"chain": m{"rpc": "http://{pod}.validator.{namespace}:26657"}}}, "--type=merge")},
 	{"the StatefulSet has another name", `validators' pods +WRONG +.*nobody doesn't exist`, patched("vnet/"+networkName,
 		m{"spec": m{"workload": m{"statefulSet": "nobody"}}}, m{"spec": m{"workload": m{"statefulSet": statefulSet}}}, "--type=merge")},
-	{"a hand has scaled", `validators' pods +WRONG +StatefulSet validator is scaled to 7, the network wants 6`, func(t *testing.T, d *demo) func() {
+	{"a hand has scaled", `validators' pods +WRONG +StatefulSet validator is scaled to 7, but the desired count is 6`, func(t *testing.T, d *demo) func() {
 		d.scaleSet(t, 7)
 		return func() { d.scaleSet(t, 6) }
 	}},
-	{"Argo's controller is away", `Argo +WRONG +workflow .* no controller takes it`, func(t *testing.T, d *demo) func() {
+	{"Argo's controller is away", `Argo +WRONG +workflow .* no controller has started it`, func(t *testing.T, d *demo) func() {
 		d.ok(t, "kubectl", "-n", "argo", "scale", "deployment/workflow-controller", "--replicas=0")
 		d.ok(t, "kubectl", "-n", "argo", "wait", "--for=delete", "pod", "-l", "app=workflow-controller", "--timeout=1m")
 		w := d.submit(t, "scale-up", 6, "network="+networkName)

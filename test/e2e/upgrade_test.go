@@ -43,7 +43,7 @@ func TestUpgrade(t *testing.T) {
 
 		out := d.upgradeDuringDrains(t, image)
 		t.Log(out)
-		require.Regexp(t, `try-image +`+image+` runs on machine `, out)
+		require.Regexp(t, `try-image +`+image+` runs on Kubernetes node `, out)
 		require.Contains(t, out, "5 validators sign with the new program")
 
 		pods, err := d.kube.CoreV1().Pods(namespace).List(request(t), metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=validator"})

@@ -77,7 +77,7 @@ func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
 	}
 
 	t.Run("status shows a running network of which nothing is recorded", func(t *testing.T) {
-		require.Contains(t, status(t), "4 wanted, 4 run, 4 in consensus")
+		require.Contains(t, status(t), "4 desired, 4 running, 4 in consensus")
 	})
 
 	t.Run("a refused run leaves a healthy network ready", func(t *testing.T) {
@@ -97,7 +97,7 @@ func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
 		n.WaitHeight(0, n.Height(0)+5)
 		out := status(t)
 		require.True(t, strings.HasPrefix(out, "3 of 4 validators sign"), out)
-		require.Contains(t, out, "4 in consensus, 3 sign")
+		require.Contains(t, out, "4 in consensus, 3 signing")
 		require.Regexp(t, `validator-3 +Bonded +no`, out)
 		require.Contains(t, out, "still has Ready=True")
 
@@ -118,7 +118,7 @@ func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
 		out, err := rollcall(t, "doctor")
 		require.Error(t, err)
 		require.Regexp(t, `consensus +WRONG +the chain is halted`, out)
-		require.Regexp(t, `nodes' RPC +WRONG +validator-2 doesn't answer on port`, out)
+		require.Regexp(t, `nodes' RPC +WRONG +validator-2 does not respond on port`, out)
 	})
 
 	t.Run("no node responds", func(t *testing.T) {

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # Makes what a release consists of, in dist/:
 #
-#   install.yaml                              namespace, definitions, base, backup, cronjob, watcher
+#   install.yaml                              namespace, CRDs, base, backup, cronjob, watcher
 #   install-argo.yaml                         the workflow templates, for a cluster with Argo Workflows
 #   rollcall-image.tar                        the image as an OCI archive, for linux/amd64 and linux/arm64;
 #                                             both files name it by its digest
 #   rollcall-node-image.tar                   that of rollcall-node, for the pods of new devnets
-#   kubectl-rollcall-OS-ARCH.tar.gz           the plugin
+#   kubectl-rollcall-OS-ARCH.tar.gz           the plugin and its completion script
 #   rollcall.yaml                             its manifest for krew
-#   *.cdx.json                                what the programs are made of (CycloneDX)
+#   *.cdx.json                                SBOMs of the binaries (CycloneDX)
 #   SHA256SUMS
 #
 # The same sources give the same bytes. IMAGE names the image in a registry, URL is
@@ -65,7 +65,8 @@ for platform in $PLUGINS; do
 	mkdir "$tmp/$name"
 	program "$os" "$arch" ./cmd/kubectl-rollcall "$tmp/$name/kubectl-rollcall"
 	cp LICENSE "$tmp/$name"
-	tar -C "$tmp/$name" --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner -cf - LICENSE kubectl-rollcall | gzip -n9 >"$OUT/$name.tar.gz"
+	install -m 0755 cmd/kubectl-rollcall/kubectl_complete-rollcall "$tmp/$name"
+	tar -C "$tmp/$name" --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner -cf - LICENSE kubectl-rollcall kubectl_complete-rollcall | gzip -n9 >"$OUT/$name.tar.gz"
 	platforms+="  - selector: {matchLabels: {os: $os, arch: $arch}}
     uri: $URL/$name.tar.gz
     sha256: $(sha256sum "$OUT/$name.tar.gz" | cut -d' ' -f1)
@@ -80,15 +81,18 @@ metadata:
 spec:
   version: $VERSION
   homepage: https://github.com/rollcall-dev/rollcall
-  shortDescription: See, scale and mend a validator network
+  shortDescription: Operate a proof-of-stake validator set
   description: |
-    The hand of an operator of Rollcall: status, scale, plan, verify, history, lock,
-    backup and restore of a proof-of-stake validator set on Kubernetes, and a doctor.
+    Inspects, scales, restarts, upgrades and backs up a proof-of-stake validator set
+    that Rollcall manages on Kubernetes, and diagnoses its installation.
+  caveats: |
+    krew links only the plugin itself. To enable tab completion in kubectl 1.26 or later:
+      ln -s kubectl-rollcall "\${KREW_ROOT:-\$HOME/.krew}/bin/kubectl_complete-rollcall"
   platforms:
 $platforms
 YAML
 
-say "what the programs are made of"
+say "SBOMs"
 go -C tools/sbom build -o "$tmp/cyclonedx-gomod" github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod
 for cmd in rollcall rollcall-node kubectl-rollcall; do
 	CGO_ENABLED=0 "$tmp/cyclonedx-gomod" app -json -licenses=false -noserial -notimestamp -main "cmd/$cmd" -output "$OUT/$cmd.cdx.json" . 2>/dev/null

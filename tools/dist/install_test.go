@@ -71,7 +71,7 @@ func TestInstallationOnAnEmptyCluster(t *testing.T) {
 	t.Parallel()
 	c := cluster{t, kubetest.Start(t)}
 	install, argo := files(t)
-	c.says("default", `custom resources +WRONG +validatornetworks isn't defined`, `to mend: kubectl apply -f install.yaml`)
+	c.says("default", `CRDs +WRONG +validatornetworks is not installed`, `fix: kubectl apply -f install.yaml`)
 
 	cronJobs := []string{"reconcile", "verify"}
 	for _, o := range operation.All {
@@ -94,18 +94,18 @@ func TestInstallationOnAnEmptyCluster(t *testing.T) {
 	require.Error(t, err)
 	require.Contains(t, out, `no matches for kind "WorkflowTemplate"`)
 
-	c.says("my-chain", `network +WRONG +there is no ValidatorNetwork in namespace my-chain yet`, `to mend: describe yours`,
-		`volumes +none +no StorageClass is the default`, `rights +ok `, `Argo +none +this cluster has no Argo`, `image pulls +ok`, `new pods +ok`)
+	c.says("my-chain", `network +WRONG +there is no ValidatorNetwork in namespace my-chain`, `fix: write a ValidatorNetwork manifest`,
+		`volumes +none +no StorageClass is the default`, `permissions +ok `, `Argo +none +Argo Workflows is not installed`, `image pulls +ok`, `new pods +ok`)
 	_, code := c.doctor("my-chain")
 	require.Equal(t, fault.Config, code, "something is missing")
 
 	c.ok("", "-n", "my-chain", "create", "quota", "q", "--hard=limits.cpu=20")
-	c.says("my-chain", `new pods +WRONG .*must specify limits.cpu`, `to mend: .*LimitRange with defaults`)
+	c.says("my-chain", `new pods +WRONG .*must specify limits.cpu`, `fix: .*LimitRange with defaults`)
 	c.ok(block(t, "Quotas and limit ranges"), "-n", "my-chain", "apply", "-f", "-")
 	c.says("my-chain", `new pods +ok`)
 
 	c.ok("", "-n", "my-chain", "patch", "serviceaccount", "rollcall", "-p", `{"imagePullSecrets":[{"name":"registry"}]}`)
-	c.says("my-chain", `image pulls +WRONG .*rollcall names the pull secret registry, which doesn't exist; .*rollcall-watch has no pull secret`)
+	c.says("my-chain", `image pulls +WRONG .*rollcall references the pull secret registry, which does not exist; .*rollcall-watch has no pull secret`)
 	c.ok("", "-n", "my-chain", "create", "secret", "docker-registry", "registry", "--docker-server=r.example", "--docker-username=u", "--docker-password=p")
 	c.ok("", "-n", "my-chain", "patch", "serviceaccount", "rollcall", "rollcall-reconcile", "rollcall-watch", "rollcall-restore",
 		"-p", `{"imagePullSecrets":[{"name":"registry"}]}`)
@@ -113,11 +113,11 @@ func TestInstallationOnAnEmptyCluster(t *testing.T) {
 
 	// The manual's way to remove it.
 	c.ok("", "-n", "rollcall", "delete", "cronjob,deployment,rolebinding,role,serviceaccount,configmap", "-l", "app.kubernetes.io/name=rollcall")
-	c.says("rollcall", `rights +WRONG +ServiceAccount rollcall/rollcall doesn't exist`, `to mend: install Rollcall in this namespace`)
+	c.says("rollcall", `permissions +WRONG +ServiceAccount rollcall/rollcall does not exist`, `fix: install Rollcall in this namespace`)
 
 	c.ok("", "create", "namespace", "prefixed")
 	c.ok("", "-n", "prefixed", "create", "serviceaccount", "staging-rollcall")
-	c.says("prefixed", `rights +WRONG +ServiceAccount prefixed/rollcall doesn't exist`, `to mend: staging-rollcall is there: .*namePrefix`)
+	c.says("prefixed", `permissions +WRONG +ServiceAccount prefixed/rollcall does not exist`, `fix: ServiceAccount staging-rollcall exists, .*namePrefix`)
 }
 
 // block is the first YAML block below a headline of the manual.

@@ -23,7 +23,7 @@ func main() {
 	flag.StringVar(&s.image, "image", "rollcall", "name of the image")
 	flag.StringVar(&s.digest, "digest", "", "its digest, sha256:... (required)")
 	flag.StringVar(&s.namespace, "namespace", "rollcall", "namespace of the network")
-	out := flag.String("output", "dist", "folder to write into")
+	out := flag.String("output", "dist", "output directory")
 	flag.Parse()
 	if s.digest == "" || flag.NArg() > 0 {
 		flag.Usage()
@@ -53,10 +53,10 @@ func write(s source, dir string) error {
 }
 
 const installHead = `# Rollcall in the namespace %[1]s. The namespace and the custom resource definitions
-# need a cluster admin. In a namespace of your choice:
+# require a cluster administrator. To install into another namespace:
 #   sed 's/%[1]s # namespace/my-chain/' install.yaml | kubectl apply -f -
-# Never "kubectl delete -f" this file: the namespace would go, with the validators'
-# keys and volumes in it.
+# Never "kubectl delete -f" this file: that deletes the namespace, including the
+# validators' keys and volumes.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -66,7 +66,8 @@ metadata:
 ---
 `
 
-const argoHead = `# Rollcall's workflow templates, for a cluster with Argo Workflows; after install.yaml:
+const argoHead = `# Rollcall's WorkflowTemplates, for a cluster with Argo Workflows. Apply install.yaml first.
+# To install into another namespace:
 #   sed 's/%[1]s # namespace/my-chain/' install-argo.yaml | kubectl apply -f -
 `
 

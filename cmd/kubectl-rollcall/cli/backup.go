@@ -29,7 +29,7 @@ func (o *options) backup() *cobra.Command {
 	var recipients []string
 	cmd := &cobra.Command{
 		Use:   "backup",
-		Short: "Write the network's state down as one document",
+		Short: "Write the network's state to a backup document",
 		Example: `  kubectl rollcall backup > demo.yaml
   kubectl rollcall backup --to configmap/demo-backup
   kubectl rollcall backup --to demo.yaml --recipient age1...   # with the keys, encrypted`,
@@ -50,8 +50,8 @@ func (o *options) backup() *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&to, "to", "-", "where it goes: - for standard output, a file, or configmap/NAME")
-	cmd.Flags().StringArrayVar(&recipients, "recipient", nil, "age public key; with one or more, the validators' keys are included, encrypted for them")
+	cmd.Flags().StringVar(&to, "to", "-", "destination: - for standard output, a file, or configmap/NAME")
+	cmd.Flags().StringArrayVar(&recipients, "recipient", nil, "age public key; includes the validators' keys, encrypted for this recipient (repeatable)")
 	return cmd
 }
 
@@ -61,10 +61,10 @@ func (o *options) restore() *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "restore FROM",
-		Short: "Bring the network's state back from a backup; shows the difference first",
+		Short: "Restore the network's state from a backup, after showing the differences",
 		Example: `  kubectl rollcall restore demo.yaml
   kubectl rollcall restore configmap/demo-backup --yes
-  kubectl rollcall restore demo.yaml --identity key.txt   # the keys too, where they are missing`,
+  kubectl rollcall restore demo.yaml --identity key.txt   # also restore missing keys`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p, err := place(args[0])
@@ -72,7 +72,7 @@ func (o *options) restore() *cobra.Command {
 				return err
 			}
 			if p == "-" && !yes && !dryRun {
-				return fault.New(fault.Config, "a backup from standard input leaves nothing to ask with").Hint("add --yes or --dry-run")
+				return fault.New(fault.Config, "cannot ask for confirmation when the backup is read from standard input").Hint("add --yes or --dry-run")
 			}
 			d, err := o.connect(cmd, "")
 			if err != nil {
@@ -93,25 +93,25 @@ func (o *options) restore() *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "don't ask")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the difference and stop")
-	cmd.Flags().StringVar(&identity, "identity", "", "age key file; with it the keys in the backup are restored, where they are missing")
-	cmd.Flags().DurationVar(&wait, "lock-wait", 0, "how long to wait while a run works on the network")
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences and change nothing")
+	cmd.Flags().StringVar(&identity, "identity", "", "age identity file; restores missing keys from the backup")
+	cmd.Flags().DurationVar(&wait, "lock-wait", 0, "how long to wait while another run holds the lock")
 	return cmd
 }
 
 // agreed asks a person. An answer may end without a new line; none at all is that of a
 // script, which is told what to add.
 func agreed(in io.Reader, out io.Writer) (bool, error) {
-	fmt.Fprint(out, "Restore this? Type yes: ")
+	fmt.Fprint(out, "Restore this backup? Type yes to confirm: ")
 	answer, err := bufio.NewReader(in).ReadString('\n')
 	answer = strings.TrimSpace(answer)
 	switch {
 	case err != nil && !errors.Is(err, io.EOF):
-		return false, fmt.Errorf("read the answer: %w", err)
+		return false, fmt.Errorf("cannot read the confirmation: %w", err)
 	case err != nil && answer == "":
 		fmt.Fprintln(out)
-		return false, fault.New(fault.Config, "nobody answers here; nothing was restored").Hint("add --yes, or --dry-run to see the difference only")
+		return false, fault.New(fault.Config, "no confirmation on standard input; nothing was restored").Hint("add --yes, or --dry-run to show only the differences")
 	}
 	return strings.EqualFold(answer, "yes"), nil
 }

@@ -29,12 +29,12 @@ func (o *options) board() *cobra.Command {
 	port, open := boardPort, true
 	cmd := &cobra.Command{
 		Use:   "board",
-		Short: "Serve a page that shows who signs, how much may still fail, and what is being done",
-		Long: `Serves one page on this machine until Ctrl-C, and opens it in the browser. It changes
-nothing. The nodes are asked through the API server, only while somebody looks.
+		Short: "Serve a dashboard of signatures, fault tolerance and operations",
+		Long: `Serves a read-only dashboard on 127.0.0.1 until Ctrl-C, and opens it in the browser. The
+nodes are queried through the API server, and only while the page is open.
 
-There is no login: whoever else works on this machine can open the page, too. It has
-the names of validators and people, and what they gave as reasons.`,
+The dashboard has no authentication: every user of this host can open it. It shows the
+names of validators and users, and the reasons given for operations.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, n, err := o.read(cmd)
@@ -53,7 +53,7 @@ the names of validators and people, and what they gave as reasons.`,
 			return o.boardOf(d, n).Serve(cmd.Context(), l)
 		},
 	}
-	cmd.Flags().IntVar(&port, "port", port, "port on 127.0.0.1; another one when this is taken, unless you ask for it")
+	cmd.Flags().IntVar(&port, "port", port, "port on 127.0.0.1; without this flag, a free port is used if the default is in use")
 	cmd.Flags().BoolVar(&open, "open", open, "open the page in the browser, if there is a display")
 	return cmd
 }
@@ -72,11 +72,11 @@ func listenForBoard(ctx context.Context, port int, asked bool, log io.Writer) (n
 	}
 	l, err := on(port)
 	if errors.Is(err, syscall.EADDRINUSE) && !asked {
-		fmt.Fprintf(log, "port %d is taken, by another board perhaps: taking a free one\n", port)
+		fmt.Fprintf(log, "port %d is in use, possibly by another board; using a free port\n", port)
 		l, err = on(0)
 	}
 	if err != nil {
-		return nil, fault.New(fault.Config, "serve the board: %w", err).Hint("choose another --port, or leave it out")
+		return nil, fault.New(fault.Config, "cannot serve the board: %w", err).Hint("choose another --port, or omit the flag")
 	}
 	return l, nil
 }

@@ -30,7 +30,7 @@ func TestThePortOfTheBoard(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	require.NotEqual(t, taken.Addr().String(), l.Addr().String())
-	require.Contains(t, said.String(), "port "+text+" is taken")
+	require.Contains(t, said.String(), "port "+text+" is in use")
 
 	for _, asked := range []int{port, 70000} {
 		_, err = listenForBoard(context.Background(), asked, true, io.Discard)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,13 +20,15 @@ func (o *options) checkProfile() *cobra.Command {
 	var own, node string
 	cmd := &cobra.Command{
 		Use:   "check [CHAIN]",
-		Short: "Compare what is known of a chain, or the options of the namespace's network, with a running node",
-		Long: `Asks a node for all that it tells of its chain and prints both side by side. Without
-CHAIN the options of the namespace's network are compared, without --node that network's
-own nodes are asked. It ends with 2 if a validator with these options would fail.`,
+		Short: "Compare a profile, or the network's chain options, with a running node",
+		Long: `Queries a node for its chain's parameters and prints them beside the configured values.
+Without CHAIN or --profile, the options of the namespace's ValidatorNetwork are compared.
+Without --node, that network's own nodes are queried. The exit code is 2 if a validator
+with these options would fail.`,
 		Example: `  kubectl rollcall profile check osmosis --node https://rpc.example.com
   kubectl rollcall -n osmosis profile check`,
-		Args: cobra.MaximumNArgs(1),
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: completeArgs(profileNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c := comparison{node: chain.Endpoint(node)}
 			if own != "" || len(args) > 0 {
@@ -45,8 +46,8 @@ own nodes are asked. It ends with 2 if a validator with these options would fail
 			return c.run(cmd.Context(), cmd.OutOrStdout())
 		},
 	}
-	cmd.Flags().StringVar(&own, "profile", "", "file with a profile instead of CHAIN")
-	cmd.Flags().StringVar(&node, "node", "", "address of a node's RPC; the network's own nodes by default")
+	cmd.Flags().StringVar(&own, "profile", "", "profile file to use instead of CHAIN")
+	cmd.Flags().StringVar(&node, "node", "", "RPC URL of a node; defaults to the network's own nodes")
 	return cmd
 }
 
@@ -81,7 +82,7 @@ func (o *options) ofNetwork(cmd *cobra.Command, c *comparison) error {
 	}
 	a, ok := d.Adapter.(*cosmos.Adapter)
 	if !ok {
-		return fault.New(fault.Config, "only options of the chain adapter cosmos can be compared, network %s has %s", n.Name, n.Spec.Chain.Adapter)
+		return fault.New(fault.Config, "profile check supports only the cosmos adapter, but network %s uses %s", n.Name, n.Spec.Chain.Adapter)
 	}
 	if c.title == "" {
 		c.title, c.options = "NETWORK", n.Spec.Chain.Options
@@ -110,21 +111,21 @@ func (c *comparison) run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	fmt.Fprintf(out, "%s, a node of chain %s at height %d\n\n", c.node, is.ChainID, is.Height)
-	t := tabwriter.NewWriter(out, 2, 4, 2, ' ', 0)
+	t := newTable(out)
 	fmt.Fprintf(t, "FACT\t%s\tNODE\t\n", c.title)
 	for _, f := range facts {
 		note := ""
 		if f.Differs {
 			note = "differs"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", f.Name, cmp.Or(f.Says, "-"), cmp.Or(f.Told, "not told"), note)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", f.Name, cmp.Or(f.Says, "-"), cmp.Or(f.Told, "not reported"), note)
 	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "\nNo node tells coinType, nor how its program is started. Each network sets its own time between blocks.")
+	fmt.Fprintln(out, "\nNodes do not report coinType or their start command. Each network sets its own block interval.")
 	if wrong := cosmos.Line(facts); wrong != "" {
-		return fault.New(fault.Config, "%s says otherwise: %s", c.node, wrong)
+		return fault.New(fault.Config, "the options do not match the node at %s", c.node).Because("%s", wrong)
 	}
 	return nil
 }

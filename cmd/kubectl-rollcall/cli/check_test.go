@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,10 +12,11 @@ import (
 // What a node tells is compared in internal/chain/cosmos, and on a chain in test/localnet.
 func TestProfileCheckRefuses(t *testing.T) {
 	t.Parallel()
+	node := hangUp(t)
 	for want, args := range map[string][]string{
-		`no chain "osmosys": did you mean osmosis?`: {"osmosys", "--node=http://127.0.0.1:1"},
-		"isn't an http URL":                         {"osmosis", "--node=rpc.example.com"},
-		"--chain and --profile both say":            {"osmosis", "--profile=mine.yaml", "--node=http://127.0.0.1:1"},
+		`no chain "osmosys": did you mean osmosis?`: {"osmosys", "--node=" + node},
+		"isn't an http URL":                         {"osmosis", "--node=" + strings.Replace(node, "http", "tcp+x", 1)},
+		"--profile cannot be used together":         {"osmosis", "--profile=mine.yaml", "--node=" + node},
 	} {
 		_, _, err := typed(t, append([]string{"profile", "check", nowhere(t)}, args...)...)
 		require.ErrorContains(t, err, want)

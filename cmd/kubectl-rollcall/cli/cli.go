@@ -1,14 +1,16 @@
-// Package cli is kubectl rollcall: what an operator does by hand.
+// Package cli implements kubectl rollcall.
 //
-// It guarantees the usual kubectl flags, the exit codes of the steps, and that
-// looking changes nothing. What changes something runs the same code as a step.
+// Commands accept kubectl's connection flags and exit with the codes of the steps. Commands that
+// inspect a network do not change it. Commands that change it run the same code as the steps.
 package cli
 
 import (
 	"log/slog"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/util/uuid"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 
@@ -24,23 +26,52 @@ type options struct {
 	network string
 }
 
-// Command returns the root command.
+// Command returns the root command. Building it needs no cluster.
 func Command() *cobra.Command {
 	o := &options{flags: genericclioptions.NewConfigFlags(true)}
 	root := &cobra.Command{
 		Use:           "kubectl-rollcall",
-		Short:         "See and mend what Rollcall does to a validator network",
+		Short:         "Operate a proof-of-stake validator set on Kubernetes",
 		Version:       version.String(),
 		Annotations:   map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl rollcall"},
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	o.flags.AddFlags(root.PersistentFlags())
-	root.PersistentFlags().StringVar(&o.network, "network", "", "ValidatorNetwork; may be left out when the namespace has exactly one")
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fault.New(fault.Config, "%w", err) })
-	root.AddCommand(o.status(), o.history(), o.scale(), o.remove(), o.replace(), o.reinstate(), o.roll(), o.upgrade(), o.handover(), o.rotate(), o.plan(), o.verify(), o.board())
-	root.AddCommand(o.doctor(), o.lock(), o.forceUnlock(), o.backup(), o.restore(), o.create(), o.profile())
+	o.addGlobalFlags(root)
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usageError(cmd, fault.Config, err) })
+
+	operations := []*cobra.Command{o.scale(), o.remove(), o.replace(), o.reinstate(), o.roll(), o.upgrade(), o.handover(), o.rotate()}
+	o.completeValidatorArgs(operations)
+	addGroup(root, "inspect", "Inspect a network:", o.status(), o.history(), o.plan(), o.verify(), o.board())
+	addGroup(root, "operate", "Change a network:", operations...)
+	addGroup(root, "recover", "Troubleshoot and recover:", o.doctor(), o.lock(), o.forceUnlock(), o.backup(), o.restore())
+	addGroup(root, "create", "Create a network:", o.create(), o.profile())
+	addGroup(root, "other", "Other commands:", versionCommand())
+	root.SetHelpCommandGroupID("other")
+	root.SetCompletionCommandGroupID("other")
+	explainArgErrors(root)
 	return root
+}
+
+func addGroup(root *cobra.Command, id, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: id, Title: title})
+	for _, cmd := range commands {
+		cmd.GroupID = id
+	}
+	root.AddCommand(commands...)
+}
+
+// addGlobalFlags adds --network and kubectl's connection flags. Like kubectl, the help does not
+// repeat all of these for each command.
+func (o *options) addGlobalFlags(root *cobra.Command) {
+	flags := root.PersistentFlags()
+	o.flags.AddFlags(flags)
+	flags.VisitAll(func(f *pflag.Flag) {
+		f.Hidden = !slices.Contains([]string{"context", "kubeconfig", "namespace"}, f.Name)
+	})
+	root.SetUsageTemplate(root.UsageTemplate() + "\nThe other connection flags of kubectl, such as --as and --token, are also accepted.\n")
+	flags.StringVar(&o.network, "network", "", "name of the ValidatorNetwork; optional if the namespace has only one")
+	completeFlag(root, "network", completeValue(o.networks))
 }
 
 // find connects and finds the network.
@@ -57,11 +88,11 @@ func (o *options) connect(cmd *cobra.Command, reason string) (*step.Session, err
 	loader := o.flags.ToRawKubeConfigLoader()
 	config, err := loader.ClientConfig()
 	if err != nil {
-		return nil, fault.New(fault.Config, "find a cluster: %w", err)
+		return nil, fault.New(fault.Config, "cannot load the kubeconfig: %w", err).Hint("set KUBECONFIG, or add --kubeconfig FILE")
 	}
 	ns, _, err := loader.Namespace()
 	if err != nil {
-		return nil, fault.New(fault.Config, "find the namespace: %w", err)
+		return nil, fault.New(fault.Config, "cannot determine the namespace: %w", err).Hint("add -n NAMESPACE")
 	}
 	c := &step.Common{
 		Network: o.network, Namespace: ns, Reason: reason, RunUID: string(uuid.NewUUID()),
@@ -71,7 +102,7 @@ func (o *options) connect(cmd *cobra.Command, reason string) (*step.Session, err
 	return step.Connect(cmd.Name(), *c, config, ns, slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)))
 }
 
-// read connects and reads the network, for the commands that only look.
+// read connects and reads the network, without taking the lock.
 func (o *options) read(cmd *cobra.Command) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
 	d, err := o.find(cmd, "")
 	if err != nil {

@@ -3,7 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
-	"text/tabwriter"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +13,7 @@ import (
 
 func (o *options) doctor() *cobra.Command {
 	account := "rollcall"
+	var output *output
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Check the installation and the network, and suggest fixes",
@@ -29,12 +30,13 @@ The exit code is 2 if a check fails.`,
 				return err
 			}
 			result := doctorResult{Checks: doctor.Run(cmd.Context(), d, o.network, account)}
-			if err := result.writeText(cmd.OutOrStdout()); err != nil {
+			if err := output.print(cmd.OutOrStdout(), result); err != nil {
 				return err
 			}
 			return result.err()
 		},
 	}
+	output = addOutputFlag(cmd)
 	cmd.Flags().StringVar(&account, "service-account", account, "ServiceAccount that the runs use")
 	return cmd
 }
@@ -46,12 +48,12 @@ type doctorResult struct {
 
 func (r doctorResult) writeText(w io.Writer) error {
 	colours := map[doctor.Result]string{doctor.OK: green, doctor.Failed: red, doctor.Unknown: yellow, doctor.Absent: yellow, doctor.Differs: yellow}
-	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
+	t := newTable(w)
 	fmt.Fprintln(t, "CHECK\tRESULT\tFOUND")
 	for _, c := range r.Checks {
 		fmt.Fprintf(t, "%s\t%s\t%s\n", c.Name, paint(w, colours[c.Result], string(c.Result)), c.Message)
 		if c.Fix != "" {
-			fmt.Fprintf(t, "\t\t  to mend: %s\n", c.Fix)
+			fmt.Fprintf(t, "\t\t  fix: %s\n", c.Fix)
 		}
 	}
 	return t.Flush()
@@ -59,14 +61,15 @@ func (r doctorResult) writeText(w io.Writer) error {
 
 // err returns an error if a check failed.
 func (r doctorResult) err() error {
-	failed := 0
+	var failed []string
 	for _, c := range r.Checks {
 		if c.Result == doctor.Failed {
-			failed++
+			failed = append(failed, c.Name)
 		}
 	}
-	if failed == 0 {
+	if len(failed) == 0 {
 		return nil
 	}
-	return fault.New(fault.Config, "%d of %d checks failed; see above", failed, len(r.Checks))
+	return fault.New(fault.Config, "%d of %d checks failed: %s", len(failed), len(r.Checks), strings.Join(failed, ", ")).
+		Hint("fix the problems listed above, then run kubectl rollcall doctor again")
 }

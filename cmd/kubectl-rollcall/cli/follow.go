@@ -1,10 +1,7 @@
 package cli
 
 import (
-	"bufio"
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -16,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -24,51 +22,44 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// follow shows what the containers of the pods with a label say, until the run is over: each
-// pod's in the order of its containers, which is that of the steps.
 func follow(ctx context.Context, d *step.Session, label string, over <-chan struct{}, out, trouble io.Writer) {
-	config := rest.CopyConfig(d.Config)
-	config.Timeout = 0 // logs are followed
+	l := &logPrinter{progress: newProgress(out, trouble)}
+	defer l.close()
+	l.followPods(ctx, d, label, over)
+}
+
+// followPods prints the logs of the selected pods, oldest pod first, until the run has ended.
+func (l *logPrinter) followPods(ctx context.Context, s *step.Session, selector string, ended <-chan struct{}) {
+	config := rest.CopyConfig(s.Config)
+	config.Timeout = 0 // it would cut off a followed log
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return
 	}
-	pods := client.CoreV1().Pods(d.Clients.Namespace)
-	seen, told := map[string]bool{}, ""
+	pods := client.CoreV1().Pods(s.Clients.Namespace)
+	printed, lastProblem := map[string]bool{}, ""
 	for last := false; ctx.Err() == nil; {
 		select {
-		case <-over: // what was said since the last look is still to be shown
+		case <-ended: // a pod may have run since the previous poll
 			last = true
 		default:
 		}
-		l, err := pods.List(ctx, metav1.ListOptions{LabelSelector: label})
+		list, err := pods.List(ctx, metav1.ListOptions{LabelSelector: selector})
 		if err != nil {
-			fmt.Fprintf(trouble, "no progress to show: %v\n", kube.Explain(err, "list", "pods", d.Clients.Namespace, ""))
+			if ctx.Err() == nil {
+				l.notice(fmt.Sprint("warning: cannot show the run's progress: ", kube.Explain(err, "list", "pods", s.Clients.Namespace, "")))
+			}
 			return
 		}
-		for _, p := range l.Items {
-			if why := workload.Trouble(&p); why != "" && why != told {
-				told = why
-				fmt.Fprintln(trouble, "waiting:", why)
+		slices.SortStableFunc(list.Items, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
+		for _, pod := range list.Items {
+			if problem := workload.Trouble(&pod); problem != "" && problem != lastProblem {
+				lastProblem = problem
+				l.notice("waiting: " + problem)
 			}
-			if seen[p.Name] || p.Status.Phase == corev1.PodPending {
-				continue
-			}
-			seen[p.Name] = true
-			for _, c := range p.Spec.Containers {
-				if c.Name == "wait" || c.Name == "supervisor" { // Argo's own
-					continue
-				}
-				r, err := logOf(ctx, pods.GetLogs(p.Name, &corev1.PodLogOptions{Container: c.Name, Follow: true}))
-				if err != nil {
-					continue
-				}
-				if c.Name == runs.TryImage {
-					reportTrial(out, c.Image, p.Spec)
-				} else {
-					retell(r, c.Name, out)
-				}
-				_ = r.Close()
+			if !printed[pod.Name] && pod.Status.Phase != corev1.PodPending {
+				printed[pod.Name] = true
+				l.followPod(ctx, pods, &pod)
 			}
 		}
 		if last {
@@ -76,65 +67,64 @@ func follow(ctx context.Context, d *step.Session, label string, over <-chan stru
 		}
 		select {
 		case <-ctx.Done():
-		case <-over:
+		case <-ended:
 		case <-time.After(time.Second):
 		}
 	}
 }
 
-// reportTrial prints where an image was tried, with a warning if that was the fallback node.
-func reportTrial(out io.Writer, image string, pod corev1.PodSpec) {
-	tell(out, runs.TryImage, image+" runs on machine "+pod.NodeName)
+// argoNodeName is the annotation with the path of a pod's node in its workflow.
+const argoNodeName = "workflows.argoproj.io/node-name"
+
+// followPod prints the logs of a pod's containers in their order, which is that of the steps.
+func (l *logPrinter) followPod(ctx context.Context, pods typedcorev1.PodInterface, pod *corev1.Pod) {
+	if !strings.Contains(pod.Annotations[argoNodeName], ".onExit") {
+		l.beginAttempt()
+	}
+	for _, c := range pod.Spec.Containers {
+		if c.Name == "wait" || c.Name == "supervisor" { // Argo's sidecars
+			continue
+		}
+		log, err := openLog(ctx, pods.GetLogs(pod.Name, &corev1.PodLogOptions{Container: c.Name, Follow: true}))
+		if err != nil {
+			continue
+		}
+		failed := false
+		if c.Name == runs.TryImage {
+			l.printTrial(c.Image, pod.Spec)
+		} else {
+			failed = l.print(log, c.Name)
+		}
+		_ = log.Close()
+		if failed {
+			return // the remaining steps only log that they are skipped
+		}
+	}
+}
+
+// printTrial prints where an image was tried, with a warning if that was the fallback node.
+func (l *logPrinter) printTrial(image string, pod corev1.PodSpec) {
+	l.println(stepLine(runs.TryImage, image+" runs on Kubernetes node "+pod.NodeName))
 	if pod.Affinity == nil || pod.Affinity.NodeAffinity == nil {
 		return
 	}
 	for _, term := range pod.Affinity.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution {
 		for _, name := range term.Preference.MatchFields {
 			if !slices.Contains(name.Values, pod.NodeName) {
-				tell(out, runs.TryImage, paint(out, yellow, fmt.Sprintf(
-					"node %s did not accept the trial pod: its validators will pull %s only at the upgrade height", strings.Join(name.Values, ", "), image)))
+				l.println(stepLine(runs.TryImage, paint(l.out, yellow, fmt.Sprintf(
+					"node %s did not accept the trial pod: its validators will pull %s only at the upgrade height", strings.Join(name.Values, ", "), image))))
 			}
 		}
 	}
 }
 
-// logOf opens a container's log, as soon as the container has started.
-func logOf(ctx context.Context, log *rest.Request) (r io.ReadCloser, err error) {
+// openLog opens a container's log as soon as the container has started.
+func openLog(ctx context.Context, log *rest.Request) (r io.ReadCloser, err error) {
 	err = retry.Do(ctx, retry.NewConstant(200*time.Millisecond), func(ctx context.Context) error {
 		if r, err = log.Stream(ctx); apierrors.IsBadRequest(err) {
-			return retry.RetryableError(err) // it waits to start
+			return retry.RetryableError(err) // the container is waiting to start
 		}
 		return err
 	})
 	return r, err
 }
-
-// retell turns a step's log into plain words; what isn't of the log, such as a
-// table, passes as it is.
-func retell(r io.Reader, name string, out io.Writer) {
-	lines := bufio.NewScanner(r)
-	lines.Buffer(nil, 1<<20)
-	for lines.Scan() {
-		var entry struct{ Msg, For, Level, Step string }
-		if json.Unmarshal(lines.Bytes(), &entry) != nil {
-			if text := lines.Text(); !strings.HasPrefix(text, "time=") { // Argo's own
-				fmt.Fprintln(out, text)
-			}
-			continue
-		}
-		text := entry.Msg
-		if entry.For != "" {
-			text += " (" + entry.For + ")"
-		}
-		switch entry.Level {
-		case "ERROR":
-			text = paint(out, red, text)
-		case "WARN":
-			text = paint(out, yellow, text)
-		}
-		tell(out, cmp.Or(entry.Step, name), text)
-	}
-}
-
-// tell writes what a step says.
-func tell(out io.Writer, step, text string) { fmt.Fprintf(out, "  %-16s %s\n", step, text) }

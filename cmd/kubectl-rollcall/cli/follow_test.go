@@ -12,24 +12,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/runs"
 )
 
-func TestALogIsToldInPlainWords(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct{ log, want string }{
-		"a message":                  {`{"msg":"lock released","level":"INFO","step":"release-lock"}`, "  release-lock     lock released\n"},
-		"what it waits for":          {`{"msg":"waiting","for":"a block","level":"INFO","step":"stake"}`, "  stake            waiting (a block)\n"},
-		"no step: the container's":   {`{"msg":"hello"}`, "  main             hello\n"},
-		"a table passes as it is":    {"BATCH  VALIDATORS\n1      5", "BATCH  VALIDATORS\n1      5\n"},
-		"Argo's own words are noise": {`time="2026-12-01T10:00:00Z" level=info msg="capturing logs"`, ""},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var out bytes.Buffer
-			retell(strings.NewReader(c.log), "main", &out)
-			require.Equal(t, c.want, out.String())
-		})
-	}
-}
-
 func TestTheCommandEndsWithTheStepsCode(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, fault.Refused, codeOf(runs.Outcome{Code: fault.Refused}))
@@ -46,8 +28,8 @@ func TestATrialOnTheFallbackNodeIsAWarning(t *testing.T) {
 	for node, warns := range map[string]bool{"a": false, "b": true} {
 		var out bytes.Buffer
 		pod.NodeName = node
-		reportTrial(&out, "chain:v2", pod)
-		require.Contains(t, out.String(), "chain:v2 runs on machine "+node)
+		printerTo(&out, 0).printTrial("chain:v2", pod)
+		require.Contains(t, out.String(), "chain:v2 runs on Kubernetes node "+node)
 		require.Equal(t, warns, strings.Contains(out.String(), "node a did not accept the trial pod"), out.String())
 	}
 }

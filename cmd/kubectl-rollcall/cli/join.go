@@ -23,18 +23,19 @@ func (o *options) newNode() *cobra.Command {
 	var rpc string
 	cmd := &cobra.Command{
 		Use:   "node --chain CHAIN --image IMAGE --join CHAIN-ID --genesis URL --rpc URL,URL",
-		Short: "Write the manifest of nodes that join a chain that exists, to be its validators",
-		Long: `Writes one file: a namespace with nodes that get the chain's state from its peers, whose
-keys are made in the cluster, and Rollcall to stake them. Nothing is changed, and no key
-is in the file. The genesis and two nodes that others run are asked first: they must be
-the chain's, and agree.`,
+		Short: "Print the manifest of nodes that join an existing chain as validators",
+		Long: `Prints one manifest with a namespace, nodes that sync from the chain's peers, and Rollcall
+to stake them. The keys are generated in the cluster; the manifest contains none.
+
+The command changes nothing. It first verifies that the genesis file and the two RPC nodes
+belong to the chain, and that the nodes agree.`,
 		Example: `  kubectl rollcall new node --chain osmosis --image osmolabs/osmosis:31.0.0 --join osmosis-1 \
     --genesis https://example.com/genesis.json --rpc https://rpc.example.com,https://rpc.example.org > node.yaml
   kubectl apply -f node.yaml`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if m.ChainID == "" {
-				return fault.New(fault.Config, "--join is missing: the id of the chain").Hint("for a new chain there is kubectl rollcall new devnet")
+				return fault.New(fault.Config, "--join is required").Hint("add --join CHAIN-ID, or create a new chain with kubectl rollcall new devnet")
 			}
 			if m.Join.RPC, err = join.Endpoints(rpc); err != nil {
 				return fmt.Errorf("--rpc: %w", err)
@@ -48,21 +49,21 @@ the chain's, and agree.`,
 			if err := m.write(cmd, o); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), `%[1]s, to join %[2]s. Next:
+			fmt.Fprintf(cmd.ErrOrStderr(), `The manifest has %[1]s to join %[2]s. Next:
   kubectl apply -f FILE
-  kubectl -n %[3]s get configmap chain-genesis -o jsonpath='{.data.accounts}'   # send each what it is to stake, and some fees
-  kubectl rollcall -n %[3]s scale %[4]d   # stakes them, once they have caught up
+  kubectl -n %[3]s get configmap chain-genesis -o jsonpath='{.data.accounts}'   # fund each account with its stake and fees
+  kubectl rollcall -n %[3]s scale %[4]d   # stakes the validators when their nodes are synced
 `, plan.Count(m.Validators, "validator"), m.ChainID, m.Name, m.Validators)
 			return nil
 		},
 	}
 	m.flags(cmd, 1, 4)
 	f := cmd.Flags()
-	f.StringVar(&m.ChainID, "join", "", "id of the chain to join (required)")
-	f.StringVar(&m.Join.Genesis, "genesis", "", "address of the chain's genesis.json (required)")
-	f.StringVar(&rpc, "rpc", "", "RPC addresses of two of its nodes, of different owners, apart by a comma (required)")
-	f.StringVar(&m.Join.Snapshot, "snapshot", "", "address of a tar archive with another node's data folder, for chains whose nodes offer no state sync")
-	f.StringVar(&m.Join.Stake, "stake", "", "what each validator is to stake, with its denomination; one unit of voting power by default")
+	f.StringVar(&m.ChainID, "join", "", "ID of the chain to join (required)")
+	f.StringVar(&m.Join.Genesis, "genesis", "", "URL of the chain's genesis.json (required)")
+	f.StringVar(&rpc, "rpc", "", "comma-separated RPC URLs of two nodes with different operators (required)")
+	f.StringVar(&m.Join.Snapshot, "snapshot", "", "URL of a tar archive of a node's data directory, for chains without state sync")
+	f.StringVar(&m.Join.Stake, "stake", "", "amount that each validator stakes, with its denomination; defaults to one unit of voting power")
 	return cmd
 }
 

@@ -16,21 +16,22 @@ func TestNewNodeRefuses(t *testing.T) {
 	t.Parallel()
 	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<html>") }))
 	t.Cleanup(page.Close)
+	first, second := hangUp(t), hangUp(t)
 	for name, scene := range map[string]struct {
 		args []string
 		want string
 	}{
-		"no chain id":      {[]string{"--join="}, "--join is missing: the id of the chain; for a new chain there is kubectl rollcall new devnet"},
+		"no chain id":      {[]string{"--join="}, "--join is required; add --join CHAIN-ID, or create a new chain with kubectl rollcall new devnet"},
 		"no nodes":         {[]string{"--rpc="}, "--rpc: 0 RPC nodes: joining takes two that agree; name two of different owners, apart by a comma"},
 		"an unknown chain": {[]string{"--chain=osmosys"}, `no chain "osmosys": did you mean osmosis?`},
 		"no image":         {[]string{"--image="}, "--image is missing: the one that has osmosisd"},
-		"nobody there":     {[]string{"--rpc=http://127.0.0.1:1/key,http://127.0.0.1:2"}, "ask http://127.0.0.1:1/... for status: "},
-		"a web page":       {[]string{"--rpc=" + page.URL + ",http://127.0.0.1:2"}, "check that the endpoint is the RPC port (usually 26657) of a CometBFT node"},
+		"nobody there":     {[]string{"--rpc=" + first + "/key," + second}, "ask " + first + "/... for status: "},
+		"a web page":       {[]string{"--rpc=" + page.URL + "," + second}, "check that the endpoint is the RPC port (usually 26657) of a CometBFT node"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			file, _, err := typed(t, append([]string{
-				"new", "node", nowhere(t), "--chain=osmosis", "--image=x", "--rollcall-image=local.test/rollcall:dev", "--join=osmosis-1", "--rpc=http://127.0.0.1:1,http://127.0.0.1:2",
+				"new", "node", nowhere(t), "--chain=osmosis", "--image=x", "--rollcall-image=local.test/rollcall:dev", "--join=osmosis-1", "--rpc=" + first + "," + second,
 			}, scene.args...)...)
 			require.ErrorContains(t, err, scene.want)
 			require.Equal(t, fault.Config, fault.CodeOf(err))

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/sethvargo/go-retry"
@@ -19,10 +18,13 @@ import (
 
 func (o *options) lock() *cobra.Command {
 	var wait time.Duration
+	var output *output
 	cmd := &cobra.Command{
 		Use:   "lock",
-		Short: "Show who holds the network's lock, and who held it before; or wait until it is free",
-		Args:  cobra.NoArgs,
+		Short: "Show the current and previous holders of the lock, or wait until it is free",
+		Example: `  kubectl rollcall lock
+  kubectl rollcall lock --wait 10m`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, n, err := o.read(cmd)
 			if err != nil {
@@ -36,40 +38,42 @@ func (o *options) lock() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return writeLock(cmd.OutOrStdout(), info)
+			return output.print(cmd.OutOrStdout(), lockResult{info})
 		},
 	}
-	cmd.Flags().DurationVar(&wait, "wait", 0, "wait at most so long until nobody holds the lock; exit code 3 when somebody still does")
+	cmd.Flags().DurationVar(&wait, "wait", 0, "how long to wait for the lock to become free; the exit code is 3 if it is still held")
+	output = addOutputFlag(cmd)
 	return cmd
 }
 
-// awaitLock looks at the lock until no run needs it. Without a limit it looks once.
-func awaitLock(ctx context.Context, l *lock.Lock, limit time.Duration, progress io.Writer) (lock.Info, error) {
+// awaitLock polls the lock until no live run holds it. Without a limit it reads the lock once.
+func awaitLock(ctx context.Context, l *lock.Lock, limit time.Duration, errOut io.Writer) (lock.Info, error) {
 	var last lock.Standing
-	said := ""
-	look := func(ctx context.Context) (err error) {
+	p := newProgress(errOut, errOut)
+	defer p.close()
+	poll := func(ctx context.Context) (err error) {
 		last, err = l.Look(ctx)
 		if err != nil || limit == 0 || !last.Busy() {
 			return err
 		}
-		if now := last.Line(); now != said {
-			said = now
-			fmt.Fprintln(progress, "waiting:", now)
-		}
+		p.wait("lock", last.Line(), "waiting: "+last.Line(), "")
 		return retry.RetryableError(fault.New(fault.LockBusy, "%w", &lock.BusyError{Info: last.Info, Waited: limit}))
 	}
-	err := retry.Do(ctx, retry.WithMaxDuration(limit, retry.NewConstant(time.Second)), look)
+	err := retry.Do(ctx, retry.WithMaxDuration(limit, retry.NewConstant(time.Second)), poll)
 	return last.Info, err
 }
 
-func writeLock(w io.Writer, i lock.Info) error {
-	fmt.Fprintln(w, i)
-	if len(i.Previous) == 0 {
+// lockResult is the output of lock. Its JSON is that of the field "lock" of status.
+type lockResult struct{ lock.Info }
+
+func (r lockResult) writeText(w io.Writer) error {
+	fmt.Fprintln(w, r.Info)
+	if len(r.Previous) == 0 {
 		return nil
 	}
-	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
+	t := newTable(w)
 	fmt.Fprintln(t, "TOKEN\tUSER\tOPERATION\tRUN\tENDING\tENDED\tBY")
-	for _, p := range i.Previous {
+	for _, p := range r.Previous {
 		ended := "-"
 		if p.EndedAt != nil {
 			ended = duration.HumanDuration(time.Since(p.EndedAt.Time)) + " ago"
@@ -82,8 +86,10 @@ func writeLock(w io.Writer, i lock.Info) error {
 func (o *options) forceUnlock() *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
-		Use:     "force-unlock ID --reason TEXT",
-		Short:   "Break the lock of a run that can't go on; its next effect is refused",
+		Use:   "force-unlock ID --reason TEXT",
+		Short: "Release the lock of a run that cannot continue",
+		Long: `Releases the lock with the ID that "kubectl rollcall lock" shows. If the run that held the
+lock is still alive, its next change is refused.`,
 		Example: `  kubectl rollcall force-unlock demo-7 --reason "node lost, pod stuck in Terminating"`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -99,6 +105,6 @@ func (o *options) forceUnlock() *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why; it is kept in the lock (required)")
+	cmd.Flags().StringVar(&reason, "reason", "", "why the lock is released; stored in the DeploymentLock (required)")
 	return cmd
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/version"
 )
 
@@ -25,12 +26,12 @@ import (
 func (o *options) create() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new",
-		Short: "Write the manifest of a network that doesn't exist yet, or of nodes that join one",
+		Short: "Print manifests for a new devnet, for nodes that join a chain, or for the CRDs",
 		Args:  cobra.NoArgs,
 	}
 	cmd.AddCommand(o.newDevnet(), o.newNode(), &cobra.Command{
 		Use:     "definitions",
-		Short:   "Write Rollcall's custom resource definitions, which a cluster needs once",
+		Short:   "Print Rollcall's CRDs, which are installed once for each cluster",
 		Example: "  kubectl rollcall new definitions | kubectl apply --server-side -f -",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -63,16 +64,18 @@ type manifest struct {
 
 func (m *manifest) flags(cmd *cobra.Command, validators, accounts int) {
 	f := cmd.Flags()
-	f.StringVar(&m.chain, "chain", "", "the chain, by its name in the list of kubectl rollcall profile list")
-	f.StringVar(&m.own, "profile", "", "file with a profile instead, for a chain that isn't listed")
-	f.StringVar(&m.Image, "image", "", "image that has the chain's own program (required)")
-	f.StringVar(&m.Name, "name", "", "name of network and namespace; the chain's by default")
-	f.IntVar(&m.Validators, "validators", validators, "validators to begin with")
-	f.IntVar(&m.Accounts, "accounts", accounts, "validators that there can ever be: each gets keys, and on a new chain funds")
-	f.StringVar(&m.part, "part", "", "only a half of the file: network or rollcall")
-	f.BoolVar(&m.withoutArgo, "without-argo", false, "leave out Argo's workflow templates: runs are plain Jobs")
-	f.StringVar(&m.RollcallImage, "rollcall-image", "", "Rollcall's image; this version's published one by default")
-	f.StringVar(&m.NodeImage, "node-image", "", "image of rollcall-node; Rollcall's image with -node after its name by default")
+	f.StringVar(&m.chain, "chain", "", "name of a built-in profile; see kubectl rollcall profile list")
+	completeFlag(cmd, "chain", completeValue(profileNames))
+	f.StringVar(&m.own, "profile", "", "profile file to use instead of --chain")
+	f.StringVar(&m.Image, "image", "", "image that contains the chain's binary (required)")
+	f.StringVar(&m.Name, "name", "", "name of the network and its namespace; defaults to the chain's name")
+	f.IntVar(&m.Validators, "validators", validators, "initial number of validators")
+	f.IntVar(&m.Accounts, "accounts", accounts, "maximum number of validators; each gets keys and, on a new chain, funds")
+	f.StringVar(&m.part, "part", "", "print only one part of the manifest: network or rollcall")
+	completeFlag(cmd, "part", cobra.FixedCompletions([]string{partNetwork, partRollcall}, cobra.ShellCompDirectiveNoFileComp))
+	f.BoolVar(&m.withoutArgo, "without-argo", false, "omit the Argo WorkflowTemplates; operations run as Jobs")
+	f.StringVar(&m.RollcallImage, "rollcall-image", "", "Rollcall's image; defaults to the published image of this version")
+	f.StringVar(&m.NodeImage, "node-image", "", "image of rollcall-node; defaults to Rollcall's image with the suffix -node")
 }
 
 // complete fills what the flags leave out, and refuses what can't work.
@@ -105,10 +108,10 @@ func (o *options) newDevnet() *cobra.Command {
 	var m manifest
 	cmd := &cobra.Command{
 		Use:   "devnet --chain CHAIN --image IMAGE",
-		Short: "Write the manifest of a network of its own for a chain, from the image that the chain publishes",
-		Long: `Writes one file: a namespace with a chain of its own, whose keys and genesis are made
-in the cluster, and Rollcall to scale it. Nothing is changed, and no key is in the file.
-"kubectl rollcall profile list" shows the chains.`,
+		Short: "Print the manifest of a new devnet that runs a chain's published image",
+		Long: `Prints one manifest with a namespace, a new chain, and Rollcall to scale it. The keys and
+the genesis are generated in the cluster; the manifest contains no key. The command changes
+nothing. "kubectl rollcall profile list" lists the supported chains.`,
 		Example: `  kubectl rollcall new definitions | kubectl apply --server-side -f -
   kubectl rollcall new devnet --chain osmosis --image osmolabs/osmosis:31.0.0 > devnet.yaml
   kubectl apply -f devnet.yaml`,
@@ -120,14 +123,14 @@ in the cluster, and Rollcall to scale it. Nothing is changed, and no key is in t
 			if err := m.write(cmd, o); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "%s, to begin with %d validators. Next:\n  kubectl apply -f FILE\n  kubectl rollcall -n %s status -w\n", m.ChainID, m.Validators, m.Name)
+			fmt.Fprintf(cmd.ErrOrStderr(), "The manifest creates chain %s with %s. Next:\n  kubectl apply -f FILE\n  kubectl rollcall -n %s status -w\n", m.ChainID, plan.Count(m.Validators, "validator"), m.Name)
 			return nil
 		},
 	}
 	m.flags(cmd, 4, 16)
-	cmd.Flags().StringVar(&m.ChainID, "chain-id", "", "id of the new chain; CHAIN-devnet-1 by default")
-	cmd.Flags().BoolVar(&m.Each, "each", false, "a StatefulSet for each validator, in place of one for all")
-	cmd.Flags().DurationVar(&m.BlockTime, "block-time", time.Second, "pause between blocks")
+	cmd.Flags().StringVar(&m.ChainID, "chain-id", "", "ID of the new chain; defaults to CHAIN-devnet-1")
+	cmd.Flags().BoolVar(&m.Each, "each", false, "create one StatefulSet for each validator instead of one for all")
+	cmd.Flags().DurationVar(&m.BlockTime, "block-time", time.Second, "time between blocks")
 	return cmd
 }
 
@@ -135,15 +138,15 @@ in the cluster, and Rollcall to scale it. Nothing is changed, and no key is in t
 func chosen(chain, file string) (profile.Profile, error) {
 	switch {
 	case chain != "" && file != "":
-		return profile.Profile{}, fault.New(fault.Config, "--chain and --profile both say which chain it is").Hint("give one of them")
+		return profile.Profile{}, fault.New(fault.Config, "a chain name and --profile cannot be used together").Hint("specify only one of them")
 	case file != "":
 		text, err := os.ReadFile(file)
 		if err != nil {
-			return profile.Profile{}, fault.New(fault.Config, "read profile: %w", err)
+			return profile.Profile{}, fault.New(fault.Config, "cannot read the profile: %w", err)
 		}
 		return profile.Parse(text, file)
 	case chain == "":
-		return profile.Profile{}, fault.New(fault.Config, "--chain is missing").Hint("kubectl rollcall profile list shows the chains, and --profile FILE takes one of your own")
+		return profile.Profile{}, fault.New(fault.Config, "--chain is required").Hint("choose a chain from kubectl rollcall profile list, or add --profile FILE")
 	}
 	return profile.Find(chain)
 }
@@ -151,8 +154,8 @@ func chosen(chain, file string) (profile.Profile, error) {
 // images fills in Rollcall's own.
 func images(d *devnet.Options) error {
 	if d.RollcallImage == "" {
-		if !strings.HasPrefix(version.Version, "v") {
-			return fault.New(fault.Config, "--rollcall-image is missing: this version (%s) has no published image", version.Version).Hint("make dist builds one")
+		if !version.HasImage(version.Version) {
+			return fault.New(fault.Config, "--rollcall-image is required").Because("version %s has no published image", version.Version).Hint("build an image with make dist")
 		}
 		d.RollcallImage = published + ":" + version.Version
 	}
@@ -160,7 +163,7 @@ func images(d *devnet.Options) error {
 		return nil
 	}
 	if strings.Contains(d.RollcallImage, "@") {
-		return fault.New(fault.Config, "--node-image is missing: it can't be told by the digest of --rollcall-image")
+		return fault.New(fault.Config, "--node-image is required").Because("its name cannot be derived from the digest in --rollcall-image")
 	}
 	name, tag := d.RollcallImage, ""
 	if i := strings.LastIndex(name, ":"); i > strings.LastIndex(name, "/") {
@@ -173,7 +176,7 @@ func images(d *devnet.Options) error {
 func write(out io.Writer, d *devnet.Options, part string, argo bool) error {
 	var all []string
 	if part != partNetwork && part != partRollcall && part != "" {
-		return fault.New(fault.Config, "--part %q: there are %s and %s", part, partNetwork, partRollcall)
+		return fault.New(fault.Config, "invalid --part %q: must be %s or %s", part, partNetwork, partRollcall)
 	}
 	if part != partRollcall {
 		text, err := d.Network()
@@ -212,16 +215,16 @@ func (o *options) ask(ctx context.Context, d *devnet.Options, argo bool) (notes 
 	there, err := clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(d.Name).List(ctx, metav1.ListOptions{Limit: 10})
 	switch {
 	case apierrors.IsNotFound(err):
-		notes = append(notes, "The cluster lacks Rollcall's definitions: kubectl rollcall new definitions | kubectl apply --server-side -f -")
+		notes = append(notes, "Rollcall's CRDs are not installed. Run: kubectl rollcall new definitions | kubectl apply --server-side -f -")
 	case err != nil:
 		return nil, nil // it doesn't answer, or may not be asked
 	default:
 		for _, n := range there.Items {
 			id, _, _ := unstructured.NestedString(n.Object, "spec", "chain", "chainID")
 			if n.GetName() != d.Name || id != d.ChainID {
-				return nil, fault.New(fault.Config, "namespace %s has the network %s of chain %s", d.Name, n.GetName(), id).Hint("choose another --name")
+				return nil, fault.New(fault.Config, "namespace %s already has network %s of chain %s", d.Name, n.GetName(), id).Hint("choose another --name")
 			}
-			notes = append(notes, fmt.Sprintf("Namespace %s has this network already: the file changes it, and makes no new keys.", d.Name))
+			notes = append(notes, fmt.Sprintf("Namespace %s already has this network. Applying the manifest updates it and generates no new keys.", d.Name))
 		}
 	}
 	groups, err := clients.Kube.Discovery().ServerGroups()
@@ -233,5 +236,5 @@ func (o *options) ask(ctx context.Context, d *devnet.Options, argo bool) (notes 
 			return notes, nil
 		}
 	}
-	return append(notes, "The cluster lacks Argo Workflows: install it first, or write the file with --without-argo."), nil
+	return append(notes, "Argo Workflows is not installed. Install it first, or add --without-argo."), nil
 }

@@ -1,9 +1,6 @@
 package cli
 
 import (
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,34 +10,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
-
-// nowhere is a kubeconfig without a cluster.
-func nowhere(t *testing.T) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "kubeconfig")
-	require.NoError(t, os.WriteFile(path, []byte("apiVersion: v1\nkind: Config\n"), 0o600))
-	return "--kubeconfig=" + path
-}
-
-// cluster is a stand-in that knows no more than the answers given, by their paths.
-func cluster(t *testing.T, answers map[string]string) string {
-	t.Helper()
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		text, ok := answers[r.URL.Path]
-		w.Header().Set("Content-Type", "application/json")
-		if !ok {
-			w.WriteHeader(http.StatusNotFound)
-			text = `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"NotFound","code":404}`
-		}
-		_, _ = io.WriteString(w, text)
-	}))
-	t.Cleanup(s.Close)
-	path := filepath.Join(t.TempDir(), "kubeconfig")
-	text := strings.ReplaceAll(`{"apiVersion":"v1","kind":"Config","current-context":"x","contexts":[{"name":"x","context":{"cluster":"x","user":"x"}}],
-		"clusters":[{"name":"x","cluster":{"server":"URL"}}],"users":[{"name":"x","user":{}}]}`, "URL", s.URL)
-	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-	return "--kubeconfig=" + path
-}
 
 func newDevnet(t *testing.T, args ...string) (file, said string, err error) {
 	t.Helper()
@@ -57,7 +26,7 @@ func TestNewDevnetRefuses(t *testing.T) {
 		"metadata":{"name":"osmosis"},"spec":{"chain":{"chainID":"osmosis-devnet-1"}}}]}`
 	for name, scene := range map[string]struct{ args, want string }{
 		"an unknown chain":          {"--chain=osmosys", `no chain "osmosys": did you mean osmosis?; kubectl rollcall profile list shows all, and --profile FILE takes a chain of your own`},
-		"no chain":                  {"", `--chain is missing; kubectl rollcall profile list shows the chains, and --profile FILE takes one of your own`},
+		"no chain":                  {"", `--chain is required; choose a chain from kubectl rollcall profile list, or add --profile FILE`},
 		"a chain that can't work":   {"--chain=cronos", "cronos: its accounts are EthAccounts, which `new devnet` can't make yet; kubectl rollcall profile list shows the chains that work"},
 		"a name that is no label":   {"--chain=osmosis --name=My_Net", `name "My_Net": small letters, digits and "-", at most 63; try my-net`},
 		"a live network's id":       {"--chain=osmosis --chain-id=osmosis-1", "osmosis-1 is the live network's; a devnet needs an id of its own; leave --chain-id out, or write osmosis-devnet-1"},
@@ -69,13 +38,13 @@ func TestNewDevnetRefuses(t *testing.T) {
 		"no time between blocks":    {"--chain=osmosis --block-time=0s", "a block time of 0s: there can be 100ms to 1h"},
 		"no image":                  {"--chain=osmosis --image=", "--image is missing: the one that has osmosisd; the chain publishes osmolabs/osmosis, with a tag for each version"},
 		"an image that is none":     {"--chain=osmosis --image=a;b", `--image "a;b" isn't the name of an image; write it like registry.example.com/chain:v1`},
-		"no image of this build":    {"--chain=osmosis --rollcall-image=", "--rollcall-image is missing: this version (dev) has no published image; make dist builds one"},
-		"an unknown part":           {"--chain=osmosis --part=half", `--part "half": there are network and rollcall`},
+		"no image of this build":    {"--chain=osmosis --rollcall-image=", "--rollcall-image is required: version dev has no published image; build an image with make dist"},
+		"an unknown part":           {"--chain=osmosis --part=half", `invalid --part "half": must be network or rollcall`},
 		"a bad profile":             {"--profile=" + own, `chain options: denom "u" is not a denomination such as stake`},
 		"a profile's bad name":      {"--name=mine --profile=" + unnamed, `name "My Chain": small letters, digits and "-", at most 63; try my-chain`},
-		"two chains":                {"--chain=osmosis --profile=" + own, "--chain and --profile both say which chain it is; give one of them"},
+		"two chains":                {"--chain=osmosis --profile=" + own, "a chain name and --profile cannot be used together; specify only one of them"},
 		"a namespace in use": {"--chain=juno --name=osmosis " + cluster(t, map[string]string{"/apis/rollcall.dev/v1alpha1/namespaces/osmosis/validatornetworks": taken}),
-			"namespace osmosis has the network osmosis of chain osmosis-devnet-1; choose another --name"},
+			"namespace osmosis already has network osmosis of chain osmosis-devnet-1; choose another --name"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -94,15 +63,15 @@ func TestNewDevnetSaysWhatIsNext(t *testing.T) {
 	require.Contains(t, file, "name: validator-15-keys")
 	require.Equal(t, `2 validators: blocks stop when one is down; 4 are the fewest that survive a fault.
 noble: its own scripts set more than a devnet gets here; it may not start. its local network also sets owners and denominations in three more modules.
-noble-devnet-1, to begin with 2 validators. Next:
+The manifest creates chain noble-devnet-1 with 2 validators. Next:
   kubectl apply -f FILE
   kubectl rollcall -n noble status -w
 `, said)
 
 	_, said, err = newDevnet(t, cluster(t, map[string]string{"/api": `{"kind":"APIVersions","versions":["v1"]}`, "/apis": `{"kind":"APIGroupList","groups":[]}`}), "--chain=juno")
 	require.NoError(t, err)
-	require.Contains(t, said, "The cluster lacks Rollcall's definitions: kubectl rollcall new definitions | kubectl apply --server-side -f -\n")
-	require.Contains(t, said, "The cluster lacks Argo Workflows: install it first, or write the file with --without-argo.\n")
+	require.Contains(t, said, "Rollcall's CRDs are not installed. Run: kubectl rollcall new definitions | kubectl apply --server-side -f -\n")
+	require.Contains(t, said, "Argo Workflows is not installed. Install it first, or add --without-argo.\n")
 
 	network, _, err := newDevnet(t, nowhere(t), "--chain=juno", "--part=network")
 	require.NoError(t, err)

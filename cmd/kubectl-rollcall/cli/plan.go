@@ -57,7 +57,7 @@ func (a *aim) look(ctx context.Context, out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		tell(out, s.Name(), res.Message)
+		fmt.Fprintln(out, stepLine(s.Name(), res.Message))
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
@@ -16,21 +15,18 @@ import (
 func (o *options) profile() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "profile",
-		Short: "Show the chains that `new devnet` knows, and what is known of them",
+		Short: "List, show and check chain profiles",
 		Args:  cobra.NoArgs,
 	}
 	cmd.AddCommand(
+		listProfiles(),
 		&cobra.Command{
-			Use:   "list",
-			Short: "List the chains, and those that can't work yet",
-			Args:  cobra.NoArgs,
-			RunE:  func(cmd *cobra.Command, _ []string) error { return listProfiles(cmd.OutOrStdout()) },
-		},
-		&cobra.Command{
-			Use:     "show CHAIN",
-			Short:   "Show what is known of a chain, and where it was read; --profile of `new devnet` takes a file of that form",
-			Example: "  kubectl rollcall profile show pocket > mine.yaml",
-			Args:    cobra.ExactArgs(1),
+			Use:               "show CHAIN",
+			Short:             "Print a chain's profile with its sources",
+			Long:              `Prints a built-in profile as YAML. The flag --profile of "kubectl rollcall new" accepts this format.`,
+			Example:           "  kubectl rollcall profile show pocket > mine.yaml",
+			Args:              cobra.ExactArgs(1),
+			ValidArgsFunction: completeArgs(profileNames),
 			RunE: func(cmd *cobra.Command, args []string) error {
 				p, err := profile.Find(args[0])
 				if err != nil {
@@ -38,7 +34,7 @@ func (o *options) profile() *cobra.Command {
 				}
 				text, err := yaml.Marshal(p)
 				if err != nil {
-					return fmt.Errorf("write profile: %w", err)
+					return fmt.Errorf("cannot encode the profile: %w", err)
 				}
 				_, err = cmd.OutOrStdout().Write(text)
 				return err
@@ -49,23 +45,46 @@ func (o *options) profile() *cobra.Command {
 	return cmd
 }
 
-func listProfiles(out io.Writer) error {
-	all, refused, err := profile.All()
-	if err != nil {
-		return err
+func listProfiles() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List the built-in profiles and the unsupported chains",
+		Args:  cobra.NoArgs,
 	}
-	t := tabwriter.NewWriter(out, 2, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "CHAIN\tPROGRAM\tSTAKES\tDEVNET\tIMAGE")
-	for _, p := range all {
-		image := cmp.Or(p.Image, "-")
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", p.Name, p.Binary, p.Options["denom"], p.Devnet, image)
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		profiles, unsupported, err := profile.All()
+		if err != nil {
+			return err
+		}
+		return output.print(cmd.OutOrStdout(), profileListResult{Profiles: profiles, Unsupported: orEmpty(unsupported)})
+	}
+	return cmd
+}
+
+// profileListResult is the output of profile list.
+type profileListResult struct {
+	Profiles    []profile.Profile `json:"profiles"`
+	Unsupported []profile.Refused `json:"unsupported"`
+}
+
+func (r profileListResult) writeText(w io.Writer) error {
+	t := newTable(w)
+	fmt.Fprintln(t, "CHAIN\tBINARY\tDENOM\tDEVNET\tIMAGE")
+	for _, p := range r.Profiles {
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", p.Name, p.Binary, p.Options["denom"], p.Devnet, cmp.Or(p.Image, "-"))
 	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "\nDEVNET likely: its defaults are enough for a network of its own; open: its own scripts set more.\n\nNot yet:")
-	for _, r := range refused {
-		fmt.Fprintf(t, "  %s\t%s\n", r.Name, r.Why)
+	fmt.Fprint(w, `
+DEVNET is "likely" if the chain's defaults are enough for a devnet, and "open" if the
+chain's own scripts configure more than Rollcall does.
+
+Not supported:
+`)
+	for _, chain := range r.Unsupported {
+		fmt.Fprintf(t, "  %s\t%s\n", chain.Name, chain.Why)
 	}
 	return t.Flush()
 }

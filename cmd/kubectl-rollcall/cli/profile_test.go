@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -9,18 +8,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 )
-
-// typed runs a command line and returns what it wrote, apart for standard output and error.
-func typed(t *testing.T, args ...string) (stdout, stderr string, err error) {
-	t.Helper()
-	var out, log bytes.Buffer
-	root := Command()
-	root.SetOut(&out)
-	root.SetErr(&log)
-	root.SetArgs(args)
-	err = root.ExecuteContext(t.Context())
-	return out.String(), log.String(), err
-}
 
 func TestProfiles(t *testing.T) {
 	t.Parallel()

@@ -46,11 +46,11 @@ func TestStatusForPeople(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	free := picture{Network: recorded(), Lock: &lock.Info{Token: 2}}
-	require.NoError(t, free.write(&out, ""))
+	require.NoError(t, free.writeText(&out))
 	text := out.String()
 	for _, want := range []string{
 		"Network chain/demo on chain demo-1, as recorded at height 42",
-		"2 wanted, 2 run, 2 in consensus, 1 sign, 0 jailed",
+		"2 desired, 2 running, 2 in consensus, 1 signing, 0 jailed",
 		"False: validator-1 doesn't sign",
 		"True: Silent: validator-1",
 		"free (last token 2)",
@@ -66,36 +66,36 @@ func TestStatusForPeople(t *testing.T) {
 	require.NotContains(t, text, "\x1b", "colours are for terminals")
 
 	out.Reset()
-	require.NoError(t, picture{Network: recorded()}.write(&out, "wide"))
+	require.NoError(t, picture{Network: recorded(), wide: true}.writeText(&out))
 	require.Contains(t, out.String(), "AA       opaa      t0\n")
-	require.Contains(t, out.String(), "never taken, or not readable")
+	require.Contains(t, out.String(), "never acquired, or not readable")
 }
 
 func TestStatusForPrograms(t *testing.T) {
 	t.Parallel()
 	want := picture{Network: recorded(), Lock: &lock.Info{Token: 2}}
-	for output, parse := range map[string]func([]byte, any) error{
+	for format, parse := range map[string]func([]byte, any) error{
 		"json": json.Unmarshal,
 		"yaml": func(b []byte, into any) error { return yaml.UnmarshalStrict(b, into) },
 	} {
 		var out bytes.Buffer
-		require.NoError(t, want.write(&out, output))
+		require.NoError(t, (&output{format: format}).print(&out, want))
 		var got picture
-		require.NoError(t, parse(out.Bytes(), &got), output)
-		require.Equal(t, want.Network.Status.Roster, got.Network.Status.Roster, output)
-		require.Equal(t, want.Lock.Token, got.Lock.Token, output)
+		require.NoError(t, parse(out.Bytes(), &got), format)
+		require.Equal(t, want.Network.Status.Roster, got.Network.Status.Roster, format)
+		require.Equal(t, want.Lock.Token, got.Lock.Token, format)
 	}
 }
 
 func TestHistoryBeginsWithTheNewest(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	require.NoError(t, writeHistory(&out, recorded()))
+	require.NoError(t, historyOf(recorded()).writeText(&out))
 	require.Equal(t, `TOKEN  OPERATION   TO  PHASE      STEP        USER  RUN                    STARTED               TOOK  MESSAGE
 2      scale-down  1   Failed     plan        ann   Workflow scale-down-x  2026-12-01T10:05:00Z  60s   below the minimum
 1      scale-up    2   Succeeded  save-state  ann   Job up                 2026-12-01T10:01:00Z  2m    done
 `, out.String())
 	out.Reset()
-	require.NoError(t, writeHistory(&out, &v1alpha1.ValidatorNetwork{}))
+	require.NoError(t, historyOf(&v1alpha1.ValidatorNetwork{}).writeText(&out))
 	require.Equal(t, "no operation is recorded\n", out.String())
 }

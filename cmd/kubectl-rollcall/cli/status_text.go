@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -44,14 +43,14 @@ func (p picture) headline(l *lock.Standing) board.Picture {
 }
 
 // writeText prints the status for a terminal. Every value that is not live is marked as recorded.
-func (p picture) writeText(w io.Writer, wide bool) error {
+func (p picture) writeText(w io.Writer) error {
 	n := p.shown()
 	at := fmt.Sprintf("at height %d", n.Status.Height)
 	if p.census == nil {
 		at = p.recordAge()
 	}
 	fmt.Fprintf(w, "Network %s/%s on chain %s, %s\n", n.Namespace, n.Name, n.Spec.Chain.ChainID, at)
-	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
+	t := newTable(w)
 	row := func(label, text string) { fmt.Fprintf(t, "  %s\t%s\n", label, text) }
 	if p.unread != nil {
 		row("Not live", paint(w, yellow, fault.Clip(step.Line(step.InWordsOf(step.Plugin, p.unread)), 300)))
@@ -69,14 +68,14 @@ func (p picture) writeText(w io.Writer, wide bool) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	return p.writeRoster(w, n, wide)
+	return p.writeRoster(w, n)
 }
 
 // recordAge states how old the stored facts are. They were read no later than the last write of
 // the status, whose time the API server keeps.
 func (p picture) recordAge() string {
 	if p.Network.Status.Height == 0 {
-		return "of which nothing is recorded yet"
+		return "with no recorded status yet"
 	}
 	var written time.Time
 	for _, m := range p.Network.ManagedFields {
@@ -97,9 +96,9 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 		f.Token = p.Lock.Token
 	}
 	wish := network.WishFor(n, f)
-	counts := fmt.Sprintf("%d wanted", wish.Wanted)
+	counts := fmt.Sprintf("%d desired", wish.Wanted)
 	if s.Height > 0 {
-		counts += fmt.Sprintf(", %d run, %d in consensus, %d sign, %d jailed", s.Validators, s.Bonded, s.Signing, s.Jailed)
+		counts += fmt.Sprintf(", %d running, %d in consensus, %d signing, %d jailed", s.Validators, s.Bonded, s.Signing, s.Jailed)
 	}
 	row("Validators", counts)
 	retired := workload.Retired(n)
@@ -171,18 +170,18 @@ func pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text
 	}
 }
 
-func (p picture) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork, wide bool) error {
+func (p picture) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork) error {
 	if len(n.Status.Roster) == 0 {
 		return nil
 	}
 	fmt.Fprintln(w)
-	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
+	t := newTable(w)
 	signs := "SIGNS"
 	if p.census == nil {
 		signs = "SIGNED"
 	}
 	head := "VALIDATOR\tSTATE\t" + signs + "\tPOWER\tJOINED\tLEFT\tADDRESS"
-	if wide {
+	if p.wide {
 		head += "\tOPERATOR\tTX"
 	}
 	fmt.Fprintln(t, head)
@@ -193,7 +192,7 @@ func (p picture) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork, wide boo
 			signing = "yes"
 		}
 		row := fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\t%s", order.Name(int(r.Ordinal)), r.State, signing, r.Power, dash(r.JoinedHeight), dash(r.LeftHeight), r.Address)
-		if wide {
+		if p.wide {
 			row += "\t" + r.Operator + "\t" + r.Tx
 		}
 		fmt.Fprintln(t, row)

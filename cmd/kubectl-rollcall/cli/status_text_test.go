@@ -15,7 +15,7 @@ import (
 func statusText(t *testing.T, p picture) string {
 	t.Helper()
 	var out bytes.Buffer
-	require.NoError(t, p.write(&out, ""))
+	require.NoError(t, p.writeText(&out))
 	return out.String()
 }
 
@@ -37,7 +37,7 @@ func TestAnEmptyStatusIsNotShownAsAnEmptyNetwork(t *testing.T) {
 	n := recorded()
 	n.Status = v1alpha1.ValidatorNetworkStatus{}
 	text := statusText(t, picture{Network: n})
-	require.Contains(t, text, "nothing is recorded yet")
+	require.Contains(t, text, "no recorded status yet")
 	require.NotContains(t, text, "height 0")
 	require.NotContains(t, text, "0 run")
 }

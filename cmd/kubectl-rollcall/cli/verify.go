@@ -49,7 +49,7 @@ func verify(ctx context.Context, d *step.Session, network string, out, trouble i
 	case ctx.Err() != nil:
 		return fault.New(fault.TimedOut, "the roll call: %w", context.Cause(ctx))
 	case err == nil && !end.Succeeded:
-		return fault.New(codeOf(end), "the roll call failed; see above")
+		return fault.New(codeOf(end), "verification failed").Because("%s", end.Message)
 	}
 	return err
 }

@@ -33,7 +33,7 @@ func (x *examination) argo(ctx context.Context) {
 	images := map[string][]string{} // by image, who uses it
 	defer func() { x.versions(ctx, images) }()
 	if _, err := x.d.Clients.Kube.Discovery().ServerResourcesForGroupVersion("argoproj.io/v1alpha1"); apierrors.IsNotFound(err) {
-		x.add("Argo", Absent, "install Argo Workflows, then kubectl apply -f install-argo.yaml; or leave it so", "this cluster has no Argo Workflows: runs are plain Jobs (docs/install.md, \"Without Argo\")")
+		x.add("Argo", Absent, "optional: install Argo Workflows, then run kubectl apply -f install-argo.yaml", "Argo Workflows is not installed, so operations run as Jobs (docs/install.md, \"Without Argo\")")
 		return
 	}
 	resource := func(name string) schema.GroupVersionResource {
@@ -52,18 +52,18 @@ func (x *examination) argo(ctx context.Context) {
 			}
 		}
 	}
-	x.addProblems("workflow templates", fmt.Sprintf("all %d are there", len(templateNames())), "kubectl apply -f install-argo.yaml, or your overlay with manifests/base of this version", problems)
+	x.addProblems("workflow templates", fmt.Sprintf("all %d exist", len(templateNames())), "kubectl apply -f install-argo.yaml, or apply your overlay of this version's manifests/base", problems)
 
 	if l, err := x.d.Clients.Dynamic.Resource(resource("workflows")).Namespace(ns).List(ctx, metav1.ListOptions{}); err != nil {
-		x.add("Argo", Unknown, "install Argo Workflows, or use Jobs", "workflows can't be listed: %v", err)
+		x.add("Argo", Unknown, "install Argo Workflows, or use Jobs", "cannot list workflows: %v", err)
 	} else {
 		problems = nil
 		for _, w := range l.Items {
 			if phase, _, _ := unstructured.NestedString(w.Object, "status", "phase"); phase == "" && time.Since(w.GetCreationTimestamp().Time) > staleAfter {
-				problems = append(problems, fmt.Sprintf("workflow %s waits since %s and no controller takes it", w.GetName(), w.GetCreationTimestamp().UTC().Format(time.RFC3339)))
+				problems = append(problems, fmt.Sprintf("workflow %s was created at %s, and no controller has started it", w.GetName(), w.GetCreationTimestamp().UTC().Format(time.RFC3339)))
 			}
 		}
-		x.addProblems("Argo", "nothing waits for its controller", "kubectl -n argo get deployment workflow-controller: does it run, and does it watch this namespace?", problems)
+		x.addProblems("Argo", "no workflow is waiting for a controller", "check that the controller is running and watches this namespace: kubectl -n argo get deployment workflow-controller", problems)
 	}
 }
 
@@ -89,11 +89,11 @@ func (x *examination) versions(ctx context.Context, images map[string][]string) 
 		slices.Sort(problems)
 		problems = []string{"versions are mixed: " + strings.Join(problems, "; ")}
 	}
-	one := "no template names one"
+	one := "no template specifies an image"
 	for image := range images {
-		one = image + " everywhere"
+		one = "all templates use " + image
 	}
-	x.addProblems("image", one, "apply one overlay with one image", problems)
+	x.addProblems("image", one, "apply all manifests with the same image", problems)
 }
 
 // containers returns the images of a workflow template's containers.

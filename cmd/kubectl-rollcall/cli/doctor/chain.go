@@ -59,7 +59,7 @@ func (x *examination) nodes(ctx context.Context) {
 			problems = append(problems, x.order.Pod(v.Ordinal)+" "+why)
 		}
 	}
-	x.addProblems(checkNodes, fmt.Sprintf("%d nodes answer, at height %d", synced, c.Height), fixNodes, problems)
+	x.addProblems(checkNodes, fmt.Sprintf("%d nodes respond, at height %d", synced, c.Height), fixNodes, problems)
 	x.consensus(c)
 }
 
@@ -69,12 +69,12 @@ func (x *examination) withoutCensus(ctx context.Context, t *census.Taker, cause 
 	var problems []string
 	for _, o := range slices.Sorted(maps.Keys(errs)) {
 		if apierrors.IsForbidden(errs[o]) {
-			x.add(checkNodes, Unknown, "", "you may not use the API server's proxy to pods")
+			x.add(checkNodes, Unknown, "", "you do not have permission to use pods/proxy")
 			return
 		}
 		problems = append(problems, x.unanswered(t, o, errs[o]))
 	}
-	x.addProblems(checkNodes, fmt.Sprintf("%d nodes answer", len(nodes)), fixNodes, problems)
+	x.addProblems(checkNodes, fmt.Sprintf("%d nodes respond", len(nodes)), fixNodes, problems)
 	switch {
 	case len(nodes) == 0:
 	case errors.Is(cause, census.ErrNoWitness):
@@ -89,7 +89,7 @@ func (x *examination) unanswered(t *census.Taker, ordinal int, err error) string
 	if unparsed != nil || fault.Is(err, fault.Config) { // for example, a node of another chain
 		return x.order.Pod(ordinal) + ": " + step.Line(err)
 	}
-	return fmt.Sprintf("%s doesn't answer on port %s: %s", x.order.Pod(ordinal), at.Port(), step.Line(err))
+	return fmt.Sprintf("%s does not respond on port %s: %s", x.order.Pod(ordinal), at.Port(), step.Line(err))
 }
 
 // consensus reports the health verdicts on the chain and on the desired validators.
@@ -101,8 +101,8 @@ func (x *examination) consensus(c *census.Census) {
 	}
 	for _, v := range c.Validators {
 		if h := c.Health(v); slices.Contains(x.ordinals(), v.Ordinal) && live.NeedsAttention(h) {
-			problems = append(problems, x.order.Name(v.Ordinal)+" does not sign: "+h.Message)
+			problems = append(problems, x.order.Name(v.Ordinal)+" is not signing: "+h.Message)
 		}
 	}
-	x.addProblems(checkConsensus, chain.Message, "kubectl rollcall status shows who signs; the nodes' logs show why the others do not", problems)
+	x.addProblems(checkConsensus, chain.Message, "run kubectl rollcall status, and read the logs of the validators that are not signing", problems)
 }

@@ -78,13 +78,13 @@ func (x *examination) run(ctx context.Context, name string) {
 		x.keys(ctx)
 	}
 	x.volumes(ctx)
-	x.rights(ctx)
+	x.permissions(ctx)
 	x.argo(ctx)
 	x.image(ctx)
 	x.pods(ctx)
 	if found {
 		x.nodes(ctx)
 		x.lock(ctx)
-		x.record()
+		x.conditions()
 	}
 }

@@ -23,22 +23,22 @@ var oldest = version.MustParseGeneric("1.30.0")
 
 // resources looks at the cluster's version and for the definitions.
 func (x *examination) resources() bool {
-	const check, do = "custom resources", "kubectl apply -f install.yaml, or --server-side -k manifests/crds (by a cluster admin)"
+	const check, do = "CRDs", "kubectl apply -f install.yaml, or kubectl apply --server-side -k manifests/crds (as a cluster administrator)"
 	client := x.d.Clients.Kube.Discovery()
 	if v, err := client.ServerVersion(); err == nil {
 		if now, err := version.ParseGeneric(v.GitVersion); err == nil && now.LessThan(oldest) {
-			x.add("Kubernetes", Unknown, "", "this cluster is %s; Rollcall is tested from %d.%d on", v.GitVersion, oldest.Major(), oldest.Minor())
+			x.add("Kubernetes", Unknown, "", "the cluster runs %s; Rollcall is tested with %d.%d and later", v.GitVersion, oldest.Major(), oldest.Minor())
 		}
 	}
 	l, err := client.ServerResourcesForGroupVersion(v1alpha1.GroupVersion.String())
 	if err != nil && !apierrors.IsNotFound(err) {
-		x.add(check, Failed, "check the cluster and your kubeconfig", "the API server doesn't answer: %v", err)
+		x.add(check, Failed, "check the cluster and your kubeconfig", "the API server does not respond: %v", err)
 		return false
 	}
 	var missing []string
 	for _, want := range []string{v1alpha1.NetworkResource.Resource, v1alpha1.LockResource.Resource} {
 		if l == nil || !slices.ContainsFunc(l.APIResources, func(r metav1.APIResource) bool { return r.Name == want }) {
-			missing = append(missing, want+" isn't defined")
+			missing = append(missing, want+" is not installed")
 		}
 	}
 	x.addProblems(check, v1alpha1.GroupVersion.String()+" is served", do, missing)
@@ -60,7 +60,7 @@ func (x *examination) volumes(ctx context.Context) {
 		}
 		names = append(names, c.Name)
 	}
-	open := "a claim that names none"
+	open := "a claim without storageClassName"
 	result := Absent
 	if x.n != nil {
 		set := x.set(ctx)
@@ -69,26 +69,26 @@ func (x *examination) volumes(ctx context.Context) {
 		}
 		without := slices.IndexFunc(set.Spec.VolumeClaimTemplates, func(c corev1.PersistentVolumeClaim) bool { return c.Spec.StorageClassName == nil })
 		if without < 0 {
-			x.add(check, OK, "", "the claims of StatefulSet %s name their StorageClass", set.Name)
+			x.add(check, OK, "", "the claims of StatefulSet %s specify a StorageClass", set.Name)
 			return
 		}
 		open, result = fmt.Sprintf("the claim %s of StatefulSet %s", set.Spec.VolumeClaimTemplates[without].Name, set.Name), Failed
 	}
-	there := "there is no StorageClass"
+	there := "the cluster has no StorageClass"
 	do := "install a storage driver"
 	if len(names) > 0 {
 		there = "StorageClasses: " + strings.Join(names, ", ")
-		do = fmt.Sprintf("kubectl annotate storageclass %s storageclass.kubernetes.io/is-default-class=true, or name one in volumeClaimTemplates", names[0])
+		do = fmt.Sprintf("kubectl annotate storageclass %s storageclass.kubernetes.io/is-default-class=true, or set storageClassName in volumeClaimTemplates", names[0])
 	}
 	x.add(check, result, do, "no StorageClass is the default, so %s stays Pending; %s", open, there)
 }
 
-// right is something that a run must be able to do.
-type right struct{ group, resource, sub, name, verb string }
+// permission is an RBAC permission that runs need.
+type permission struct{ group, resource, sub, name, verb string }
 
-func (x *examination) rights(ctx context.Context) {
-	const check = "rights"
-	rights := []right{
+func (x *examination) permissions(ctx context.Context) {
+	const check = "permissions"
+	permissions := []permission{
 		{"rollcall.dev", "validatornetworks", "", "", "list"}, {"rollcall.dev", "validatornetworks", "", "", "patch"},
 		{"rollcall.dev", "validatornetworks", "status", "", "patch"},
 		{"rollcall.dev", "deploymentlocks", "", "", "get"}, {"rollcall.dev", "deploymentlocks", "", "", "create"}, {"rollcall.dev", "deploymentlocks", "", "", "update"},
@@ -97,18 +97,18 @@ func (x *examination) rights(ctx context.Context) {
 		{"argoproj.io", "workflowtaskresults", "", "", "create"}, {"apps", "controllerrevisions", "", "", "get"},
 	}
 	for _, o := range x.ordinals() {
-		rights = append(rights, right{"", "secrets", "", census.SecretName(x.n, o), "get"})
+		permissions = append(permissions, permission{"", "secrets", "", census.SecretName(x.n, o), "get"})
 	}
 	for _, pod := range x.restartable() {
-		rights = append(rights, right{"", "pods", "", pod, "delete"}, right{"", "pods", "log", pod, "get"})
+		permissions = append(permissions, permission{"", "pods", "", pod, "delete"}, permission{"", "pods", "log", pod, "get"})
 	}
 	ns := x.d.Clients.Namespace
 	if _, err := x.d.Clients.Kube.CoreV1().ServiceAccounts(ns).Get(ctx, x.account, metav1.GetOptions{}); apierrors.IsNotFound(err) {
-		x.add(check, Failed, x.withoutAccount(ctx), "ServiceAccount %s/%s doesn't exist", ns, x.account)
+		x.add(check, Failed, x.withoutAccount(ctx), "ServiceAccount %s/%s does not exist", ns, x.account)
 		return
 	}
 	var problems []string
-	for _, r := range rights {
+	for _, r := range permissions {
 		review := &authorizationv1.LocalSubjectAccessReview{ObjectMeta: metav1.ObjectMeta{Namespace: ns}, Spec: authorizationv1.SubjectAccessReviewSpec{
 			User:               "system:serviceaccount:" + ns + ":" + x.account,
 			Groups:             []string{"system:serviceaccounts", "system:serviceaccounts:" + ns, "system:authenticated"},
@@ -116,7 +116,7 @@ func (x *examination) rights(ctx context.Context) {
 		}}
 		got, err := x.d.Clients.Kube.AuthorizationV1().LocalSubjectAccessReviews(ns).Create(ctx, review, metav1.CreateOptions{})
 		if err != nil {
-			x.add(check, Unknown, "", "you may not ask what ServiceAccount %s may do: %v", x.account, err)
+			x.add(check, Unknown, "", "cannot review the permissions of ServiceAccount %s: %v", x.account, err)
 			return
 		}
 		if !got.Status.Allowed {
@@ -128,9 +128,9 @@ func (x *examination) rights(ctx context.Context) {
 		}
 	}
 	if len(problems) > 0 {
-		problems = []string{fmt.Sprintf("ServiceAccount %s may not %s", x.account, strings.Join(problems, ", "))}
+		problems = []string{fmt.Sprintf("ServiceAccount %s lacks permission to %s", x.account, strings.Join(problems, ", "))}
 	}
-	x.addProblems(check, fmt.Sprintf("ServiceAccount %s has all %d", x.account, len(rights)),
+	x.addProblems(check, fmt.Sprintf("ServiceAccount %s has all %d permissions", x.account, len(permissions)),
 		"compare Role rollcall with manifests/base/rbac.yaml; its resourceNames list the validators' Secrets and pods", problems)
 }
 
@@ -154,11 +154,11 @@ func (x *examination) withoutAccount(ctx context.Context) string {
 	if l, err := x.d.Clients.Kube.CoreV1().ServiceAccounts(ns).List(ctx, metav1.ListOptions{}); err == nil {
 		for _, a := range l.Items {
 			if strings.HasSuffix(a.Name, "-"+x.account) || strings.HasPrefix(a.Name, x.account+"-") && !slices.Contains(accounts, a.Name) {
-				return fmt.Sprintf("%s is there: Rollcall's names are fixed, so take namePrefix and nameSuffix out of your kustomization; a second installation has a namespace of its own", a.Name)
+				return fmt.Sprintf("ServiceAccount %s exists, but Rollcall's names are fixed: remove namePrefix and nameSuffix from your kustomization, and use a separate namespace for each installation", a.Name)
 			}
 		}
 	}
-	return "install Rollcall in this namespace: kubectl apply -f install.yaml (docs/install.md), or choose another by -n"
+	return "install Rollcall in this namespace: kubectl apply -f install.yaml (docs/install.md), or select another namespace with -n"
 }
 
 // accounts are the service accounts of Rollcall's pods.
@@ -168,12 +168,12 @@ var accounts = []string{"rollcall", "rollcall-reconcile", "rollcall-watch", "rol
 func (x *examination) image(ctx context.Context) {
 	const check = "image pulls"
 	ns := x.d.Clients.Namespace
-	mend := fmt.Sprintf("load the image onto the nodes or push it to a registry; if that wants a password: "+
+	fix := fmt.Sprintf("load the image onto the Kubernetes nodes or push it to a registry; if the registry requires credentials: "+
 		"kubectl -n %s create secret docker-registry registry --docker-server=... --docker-username=... --docker-password=... "+
 		"&& kubectl -n %s patch serviceaccount %s -p '{\"imagePullSecrets\":[{\"name\":\"registry\"}]}'", ns, ns, strings.Join(accounts, " "))
 	pods, err := x.d.Clients.Kube.CoreV1().Pods(ns).List(ctx, metav1.ListOptions{FieldSelector: "status.phase=Pending"})
 	if err != nil {
-		x.add(check, Unknown, "", "pods can't be listed: %v", err)
+		x.add(check, Unknown, "", "cannot list pods: %v", err)
 		return
 	}
 	var problems []string
@@ -183,7 +183,7 @@ func (x *examination) image(ctx context.Context) {
 		}
 		for _, s := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 			if w := s.State.Waiting; w != nil && slices.Contains([]string{"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"}, w.Reason) {
-				problems = append(problems, fmt.Sprintf("pod %s waits for %s: %s", p.Name, s.Image, w.Message))
+				problems = append(problems, fmt.Sprintf("pod %s cannot pull %s: %s", p.Name, s.Image, w.Message))
 				break
 			}
 		}
@@ -198,7 +198,7 @@ func (x *examination) image(ctx context.Context) {
 		for _, s := range a.ImagePullSecrets {
 			names = append(names, s.Name)
 			if _, err := x.d.Clients.Kube.CoreV1().Secrets(ns).Get(ctx, s.Name, metav1.GetOptions{}); apierrors.IsNotFound(err) {
-				problems = append(problems, fmt.Sprintf("ServiceAccount %s names the pull secret %s, which doesn't exist", name, s.Name))
+				problems = append(problems, fmt.Sprintf("ServiceAccount %s references the pull secret %s, which does not exist", name, s.Name))
 			}
 		}
 		secrets[name] = strings.Join(names, ", ")
@@ -206,11 +206,11 @@ func (x *examination) image(ctx context.Context) {
 	// OpenShift gives each account a secret of its own for the cluster's registry.
 	for name, has := range secrets {
 		if has == "" && slices.ContainsFunc(accounts, func(other string) bool { return secrets[other] != "" }) {
-			problems = append(problems, fmt.Sprintf("ServiceAccount %s has no pull secret, others have", name))
+			problems = append(problems, fmt.Sprintf("ServiceAccount %s has no pull secret, unlike the others", name))
 		}
 	}
 	slices.Sort(problems)
-	x.addProblems(check, "no pod waits for its image", mend, problems)
+	x.addProblems(check, "no pod is waiting for an image", fix, problems)
 }
 
 // pods asks the API server whether it would take a pod of a run: quotas, limit
@@ -222,7 +222,7 @@ func (x *examination) pods(ctx context.Context) {
 	j, err := x.d.Clients.Kube.BatchV1().CronJobs(ns).Get(ctx, "verify", metav1.GetOptions{})
 	if err != nil {
 		if apierrors.IsNotFound(err) {
-			x.add(check, Failed, "kubectl apply -f install.yaml, or your overlay of manifests/base", "CronJob %s/verify, of which the first is made, doesn't exist", ns)
+			x.add(check, Failed, "kubectl apply -f install.yaml, or apply your overlay of manifests/base", "CronJob %s/verify, whose pod template this check uses, does not exist", ns)
 		}
 		return
 	}
@@ -232,10 +232,10 @@ func (x *examination) pods(ctx context.Context) {
 	}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 	switch {
 	case err == nil:
-		x.add(check, OK, "", "this cluster would take them")
+		x.add(check, OK, "", "the API server admits Rollcall's pods")
 	case apierrors.IsForbidden(err) && kube.Refusal(err.Error()) == "":
-		x.add(check, Unknown, "", "you may not create pods, so this can't be tried")
+		x.add(check, Unknown, "", "not checked: you do not have permission to create pods")
 	default:
-		x.add(check, Failed, kube.Refusal(err.Error()), "the cluster refuses them: %v", err)
+		x.add(check, Failed, kube.Refusal(err.Error()), "the API server rejects Rollcall's pods: %v", err)
 	}
 }

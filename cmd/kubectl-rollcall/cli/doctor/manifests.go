@@ -36,7 +36,7 @@ func (x *examination) manifests(ctx context.Context) {
 	wish := network.WishFor(x.n, network.Facts{Runs: x.n.Status.Validators})
 	switch {
 	case wish.Copied != "":
-		x.add(check, Failed, "take the line spec.wanted out of the manifest: it isn't for manifests", "%s applies a ValidatorNetwork with spec.wanted", wish.Copied)
+		x.add(check, Failed, "remove spec.wanted from the manifest; Rollcall manages this field", "%s applies a ValidatorNetwork with spec.wanted", wish.Copied)
 	case wish.Overridden != nil:
 		x.add(check, Differs, "", "%s", wish.Advice(x.n))
 	}
@@ -52,7 +52,7 @@ func (x *examination) manifests(ctx context.Context) {
 	}
 	if len(by) == 0 {
 		if wish.Copied == "" && wish.Overridden == nil {
-			x.add(check, OK, "", "none has a number that Rollcall must know of")
+			x.add(check, OK, "", "no manifest sets a conflicting validator count")
 		}
 		return
 	}
@@ -60,12 +60,12 @@ func (x *examination) manifests(ctx context.Context) {
 	kept, err := x.kept(ctx, set)
 	switch {
 	case err != nil:
-		x.add(check, Unknown, "", "%s applies StatefulSet %s with its replicas, and whether they are kept can't be asked: %v", who, set.Name, err)
+		x.add(check, Unknown, "", "%s applies StatefulSet %s with spec.replicas; cannot check whether the API server preserves the current value: %v", who, set.Name, err)
 	case kept:
-		x.add(check, OK, "", "%s applies StatefulSet %s with its replicas, and the API server keeps the number", who, set.Name)
+		x.add(check, OK, "", "%s applies StatefulSet %s with spec.replicas, and the API server preserves the current value", who, set.Name)
 	default:
-		x.add(check, Failed, "install manifests/components/keep-replicas (Kubernetes 1.36), or let the tool ignore the field: docs/gitops.md",
-			"%s applies StatefulSet %s with its replicas: that stops validators which are still in consensus", who, set.Name)
+		x.add(check, Failed, "install manifests/components/keep-replicas (Kubernetes 1.36), or configure the tool to ignore the field: docs/gitops.md",
+			"%s applies StatefulSet %s with spec.replicas, which can stop validators that are still in consensus", who, set.Name)
 	}
 }
 
@@ -80,7 +80,7 @@ func (x *examination) kept(ctx context.Context, set *appsv1.StatefulSet) (bool, 
 	got, err := x.d.Clients.Kube.AppsV1().StatefulSets(set.Namespace).Patch(ctx, set.Name, types.MergePatchType, patch,
 		metav1.PatchOptions{FieldManager: "rollcall-doctor", DryRun: []string{metav1.DryRunAll}})
 	if apierrors.IsForbidden(err) {
-		return false, fmt.Errorf("you may not patch it")
+		return false, fmt.Errorf("you do not have permission to patch the StatefulSet")
 	}
 	if err != nil {
 		return false, err

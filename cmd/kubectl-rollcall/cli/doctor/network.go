@@ -27,8 +27,8 @@ func (x *examination) network(ctx context.Context, name string) bool {
 		x.n, err = store.Get(ctx)
 	}
 	if errors.Is(err, network.ErrNone) {
-		x.add(check, Failed, "describe yours in a file and kubectl apply it (docs/install.md, \"Describe the network\"); or choose another namespace by -n",
-			"there is no ValidatorNetwork in namespace %s yet", x.d.Clients.Namespace)
+		x.add(check, Failed, "write a ValidatorNetwork manifest and apply it (docs/install.md, \"Describe the network\"), or select another namespace with -n",
+			"there is no ValidatorNetwork in namespace %s", x.d.Clients.Namespace)
 		return false
 	}
 	if err != nil {
@@ -42,7 +42,7 @@ func (x *examination) network(ctx context.Context, name string) bool {
 	if x.order, err = x.d.Workload.Order(ctx); err != nil {
 		x.order = x.d.Order // told by the next check
 	}
-	x.add(check, OK, "", "%s/%s wants %d validators on chain %s", x.n.Namespace, x.n.Name, x.wanted(), x.n.Spec.Chain.ChainID)
+	x.add(check, OK, "", "%s/%s has %d desired validators on chain %s", x.n.Namespace, x.n.Name, x.wanted(), x.n.Spec.Chain.ChainID)
 	return true
 }
 
@@ -71,20 +71,20 @@ func (x *examination) workload(ctx context.Context) {
 	if set := units.Set; set != nil {
 		kind = "StatefulSet " + set.Name
 		if r := x.order.Count(workload.Replicas(set)); r != x.wanted() {
-			problems = append(problems, fmt.Sprintf("%s is scaled to %d, the network wants %d", kind, r, x.wanted()))
+			problems = append(problems, fmt.Sprintf("%s is scaled to %d, but the desired count is %d", kind, r, x.wanted()))
 		}
 	}
 	for _, o := range x.ordinals() {
 		switch reason, message := census.PodProblem(units.Each[o].Pod, time.Now()); reason {
 		case "":
 		case census.ReasonPodMissing:
-			problems = append(problems, cmp.Or(units.Each[o].Lacks, x.order.Pod(o)+" doesn't exist"))
+			problems = append(problems, cmp.Or(units.Each[o].Lacks, x.order.Pod(o)+" does not exist"))
 		default:
 			problems = append(problems, message)
 		}
 	}
-	x.addProblems(check, fmt.Sprintf("%d of %s are ready", len(units.Pods()), kind),
-		fmt.Sprintf("kubectl -n %s describe pod; for another number run kubectl rollcall scale N", x.n.Namespace), problems)
+	x.addProblems(check, fmt.Sprintf("%d pods of %s are ready", len(units.Pods()), kind),
+		fmt.Sprintf("kubectl -n %s describe pod; to change the count, run kubectl rollcall scale N", x.n.Namespace), problems)
 }
 
 func (x *examination) keys(ctx context.Context) {
@@ -96,7 +96,7 @@ func (x *examination) keys(ctx context.Context) {
 		name := census.SecretName(x.n, o)
 		s, err := x.d.Clients.Kube.CoreV1().Secrets(x.n.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if apierrors.IsForbidden(err) {
-			x.add(check, Unknown, "", "you may not read Secret %s; the runs' account is checked below", name)
+			x.add(check, Unknown, "", "you do not have permission to read Secret %s; the ServiceAccount's permissions are checked below", name)
 			return
 		}
 		if err != nil {
@@ -117,12 +117,12 @@ func (x *examination) keys(ctx context.Context) {
 		}
 		owner[a] = name
 	}
-	sound := fmt.Sprintf("%d Secrets are there and sound", len(owner))
+	valid := fmt.Sprintf("%d Secrets exist and are valid", len(owner))
 	if signers > 0 {
-		sound += fmt.Sprintf("; %d with the public half only: remote signers have those keys", signers)
+		valid += fmt.Sprintf("; %d contain only a public key, for a remote signer", signers)
 	}
-	x.addProblems(check, sound,
-		"create what is missing from your backup; see docs/install.md, \"Keys\"", problems)
+	x.addProblems(check, valid,
+		"restore the missing keys from your backup; see docs/install.md, \"Keys\"", problems)
 }
 
 func (x *examination) lock(ctx context.Context) {
@@ -139,19 +139,19 @@ func (x *examination) lock(ctx context.Context) {
 	case !s.Info.Held:
 		x.add(check, OK, "", "free (last token %d)", s.Info.Token)
 	case s.Over != "":
-		x.add(check, Failed, "start a run: it takes the lock over at once (kubectl rollcall scale N)", "%s, but its %s", s.Line(), s.Over)
+		x.add(check, Failed, "start a run, which takes over the lock immediately: kubectl rollcall scale N", "%s, but its %s", s.Line(), s.Over)
 	default:
 		x.add(check, OK, "", "%s", s.Line())
 	}
 }
 
-func (x *examination) record() {
-	const check = "record"
+func (x *examination) conditions() {
+	const check = "conditions"
 	var problems []string
 	for _, t := range []string{v1alpha1.ConditionStalled, v1alpha1.ConditionDrifted, v1alpha1.ConditionUpgradeUnprepared} {
 		if c := meta.FindStatusCondition(x.n.Status.Conditions, t); c != nil && c.Status == metav1.ConditionTrue {
 			problems = append(problems, fmt.Sprintf("%s: %s", t, c.Message))
 		}
 	}
-	x.addProblems(check, "neither stalled nor drifted", "kubectl rollcall status and history tell more; run the operation again", problems)
+	x.addProblems(check, "neither stalled nor drifted", "see kubectl rollcall status and kubectl rollcall history, then run the operation again", problems)
 }

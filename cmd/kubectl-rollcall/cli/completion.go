@@ -1,0 +1,133 @@
+package cli
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// completionExecutable is what kubectl runs to complete the plugin's command line. kubectl passes
+// the words after "kubectl rollcall", and expects the output of cobra's __complete.
+const completionExecutable = "kubectl_complete-rollcall"
+
+// Args returns the root command's arguments for a process's argv. A link to the plugin that is
+// named kubectl_complete-rollcall completes its arguments and never runs a command.
+func Args(argv []string) []string {
+	if strings.TrimSuffix(filepath.Base(argv[0]), ".exe") == completionExecutable {
+		return append([]string{cobra.ShellCompRequestCmd}, argv[1:]...)
+	}
+	return argv[1:]
+}
+
+// completionTimeout bounds how long the tab key waits for the cluster.
+const completionTimeout = 3 * time.Second
+
+// lister returns the candidates of a completion.
+type lister func(cmd *cobra.Command) ([]string, error)
+
+// completeValue offers the candidates that begin with the typed prefix. It offers nothing after an
+// error, because a shell has no place to show one.
+func completeValue(list lister) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		ctx, cancel := context.WithTimeout(cmd.Root().Context(), completionTimeout)
+		defer cancel()
+		cmd.SetContext(ctx)
+		names, err := list(cmd)
+		if err != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, prefix) }), cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+// completeArgs completes positional arguments: each candidate once, and no more of them than the
+// command accepts.
+func completeArgs(list lister) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		if cmd.ValidateArgs(append(slices.Clone(args), prefix)) != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		names, directive := completeValue(list)(cmd, args, prefix)
+		return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(args, name) }), directive
+	}
+}
+
+func completeFlag(cmd *cobra.Command, flag string, complete cobra.CompletionFunc) {
+	if err := cmd.RegisterFlagCompletionFunc(flag, complete); err != nil {
+		panic(err) // the flag is misspelled, or has a completion already
+	}
+}
+
+// completeValidatorArgs completes the arguments of the commands whose usage line has NAME.
+func (o *options) completeValidatorArgs(commands []*cobra.Command) {
+	for _, cmd := range commands {
+		switch {
+		case cmd.Name() == "reinstate":
+			cmd.ValidArgsFunction = completeArgs(o.retiredValidators)
+		case strings.Contains(cmd.Use, "NAME"):
+			cmd.ValidArgsFunction = completeArgs(o.desiredValidators)
+		default:
+			cmd.ValidArgsFunction = cobra.NoFileCompletions
+		}
+	}
+}
+
+func (o *options) networks(cmd *cobra.Command) ([]string, error) {
+	s, err := o.connect(cmd, "")
+	if err != nil {
+		return nil, err
+	}
+	list, err := s.Clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(s.Clients.Namespace).List(cmd.Context(), metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, n := range list.Items {
+		names = append(names, n.GetName())
+	}
+	return names, nil
+}
+
+func (o *options) desiredValidators(cmd *cobra.Command) ([]string, error) {
+	s, n, err := o.read(cmd)
+	if err != nil {
+		return nil, err
+	}
+	order, err := workload.New(s.Clients, n).Order(cmd.Context())
+	if err != nil {
+		order = workload.OrderOf(n) // differs only if the StatefulSet's ordinals start above 0
+	}
+	ordinals, _ := order.First(int(network.Target(n, network.Facts{Runs: n.Status.Validators}))) // too few names are still names
+	var names []string
+	for _, ordinal := range ordinals {
+		names = append(names, order.Name(ordinal))
+	}
+	return names, nil
+}
+
+func (o *options) retiredValidators(cmd *cobra.Command) ([]string, error) {
+	_, n, err := o.read(cmd)
+	if err != nil {
+		return nil, err
+	}
+	return workload.Retired(n), nil
+}
+
+func profileNames(*cobra.Command) ([]string, error) {
+	profiles, _, err := profile.All()
+	var names []string
+	for _, p := range profiles {
+		names = append(names, p.Name)
+	}
+	return names, err
+}

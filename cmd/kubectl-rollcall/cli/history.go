@@ -1,0 +1,66 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+)
+
+func (o *options) history() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "history",
+		Short: "List recent operations, newest first",
+		Example: `  kubectl rollcall history
+  kubectl rollcall history -o json | jq -r '.operations[0].phase'`,
+		Args: cobra.NoArgs,
+	}
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		_, n, err := o.read(cmd)
+		if err != nil {
+			return err
+		}
+		return output.print(cmd.OutOrStdout(), historyOf(n))
+	}
+	return cmd
+}
+
+// historyResult is the output of history.
+type historyResult struct {
+	Operations []v1alpha1.Operation `json:"operations"` // newest first
+}
+
+func historyOf(n *v1alpha1.ValidatorNetwork) historyResult {
+	operations := n.Status.History
+	if last := n.Status.LastOperation; last != nil {
+		operations = append([]v1alpha1.Operation{*last}, operations...)
+	}
+	return historyResult{Operations: orEmpty(operations)}
+}
+
+func (r historyResult) writeText(w io.Writer) error {
+	if len(r.Operations) == 0 {
+		_, err := fmt.Fprintln(w, "no operation is recorded")
+		return err
+	}
+	t := newTable(w)
+	fmt.Fprintln(t, "TOKEN\tOPERATION\tTO\tPHASE\tSTEP\tUSER\tRUN\tSTARTED\tTOOK\tMESSAGE")
+	for _, op := range r.Operations {
+		started, took := "-", "-"
+		if op.StartedAt != nil {
+			started = op.StartedAt.UTC().Format(time.RFC3339)
+			if op.FinishedAt != nil {
+				took = duration.HumanDuration(op.FinishedAt.Sub(op.StartedAt.Time))
+			}
+		}
+		fmt.Fprintf(t, "%d\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Token, op.Type, op.Validators, op.Phase, op.Step, op.User,
+			strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), started, took, op.Message)
+	}
+	return t.Flush()
+}

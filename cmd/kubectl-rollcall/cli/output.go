@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+	"sigs.k8s.io/yaml"
+)
+
+// result is what a command prints. Its JSON form is part of Rollcall's interface.
+type result interface {
+	writeText(w io.Writer) error
+}
+
+// The values of --output. Without the flag a result is printed as text.
+const (
+	formatJSON = "json"
+	formatYAML = "yaml"
+	formatWide = "wide"
+)
+
+// output is the flag --output.
+type output struct {
+	format  string
+	allowed []string
+}
+
+// addOutputFlag adds --output, which accepts json, yaml and the extra formats.
+func addOutputFlag(cmd *cobra.Command, extra ...string) *output {
+	o := &output{allowed: append([]string{formatJSON, formatYAML}, extra...)}
+	cmd.Flags().VarP(o, "output", "o", "output format, one of: "+strings.Join(o.allowed, ", "))
+	completeFlag(cmd, "output", cobra.FixedCompletions(o.allowed, cobra.ShellCompDirectiveNoFileComp))
+	return o
+}
+
+// String implements pflag.Value.
+func (o *output) String() string { return o.format }
+
+// Type implements pflag.Value.
+func (o *output) Type() string { return "string" }
+
+// Set implements pflag.Value.
+func (o *output) Set(format string) error {
+	if format != "" && !slices.Contains(o.allowed, format) {
+		return fmt.Errorf("allowed formats are %s", strings.Join(o.allowed, ", "))
+	}
+	o.format = format
+	return nil
+}
+
+// structured reports whether standard output is reserved for one JSON or YAML document.
+func (o *output) structured() bool { return o.format == formatJSON || o.format == formatYAML }
+
+// print writes a result in the selected format.
+func (o *output) print(w io.Writer, r result) error {
+	switch o.format {
+	case formatJSON:
+		e := json.NewEncoder(w)
+		e.SetIndent("", "  ")
+		return e.Encode(r)
+	case formatYAML:
+		text, err := yaml.Marshal(r)
+		if err != nil {
+			return err
+		}
+		_, err = w.Write(text)
+		return err
+	}
+	return r.writeText(w)
+}
+
+// newTable returns a writer that aligns tab-separated columns. The caller flushes it.
+func newTable(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 2, 4, 2, ' ', 0) }
+
+// orEmpty makes a nil slice encode as [] and not as null.
+func orEmpty[T any](s []T) []T {
+	if s == nil {
+		return []T{}
+	}
+	return s
+}

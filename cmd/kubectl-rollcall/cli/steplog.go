@@ -1,0 +1,112 @@
+package cli
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/steps/verifyconsensus"
+)
+
+// logEntry is a line of a step's JSON log.
+type logEntry struct {
+	Level    string `json:"level"`
+	Message  string `json:"msg"`
+	Step     string `json:"step"`
+	For      string `json:"for"` // the state of a wait
+	Elapsed  string `json:"elapsed"`
+	ExitCode int    `json:"exitCode"` // set in the last entry of a step that failed
+	Argo     bool   `json:"argo"`     // set by Argo's executor
+	runResults
+}
+
+// runResults are the structured results that steps write to their log.
+type runResults struct {
+	Plan         string                  `json:"plan"` // a plan.Plan as JSON
+	Verification *verifyconsensus.Report `json:"verification"`
+}
+
+// executorLine matches the text that Argo's executor adds to a step's log.
+var executorLine = regexp.MustCompile(`^time=|^Error: exit status \d+$`)
+
+// logPrinter turns the logs of a run's steps into progress lines.
+type logPrinter struct {
+	*progress
+	// results receives the structured results; it may be nil.
+	results func(runResults)
+	// failure is the line of the step that failed in the current attempt. It is held back, because
+	// the command returns the same error unless the run is retried.
+	failure string
+}
+
+// print prints a container's log, and reports whether its step failed. Lines that are not log
+// entries, such as tables, are printed unchanged.
+func (l *logPrinter) print(log io.Reader, container string) (failed bool) {
+	lines := bufio.NewScanner(log)
+	lines.Buffer(nil, 1<<20)
+	for lines.Scan() {
+		if text := lines.Text(); !strings.HasPrefix(text, "{") {
+			if !executorLine.MatchString(text) {
+				l.println(text)
+			}
+			continue
+		}
+		var e logEntry
+		// Libraries log attributes of the same names with other types; the rest is still decoded.
+		if err := json.Unmarshal(lines.Bytes(), &e); err != nil && !errors.As(err, new(*json.UnmarshalTypeError)) || e.Argo {
+			continue
+		}
+		e.Step = cmp.Or(e.Step, container)
+		if e.Level == "ERROR" && e.ExitCode != 0 {
+			l.hold(e)
+			failed = true
+			continue
+		}
+		l.printEntry(e)
+	}
+	return failed
+}
+
+func (l *logPrinter) printEntry(e logEntry) {
+	if l.results != nil && e.runResults != (runResults{}) {
+		l.results(e.runResults)
+	}
+	switch {
+	case e.Message == "", e.Verification != nil: // the step prints its verification as a table too
+	case e.For != "":
+		elapsed := ""
+		if d, err := time.ParseDuration(e.Elapsed); err == nil && d >= time.Second {
+			elapsed = d.Round(time.Second).String()
+		}
+		l.wait(e.Step+e.Message, e.For, stepLine(e.Step, e.Message+" ("+e.For+")"), elapsed)
+	case e.Level == "ERROR":
+		l.println(stepLine(e.Step, paint(l.out, red, e.Message)))
+	case e.Level == "WARN":
+		l.println(stepLine(e.Step, paint(l.out, yellow, e.Message)))
+	default:
+		l.println(stepLine(e.Step, e.Message))
+	}
+}
+
+// hold keeps back the first failure of an attempt. A second failure is that of the exit handler,
+// which the command's error does not include.
+func (l *logPrinter) hold(e logEntry) {
+	if l.failure != "" {
+		l.println(stepLine(e.Step, paint(l.out, red, e.Message)))
+		return
+	}
+	l.failure = stepLine(e.Step, paint(l.out, yellow, "attempt failed, retrying: "+e.Message))
+}
+
+// beginAttempt prints why the previous attempt failed, if there was one.
+func (l *logPrinter) beginAttempt() {
+	if l.failure != "" {
+		l.println(l.failure)
+		l.failure = ""
+	}
+}

@@ -1,0 +1,72 @@
+package cli
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// printerTo returns a logPrinter for a terminal of the given width, or for a pipe if that is 0.
+func printerTo(out *bytes.Buffer, width int) *logPrinter {
+	p := newProgress(out, out)
+	p.width = func() int { return width }
+	return &logPrinter{progress: p}
+}
+
+func waitEntry(state, elapsed string) string {
+	return `{"level":"INFO","msg":"waiting","step":"stake","for":"` + state + `","elapsed":"` + elapsed + `"}` + "\n"
+}
+
+func TestALogInAPipe(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ log, want string }{
+		"a message":                              {`{"msg":"lock released","level":"INFO","step":"release-lock"}`, "  release-lock     lock released\n"},
+		"an entry without a step":                {`{"msg":"hello"}`, "  main             hello\n"},
+		"a table is printed unchanged":           {"BATCH  VALIDATORS\n1      5", "BATCH  VALIDATORS\n1      5\n"},
+		"an attribute of an unexpected type":     {`{"plan":{"a":1},"for":3,"msg":"hello"}`, "  main             hello\n"},
+		"a truncated entry is dropped":           {`{"msg":"hel`, ""},
+		"the lines of Argo's executor are noise": {"time=\"2026-12-01T10:00:00Z\" level=info msg=\"capturing logs\"\n{\"msg\":\"sub-process exited\",\"argo\":true}\nError: exit status 6", ""},
+		"the final error is left to the command": {`{"level":"ERROR","msg":"refused","exitCode":5}`, ""},
+		"any other error is printed":             {`{"level":"ERROR","msg":"no metrics"}`, "  main             no metrics\n"},
+		"a wait is printed when it changes": {waitEntry("a block", "0s") + waitEntry("a block", "10s") + waitEntry("a vote", "11s"),
+			"  stake            waiting (a block)\n  stake            waiting (a vote)\n"},
+		"a new height alone is no change": {waitEntry("at height 7: a vote", "0s") + waitEntry("at height 8: a vote", "1s"),
+			"  stake            waiting (at height 7: a vote)\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var out bytes.Buffer
+			printerTo(&out, 0).print(strings.NewReader(c.log), "main")
+			require.Equal(t, c.want, out.String())
+		})
+	}
+}
+
+func TestAWaitOnATerminalIsRedrawnAndErased(t *testing.T) {
+	t.Parallel()
+	var out bytes.Buffer
+	l := printerTo(&out, 40)
+	l.print(strings.NewReader(waitEntry("a block", "0s")+waitEntry("a longer state", "10.1s")+`{"msg":"staked"}`+"\n"+waitEntry("a vote", "0s")), "main")
+	l.close()
+	l.println("too late")
+	const oneRow, twoRows = "\r\x1b[J", "\r\x1b[A\x1b[J"
+	require.Equal(t, "  stake            waiting (a block)"+oneRow+"  stake            waiting (a longer state) 10s"+twoRows+
+		"  main             staked\n  stake            waiting (a vote)"+oneRow, out.String())
+}
+
+func TestFailuresThatTheCommandDoesNotReturnArePrinted(t *testing.T) {
+	t.Parallel()
+	var out bytes.Buffer
+	l := printerTo(&out, 0)
+	fail := func(step, message string) {
+		require.True(t, l.print(strings.NewReader(`{"level":"ERROR","msg":"`+message+`","exitCode":75}`), step))
+	}
+	l.beginAttempt()
+	fail("plan", "no node responds")
+	l.beginAttempt()
+	fail("stake", "the run's own error")
+	fail("release-lock", "the exit handler's error")
+	require.Equal(t, "  plan             attempt failed, retrying: no node responds\n  release-lock     the exit handler's error\n", out.String())
+}

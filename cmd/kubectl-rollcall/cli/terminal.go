@@ -1,0 +1,36 @@
+package cli
+
+import (
+	"io"
+	"os"
+
+	"golang.org/x/term"
+)
+
+// terminalWidth returns the number of columns of w, or 0 unless w is a terminal that can redraw lines.
+func terminalWidth(w io.Writer) int {
+	f, ok := w.(*os.File)
+	if !ok || os.Getenv("TERM") == "dumb" {
+		return 0
+	}
+	width, _, err := term.GetSize(int(f.Fd()))
+	if err != nil {
+		return 0
+	}
+	return width
+}
+
+// ANSI colour codes.
+const (
+	green  = "32"
+	yellow = "33"
+	red    = "31"
+)
+
+// paint colours text on a terminal, unless NO_COLOR is set.
+func paint(w io.Writer, colour, text string) string {
+	if terminalWidth(w) == 0 || os.Getenv("NO_COLOR") != "" {
+		return text
+	}
+	return "\x1b[" + colour + "m" + text + "\x1b[0m"
+}
