@@ -1,11 +1,11 @@
-# The local loop: `tilt up`, change code, and the next run uses it. Needs tilt, Go
-# and kubectl; the buttons need argo. It works with
+# Local development loop: run `tilt up` and edit the code; the next run uses the change. Requires tilt, Go and
+# kubectl; the buttons also require argo. Supported clusters:
 #   the embedded cluster   make up && eval "$(make -s env)" && tilt up
-#   kind, k3d              Argo Workflows must be installed there
+#   kind, k3d              with Argo Workflows installed
 #
-# Nothing here needs a container engine. What holds the chain's state (keys,
-# genesis, the StatefulSet, the network's record) is created once and then left
-# alone: to apply it again would set the number of validators back.
+# No container engine is required. The objects that hold the chain's state (keys, genesis, the StatefulSet,
+# the ValidatorNetwork) are created once and never reapplied, because that would reset the number of
+# validators.
 load('ext://uibutton', 'cmd_button', 'text_input', 'choice_input')
 
 NAMESPACE = 'rollcall-demo'
@@ -17,8 +17,8 @@ if context.startswith('kind-'):
 elif context.startswith('k3d-'):
     LOAD = 'k3d image import --cluster ' + context[len('k3d-'):]
 else:
-    # The embedded cluster's context has the cluster's name. The name proves
-    # nothing, so the tool is asked too.
+    # The embedded cluster's context has the cluster's name. Another context could have the same name, so
+    # check for the cluster tool too.
     config.define_string('cluster', args = False, usage = 'name of the embedded cluster')
     name = config.parse().get('cluster', os.getenv('ROLLCALL_CLUSTER', 'rollcall'))
     if context != name or not os.path.exists('bin/cluster'):
@@ -26,7 +26,7 @@ else:
     allow_k8s_contexts(context)
     LOAD = 'bin/cluster --name %s load' % name
 
-# Images: the recipes of images/, then the archive goes into the cluster.
+# Build the image with the script in images/, and load the archive into the cluster.
 custom_build(
     'local.test/rollcall',
     ' && '.join([
@@ -48,8 +48,8 @@ watch_file('workflows')
 once = ['ConfigMap', 'StatefulSet', 'ValidatorNetwork']
 applied = [o for o in overlay if o['kind'] not in once + ['Namespace']]
 
-# Once: definitions, the chain, the record. `create` fails on
-# what is there, which is how it stays.
+# Created once: the CRDs, the chain and the ValidatorNetwork. `create` fails for existing objects, which
+# leaves them unchanged.
 local_resource(
     'definitions',
     cmd = 'kubectl apply --server-side --force-conflicts -k manifests/crds && ' +
@@ -77,7 +77,7 @@ kubectl -n %(ns)s get statefulset/validator validatornetwork/demo
     labels = ['chain'],
 )
 
-# Rollcall itself: everything of the overlay but what the chain's state is in.
+# Rollcall itself: every object of the overlay that holds no chain state.
 k8s_kind(
     'WorkflowTemplate',
     api_version = 'argoproj.io/v1alpha1',
@@ -93,7 +93,7 @@ genesis = ['job-' + o['metadata']['name'] for o in applied if o['kind'] == 'Job'
 k8s_resource(genesis, resource_deps = ['chain'], labels = ['chain'])
 k8s_resource('cronjob-verify', resource_deps = ['chain'], pod_readiness = 'ignore', labels = ['rollcall'])
 
-# The chain's RPC and REST on this machine: curl localhost:26657/status
+# Forwards the chain's RPC and REST ports to localhost: curl localhost:26657/status
 local_resource(
     'rpc',
     serve_cmd = 'kubectl -n %s rollout status statefulset/validator --timeout=5m && ' % NAMESPACE +
@@ -104,8 +104,8 @@ local_resource(
     labels = ['chain'],
 )
 
-# Buttons. An input reaches the shell as an environment variable, and argo as one
-# argument: no text in it is ever run.
+# Buttons. An input is passed to the shell as an environment variable and to argo as one argument, so it is
+# never executed.
 for flow, number in [('scale-up', '5'), ('scale-down', '4')]:
     cmd_button(
         flow,
@@ -125,5 +125,5 @@ cmd_button(
                         'kubectl -n %s wait --for=condition=Complete --timeout=4m job/tilt-verify; ' % NAMESPACE +
                         'kubectl -n %s logs job/tilt-verify' % NAMESPACE],
     icon_name = 'how_to_reg',
-    text = 'call the roll',
+    text = 'verify',
 )

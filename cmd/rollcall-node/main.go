@@ -1,6 +1,6 @@
-// Command rollcall-node is the process of a validator's pod, in the image of the chain's own
-// program, and runs that program as its child. It is small and static, so that it can be
-// copied into any image, even one without a shell.
+// Command rollcall-node runs a chain binary as its child process in a validator's pod. It is small
+// and statically linked, so it can be copied into the chain's own image, even an image without a
+// shell.
 package main
 
 import (
@@ -19,15 +19,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/version"
 )
 
-const usage = `rollcall-node runs a chain's own program as a validator's node.
+const usage = `rollcall-node runs a chain binary as a validator node.
 
 Usage:
-  rollcall-node install DIR                        copy this program into a folder
-  rollcall-node init [FLAGS] -- PROGRAM INIT...    have the program write a new chain's default genesis
-  rollcall-node run [FLAGS] -- PROGRAM START...    prepare the volume, and run the program
+  rollcall-node install DIR                       copy rollcall-node into a directory
+  rollcall-node init [FLAGS] -- BINARY INIT...    generate a new chain's default genesis with the chain binary
+  rollcall-node run [FLAGS] -- BINARY START...    prepare the volume and run the chain binary
   rollcall-node version
 
-The pod's name and address are in POD_NAME and POD_IP. Flags of init and run:
+Set POD_NAME and POD_IP to the pod's name and IP address. Flags of init and run:
 `
 
 func main() {
@@ -45,19 +45,21 @@ func realMain(args []string) (code int, err error) {
 	f := flag.NewFlagSet("rollcall-node", flag.ContinueOnError)
 	f.Usage = func() { fmt.Fprint(f.Output(), usage); f.PrintDefaults() }
 	c.Join.Flags(f)
-	f.StringVar(&c.Home, "home", "/data", "the node's home, on its volume")
-	f.StringVar(&c.Memory, "memory", "/tmp", "folder in memory, for keys and default files")
-	f.StringVar(&c.Secrets, "secrets", "/secrets", "folder with priv_validator_key.json (or pub_validator_key.json: a remote signer has the key) and node_key.json")
-	f.StringVar(&c.Genesis, "genesis", "/genesis", "folder with what the ConfigMap chain-genesis has")
-	f.StringVar(&c.Settings, "settings", "/settings", "folder with what the ConfigMap chain-settings has")
-	f.StringVar(&c.Listen, "listen", "0.0.0.0", "run: address that the node's ports are opened at")
+	f.StringVar(&c.Home, "home", "/data", "home directory of the chain node, on its volume")
+	f.StringVar(&c.Memory, "memory", "/tmp", "in-memory directory for keys and default files")
+	f.StringVar(&c.Secrets, "secrets", "/secrets", "directory with node_key.json and priv_validator_key.json "+
+		"(pub_validator_key.json if a remote signer holds the key)")
+	f.StringVar(&c.Genesis, "genesis", "/genesis", "directory where ConfigMap chain-genesis is mounted")
+	f.StringVar(&c.Settings, "settings", "/settings", "directory where ConfigMap chain-settings is mounted")
+	f.StringVar(&c.Listen, "listen", "0.0.0.0", "run: address that the chain node listens on")
 	f.StringVar(&c.Ready, "ready", ":26670", "run: address of /readyz, which reports whether the node follows its chain")
-	f.DurationVar(&c.Wait, "wait", time.Minute, "longest wait for the first peer's name, and for a peer that tells whether the key is in use")
-	f.DurationVar(&c.Settle, "settle", 10*time.Second, "longest wait for the other peers' names once one resolves")
-	guard := f.Bool("double-sign-guard", true, "run: refuse to start while the key signs elsewhere; switch it off only if nothing else has the key")
-	writes := f.String("init", "init", "run: the program's command that writes its default files")
-	chainID := f.String("chain-id", "", "init: id of the new chain")
-	out := f.String("output", "/work", "init: folder for its genesis.json")
+	f.DurationVar(&c.Wait, "wait", time.Minute, "maximum wait for the first peer's name to resolve, and for a peer to report whether the key is in use")
+	f.DurationVar(&c.Settle, "settle", 10*time.Second, "maximum wait for the other peers' names after the first name resolves")
+	guard := f.Bool("double-sign-guard", true, "run: refuse to start while another process signs with the key; "+
+		"disable only if no other process has the key")
+	writes := f.String("init", "init", "run: subcommand of the chain binary that writes its default files")
+	chainID := f.String("chain-id", "", "init: ID of the new chain")
+	out := f.String("output", "/work", "init: directory to write genesis.json to")
 	if len(args) == 0 {
 		args = []string{"--help"}
 	}
@@ -72,18 +74,18 @@ func realMain(args []string) (code int, err error) {
 		return 0, nil
 	case "install":
 		if len(rest) != 1 {
-			return 0, fault.New(fault.Config, "install takes one folder")
+			return 0, fault.New(fault.Config, "install requires exactly one directory")
 		}
 		return 0, node.Install(rest[0])
 	case "init", "run":
 	default:
-		return 0, fault.New(fault.Config, "there is no command %q", command).Hint("see rollcall-node --help")
+		return 0, fault.New(fault.Config, "unknown command %q", command).Hint("run: rollcall-node --help")
 	}
 	if err := f.Parse(rest); err != nil {
 		return 0, fault.New(fault.Config, "%w", err)
 	}
 	if f.NArg() < 2 {
-		return 0, fault.New(fault.Config, "give the chain's program and its command after --").Hint("for example: rollcall-node run -- gaiad start")
+		return 0, fault.New(fault.Config, "specify the chain binary and its subcommand after --").Hint("for example: rollcall-node run -- gaiad start")
 	}
 	c.Program, c.Start, c.Init, c.Unguarded = f.Arg(0), f.Args()[1:], strings.Fields(*writes), !*guard
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)

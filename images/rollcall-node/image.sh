@@ -1,8 +1,8 @@
 #!/bin/sh
 # image.sh BIN_DIR [flags of "image build"]
 #
-# The one recipe of the rollcall-node image: the static program, which init containers copy
-# into the pods of chains' own images, and public authorities. BIN_DIR holds the program.
+# Builds the rollcall-node image: the public CA certificates, and the static binary that init containers copy
+# into validator pods. BIN_DIR contains the binary.
 set -eu
 bin=$(cd "$1" && pwd)
 shift
@@ -17,5 +17,5 @@ CGO_ENABLED=0 go -C "$here/../build" build -trimpath -buildvcs=false -o "$tool/i
 	--env PATH=/usr/bin \
 	--roots \
 	--file "$bin/rollcall-node:/usr/bin/rollcall-node" \
-	--label org.opencontainers.image.description="Runs a chain's own program as a validator's node" \
+	--label org.opencontainers.image.description="Runs a chain binary as a validator node" \
 	"$@"

@@ -1,7 +1,6 @@
-# The rollcall image, for those who have a container engine:
+# Builds the rollcall image with a container engine. Run from the repository root:
 #   docker build -f images/rollcall/Dockerfile -t rollcall:dev .
-# from the top folder. The root file system comes from the same image.sh as in a
-# build without an engine, so both hold the same files.
+# image.sh creates the root file system, so the files match those of a build without an engine.
 ARG GO_VERSION=1.26
 FROM golang:${GO_VERSION} AS build
 WORKDIR /src

@@ -1,3 +1,3 @@
-// Package rollcall holds no code, only the recipe of the rollcall image and the
-// test that both ways of building it agree. It does not run a container engine.
+// Package rollcall contains the build script of the rollcall image, and a test that the script and
+// the Dockerfile agree. The test does not run a container engine.
 package rollcall

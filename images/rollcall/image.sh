@@ -1,10 +1,9 @@
 #!/bin/sh
 # image.sh BIN_DIR [flags of "image build"]
 #
-# The one recipe of the rollcall image, used by the Dockerfile and by builds
-# without a container engine alike. BIN_DIR holds the static program rollcall, which
-# itself tells which links there are: one for each step. For a program that can't run
-# here, STEPS tells them.
+# Builds the rollcall image, both in the Dockerfile and without a container engine. BIN_DIR contains the
+# static rollcall binary, which lists the steps that need a link. If the binary cannot run on this host, list
+# the steps in STEPS.
 set -eu
 bin=$(cd "$1" && pwd)
 shift

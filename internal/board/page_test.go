@@ -73,7 +73,7 @@ func scenes() map[string]*Facts {
 	silent := facts(many(5, gone)).lived()
 	silent.Pods = map[int]*corev1.Pod{4: pod(4, false, "CrashLoopBackOff")}
 	unheard := facts(many(5)).lived()
-	unheard.Chain = Chain{Errs: []error{fault.New(fault.Chain, `http://validator-0:8080 answered what isn't CometBFT RPC (status): invalid character '<'; it began with "<html><head><title>404 Not Found</title>"`)}}
+	unheard.Chain = Chain{Errs: []error{fault.New(fault.Chain, `http://validator-0:8080 returned an invalid response to a CometBFT RPC request (status): invalid character '<'; the response begins with "<html><head><title>404 Not Found</title>"`)}}
 	unrecorded := facts(many(5))
 	unrecorded.Network.Status, unrecorded.Chain = v1alpha1.ValidatorNetworkStatus{}, Chain{}
 	return map[string]*Facts{

@@ -203,7 +203,7 @@ func TestWhatCanNotBeTold(t *testing.T) {
 		"HTML": {change: func(f *Facts) {
 			quiet(f).Chain.Errs = []error{fault.New(fault.Chain, "http://validator-0:8080 %w", comet.ErrGarbage), errors.New("x"), errors.New("x")}
 		}, headline: "Nobody tells who signs", detail: "No validator’s node gives a sound answer. Below is what was recorded.",
-			do: "Correct spec.chain.rpc of the network", why: "http://validator-0:8080 answered what isn't CometBFT RPC. The other 2 don’t do better.", run: "kubectl rollcall -n ns doctor", block: "recorded at block 180"},
+			do: "Correct spec.chain.rpc of the network", why: "http://validator-0:8080 returned an invalid response to a CometBFT RPC request. The other 2 don’t do better.", run: "kubectl rollcall -n ns doctor", block: "recorded at block 180"},
 		"another chain": {change: func(f *Facts) {
 			quiet(f).Chain.Errs = []error{fault.New(fault.Config, "it is a node of chain \"x\"")}
 		}, headline: "Nobody tells who signs", detail: "No validator’s node gives a sound answer. Below is what was recorded.",

@@ -20,7 +20,7 @@ func TestPasswordOfTheNodesIsInNoObject(t *testing.T) {
 	t.Setenv("ROLLCALL_RPC_PASSWORD", "")
 	_, err := comet.URL(census.Endpoint(n, 1))
 	require.Equal(t, fault.Config, fault.CodeOf(err))
-	require.ErrorContains(t, err, "wants a password, and there is none; kubectl create secret generic rollcall-settings")
+	require.ErrorContains(t, err, "requires a password, but none is set; run in the network's namespace: kubectl create secret generic rollcall-settings")
 
 	const secret = "p@ss/w:rd %7B#?{pod}"
 	t.Setenv("ROLLCALL_RPC_PASSWORD", secret)

@@ -42,8 +42,8 @@ func (e Endpoint) String() string {
 	return text
 }
 
-// ErrGarbage means that an answer makes no sense. Adapters say what it isn't.
-var ErrGarbage = errors.New("answered what isn't")
+// ErrGarbage means that a response is invalid. Its text follows the name of the node or command.
+var ErrGarbage = errors.New("returned an invalid response")
 
 // Elsewhere reports whether another node might answer where this one didn't, or the same
 // one later.
@@ -97,5 +97,5 @@ func NoAnswer(chainID string, failures []error) error {
 			break
 		}
 	}
-	return fault.New(code, "no node of chain %s answered: %w", chainID, answers(failures))
+	return fault.New(code, "no node of chain %s responded: %w", chainID, answers(failures))
 }

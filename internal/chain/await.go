@@ -91,10 +91,10 @@ func await(ctx context.Context, nodes Nodes, look func(w *watch) (over bool, err
 func (w *watch) halted(last error) error {
 	id, still := w.nodes.ChainID(), w.For(time.Now()).Round(time.Second)
 	if last != nil {
-		return fault.New(fault.TimedOut, "no node of chain %s answered for %s: %w", id, still, last)
+		return fault.New(fault.TimedOut, "no node of chain %s responded for %s: %w", id, still, last)
 	}
-	return fault.New(fault.TimedOut, "chain %s made no block after %d for %s", id, w.Height(), still).
-		Hint("check that more than two thirds of the voting power run")
+	return fault.New(fault.TimedOut, "chain %s produced no block after height %d for %s", id, w.Height(), still).
+		Hint("check that more than two thirds of the voting power is online: kubectl rollcall status")
 }
 
 // AwaitBlock waits until the chain is blocks further, or done, if there is one, says so. If

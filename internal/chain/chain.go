@@ -1,21 +1,21 @@
-// Package chain defines what Rollcall needs from a proof-of-stake chain: facts
-// (who is in the set at a height, who signed a commit, what a validator's stake
-// record says) and three effects (stake, unstake, unjail).
+// Package chain defines the interface between Rollcall and a proof-of-stake chain: queries (the
+// validator set at a height, the signers of a commit, a validator's staking state) and three
+// effects (stake, unstake, unjail).
 //
-// Guarantees asked of every Adapter:
-//   - Facts are read at an explicit height wherever the chain allows it.
-//   - An effect is idempotent: it reads the state first, and "already there" is
-//     a Receipt with Sent == false, not an error.
-//   - An effect returns only after the transaction was found in a block with
-//     result code 0; an accepted broadcast proves nothing. After a time-out it
-//     looks the transaction up before it signs another one.
-//   - Errors carry a fault code: fault.Chain when the chain said no,
-//     fault.Refused when sending would endanger the network, fault.Transient
-//     when nobody answered, fault.Config when the answer is from another chain.
-//   - No key material in an error or a log.
+// Every Adapter must guarantee:
+//   - Queries use an explicit height wherever the chain allows it.
+//   - An effect is idempotent. It reads the state first, and returns a Receipt with Sent == false,
+//     not an error, if the change is already applied.
+//   - An effect returns only after the transaction is found in a block with result code 0; an
+//     accepted broadcast proves nothing. After a timeout, the adapter searches for the transaction
+//     before it signs a new transaction.
+//   - Errors carry a fault code: fault.Chain if the chain rejected the request, fault.Refused if
+//     sending would endanger the network, fault.Transient if no node responded, and fault.Config if
+//     the response is from another chain.
+//   - Errors and logs contain no key material.
 //
-// Not guaranteed: that an included stake has joined consensus. On CometBFT a
-// change is effective two blocks later; callers prove it from Set and Commits.
+// An included stake is not guaranteed to have joined consensus. On CometBFT a change takes effect
+// two blocks later; callers verify it with Set and Commits.
 package chain
 
 import (
@@ -163,7 +163,7 @@ type Receipt struct {
 
 // ErrPruned means that a node doesn't have a height: it prunes, was state-synced above
 // it, or the chain began later. Another node may have it.
-var ErrPruned = errors.New("the node doesn't have that height, or no longer")
+var ErrPruned = errors.New("the height is pruned or otherwise unavailable on the node")
 
 // Pruned is ErrPruned from a node that tells where its history begins.
 type Pruned struct{ Lowest int64 }

@@ -124,15 +124,15 @@ func (p *parcel) offer(ctx context.Context, e Endpoint, height int64) error {
 
 // tooLate is the error of a transaction that is in none of the blocks it was meant for.
 func (p *parcel) tooLate() error {
-	err := fmt.Errorf("it is in no block up to %d", p.Until)
+	err := fmt.Errorf("the transaction is in no block up to height %d", p.Until)
 	if p.Expires {
 		p.held = false
-		err = fmt.Errorf("%w, and can't get into a later one", err)
+		err = fmt.Errorf("%w, and has expired", err)
 	}
 	if p.last != nil {
 		err = fmt.Errorf("%w: %w", err, p.last)
 	}
-	return p.pending(fault.New(fault.TimedOut, "%w", err).Hint("run again"))
+	return p.pending(fault.New(fault.TimedOut, "%w", err).Hint("rerun the operation"))
 }
 
 // pending says of an error whether the transaction may still get into a block.
@@ -141,9 +141,9 @@ func (p *parcel) pending(err error) error {
 	case !p.held:
 		return fmt.Errorf("send transaction %s: %w", p.Hash, err)
 	case p.Expires:
-		return fmt.Errorf("wait for transaction %s, which may still get into a block up to %d: %w", p.Hash, p.Until, err)
+		return fmt.Errorf("wait for transaction %s, which may still be included up to block %d: %w", p.Hash, p.Until, err)
 	}
-	return fmt.Errorf("wait for transaction %s, which may still get into a block: %w", p.Hash, err)
+	return fmt.Errorf("wait for transaction %s, which may still be included in a block: %w", p.Hash, err)
 }
 
 // Unsent reports whether a request certainly didn't reach a node.

@@ -76,13 +76,13 @@ func TestDelivery(t *testing.T) {
 		"nobody has it, and one refuses it":                                              {answers: []answer{{false, silent}, {false, refused}}, offers: "ab", code: fault.Chain, says: "send transaction AB: wrong sequence"},
 		"nobody can take it before the next block":                                       {answers: []answer{{false, silent}, {false, silent}}, in: 12, offers: "aba"},
 		"forgotten by the node that took it":                                             {in: 14, offers: "aa"},
-		"never in a block, and too late for one":                                         {expires: true, offers: "aaa", code: fault.TimedOut, says: "send transaction AB: it is in no block up to 19, and can't get into a later one; run again"},
-		"never in a block, on a chain that forgets none":                                 {offers: "aaa", code: fault.TimedOut, says: "AB, which may still get into a block: it is in no block up to 19; run again"},
+		"never in a block, and too late for one":                                         {expires: true, offers: "aaa", code: fault.TimedOut, says: "send transaction AB: the transaction is in no block up to height 19, and has expired; rerun the operation"},
+		"never in a block, on a chain that forgets none":                                 {offers: "aaa", code: fault.TimedOut, says: "AB, which may still be included in a block: the transaction is in no block up to height 19; rerun the operation"},
 		"the lock is lost before anything was sent":                                      {lock: []error{lost}, code: fault.Transient, says: "send transaction AB: the API server"},
 		"the lock is asked before each node gets it":                                     {answers: []answer{{false, silent}}, lock: []error{nil, lost}, offers: "a", code: fault.Transient, says: "send transaction AB: the API server"},
-		"the lock is lost while a node has it":                                           {lock: []error{nil, lost}, expires: true, offers: "a", code: fault.Transient, says: "which may still get into a block up to 19: the API server"},
+		"the lock is lost while a node has it":                                           {lock: []error{nil, lost}, expires: true, offers: "a", code: fault.Transient, says: "which may still be included up to block 19: the API server"},
 		"a chain that waits for a transaction hasn't it":                                 {idle: true, answers: []answer{{true, nil}, {false, refused}}, offers: "aa", code: fault.Chain, says: "send transaction AB: wrong sequence"},
-		"a chain that waits for a transaction and never makes more":                      {idle: true, offers: "aaaaaaaaaaaaa", code: fault.TimedOut, says: "may still get into a block: chain ledger-1 made no block after 10 for 1m0s"},
+		"a chain that waits for a transaction and never makes more":                      {idle: true, offers: "aaaaaaaaaaaaa", code: fault.TimedOut, says: "may still be included in a block: chain ledger-1 produced no block after height 10 for 1m0s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -164,6 +164,6 @@ func TestAQuestionThatNobodyAnswersEndsThoughTheChainGoesOn(t *testing.T) {
 			return false, fault.New(fault.Transient, "busy")
 		})
 		require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
-		require.ErrorContains(t, err, "no node of chain ledger-1 answered for 1m0s")
+		require.ErrorContains(t, err, "no node of chain ledger-1 responded for 1m0s")
 	})
 }

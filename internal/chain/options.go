@@ -22,7 +22,8 @@ func ReadOptions(given, defaults map[string]string) *Options {
 	o := &Options{given: given, defaults: defaults}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if _, ok := defaults[name]; !ok {
-			o.problems = append(o.problems, fmt.Sprintf("unknown option %q (there are %s)", name, strings.Join(slices.Sorted(maps.Keys(defaults)), ", ")))
+			o.problems = append(o.problems, fmt.Sprintf("unknown option %q (valid options: %s)",
+				name, strings.Join(slices.Sorted(maps.Keys(defaults)), ", ")))
 		}
 	}
 	return o

@@ -13,7 +13,7 @@ type Upgrade struct {
 }
 
 // ErrNoUpgrades is why a chain never plans an upgrade.
-var ErrNoUpgrades = errors.New("no x/upgrade")
+var ErrNoUpgrades = errors.New("no x/upgrade module")
 
 // Upgrader is an Adapter of a chain that plans its upgrades itself.
 type Upgrader interface {

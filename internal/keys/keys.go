@@ -1,13 +1,11 @@
-// Package keys reads a validator's key material and keeps it from showing.
+// Package keys reads a validator's key material and keeps it out of logs and errors.
 //
-// It guarantees that a Secret prints as "[redacted]" through fmt (every verb),
-// slog, encoding/json, and everything that asks for text, also as a field of
-// another type, and that an error never quotes what it failed to read. A
-// consensus key's private half is checked and dropped: only the public half is
-// kept.
+// A Secret prints as "[redacted]" through fmt (every verb), slog, encoding/json and text
+// marshaling, also as a field of another type. An error never quotes the input that failed to
+// parse. A private consensus key is validated and discarded; only the public key is kept.
 //
-// It does not protect memory from a debugger, nor wipe it, and Go offers no way
-// to hide a Secret in an unexported field of a struct that is printed by fmt.
+// The package does not wipe memory or protect it from a debugger. Go offers no way to hide a Secret
+// in an unexported field of a struct that fmt prints.
 package keys
 
 import (

@@ -82,7 +82,7 @@ func Load(secretData map[string][]byte, source string, ordinal int, e Entries) (
 			v.Consensus, err = ParseConsensus(b)
 			// What isn't a public key may have been there for other purposes.
 			if key, unread := ParsePublic(half); err == nil && public && unread == nil && !v.Consensus.Equal(key) {
-				return fmt.Errorf("of another key than entry %s: which one is the validator's? Remove the other", e.Public)
+				return fmt.Errorf("holds a different key than entry %s; remove the entry that is not the validator's key", e.Public)
 			}
 			return err
 		})
@@ -98,9 +98,10 @@ func Load(secretData map[string][]byte, source string, ordinal int, e Entries) (
 	}
 	err := fault.New(fault.Config, "load keys of validator %d: %s %s", ordinal, source, strings.Join(problems, "; "))
 	if !here && !public && e.Public != "" {
-		return Validator{}, err.Hint("put the validator's own %s there; where a remote signer has the consensus key, %s instead of %s", e, e.Public, e.Consensus)
+		return Validator{}, err.Hint("store the validator's own %s in the Secret; "+
+			"if a remote signer holds the consensus key, use %s instead of %s", e, e.Public, e.Consensus)
 	}
-	return Validator{}, err.Hint("put the validator's own %s there", e)
+	return Validator{}, err.Hint("store the validator's own %s in the Secret", e)
 }
 
 // ParseConsensus reads a priv_validator_key.json, or an ed25519 private key of
@@ -128,16 +129,16 @@ func ParseConsensus(content []byte) (ed25519.PublicKey, error) {
 	defer clear(file.Private.Value)
 	for i, is := range []string{file.Public.Type, file.Private.Type} {
 		if slices.Contains(otherTypes, is) {
-			return nil, fmt.Errorf("%s.type isn't an ed25519 key's but %s, which isn't supported", []string{"pub_key", "priv_key"}[i], is)
+			return nil, fmt.Errorf("%s.type is %s, but only ed25519 keys are supported", []string{"pub_key", "priv_key"}[i], is)
 		}
 	}
 	switch {
 	case file.Public.Type == "" && file.Private.Type == typePrivate:
 		return nil, errors.New(not + "pub_key.type is missing, as in a node_key.json; the key that signs blocks is in priv_validator_key.json")
 	case file.Public.Type != typePublic:
-		return nil, errors.New(not + "pub_key.type isn't " + typePublic)
+		return nil, errors.New(not + "pub_key.type is not " + typePublic)
 	case file.Private.Type != typePrivate:
-		return nil, errors.New(not + "priv_key.type isn't " + typePrivate)
+		return nil, errors.New(not + "priv_key.type is not " + typePrivate)
 	case len(file.Public.Value) != ed25519.PublicKeySize:
 		return nil, fmt.Errorf(not+"pub_key.value has %d bytes instead of %d", len(file.Public.Value), ed25519.PublicKeySize)
 	case len(file.Private.Value) != ed25519.PrivateKeySize:
@@ -146,10 +147,10 @@ func ParseConsensus(content []byte) (ed25519.PublicKey, error) {
 	private := ed25519.NewKeyFromSeed(file.Private.Value[:ed25519.SeedSize])
 	defer clear(private)
 	if !bytes.Equal(private, file.Private.Value) || !bytes.Equal(private[ed25519.SeedSize:], file.Public.Value) {
-		return nil, errors.New(not + "priv_key and pub_key don't belong together")
+		return nil, errors.New(not + "priv_key does not match pub_key")
 	}
 	if !strings.EqualFold(file.Address, Address(file.Public.Value)) {
-		return nil, errors.New(not + "address and pub_key don't belong together")
+		return nil, errors.New(not + "address does not match pub_key")
 	}
 	return file.Public.Value, nil
 }
@@ -167,22 +168,22 @@ func notJSON(content []byte, err error) string {
 	text, saved := plain(content)
 	switch _, hexKey := parsePocket(bytes.TrimPrefix(bytes.TrimSpace(text), []byte("0x"))); {
 	case saved != "":
-		return fmt.Sprintf("it is saved as %s, which a node can't read; save it as UTF-8 without a byte order mark", saved)
+		return fmt.Sprintf("the file is saved as %s, which a node cannot read; save it as UTF-8 without a byte order mark", saved)
 	case hexKey:
-		return "it has 0x before the digits; leave that out"
+		return "the key has a 0x prefix; remove the prefix"
 	case encodedTwice(text):
 		return errEncodedTwice.Error()
 	case bytes.ContainsAny(text, "\u201c\u201d\u201e\u2018\u2019"):
-		return "it has typographic quotes instead of plain ones, as text processors make them; copy the file itself"
+		return "the file has typographic quotes, as inserted by text editors; copy the original file"
 	case bytes.ContainsAny(text, "\u00a0\u200b\u202f\ufeff"):
-		return "it has no-break or invisible blanks, as web pages and text processors make them; copy the file itself"
+		return "the file has non-breaking or invisible spaces, as inserted by web pages and text editors; copy the original file"
 	}
 	var syntax *json.SyntaxError
 	if errors.As(err, &syntax) && bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
 		line := 1 + bytes.Count(text[:min(int(syntax.Offset), len(text))], []byte("\n"))
-		return fmt.Sprintf("it isn't JSON, from line %d on: look for a comma or a comment that doesn't belong there", line)
+		return fmt.Sprintf("invalid JSON at line %d; check for a stray comma or a comment", line)
 	}
-	return "it isn't JSON of that form"
+	return "the content is not JSON in the expected format"
 }
 
 // parsePocket reads an ed25519 private key of 128 hex digits, seed and public half,
@@ -218,11 +219,11 @@ func ParseOperator(content []byte) (Secret, error) {
 	raw, _ := plain(content)
 	switch text := bytes.TrimSpace(raw); {
 	case !utf8.Valid(text):
-		return nil, errors.New(not + "it isn't UTF-8 text; save it as UTF-8")
+		return nil, errors.New(not + "the content is not UTF-8 text; save it as UTF-8")
 	case bytes.HasPrefix(text, []byte("-----BEGIN")):
-		return nil, errors.New(not + "it is encrypted; export it with --unarmored-hex --unsafe")
+		return nil, errors.New(not + "the key is encrypted; export it with --unarmored-hex --unsafe")
 	case bytes.HasPrefix(text, []byte("{")):
-		return nil, errors.New(not + "it is JSON; give only the words of the mnemonic")
+		return nil, errors.New(not + "the content is JSON; provide only the mnemonic")
 	}
 	list, err := words(string(raw))
 	if err != nil {
@@ -235,7 +236,7 @@ func ParseOperator(content []byte) (Secret, error) {
 	case 1:
 		digits := strings.TrimPrefix(list[0], "0x")
 		if raw, err := hex.DecodeString(digits); err != nil || len(raw) != 32 && len(raw) != 64 {
-			return nil, errors.New(not + "one word, but not 64 hex digits; give a mnemonic or a private key in hex")
+			return nil, errors.New(not + "a single word that is not 64 hex digits; provide a mnemonic or a private key in hex")
 		}
 		return Secret(digits), nil
 	case 12, 15, 18, 21, 24:
@@ -244,7 +245,7 @@ func ParseOperator(content []byte) (Secret, error) {
 	}
 	for i, w := range list {
 		if _, ok := bip39.ReverseWordMap[w]; !ok {
-			return nil, fmt.Errorf(not+"word %d isn't in the BIP39 English word list", i+1)
+			return nil, fmt.Errorf(not+"word %d is not in the BIP39 English word list", i+1)
 		}
 	}
 	phrase := strings.Join(list, " ")

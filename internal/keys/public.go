@@ -40,15 +40,15 @@ func ParsePublic(content []byte) (ed25519.PublicKey, error) {
 		if inner, err := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(text))); err == nil && json.Valid(inner) {
 			return nil, errors.New(not + errEncodedTwice.Error())
 		}
-		return nil, errors.New(not + `give the JSON that a node's /status has under validator_info.pub_key: {"type":"` + typePublic + `","value":"..."}`)
+		return nil, errors.New(not + `provide the JSON from validator_info.pub_key in a node's /status: {"type":"` + typePublic + `","value":"..."}`)
 	}
 	for f.Type == "" && f.SDKType == "" {
 		if len(f.Private) > 0 {
-			return nil, errors.New(not + "it has the private half, too; leave only what is under pub_key")
+			return nil, errors.New(not + "the content includes the private key; keep only the value of pub_key")
 		}
 		i := slices.IndexFunc([]*publicFile{f.Result, f.Validator, f.Public}, func(p *publicFile) bool { return p != nil })
 		if i < 0 {
-			return nil, errors.New(not + "it has no type")
+			return nil, errors.New(not + "the type is missing")
 		}
 		f = []*publicFile{f.Result, f.Validator, f.Public}[i]
 	}
@@ -58,18 +58,18 @@ func ParsePublic(content []byte) (ed25519.PublicKey, error) {
 	}
 	switch is := f.Type + f.SDKType; {
 	case is == typePrivate:
-		return nil, errors.New(not + "it is the private half; give the public one")
+		return nil, errors.New(not + "the content is a private key; provide the public key")
 	case slices.Contains(otherTypes, is):
-		return nil, fmt.Errorf("its type isn't an ed25519 key's but %s, which isn't supported", is)
+		return nil, fmt.Errorf("the type is %s, but only ed25519 keys are supported", is)
 	case is != typePublic && is != typeSDK:
-		return nil, errors.New(not + "its type is neither " + typePublic + " nor " + typeSDK)
+		return nil, errors.New(not + "the type is neither " + typePublic + " nor " + typeSDK)
 	}
 	key, err := base64.StdEncoding.DecodeString(value)
 	if err != nil {
-		return nil, errors.New(not + "its value isn't base64")
+		return nil, errors.New(not + "the value is not base64")
 	}
 	if len(key) != ed25519.PublicKeySize {
-		return nil, fmt.Errorf(not+"its value has %d bytes instead of %d", len(key), ed25519.PublicKeySize)
+		return nil, fmt.Errorf(not+"the value has %d bytes instead of %d", len(key), ed25519.PublicKeySize)
 	}
 	return key, nil
 }

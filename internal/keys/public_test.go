@@ -48,27 +48,27 @@ func TestAPublicHalfIsEnough(t *testing.T) {
 
 func TestBadPublicHalves(t *testing.T) {
 	t.Parallel()
-	const form = `; put the validator's own priv_validator_key.json and operator.mnemonic there`
+	const form = `; store the validator's own priv_validator_key.json and operator.mnemonic in the Secret`
 	seed := base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{7}, ed25519.SeedSize))
 	for name, c := range map[string]struct {
 		consensus []byte
 		public    string
 		want      string
 	}{
-		"nothing at all": {nil, "", "entry priv_validator_key.json: missing; put the validator's own priv_validator_key.json and operator.mnemonic there; " +
-			"where a remote signer has the consensus key, pub_validator_key.json instead of priv_validator_key.json"},
-		"bare base64": {nil, seed, `entry pub_validator_key.json: not a public key: give the JSON that a node's /status has under validator_info.pub_key: ` +
+		"nothing at all": {nil, "", "entry priv_validator_key.json: missing; store the validator's own priv_validator_key.json and operator.mnemonic in the Secret; " +
+			"if a remote signer holds the consensus key, use pub_validator_key.json instead of priv_validator_key.json"},
+		"bare base64": {nil, seed, `entry pub_validator_key.json: not a public key: provide the JSON from validator_info.pub_key in a node's /status: ` +
 			`{"type":"tendermint/PubKeyEd25519","value":"..."}` + form},
-		"a quoted value": {nil, `"` + seed + `"`, "give the JSON that a node's /status has"},
-		"encoded twice":  {nil, base64.StdEncoding.EncodeToString([]byte(`{"type":"tendermint/PubKeyEd25519","value":"` + publicOf(1) + `"}`)), "it is encoded in base64 twice"},
+		"a quoted value": {nil, `"` + seed + `"`, "provide the JSON from validator_info.pub_key"},
+		"encoded twice":  {nil, base64.StdEncoding.EncodeToString([]byte(`{"type":"tendermint/PubKeyEd25519","value":"` + publicOf(1) + `"}`)), "the content is base64-encoded twice"},
 		"a whole key file": {nil, string(keyFile(1, nil)),
-			"entry pub_validator_key.json: not a public key: it has the private half, too; leave only what is under pub_key" + form},
-		"the private half": {nil, `{"type":"tendermint/PrivKeyEd25519","value":"` + secretOf(1) + `"}`, "it is the private half; give the public one"},
-		"another type":     {nil, `{"type":"tendermint/PubKeySecp256k1","value":"` + seed + `"}`, "its type isn't an ed25519 key's but tendermint/PubKeySecp256k1, which isn't supported"},
-		"no type":          {nil, `{"value":"` + seed + `"}`, "it has no type"},
-		"too short":        {nil, `{"type":"tendermint/PubKeyEd25519","value":"aHVudGVyMg=="}`, "its value has 7 bytes instead of 32"},
+			"entry pub_validator_key.json: not a public key: the content includes the private key; keep only the value of pub_key" + form},
+		"the private half": {nil, `{"type":"tendermint/PrivKeyEd25519","value":"` + secretOf(1) + `"}`, "the content is a private key; provide the public key"},
+		"another type":     {nil, `{"type":"tendermint/PubKeySecp256k1","value":"` + seed + `"}`, "the type is tendermint/PubKeySecp256k1, but only ed25519 keys are supported"},
+		"no type":          {nil, `{"value":"` + seed + `"}`, "the type is missing"},
+		"too short":        {nil, `{"type":"tendermint/PubKeyEd25519","value":"aHVudGVyMg=="}`, "the value has 7 bytes instead of 32"},
 		"two keys": {keyFile(1, nil), `{"type":"tendermint/PubKeyEd25519","value":"` + publicOf(2) + `"}`,
-			"entry priv_validator_key.json: of another key than entry pub_validator_key.json: which one is the validator's? Remove the other" + form},
+			"entry priv_validator_key.json: holds a different key than entry pub_validator_key.json; remove the entry that is not the validator's key" + form},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

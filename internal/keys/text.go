@@ -59,7 +59,7 @@ func encodedTwice(content []byte) bool {
 	return !bytes.ContainsFunc(inner, func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) })
 }
 
-var errEncodedTwice = errors.New("it is encoded in base64 twice; make the Secret with --from-file, or put the text under stringData")
+var errEncodedTwice = errors.New("the content is base64-encoded twice; create the Secret with --from-file, or put the text under stringData")
 
 // words returns the words of a list as people write it down: with commas, quotes,
 // brackets, any blanks, and numbers before the words, which must be in order.
@@ -79,7 +79,7 @@ func words(text string) ([]string, error) {
 	}
 	for i, n := range numbers {
 		if n != numbers[0]+i || numbers[0] > 1 || len(numbers) != len(out) {
-			return nil, errors.New("the words are numbered, but not one after the other; write them down in their order, without numbers")
+			return nil, errors.New("the mnemonic is numbered, but the numbers are not consecutive; write the mnemonic in order, without numbers")
 		}
 	}
 	return out, nil

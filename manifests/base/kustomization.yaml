@@ -1,5 +1,5 @@
-# Rollcall in a namespace: service account, rights, workflow templates and job
-# templates. Nothing here is cluster-wide; the custom resources are in ../crds.
+# Installs Rollcall in a namespace: service account, RBAC, WorkflowTemplates and Job templates. Nothing here
+# is cluster-scoped; the CRDs are in ../crds.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,4 +1,4 @@
-# What a step may do, and no more: in its own namespace only, Secrets by name.
+# The minimum permissions for Rollcall's steps: one namespace, and Secrets only by name.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -10,7 +10,7 @@ kind: Role
 metadata:
   name: rollcall
 rules:
-  # The deployment's state and its lock.
+  # The network's state and lock.
   - apiGroups: [rollcall.dev]
     resources: [validatornetworks]
     verbs: [get, list, watch, patch]
@@ -27,8 +27,8 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch]
-  # Keys, each by name. For a network with other names, or more than 16
-  # validators, patch this list to match spec.keys.secret of the network.
+  # Key Secrets, by name. If the network uses other names or has more than 16 validators, patch this list to
+  # match its spec.keys.secret.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get]
@@ -49,22 +49,22 @@ rules:
       - validator-13-keys
       - validator-14-keys
       - validator-15-keys
-  # Is the run that holds the lock still there?
+  # To check whether the run that holds the lock still exists.
   - apiGroups: [argoproj.io]
     resources: [workflows]
     verbs: [get]
   - apiGroups: [batch]
     resources: [jobs]
     verbs: [get]
-  # The story for kubectl describe, and why a pod's volumes don't come.
+  # To record events for kubectl describe, and to read why a pod's volumes fail to mount.
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch, list]
-  # Argo's executor reports results through this.
+  # Argo's executor reports its results in WorkflowTaskResults.
   - apiGroups: [argoproj.io]
     resources: [workflowtaskresults]
     verbs: [create, patch]
-  # To restart validators, each by its pod's name: patch this list as that of the Secrets.
+  # To restart validators, by pod name. Patch this list together with the list of Secrets.
   - apiGroups: [""]
     resources: [pods]
     verbs: [delete]
@@ -107,7 +107,8 @@ subjects:
   - kind: ServiceAccount
     name: rollcall
 ---
-# For the pods that try an upgrade's image: they run what isn't Rollcall's, and may only report to Argo.
+# For the pods that test an upgrade's image. They run third-party code, so they may only report results to
+# Argo.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,4 +1,4 @@
-# The custom resources. Apply them once per cluster, as an administrator:
+# The CRDs. Apply them once per cluster, as an administrator:
 #   kubectl apply --server-side -k manifests/crds
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

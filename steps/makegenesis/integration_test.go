@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
@@ -175,7 +176,7 @@ func TestKilledAfterEachWriteItGoesOn(t *testing.T) {
 
 	require.NoError(t, p.Admin().CoreV1().Secrets(p.NS).Delete(t.Context(), "validator-2-keys", metav1.DeleteOptions{}))
 	_, err = p.run(t.Context(), nil)
-	require.EqualError(t, err, "Secret "+p.NS+"/validator-2-keys is gone, and the genesis counts on its keys; restore it; a new key would be another validator's")
+	require.EqualError(t, err, "Secret "+p.NS+"/validator-2-keys is missing, but the genesis depends on its keys; restore the Secret; a new key would identify a different validator")
 	require.Equal(t, fault.Refused, fault.CodeOf(err))
 }
 
@@ -190,7 +191,7 @@ func TestValidatorsThatRunWithoutAMarkAreLeftAlone(t *testing.T) {
 	require.NoError(t, err)
 	said, err := p.run(t.Context(), nil)
 	require.NoError(t, err)
-	require.NotContains(t, said, "started")
+	require.Equal(t, "chain pocket-devnet-1 has 5 accounts, and 4 validators in its genesis", said)
 	require.Equal(t, before.Generation, p.set(t).Generation)
 }
 
@@ -200,7 +201,7 @@ func TestForAChainThatExistsOnlyKeysAreMade(t *testing.T) {
 	p.KeysOnly, p.Folder, p.Funds = true, t.TempDir(), ""
 	said, err := p.run(t.Context(), nil)
 	require.NoError(t, err)
-	require.Equal(t, "5 validators have keys for chain pocket-devnet-1; ConfigMap chain-genesis lists their accounts, which need funds before a stake; 4 are started", said)
+	require.Equal(t, "5 validators have keys for chain pocket-devnet-1; ConfigMap chain-genesis lists their accounts, which must be funded before staking; started 4", said)
 	require.Len(t, p.secrets(t), 5)
 	require.EqualValues(t, 4, *p.set(t).Spec.Replicas)
 	made, err := p.Admin().CoreV1().ConfigMaps(p.NS).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
@@ -214,7 +215,7 @@ func TestEachWithAStatefulSetIsStarted(t *testing.T) {
 	p := newPlace(t, func(o *devnet.Options) { o.Each = true })
 	said, err := p.run(t.Context(), nil)
 	require.NoError(t, err)
-	require.Equal(t, "chain pocket-devnet-1 has 5 accounts, and 4 validators in its genesis; 4 are started", said)
+	require.Equal(t, "chain pocket-devnet-1 has 5 accounts, and 4 validators in its genesis; started 4", said)
 	made, err := p.Admin().CoreV1().ConfigMaps(p.NS).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Regexp(t, `^([0-9a-f]{40}@validator-[0-3]-node-0\.validator:26656,?){4}\n$`, made.Data["persistent_peers"])
@@ -263,14 +264,14 @@ func TestANamespaceThatAnotherNetworkHas(t *testing.T) {
 	other, err := p.Admin().CoreV1().ConfigMaps(p.NS).Create(t.Context(), other, metav1.CreateOptions{})
 	require.NoError(t, err)
 	_, err = p.run(t.Context(), nil)
-	require.EqualError(t, err, "namespace "+p.NS+" has the genesis of chain osmosis-devnet-1, the network wants pocket-devnet-1; choose another --name: a namespace has one network")
+	require.EqualError(t, err, "namespace "+p.NS+" has the genesis of chain osmosis-devnet-1, but the network specifies pocket-devnet-1; use another --name: a namespace holds only one network")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 
 	other.Data = map[string]string{"genesis.json": "{}"}
 	_, err = p.Admin().CoreV1().ConfigMaps(p.NS).Update(t.Context(), other, metav1.UpdateOptions{})
 	require.NoError(t, err)
 	_, err = p.run(t.Context(), nil)
-	require.ErrorContains(t, err, "it isn't one that Rollcall has made: choose another namespace")
+	require.ErrorContains(t, err, "Rollcall did not create this ConfigMap; use another namespace")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.Empty(t, p.secrets(t), "nothing is changed")
 }
@@ -282,11 +283,11 @@ func TestWhatNoGenesisCanBeMadeOf(t *testing.T) {
 		"ConfigMap chain-settings, entry genesis.yaml: ": func(p *place) {
 			require.NoError(t, os.WriteFile(filepath.Join(p.Settings, "genesis.yaml"), []byte("a: b: c"), 0o600))
 		},
-		"the chain's genesis has no staking.params.unbonding; there are ": func(p *place) {
+		"the chain's genesis has no staking.params.unbonding; available fields: ": func(p *place) {
 			require.NoError(t, os.WriteFile(filepath.Join(p.Settings, "genesis.yaml"), []byte("staking: {params: {unbonding: 60s}}"), 0o600))
 		},
 		`ROLLCALL_GENESIS_FUNDS: "5" is not an amount such as 1000000000stake`: func(p *place) { p.Funds = "5" },
-		"there is no genesis.json of the chain's own program in ":              func(p *place) { p.Folder = t.TempDir() },
+		"the chain binary's default genesis.json is missing from ":             func(p *place) { p.Folder = t.TempDir() },
 	} {
 		changed := p
 		changed.Settings = t.TempDir()
@@ -296,5 +297,5 @@ func TestWhatNoGenesisCanBeMadeOf(t *testing.T) {
 		require.Equal(t, fault.Config, fault.CodeOf(err))
 	}
 	_, err := p.Admin().CoreV1().ConfigMaps(p.NS).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
-	require.Error(t, err, "nothing is made of it")
+	require.True(t, apierrors.IsNotFound(err), "no genesis is created: %v", err)
 }

@@ -1,11 +1,11 @@
-// Package makegenesis is the step that makes a new network's keys and genesis, and then
-// starts its first validators. For a chain that exists it makes the keys only, and starts
-// nodes that are staked later.
+// Package makegenesis generates a new network's keys and genesis, and then starts its first
+// validators. For an existing chain it generates only the keys, and starts nodes that are staked
+// later.
 //
-// It guarantees that a Secret that exists is used as it is, that nothing is made once there
-// is a genesis, and that validators start only when all of it is there. Killed anywhere, or
-// run beside another one, it goes on from what exists. It never writes a key anywhere but
-// into its Secret. Whether the chain starts from the genesis, only the chain can say.
+// An existing Secret is used unchanged. Nothing is generated once a genesis exists. Validators
+// start only after all keys and the genesis exist. If the step is killed or runs concurrently with
+// another instance, it resumes from the existing objects. A key is written only to its Secret. The
+// step does not guarantee that the chain starts from the genesis.
 package makegenesis
 
 import (
@@ -38,23 +38,23 @@ import (
 // Config of the step.
 type Config struct {
 	step.Common
-	Folder   string `envconfig:"GENESIS_FOLDER" default:"/work" desc:"folder with the genesis.json that the chain's own program has made"`
-	Settings string `envconfig:"SETTINGS_FOLDER" default:"/settings" desc:"folder with a genesis.yaml that goes over the application's state; it may be missing"`
-	Stake    string `envconfig:"GENESIS_STAKE" desc:"what each of the first validators stakes; spec.stake.amount of the network when empty"`
-	Funds    string `envconfig:"GENESIS_FUNDS" desc:"what each account gets, apart by commas, for example 1000000000stake,500uphoton"`
-	Fee      string `envconfig:"GENESIS_FEE" desc:"fee of the first validators' transactions, on chains that want one"`
-	KeysOnly bool   `split_words:"true" desc:"the chain exists: make keys, and no genesis"`
+	Folder   string `envconfig:"GENESIS_FOLDER" default:"/work" desc:"directory with the genesis.json that the chain binary generated"`
+	Settings string `envconfig:"SETTINGS_FOLDER" default:"/settings" desc:"directory with an optional genesis.yaml that overrides values in app_state"`
+	Stake    string `envconfig:"GENESIS_STAKE" desc:"stake of each genesis validator; defaults to the network's spec.stake.amount"`
+	Funds    string `envconfig:"GENESIS_FUNDS" desc:"comma-separated initial balance of each account, for example 1000000000stake,500uphoton"`
+	Fee      string `envconfig:"GENESIS_FEE" desc:"fee of each genesis transaction, on chains that require a fee"`
+	KeysOnly bool   `split_words:"true" desc:"generate keys but no genesis, to join an existing chain"`
 }
 
 // Step is make-genesis.
-var Step = step.New("make-genesis", "make a new network's keys and genesis, and start its first validators", work, step.OnCluster)
+var Step = step.New("make-genesis", "generate a new network's keys and genesis, and start its first validators", work, step.OnCluster)
 
 // appearTimeout is how long the other objects of a manifest may come later than the Job.
 const appearTimeout = time.Minute
 
 func work(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	if c.DryRun {
-		return step.Result{Message: "dry run: nothing is made"}, nil
+		return step.Result{Message: "dry run: nothing was created"}, nil
 	}
 	var set *appsv1.StatefulSet
 	var order workload.Order
@@ -95,10 +95,11 @@ func work(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	}
 	msg := fmt.Sprintf("chain %s has %d accounts, and %d validators in its genesis", made.ChainID, len(made.Nodes), made.Validators)
 	if c.KeysOnly {
-		msg = fmt.Sprintf("%d validators have keys for chain %s; ConfigMap %s lists their accounts, which need funds before a stake", len(made.Nodes), made.ChainID, configMap)
+		msg = fmt.Sprintf("%d validators have keys for chain %s; ConfigMap %s lists their accounts, which must be funded before staking",
+			len(made.Nodes), made.ChainID, configMap)
 	}
 	if started > 0 {
-		msg += fmt.Sprintf("; %d are started", started)
+		msg += fmt.Sprintf("; started %d", started)
 	}
 	return step.Result{Message: msg, Outputs: map[string]string{"validators": strconv.Itoa(made.Validators)}}, nil
 }
@@ -151,7 +152,8 @@ func (m maker) start(ctx context.Context, order workload.Order, ordinal, replica
 		if err != nil && !apierrors.IsConflict(err) {
 			return kube.Explain(err, "patch", "statefulsets.apps", set.Namespace, set.Name)
 		}
-		return retry.RetryableError(fault.New(fault.TimedOut, "StatefulSet %s still has a pod from before the genesis", set.Name).Hint("run again when it is gone"))
+		return retry.RetryableError(fault.New(fault.TimedOut, "StatefulSet %s still has a pod that was created before the genesis", set.Name).
+			Hint("rerun after the pod has terminated"))
 	})
 	return started, err
 }
@@ -179,9 +181,9 @@ func await(ctx context.Context, limit time.Duration, look func(context.Context) 
 func checkNetwork(n *v1alpha1.ValidatorNetwork) error {
 	switch {
 	case n.Spec.Chain.Adapter != "cosmos":
-		return fault.New(fault.Config, "a genesis can only be made for the chain adapter cosmos, not for %s", n.Spec.Chain.Adapter)
+		return fault.New(fault.Config, "generating a genesis requires the chain adapter cosmos, not %s", n.Spec.Chain.Adapter)
 	case n.Spec.Validators < 1:
-		return fault.New(fault.Config, "spec.validators of the network is missing").Hint("say how many validators the genesis is to have")
+		return fault.New(fault.Config, "spec.validators of the network is missing").Hint("set spec.validators to the number of genesis validators")
 	}
 	return nil
 }

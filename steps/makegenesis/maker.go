@@ -45,18 +45,20 @@ func (m maker) existing(ctx context.Context) (*genesis.Summary, error) {
 	}
 	var made genesis.Summary
 	if err := json.Unmarshal([]byte(found.Data["network.json"]), &made); err != nil {
-		return nil, fault.New(fault.Config, "ConfigMap %s/%s, entry network.json: %w", ns, configMap, err).Hint("it isn't one that Rollcall has made: choose another namespace")
+		return nil, fault.New(fault.Config, "ConfigMap %s/%s, entry network.json: %w", ns, configMap, err).
+			Hint("Rollcall did not create this ConfigMap; use another namespace")
 	}
 	if made.ChainID != n.Spec.Chain.ChainID {
-		return nil, fault.New(fault.Config, "namespace %s has the genesis of chain %s, the network wants %s", ns, made.ChainID, n.Spec.Chain.ChainID).
-			Hint("choose another --name: a namespace has one network")
+		return nil, fault.New(fault.Config, "namespace %s has the genesis of chain %s, but the network specifies %s",
+			ns, made.ChainID, n.Spec.Chain.ChainID).
+			Hint("use another --name: a namespace holds only one network")
 	}
 	for _, v := range made.Nodes {
 		name := census.SecretName(n, v.Ordinal)
 		_, err := m.s.Clients.Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
-			return nil, fault.New(fault.Refused, "Secret %s/%s is gone, and the genesis counts on its keys", ns, name).
-				Hint("restore it; a new key would be another validator's")
+			return nil, fault.New(fault.Refused, "Secret %s/%s is missing, but the genesis depends on its keys", ns, name).
+				Hint("restore the Secret; a new key would identify a different validator")
 		}
 		if err != nil {
 			return nil, kube.Explain(err, "get", "secrets", ns, name)
@@ -91,7 +93,8 @@ func (m maker) create(ctx context.Context) (*genesis.Summary, error) {
 	}
 	defaults, err := readFile(m.c.Folder, "genesis.json")
 	if (err != nil || defaults == nil) && !m.c.KeysOnly {
-		return nil, fault.New(fault.Config, "there is no genesis.json of the chain's own program in %s", m.c.Folder).Hint("rollcall-node init makes it")
+		return nil, fault.New(fault.Config, "the chain binary's default genesis.json is missing from %s", m.c.Folder).
+			Hint("generate the file with rollcall-node init")
 	}
 	for o := range int(n.Spec.Safety.MaxValidators) {
 		secret, err := m.secret(ctx, adapter, o)
@@ -103,14 +106,14 @@ func (m maker) create(ctx context.Context) (*genesis.Summary, error) {
 			return nil, err
 		}
 		of.Validators = append(of.Validators, v)
-		m.s.Log.Debug("keys are there", "validator", v.Name, "address", v.ConsensusAddress)
+		m.s.Log.Debug("keys are ready", "validator", v.Name, "address", v.ConsensusAddress)
 	}
 	text, without, err := m.genesis(defaults, of)
 	if err != nil {
 		return nil, err
 	}
 	if len(without) > 0 {
-		m.s.Log.Warn("settings of modules that this version of the chain doesn't have are left out", "modules", strings.Join(without, ", "))
+		m.s.Log.Warn("ignoring settings for modules that this version of the chain does not have", "modules", strings.Join(without, ", "))
 	}
 	made := of.Summary()
 	order := workload.OrderOf(n)
@@ -189,7 +192,8 @@ func (m maker) settings() (all map[string]any, err error) {
 		err = d.Decode(&all)
 	}
 	if err != nil {
-		return nil, fault.New(fault.Config, "ConfigMap chain-settings, entry genesis.yaml: %w", err).Hint("it is a list of modules, as the genesis has them in app_state")
+		return nil, fault.New(fault.Config, "ConfigMap chain-settings, entry genesis.yaml: %w", err).
+			Hint("the entry must map module names to their settings, like app_state in the genesis")
 	}
 	return all, nil
 }

@@ -56,7 +56,7 @@ func ConfigMap(network string, host func(genesis.Node) string, made *genesis.Sum
 		err = z.Close()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("pack genesis: %w", err)
+		return nil, fmt.Errorf("compress genesis: %w", err)
 	}
 	c.BinaryData = map[string][]byte{"genesis.json.gz": packed.Bytes()}
 	return c, nil

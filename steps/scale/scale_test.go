@@ -53,7 +53,7 @@ func TestMayStop(t *testing.T) {
 	}{
 		"one in the set stays": {
 			census.Validator{Member: in, Record: chain.Record{Status: chain.Bonded}},
-			[]string{"at height 100 the consensus set still has validator 4 (power 100)", "500 of 500 power signs", "run scale-down"},
+			[]string{"at height 100 the consensus set still has validator 4 (power 100)", "500 of 500 voting power is signing", "run scale-down"},
 		},
 		"one that unstaked but is still in the set stays": {
 			census.Validator{Member: in, Record: chain.Record{Status: chain.Unstaking}}, []string{"validator 4 (power 100)"},

@@ -27,23 +27,27 @@ usage() {
 Usage: test/demo/demo.sh COMMAND
 
   prepare  install packages; build Kubernetes, Argo and the demo chain
-  build    build the programs and the images
-  up       start the cluster, Argo, the chain of 4 validators and Rollcall
-  run      the main job: scale from 4 to 5 validators and show who signs
-  demo     up and run
-  down     stop the embedded cluster and remove all that it left
-  env      print the shell settings that make kubectl and argo speak to the cluster
+  build    build the binaries and the images
+  up       start the cluster, Argo, a chain of 4 validators and Rollcall
+  run      scale from 4 to 5 validators and show which validators sign
+  demo     up, then run
+  down     stop the embedded cluster and remove its files
+  env      print the shell settings that point kubectl and argo at the cluster
 
-Variables: KUBE_CONTEXT (use that cluster instead of the embedded one; it must
-have Argo Workflows), LOAD (command that loads an image archive into that
-cluster, for example "kind load image-archive"), ROLLCALL_CLUSTER (name), CHAIN
-(cosmos, the default: a Cosmos SDK chain; cometbft: CometBFT's kvstore; exec: the
-Cosmos SDK chain by its own command-line tool), KUBERNETES (1.37 or 1.30) and ARGO
-(3.7, 3.6 or 4.1; a lean build of 3.7 by default): the releases for a new embedded
-cluster; one that exists keeps its own.
-WORKLOADS=each gives each validator a StatefulSet of its own, as charts do.
-IMAGES is a folder with the archives that build has made, here or on another machine:
-with KUBE_CONTEXT only the plugin is compiled then, unless it is in bin/.
+Variables:
+  KUBE_CONTEXT      use this cluster instead of the embedded cluster; it must have
+                    Argo Workflows
+  LOAD              command that loads an image archive into that cluster, for example
+                    "kind load image-archive"
+  ROLLCALL_CLUSTER  name of the embedded cluster
+  CHAIN             cosmos (default): a Cosmos SDK chain; cometbft: CometBFT's kvstore;
+                    exec: the Cosmos SDK chain through its command-line tool
+  KUBERNETES        release for a new embedded cluster: 1.37 or 1.30
+  ARGO              release for a new embedded cluster: 3.7, 3.6 or 4.1 (default: a lean
+                    build of 3.7); an existing cluster keeps both of its releases
+  WORKLOADS         each: one StatefulSet per validator, as with Helm charts
+  IMAGES            directory with the archives from build, made on this or another host;
+                    with KUBE_CONTEXT, only the plugin is then compiled, unless it is in bin/
 HELP
 }
 
@@ -64,23 +68,23 @@ tools() {
 prepare() {
 	tools
 	bin/cluster packages
-	say "Kubernetes (about 8 minutes on 2 cores, the first time)"
+	say "building Kubernetes (about 8 minutes on 2 cores, the first time)"
 	bin/cluster build
-	say "Argo Workflows (some minutes, the first time)"
+	say "building Argo Workflows (several minutes, the first time)"
 	bin/argo-testbed build >/dev/null
-	say "the demo chain (about 3 minutes, the first time)"
+	say "building the demo chain (about 3 minutes, the first time)"
 	go run ./test/localnet/cmd/demo-chain-binary
 }
 
 build() {
 	kind_of_chain
-	say "building Rollcall (some minutes the first time)"
+	say "building Rollcall (several minutes the first time)"
 	mkdir -p bin out
 	program rollcall . ./cmd/rollcall
 	program rollcall-node . ./cmd/rollcall-node
 	program kubectl-rollcall . ./cmd/kubectl-rollcall
 	images/rollcall/image.sh bin --tag local.test/rollcall:dev --output out/rollcall.tar >out/rollcall.image
-	say "building the demo chain (some minutes the first time)"
+	say "building the demo chain (several minutes the first time)"
 	go run ./test/localnet/cmd/demo-chain-binary >out/demo-chain.path
 	install -m 0755 "$(cat out/demo-chain.path)" bin/demo-chain
 	if [ "$CHAIN" = exec ]; then
@@ -126,15 +130,15 @@ kind_of_chain() {
 	cosmos) ;;
 	cometbft) APP=kvstore OVERLAY+=-cometbft ;;
 	exec) OVERLAY+=-exec ;;
-	*) die "CHAIN is cosmos, cometbft or exec, not $CHAIN" ;;
+	*) die "CHAIN must be cosmos, cometbft or exec, not $CHAIN" ;;
 	esac
 	case $WORKLOADS in
 	one) ;;
 	each)
-		[ "$CHAIN" = cosmos ] || die "WORKLOADS=each is for CHAIN=cosmos"
+		[ "$CHAIN" = cosmos ] || die "WORKLOADS=each requires CHAIN=cosmos"
 		OVERLAY+=-each
 		;;
-	*) die "WORKLOADS is one or each, not $WORKLOADS" ;;
+	*) die "WORKLOADS must be one or each, not $WORKLOADS" ;;
 	esac
 }
 
@@ -145,25 +149,25 @@ up() {
 	archives=("$folder/rollcall.tar" "$folder/demo-chain.tar")
 	[ "$CHAIN" != exec ] || archives+=("$folder/rollcall-exec.tar")
 	for archive in "${archives[@]}"; do
-		[ -z "$IMAGES" ] || [ -f "$archive" ] || die "IMAGES: there is no $archive; make build writes it into out/"
+		[ -z "$IMAGES" ] || [ -f "$archive" ] || die "IMAGES: $archive does not exist; make build writes it to out/"
 	done
 	if [ -z "$CONTEXT" ]; then
 		tools
 		say "starting the embedded cluster (the first time builds Kubernetes: about 8 minutes on 2 cores)"
 		cluster up
 		target
-		say "building and installing Argo Workflows (some minutes the first time)"
+		say "building and installing Argo Workflows (several minutes the first time)"
 		argo_testbed build >/dev/null
 		# shellcheck disable=SC2046 # one archive a word
 		cluster load $(argo_testbed images)
 		argo_testbed install
 	else
 		target
-		kubectl get crd workflows.argoproj.io >/dev/null || die "the cluster $CONTEXT has no Argo Workflows"
+		kubectl get crd workflows.argoproj.io >/dev/null || die "Argo Workflows is not installed in cluster $CONTEXT"
 	fi
 	[ -n "$IMAGES" ] || build
 	load "${archives[@]}"
-	say "applying the custom resources, the chain and Rollcall"
+	say "applying the CRDs, the chain and Rollcall"
 	kubectl apply --server-side --force-conflicts -k manifests/crds
 	kubectl apply --server-side -f manifests/overlays/demo/namespace.yaml
 	# So that "argo submit" and "kubectl get vnet" need no -n.
@@ -175,7 +179,7 @@ up() {
 	fi
 	local runs replicas
 	runs=$(kubectl -n $NS get vnet demo -o 'jsonpath={.spec.chain.adapter}' 2>/dev/null || echo "$CHAIN")
-	[ "$runs" = "$CHAIN" ] || die "the demo runs a $runs chain already: make down first"
+	[ "$runs" = "$CHAIN" ] || die "the demo already runs a $runs chain; run make down first"
 	if [ "$WORKLOADS" = each ]; then
 		each
 		return
@@ -225,7 +229,7 @@ apply_nodes() {
 	if [ "$(field "$set" .status.updatedReplicas)" = "$(field "$set" .status.replicas)" ]; then
 		kubectl -n $NS patch "$set" --type=merge -p "{\"spec\":{\"updateStrategy\":$before}}" >/dev/null
 	else
-		say "the pods of $1 go on as they are: kubectl rollcall roll brings them this version's template" >&2
+		say "the pods of $1 keep their current template; to update them, run: kubectl rollcall roll" >&2
 	fi
 }
 
@@ -238,17 +242,17 @@ await_pods() {
 await_genesis() {
 	[ -n "$NEW" ] && [ "$CHAIN" = cosmos ] || return 0
 	local job=app.kubernetes.io/component=genesis
-	say "a Job makes the keys and the genesis"
+	say "waiting for the Job that generates the keys and the genesis"
 	kubectl -n $NS wait --for=condition=Complete --timeout=5m job -l $job && return
 	kubectl -n $NS logs -l $job --all-containers >&2 || true
-	die "there is no genesis: kubectl rollcall doctor tells why"
+	die "the genesis Job did not complete; to find the cause, run: kubectl rollcall doctor"
 }
 
 # await_signatures: a validator that has just started misses some blocks, and a plan counts it as silent.
 await_signatures() {
 	have_plugin
 	timeout --foreground 60 bin/kubectl-rollcall -n $NS verify >/dev/null 2>&1 ||
-		say "not all validators sign: kubectl rollcall verify tells which"
+		say "some validators are not signing; to list them, run: kubectl rollcall verify"
 }
 
 # keep_replicas REPLICAS: lets the API server keep the number of pods, whatever is
@@ -287,7 +291,7 @@ run() {
 	[ "$WORKLOADS" = one ] || wanted=$(number vnet/demo .status.wanted)
 	[ "$wanted" -ge 5 ] || wanted=5
 	plugin scale "$wanted" --reason demo
-	say "the network's record"
+	say "the ValidatorNetwork"
 	kubectl -n $NS get vnet
 	plugin verify
 }

@@ -60,7 +60,7 @@ func devnet(t *testing.T, s site, first *string) {
 	defer s.tellIfFailed(t)
 	// Somebody takes a wrong image first. The file is applied again with the right one.
 	s.apply(t, s.file(t, "local.test/rollcall-node:dev"))
-	s.awaitDoctor(t, "isn't in this image")
+	s.awaitDoctor(t, "is not in this image")
 
 	file := s.file(t, "local.test/"+s.chain+":dev")
 	began := time.Now()

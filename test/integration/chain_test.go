@@ -147,7 +147,7 @@ func TestStepsOnARealChain(t *testing.T) {
 		env := map[string]string{"OPERATION": "scale-down", "VALIDATORS": "3"}
 		w.must(t, "acquire-lock", "guard", env)
 		e := w.run(t, "scale", "guard", env)
-		e.is(t, 5, "the consensus set still has validator 3 (power 100) of the pods to be stopped; 400 of 400 power signs")
+		e.is(t, 5, "the consensus set still has validator 3 (power 100) of the pods to be stopped; 400 of 400 voting power is signing")
 		require.Equal(t, 4, w.replicas(t))
 		last := w.network(t).Status.LastOperation
 		require.Equal(t, v1alpha1.OperationFailed, last.Phase)

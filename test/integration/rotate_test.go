@@ -73,7 +73,7 @@ func TestRotate(t *testing.T) {
 	before = w.pod(t, 2).UID
 	w.putKey(t, 2, newKeys(t)[keyEntry])
 	e = w.run(t, "run", "too soon", rotate)
-	e.is(t, 7, "put the old key back into the Secret: its pod still has it")
+	e.is(t, 7, "restore the old key in the Secret; the validator's pod still uses that key")
 	require.Equal(t, before, w.pod(t, 2).UID)
 	w.putKey(t, 2, second)
 	w.must(t, "run", "back", up)

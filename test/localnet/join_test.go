@@ -49,7 +49,7 @@ func TestJoiningByTheFileOfNewNode(t *testing.T) {
 	profile := profileOf(t)
 	said, err := plugin(t, "profile", "check", "--profile="+profile, "--node="+n.RPC(0))
 	require.NoError(t, err, said)
-	for _, row := range []string{`denom +stake +stake`, `powerReduction +1000000 +1000000`, `operatorKey +secp256k1 +secp256k1`, `transaction index +- +on`, `program +demo-chain +not told`} {
+	for _, row := range []string{`denom +stake +stake`, `powerReduction +1000000 +1000000`, `operatorKey +secp256k1 +secp256k1`, `transaction index +- +on`, `binary +demo-chain +not told`} {
 		require.Regexp(t, row, said)
 	}
 
@@ -62,16 +62,16 @@ func TestJoiningByTheFileOfNewNode(t *testing.T) {
 	n.WaitSynced(keeper)
 	forked := fork(t, n.RPC(1))
 	for want, change := range map[string]string{
-		"disagree about block 1: ":                                "--rpc=" + n.RPC(0) + "," + forked,
-		"1 RPC nodes: joining takes two that agree":               "--rpc=" + n.RPC(0) + "," + strings.Replace(n.RPC(0), "http", "tcp", 1),
-		"is a node of chain " + n.ChainID + ", not of other-1":    "--join=other-1",
-		"connection refused":                                      "--rpc=" + n.RPC(0) + "," + n.RPC(newcomer),
-		"it isn't JSON":                                           "--genesis=" + published.URL + "/config.toml",
-		"it is the answer of a node's RPC":                        "--genesis=" + n.RPC(0) + "/genesis",
-		"HTTP status 404 Not Found":                               "--genesis=" + published.URL + "/genesis",
-		`stake amount "5uatom" has the denomination uatom`:        "--stake=5uatom",
-		"isn't an http URL":                                       "--genesis=",
-		"it is a web page; give the address of the file itself; ": "--genesis=" + published.URL + "/",
+		"disagree about block 1: ": "--rpc=" + n.RPC(0) + "," + forked,
+		"got 1 distinct RPC nodes, but joining a chain requires two that agree": "--rpc=" + n.RPC(0) + "," + strings.Replace(n.RPC(0), "http", "tcp", 1),
+		"is a node of chain " + n.ChainID + ", not of other-1":                  "--join=other-1",
+		"connection refused":                                        "--rpc=" + n.RPC(0) + "," + n.RPC(newcomer),
+		"the file is not valid JSON":                                "--genesis=" + published.URL + "/config.toml",
+		"the file is an RPC response":                               "--genesis=" + n.RPC(0) + "/genesis",
+		"HTTP status 404 Not Found":                                 "--genesis=" + published.URL + "/genesis",
+		`stake amount "5uatom" has the denomination uatom`:          "--stake=5uatom",
+		"is not an HTTP or HTTPS URL":                               "--genesis=",
+		"the file is a web page; specify the URL of the raw file; ": "--genesis=" + published.URL + "/",
 	} {
 		file, err := newNode(change)
 		require.ErrorContains(t, err, want)
@@ -128,8 +128,10 @@ func TestJoiningBySnapshotOfAnotherNode(t *testing.T) {
 	n.WaitSynced(newcomer)
 	log, err := os.ReadFile(n.LogPath(newcomer))
 	require.NoError(t, err)
-	require.Contains(t, string(log), `"msg":"loading the snapshot"`)
-	require.NotContains(t, string(log), "joining by state sync")
+	require.Contains(t, string(log), `"msg":"downloading the snapshot"`)
+	joined, err := comet.New().Status(t.Context(), chain.Endpoint(n.RPC(newcomer)))
+	require.NoError(t, err)
+	require.EqualValues(t, 1, joined.Earliest, "a node that used state sync would lack the first block")
 }
 
 // plugin runs a command line of the plugin, with a cluster that knows nothing.

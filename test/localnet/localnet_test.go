@@ -72,7 +72,7 @@ func TestKeyInUseIsNotStartedOnAnEmptyVolume(t *testing.T) {
 	require.False(t, n.WaitExit(2).Success())
 	log, err := os.ReadFile(n.LogPath(2))
 	require.NoError(t, err)
-	require.Contains(t, string(log), "validator-2 isn't started: its consensus key "+n.Node(1).ConsensusAddress)
+	require.Contains(t, string(log), "refusing to start validator-2: consensus key "+n.Node(1).ConsensusAddress)
 	n.WaitHeight(0, n.Height(0)+2)
 }
 

@@ -37,7 +37,7 @@ func TestACopiedVolumeDoesNotSignBesideItsOriginal(t *testing.T) {
 	requireSigns(t, n, original, n.Height(0)+3)
 
 	n.StartNode(clone)
-	requireExit(t, n, clone, exitRefused, "its consensus key "+n.Node(original).ConsensusAddress)
+	requireExit(t, n, clone, exitRefused, ": consensus key "+n.Node(original).ConsensusAddress)
 
 	// Without node 2 and the original the chain halts, so the original's last votes stay recent.
 	n.StopNode(2, syscall.SIGTERM)

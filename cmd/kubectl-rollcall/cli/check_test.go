@@ -14,9 +14,9 @@ func TestProfileCheckRefuses(t *testing.T) {
 	t.Parallel()
 	node := hangUp(t)
 	for want, args := range map[string][]string{
-		`no chain "osmosys": did you mean osmosis?`: {"osmosys", "--node=" + node},
-		"isn't an http URL":                         {"osmosis", "--node=" + strings.Replace(node, "http", "tcp+x", 1)},
-		"--profile cannot be used together":         {"osmosis", "--profile=mine.yaml", "--node=" + node},
+		`unknown chain "osmosys": did you mean osmosis?`: {"osmosys", "--node=" + node},
+		"is not an HTTP URL":                             {"osmosis", "--node=" + strings.Replace(node, "http", "tcp+x", 1)},
+		"--profile cannot be used together":              {"osmosis", "--profile=mine.yaml", "--node=" + node},
 	} {
 		_, _, err := typed(t, append([]string{"profile", "check", nowhere(t)}, args...)...)
 		require.ErrorContains(t, err, want)

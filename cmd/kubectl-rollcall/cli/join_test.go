@@ -22,10 +22,10 @@ func TestNewNodeRefuses(t *testing.T) {
 		want string
 	}{
 		"no chain id":      {[]string{"--join="}, "--join is required; add --join CHAIN-ID, or create a new chain with kubectl rollcall new devnet"},
-		"no nodes":         {[]string{"--rpc="}, "--rpc: 0 RPC nodes: joining takes two that agree; name two of different owners, apart by a comma"},
-		"an unknown chain": {[]string{"--chain=osmosys"}, `no chain "osmosys": did you mean osmosis?`},
-		"no image":         {[]string{"--image="}, "--image is missing: the one that has osmosisd"},
-		"nobody there":     {[]string{"--rpc=" + first + "/key," + second}, "ask " + first + "/... for status: "},
+		"no nodes":         {[]string{"--rpc="}, "--rpc: got 0 distinct RPC nodes, but joining a chain requires two that agree; specify two comma-separated RPC nodes run by different operators"},
+		"an unknown chain": {[]string{"--chain=osmosys"}, `unknown chain "osmosys": did you mean osmosis?`},
+		"no image":         {[]string{"--image="}, "--image is required: specify an image that contains osmosisd"},
+		"nobody there":     {[]string{"--rpc=" + first + "/key," + second}, "query " + first + "/... for status: "},
 		"a web page":       {[]string{"--rpc=" + page.URL + "," + second}, "check that the endpoint is the RPC port (usually 26657) of a CometBFT node"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -25,23 +25,23 @@ func TestNewDevnetRefuses(t *testing.T) {
 	const taken = `{"kind":"ValidatorNetworkList","apiVersion":"rollcall.dev/v1alpha1","items":[{"apiVersion":"rollcall.dev/v1alpha1","kind":"ValidatorNetwork",
 		"metadata":{"name":"osmosis"},"spec":{"chain":{"chainID":"osmosis-devnet-1"}}}]}`
 	for name, scene := range map[string]struct{ args, want string }{
-		"an unknown chain":          {"--chain=osmosys", `no chain "osmosys": did you mean osmosis?; kubectl rollcall profile list shows all, and --profile FILE takes a chain of your own`},
+		"an unknown chain":          {"--chain=osmosys", `unknown chain "osmosys": did you mean osmosis?; list the built-in chains with kubectl rollcall profile list, or use --profile FILE for a custom chain`},
 		"no chain":                  {"", `--chain is required; choose a chain from kubectl rollcall profile list, or add --profile FILE`},
-		"a chain that can't work":   {"--chain=cronos", "cronos: its accounts are EthAccounts, which `new devnet` can't make yet; kubectl rollcall profile list shows the chains that work"},
-		"a name that is no label":   {"--chain=osmosis --name=My_Net", `name "My_Net": small letters, digits and "-", at most 63; try my-net`},
-		"a live network's id":       {"--chain=osmosis --chain-id=osmosis-1", "osmosis-1 is the live network's; a devnet needs an id of its own; leave --chain-id out, or write osmosis-devnet-1"},
-		"another live network's id": {"--chain=osmosis --chain-id=pocket", "pocket is the live network's; a devnet needs an id of its own; leave --chain-id out, or write osmosis-devnet-1"},
-		"an id that no chain takes": {"--chain=osmosis --chain-id=a/b", `chain id "a/b": letters, digits, "-", "_" and ".", at most 50; try osmosis-devnet-1`},
-		"no validators":             {"--chain=osmosis --validators=0", "0 validators: there can be 1 to 16, the number of accounts; --accounts raises it"},
-		"more than accounts":        {"--chain=osmosis --validators=17", "17 validators: there can be 1 to 16, the number of accounts; --accounts raises it"},
-		"too many accounts":         {"--chain=osmosis --accounts=201", "201 accounts: there can be 1 to 200"},
-		"no time between blocks":    {"--chain=osmosis --block-time=0s", "a block time of 0s: there can be 100ms to 1h"},
-		"no image":                  {"--chain=osmosis --image=", "--image is missing: the one that has osmosisd; the chain publishes osmolabs/osmosis, with a tag for each version"},
-		"an image that is none":     {"--chain=osmosis --image=a;b", `--image "a;b" isn't the name of an image; write it like registry.example.com/chain:v1`},
+		"a chain that can't work":   {"--chain=cronos", "cronos: its accounts are EthAccounts, which `new devnet` cannot create yet; list the supported chains: kubectl rollcall profile list"},
+		"a name that is no label":   {"--chain=osmosis --name=My_Net", `invalid name "My_Net": must consist of lowercase letters, digits and "-", with at most 63 characters; try my-net`},
+		"a live network's id":       {"--chain=osmosis --chain-id=osmosis-1", "chain ID osmosis-1 belongs to a live network; a devnet needs its own ID; omit --chain-id, or use --chain-id osmosis-devnet-1"},
+		"another live network's id": {"--chain=osmosis --chain-id=pocket", "chain ID pocket belongs to a live network; a devnet needs its own ID; omit --chain-id, or use --chain-id osmosis-devnet-1"},
+		"an id that no chain takes": {"--chain=osmosis --chain-id=a/b", `invalid chain ID "a/b": must consist of letters, digits, "-", "_" and ".", with at most 50 characters; use --chain-id osmosis-devnet-1`},
+		"no validators":             {"--chain=osmosis --validators=0", "invalid number of validators 0: must be from 1 to 16, the number of accounts; use --accounts to raise the limit"},
+		"more than accounts":        {"--chain=osmosis --validators=17", "invalid number of validators 17: must be from 1 to 16, the number of accounts; use --accounts to raise the limit"},
+		"too many accounts":         {"--chain=osmosis --accounts=201", "invalid number of accounts 201: must be from 1 to 200"},
+		"no time between blocks":    {"--chain=osmosis --block-time=0s", "invalid block time 0s: must be from 100ms to 1h"},
+		"no image":                  {"--chain=osmosis --image=", "--image is required: specify an image that contains osmosisd; the chain publishes osmolabs/osmosis, with a tag for each version"},
+		"an image that is none":     {"--chain=osmosis --image=a;b", `--image "a;b" is not a valid image name; use the form registry.example.com/chain:v1`},
 		"no image of this build":    {"--chain=osmosis --rollcall-image=", "--rollcall-image is required: version dev has no published image; build an image with make dist"},
 		"an unknown part":           {"--chain=osmosis --part=half", `invalid --part "half": must be network or rollcall`},
 		"a bad profile":             {"--profile=" + own, `chain options: denom "u" is not a denomination such as stake`},
-		"a profile's bad name":      {"--name=mine --profile=" + unnamed, `name "My Chain": small letters, digits and "-", at most 63; try my-chain`},
+		"a profile's bad name":      {"--name=mine --profile=" + unnamed, `invalid name "My Chain": must consist of lowercase letters, digits and "-", with at most 63 characters; try my-chain`},
 		"two chains":                {"--chain=osmosis --profile=" + own, "a chain name and --profile cannot be used together; specify only one of them"},
 		"a namespace in use": {"--chain=juno --name=osmosis " + cluster(t, map[string]string{"/apis/rollcall.dev/v1alpha1/namespaces/osmosis/validatornetworks": taken}),
 			"namespace osmosis already has network osmosis of chain osmosis-devnet-1; choose another --name"},
@@ -61,8 +61,8 @@ func TestNewDevnetSaysWhatIsNext(t *testing.T) {
 	file, said, err := newDevnet(t, nowhere(t), "--chain=noble", "--validators=2")
 	require.NoError(t, err)
 	require.Contains(t, file, "name: validator-15-keys")
-	require.Equal(t, `2 validators: blocks stop when one is down; 4 are the fewest that survive a fault.
-noble: its own scripts set more than a devnet gets here; it may not start. its local network also sets owners and denominations in three more modules.
+	require.Equal(t, `2 validators: the chain halts if one validator is down; tolerating a failure requires at least 4 validators.
+noble: the devnet may not start, because the chain's own scripts configure more than this profile does; its local network also sets owners and denominations in three more modules.
 The manifest creates chain noble-devnet-1 with 2 validators. Next:
   kubectl apply -f FILE
   kubectl rollcall -n noble status -w

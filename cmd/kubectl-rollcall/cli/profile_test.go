@@ -14,7 +14,7 @@ func TestProfiles(t *testing.T) {
 	out, _, err := typed(t, "profile", "list")
 	require.NoError(t, err)
 	require.Contains(t, out, "pocket          pocketd          upokt    likely  ghcr.io/pokt-network/pocketd\n")
-	require.Contains(t, out, "babylon    x/staking takes no messages of its own there\n")
+	require.Contains(t, out, "babylon    its x/staking module does not accept messages directly\n")
 
 	out, _, err = typed(t, "profile", "show", "pocket")
 	require.NoError(t, err)
@@ -23,5 +23,5 @@ func TestProfiles(t *testing.T) {
 	require.Equal(t, "pokt", p.Options["bech32Prefix"])
 
 	_, _, err = typed(t, "profile", "show", "pokket")
-	require.ErrorContains(t, err, `no chain "pokket": did you mean pocket?`)
+	require.ErrorContains(t, err, `unknown chain "pokket": did you mean pocket?`)
 }

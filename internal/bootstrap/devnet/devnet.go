@@ -1,9 +1,9 @@
-// Package devnet writes the manifest of a network of a chain's own, or of nodes that join a
-// chain that exists: everything from the namespace to Rollcall itself, as one file for people
-// to read, change and keep.
+// Package devnet generates the manifest for a new network, or for nodes that join an existing
+// chain. The manifest is one file that users read, edit and keep, and includes everything from the
+// namespace to Rollcall itself.
 //
-// It guarantees that the same options give the same file, that no key and no number of
-// running validators is in it, and that bad options give no file at all. It asks no cluster.
+// The same options always produce the same file. The file contains no keys and no replica count.
+// Invalid options produce no file. The package does not contact a cluster.
 package devnet
 
 import (
@@ -78,21 +78,25 @@ func (o *Options) Complete() error {
 	case !label.MatchString(p.Name): // of a profile of one's own; it is in labels
 		return badName(p.Name)
 	case o.Join == nil && (profile.LiveID(o.ChainID) != "" || o.ChainID == p.ChainID):
-		return fault.New(fault.Config, "%s is the live network's; a devnet needs an id of its own", o.ChainID).Hint("leave --chain-id out, or write %s-devnet-1", p.Name)
+		return fault.New(fault.Config, "chain ID %s belongs to a live network; a devnet needs its own ID", o.ChainID).
+			Hint("omit --chain-id, or use --chain-id %s-devnet-1", p.Name)
 	case !idForm.MatchString(o.ChainID) || len(o.ChainID) > maxChainID:
-		return fault.New(fault.Config, "chain id %q: letters, digits, \"-\", \"_\" and \".\", at most %d", o.ChainID, maxChainID).Hint("try %s-devnet-1", p.Name)
+		return fault.New(fault.Config, "invalid chain ID %q: must consist of letters, digits, "+
+			"\"-\", \"_\" and \".\", with at most %d characters", o.ChainID, maxChainID).
+			Hint("use --chain-id %s-devnet-1", p.Name)
 	case o.Accounts < 1 || o.Accounts > maxAccounts:
-		return fault.New(fault.Config, "%d accounts: there can be 1 to %d", o.Accounts, maxAccounts)
+		return fault.New(fault.Config, "invalid number of accounts %d: must be from 1 to %d", o.Accounts, maxAccounts)
 	case o.Validators < 1 || o.Validators > o.Accounts:
-		return fault.New(fault.Config, "%d validators: there can be 1 to %d, the number of accounts", o.Validators, o.Accounts).Hint("--accounts raises it")
+		return fault.New(fault.Config, "invalid number of validators %d: must be from 1 to %d, the number of accounts", o.Validators, o.Accounts).
+			Hint("use --accounts to raise the limit")
 	case o.Join == nil && (o.BlockTime < 100*time.Millisecond || o.BlockTime > time.Hour):
-		return fault.New(fault.Config, "a block time of %s: there can be 100ms to 1h", o.BlockTime)
+		return fault.New(fault.Config, "invalid block time %s: must be from 100ms to 1h", o.BlockTime)
 	case o.Image == "":
 		return noImage(p)
 	}
 	for _, i := range []struct{ flag, is string }{{"--image", o.Image}, {"--rollcall-image", o.RollcallImage}, {"--node-image", o.NodeImage}} {
 		if !image.MatchString(i.is) {
-			return fault.New(fault.Config, "%s %q isn't the name of an image", i.flag, i.is).Hint("write it like registry.example.com/chain:v1")
+			return fault.New(fault.Config, "%s %q is not a valid image name", i.flag, i.is).Hint("use the form registry.example.com/chain:v1")
 		}
 	}
 	if o.Join == nil && o.Validators == 1 {
@@ -105,7 +109,7 @@ func (o *Options) Complete() error {
 }
 
 func badName(name string) error {
-	err := fault.New(fault.Config, "name %q: small letters, digits and \"-\", at most 63", name)
+	err := fault.New(fault.Config, "invalid name %q: must consist of lowercase letters, digits and \"-\", with at most 63 characters", name)
 	try := strings.Trim(noLabel.ReplaceAllString(strings.ToLower(name), "-"), "-")
 	if try = strings.TrimRight(try[:min(len(try), 63)], "-"); try != "" {
 		return err.Hint("try %s", try)
@@ -114,7 +118,7 @@ func badName(name string) error {
 }
 
 func noImage(p profile.Profile) error {
-	err := fault.New(fault.Config, "--image is missing: the one that has %s", p.Binary)
+	err := fault.New(fault.Config, "--image is required: specify an image that contains %s", p.Binary)
 	if p.Image != "" {
 		return err.Hint("the chain publishes %s, with a tag for each version", p.Image)
 	}
@@ -127,14 +131,16 @@ func (o *Options) Advice() (all []string) {
 		return nil
 	}
 	if o.Validators < sturdy {
-		are := "validators: blocks stop when one is down"
+		are := "validators: the chain halts if one validator is down"
 		if o.Validators == 1 {
-			are = "validator: blocks stop when it is down, and none can join it later, since it doesn't wait for others to sign"
+			are = "validator: the chain halts if the validator is down, and no validator can be added later, " +
+				"because a single validator commits blocks without waiting for other signatures"
 		}
-		all = append(all, fmt.Sprintf("%d %s; %d are the fewest that survive a fault.", o.Validators, are, sturdy))
+		all = append(all, fmt.Sprintf("%d %s; tolerating a failure requires at least %d validators.", o.Validators, are, sturdy))
 	}
 	if p := o.Profile; p.Devnet == "open" {
-		all = append(all, fmt.Sprintf("%s: its own scripts set more than a devnet gets here; it may not start. %s.", p.Name, strings.Join(p.Notes, "; ")))
+		all = append(all, fmt.Sprintf("%s: the devnet may not start, because the chain's own scripts configure more than this profile does; %s.",
+			p.Name, strings.Join(p.Notes, "; ")))
 	}
 	return all
 }
@@ -193,7 +199,7 @@ func (o *Options) values() (map[string]any, error) {
 	p := o.Profile
 	unit, ok := new(big.Int).SetString(p.Options["powerReduction"], 10)
 	if !ok {
-		return nil, fault.New(fault.Config, "profile %s: powerReduction %q isn't a number", p.Name, p.Options["powerReduction"])
+		return nil, fault.New(fault.Config, "profile %s: powerReduction %q is not a number", p.Name, p.Options["powerReduction"])
 	}
 	denom := p.Options["denom"]
 	power := func(units int64) string { return new(big.Int).Mul(unit, big.NewInt(units)).String() }

@@ -133,9 +133,9 @@ func TestSmallNetworks(t *testing.T) {
 		least, faults int32
 		most          int32
 	}{
-		1: {"40000000upokt", "1 validator: blocks stop when it is down, and none can join it later, since it doesn't wait for others to sign; 4 are the fewest that survive a fault.", 1, 0, 1},
-		2: {"40000000upokt", "2 validators: blocks stop when one is down; 4 are the fewest that survive a fault.", 2, 0, 16},
-		3: {"100000000upokt", "3 validators: blocks stop when one is down; 4 are the fewest that survive a fault.", 3, 0, 16},
+		1: {"40000000upokt", "1 validator: the chain halts if the validator is down, and no validator can be added later, because a single validator commits blocks without waiting for other signatures; tolerating a failure requires at least 4 validators.", 1, 0, 1},
+		2: {"40000000upokt", "2 validators: the chain halts if one validator is down; tolerating a failure requires at least 4 validators.", 2, 0, 16},
+		3: {"100000000upokt", "3 validators: the chain halts if one validator is down; tolerating a failure requires at least 4 validators.", 3, 0, 16},
 		5: {"100000000upokt", "", 4, 1, 16},
 	} {
 		o := options(t, func(o *Options) { o.Validators = validators })

@@ -1,5 +1,5 @@
-# The network. Change what you like, and apply the file again: validators that run are never
-# stopped by it. Their new template waits for: kubectl rollcall -n <name> roll
+# The network. You can edit this file and apply it again; applying it never stops running validators.
+# To roll out a changed pod template, run: kubectl rollcall -n <name> roll
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -9,7 +9,7 @@ metadata:
     pod-security.kubernetes.io/enforce: restricted
     pod-security.kubernetes.io/warn: restricted
 ---
-# What goes over the default files of the chain's program, from a validator's next start on.
+# Overrides for the chain binary's default configuration files. A validator reads them at its next start.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -19,7 +19,7 @@ metadata:
 data:
   config.toml: <configTOML>
   app.toml: <appTOML>
-  # Counts only until the first block.
+  # Has no effect after the first block.
   genesis.yaml: !new <genesisYAML>
 ---
 apiVersion: rollcall.dev/v1alpha1
@@ -39,7 +39,7 @@ spec:
   stake: {amount: <stake>}
   safety: {minValidators: <minValidators>, maxValidators: <accounts>, faultBudget: <faultBudget>}
 ---
-# Names for the pods. Nodes find their peers through them before any is ready.
+# DNS names for the pods. Nodes use them to find their peers before any pod is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -57,7 +57,7 @@ spec:
     - {name: grpc, port: 9090}
     - {name: metrics, port: 26660}
 ---
-# One address for clients: any node that is synced.
+# A single address for clients, which routes to any synced node.
 apiVersion: v1
 kind: Service
 metadata:
@@ -79,13 +79,13 @@ metadata:
   labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}
 spec:
   maxUnavailable: 1
-  # A pod that isn't ready may still be needed for a quorum.
+  # A pod that is not ready may still be needed for a quorum.
   unhealthyPodEvictionPolicy: IfHealthyBudget
   selector:
     matchLabels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}
 ---
-# The nodes. There are no replicas here on purpose: the Job genesis starts the first ones, and
-# from then on Rollcall sets the number.
+# The chain nodes. spec.replicas is omitted on purpose: the genesis Job starts the first nodes, and Rollcall
+# manages the count afterwards.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -94,11 +94,11 @@ metadata:
   labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}
 spec:
   serviceName: validator
-  # None waits for another: a new chain's validators need each other for the first block.
+  # Pods start in parallel, because a new chain's validators need each other for the first block.
   podManagementPolicy: Parallel
-  # Kubernetes restarts nobody by itself: it doesn't know who signs.
+  # The partition pauses automatic rollouts, because Kubernetes does not check which validators are signing.
   updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}
-  # A volume holds what its key has signed, so it outlives its pod.
+  # A volume holds its key's signing state, so it must outlive its pod.
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>, rollcall.dev/validator: !own <validator>}
@@ -117,7 +117,7 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      # Better on machines of their own.
+      # Prefer a separate Kubernetes node for each validator.
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -126,7 +126,7 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector: {matchLabels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}}
       initContainers: !install
-        # Brings rollcall-node, which prepares the volume and runs the chain's own program.
+        # Installs rollcall-node, which prepares the volume and runs the chain binary.
         - name: tools
           image: <nodeImage>
           command: [/usr/bin/rollcall-node, install, /rollcall]
@@ -142,12 +142,12 @@ spec:
           env:
             - {name: HOME, value: /tmp}
             - !shared {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            # The validator's name: a copy of this workload has another one.
+            # The validator's name, which differs in each copy of this workload.
             - !own {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: "metadata.labels['rollcall.dev/validator']"}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
-            # Public authorities, for the chain's nodes behind https: its image may have none.
+            # Public CA certificates for HTTPS endpoints, because the chain's image may have none.
             - !existing {name: SSL_CERT_FILE, value: /rollcall/ca-certificates.crt}
-          # Why a node may not start shows in `kubectl describe pod`.
+          # Shows the cause of a failed start in `kubectl describe pod`.
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources: {requests: {cpu: 100m, memory: 256Mi}}
@@ -156,11 +156,11 @@ spec:
             - {name: rpc, containerPort: 26657}
             - {name: rest, containerPort: 1317}
             - {name: grpc, containerPort: 9090}
-            - {name: signer, containerPort: 26659} # open only where a remote signer has the key
+            - {name: signer, containerPort: 26659} # open only if a remote signer holds the key
             - {name: metrics, containerPort: 26660}
             - {name: ready, containerPort: 26670}
-          # Ready: has blocks, and isn't catching up. There is no liveness probe on purpose: killing
-          # validators of a halted chain would keep it halted.
+          # A node is ready when it has blocks and is not catching up. There is no liveness probe on purpose:
+          # killing the validators of a halted chain would keep the chain halted.
           readinessProbe:
             httpGet: {path: /readyz, port: ready}
             periodSeconds: 1
@@ -172,7 +172,7 @@ spec:
             - !install {name: rollcall, mountPath: /rollcall, readOnly: true}
             - {name: settings, mountPath: /settings, readOnly: true}
             - {name: genesis, mountPath: /genesis, readOnly: true}
-            # Of all the keys in the volume, a pod gets its own folder only.
+            # Each pod mounts only the directory with its own keys.
             - !shared {name: secrets, mountPath: /secrets, subPathExpr: $(POD_NAME), readOnly: true}
             - !own {name: secrets, mountPath: /secrets, readOnly: true}
       volumes:
@@ -180,14 +180,15 @@ spec:
         - {name: tmp, emptyDir: {medium: Memory, sizeLimit: 256Mi}}
         - {name: settings, configMap: {name: chain-settings}}
         - {name: genesis, configMap: {name: chain-genesis}}
-        # Never the operator's key.
+        # The operator key is never mounted.
         - !own {name: secrets, secret: {secretName: <keys>, optional: true, defaultMode: 0400, items: [{key: priv_validator_key.json, path: priv_validator_key.json}, {key: pub_validator_key.json, path: pub_validator_key.json}, {key: priv_validator_state.json, path: priv_validator_state.json}, {key: node_key.json, path: node_key.json}]}}
         - !shared
           name: secrets
           projected:
             defaultMode: 0400
             sources:
-              # A folder for each, so that a missing Secret is told by the node, and found once it exists.
+              # Every validator gets a directory, so its node can report a missing Secret and find it once it
+              # exists.
               - downwardAPI:
                   items:
                     - !each {path: validator-<ordinal>/pod, fieldRef: {fieldPath: metadata.name}}
@@ -196,7 +197,7 @@ spec:
   volumeClaimTemplates:
     - metadata: {name: data, labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}}
       spec:
-        # No second pod may use a volume, not even on the same machine.
+        # Only one pod may use a volume, even on the same Kubernetes node.
         accessModes: [ReadWriteOncePod]
         resources: {requests: {storage: <storage>}}
 ---
@@ -207,7 +208,7 @@ metadata:
   namespace: <name>
 automountServiceAccountToken: false
 ---
-# What the Job below may do: make what they need, and start them.
+# Permissions for the genesis Job: create the keys and the genesis, and start the nodes.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -233,8 +234,8 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: genesis}
 subjects:
   - {kind: ServiceAccount, name: genesis, namespace: <name>}
 ---
-# Makes the keys, and a new chain's genesis, once, and starts the first nodes. Applied again it
-# finds all in place. Its name changes with what it says, since a Job can't be changed.
+# Generates the keys (and the genesis, for a new chain) once, and starts the first nodes. A rerun changes
+# nothing. The name includes a hash of the content, because a Job's pod template is immutable.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -242,9 +243,9 @@ metadata:
   namespace: <name>
   labels: {app.kubernetes.io/part-of: rollcall, app.kubernetes.io/component: genesis}
 spec:
-  # Some ten minutes of tries: what is wrong may be put right meanwhile, such as chain-settings.
+  # Retries for about ten minutes, which leaves time to fix a cause such as invalid chain-settings.
   backoffLimit: 6
-  # It ends one whose image never comes.
+  # Ends the Job if an image can never be pulled.
   activeDeadlineSeconds: 3600
   ttlSecondsAfterFinished: 600
   podFailurePolicy:
@@ -259,7 +260,7 @@ spec:
     spec:
       restartPolicy: Never
       serviceAccountName: genesis
-      # The token is only for the last container: the chain's image gets neither it nor a key.
+      # Only the last container gets the token. The chain's image has no access to the token or to any key.
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:

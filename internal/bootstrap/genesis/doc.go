@@ -1,8 +1,8 @@
-// Package genesis makes a new chain: a consensus key, a node key and an operator's words for
-// each validator, and the genesis that they start from, out of the one that the chain's own
-// program writes by `init`.
+// Package genesis creates a new chain. It generates a consensus key, a node key and an operator
+// mnemonic for each validator, and builds the genesis from the default genesis that the chain
+// binary's `init` command writes.
 //
-// It knows the modules auth, bank, staking and genutil of the Cosmos SDK by the JSON of their
-// genesis, and needs neither the SDK nor the chain's code. It doesn't judge the rest: whether
-// the chain starts from it, only the chain can say.
+// It edits the genesis JSON of the Cosmos SDK modules auth, bank, staking and genutil, and needs
+// neither the SDK nor the chain's code. It does not validate other modules, so it does not
+// guarantee that the chain starts from the result.
 package genesis

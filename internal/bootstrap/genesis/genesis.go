@@ -36,16 +36,17 @@ func Read(text []byte) (*Genesis, error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber() // a float would lose digits of an amount
 	if err := d.Decode(&g.all); err != nil {
-		return nil, fault.New(fault.Config, "the chain's default genesis isn't JSON: %w", err)
+		return nil, fault.New(fault.Config, "the chain's default genesis is not valid JSON: %w", err)
 	}
 	state, ok := g.all["app_state"].(map[string]any)
 	if !ok {
-		return nil, fault.New(fault.Config, "the chain's default genesis has no app_state").Hint("a devnet takes a chain of the Cosmos SDK")
+		return nil, fault.New(fault.Config, "the chain's default genesis has no app_state").Hint("a devnet requires a Cosmos SDK chain")
 	}
 	g.state = state
 	for _, module := range []string{"auth", "bank", "staking", "genutil"} {
 		if _, ok := state[module].(map[string]any); !ok {
-			return nil, fault.New(fault.Config, "the chain's default genesis has no module %s", module).Hint("a devnet takes a chain that is staked by the Cosmos SDK's x/staking")
+			return nil, fault.New(fault.Config, "the chain's default genesis has no module %s", module).
+				Hint("a devnet requires a chain that uses the Cosmos SDK's x/staking module")
 		}
 	}
 	return g, nil
@@ -104,7 +105,8 @@ func merge(into, from map[string]any, path string) error {
 		at := strings.TrimPrefix(path+"."+k, ".")
 		is, known := into[k]
 		if !known && len(into) > 0 {
-			return fault.New(fault.Config, "the chain's genesis has no %s", at).Hint("there are %s", strings.Join(slices.Sorted(maps.Keys(into)), ", "))
+			return fault.New(fault.Config, "the chain's genesis has no %s", at).
+				Hint("available fields: %s", strings.Join(slices.Sorted(maps.Keys(into)), ", "))
 		}
 		object, isObject := is.(map[string]any)
 		sub, subIsObject := from[k].(map[string]any)
@@ -114,7 +116,8 @@ func merge(into, from map[string]any, path string) error {
 				return err
 			}
 		case isObject:
-			return fault.New(fault.Config, "%s of the chain's genesis isn't one value", at).Hint("it has %s", strings.Join(slices.Sorted(maps.Keys(object)), ", "))
+			return fault.New(fault.Config, "%s in the chain's genesis is an object, not a single value", at).
+				Hint("available fields: %s", strings.Join(slices.Sorted(maps.Keys(object)), ", "))
 		default:
 			into[k] = like(is, from[k])
 		}
@@ -170,7 +173,7 @@ func (g *Genesis) add(module, list string, item any) error {
 	}
 	old, ok := m[list].([]any)
 	if !ok && m[list] != nil {
-		return fmt.Errorf("add to genesis: %s.%s isn't a list", module, list)
+		return fmt.Errorf("add to genesis: %s.%s is not a list", module, list)
 	}
 	m[list] = append(old, item)
 	return nil

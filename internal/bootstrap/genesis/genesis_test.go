@@ -68,18 +68,18 @@ func TestAGenesisOfTheChainsOwn(t *testing.T) {
 func TestWhatAChainDoesNotHave(t *testing.T) {
 	t.Parallel()
 	for want, settings := range map[string]map[string]any{
-		"the chain's genesis has no staking.params.unbonding; there are bond_denom, historical, max_validators, min_commission_rate, unbonding_time": {
+		"the chain's genesis has no staking.params.unbonding; available fields: bond_denom, historical, max_validators, min_commission_rate, unbonding_time": {
 			"staking": map[string]any{"params": map[string]any{"unbonding": "60s"}}},
-		"crisis.constant_fee of the chain's genesis isn't one value; it has amount, denom": {"crisis": map[string]any{"constant_fee": "5stake"}},
+		"crisis.constant_fee in the chain's genesis is an object, not a single value; available fields: amount, denom": {"crisis": map[string]any{"constant_fee": "5stake"}},
 	} {
 		_, err := read(t).Merge(settings)
 		require.EqualError(t, err, want)
 		require.Equal(t, fault.Config, fault.CodeOf(err))
 	}
 	for text, want := range map[string]string{
-		"{":                                   "the chain's default genesis isn't JSON",
-		"{}":                                  "has no app_state; a devnet takes a chain of the Cosmos SDK",
-		`{"app_state":{"auth":{},"bank":{}}}`: "has no module staking; a devnet takes a chain that is staked",
+		"{":                                   "the chain's default genesis is not valid JSON",
+		"{}":                                  "has no app_state; a devnet requires a Cosmos SDK chain",
+		`{"app_state":{"auth":{},"bank":{}}}`: "has no module staking; a devnet requires a chain that uses the Cosmos SDK's x/staking module",
 	} {
 		_, err := Read([]byte(text))
 		require.ErrorContains(t, err, want)

@@ -50,14 +50,14 @@ const (
 func NewKeys(entropy io.Reader) (map[string][]byte, error) {
 	public, private, err := ed25519.GenerateKey(entropy)
 	if err != nil {
-		return nil, fmt.Errorf("make consensus key: %w", err)
+		return nil, fmt.Errorf("generate consensus key: %w", err)
 	}
 	consensus, err := json.MarshalIndent(consensusFile{keys.Address(public), typed{publicType, public}, typed{privateType, private}}, "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("encode consensus key: %w", err)
 	}
 	if _, private, err = ed25519.GenerateKey(entropy); err != nil {
-		return nil, fmt.Errorf("make node key: %w", err)
+		return nil, fmt.Errorf("generate node key: %w", err)
 	}
 	node, err := json.Marshal(nodeFile{typed{privateType, private}})
 	if err != nil {
@@ -65,11 +65,11 @@ func NewKeys(entropy io.Reader) (map[string][]byte, error) {
 	}
 	drawn := make([]byte, entropySize)
 	if _, err := io.ReadFull(entropy, drawn); err != nil {
-		return nil, fmt.Errorf("make operator key: %w", err)
+		return nil, fmt.Errorf("generate operator key: %w", err)
 	}
 	words, err := bip39.NewMnemonic(drawn)
 	if err != nil {
-		return nil, fmt.Errorf("make operator key: %w", err)
+		return nil, fmt.Errorf("generate operator key: %w", err)
 	}
 	return map[string][]byte{ConsensusEntry: consensus, NodeEntry: node, OperatorEntry: []byte(words + "\n")}, nil
 }

@@ -57,7 +57,7 @@ func Make(defaults []byte, n Network) (text []byte, without []string, err error)
 		return nil, nil, err
 	}
 	if is, want := g.ChainID(), n.Chain.ChainID(); is != want {
-		return nil, nil, fault.New(fault.Config, "the chain's program made a genesis for %q, not for %q", is, want)
+		return nil, nil, fault.New(fault.Config, "the chain binary generated a genesis for %q, expected %q", is, want)
 	}
 	if err := g.Denominate(n.Denom); err != nil {
 		return nil, nil, err

@@ -1,7 +1,7 @@
-// Package join finds out what a node needs to join a chain that exists: the chain's genesis,
-// a block to trust, and peers to begin with.
+// Package join fetches what a node needs to join an existing chain: the genesis, a trusted block,
+// and initial peers.
 //
-// It guarantees that a genesis is the plain file of that very chain, and that a block is
-// trusted only if all the nodes that were named tell the same one. It doesn't guarantee that
-// these nodes are honest: two of one owner may agree on anything.
+// It guarantees that the genesis is an uncompressed file with the expected chain ID, and that a
+// block is trusted only if all specified nodes report the same hash. It does not guarantee that
+// those nodes are honest: two nodes run by one operator can agree on a false block.
 package join

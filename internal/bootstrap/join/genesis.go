@@ -34,32 +34,32 @@ func load(ctx context.Context, from, chainID string, most int64) ([]byte, error)
 	defer body.Close()
 	text, err := io.ReadAll(io.LimitReader(body, most+1))
 	if err != nil {
-		return nil, fault.New(fault.Transient, "load the genesis from %s: %w", at, err)
+		return nil, fault.New(fault.Transient, "download the genesis from %s: %w", at, err)
 	}
 	if int64(len(text)) > most {
-		return nil, fault.New(fault.Config, "what %s has is larger than %d MiB, which no genesis is", at, most>>20).Hint("check the address")
+		return nil, fault.New(fault.Config, "the file at %s is larger than %d MiB, the limit for a genesis", at, most>>20).Hint("check the URL")
 	}
 	if err := check(text, chainID); err != nil {
-		return nil, fault.New(fault.Config, "what %s has isn't the genesis of %s: %w", at, chainID, err)
+		return nil, fault.New(fault.Config, "the file at %s is not the genesis of %s: %w", at, chainID, err)
 	}
 	return text, nil
 }
 
 // forms are what is often found in place of a genesis, by how it begins.
 var forms = []struct{ begins, is, do string }{
-	{"\x1f\x8b", "packed by gzip", "give the address of the unpacked file; serve it yourself if there is none"},
-	{"PK\x03\x04", "packed by zip", "give the address of the unpacked file; serve it yourself if there is none"},
-	{"<", "a web page", "give the address of the file itself; on GitHub that is behind the button Raw"},
-	{"\ufeff", "saved with a byte order mark, which nodes don't read", "take the file as the chain's people published it"},
-	{"\xff\xfe", "saved as UTF-16, which nodes don't read", "take the file as the chain's people published it"},
-	{"\xfe\xff", "saved as UTF-16, which nodes don't read", "take the file as the chain's people published it"},
+	{"\x1f\x8b", "compressed with gzip", "specify the URL of the uncompressed file; host the file yourself if none is published"},
+	{"PK\x03\x04", "a zip archive", "specify the URL of the uncompressed file; host the file yourself if none is published"},
+	{"<", "a web page", "specify the URL of the raw file; on GitHub, use the Raw button"},
+	{"\ufeff", "saved with a byte order mark, which chain nodes cannot read", "use the unmodified file that the chain's maintainers published"},
+	{"\xff\xfe", "saved as UTF-16, which chain nodes cannot read", "use the unmodified file that the chain's maintainers published"},
+	{"\xfe\xff", "saved as UTF-16, which chain nodes cannot read", "use the unmodified file that the chain's maintainers published"},
 }
 
 // check says why a text isn't a chain's genesis.
 func check(text []byte, chainID string) error {
 	for _, f := range forms {
 		if bytes.HasPrefix(bytes.TrimLeft(text, " \t\r\n"), []byte(f.begins)) {
-			return fault.New(fault.Config, "it is %s", f.is).Hint("%s", f.do)
+			return fault.New(fault.Config, "the file is %s", f.is).Hint("%s", f.do)
 		}
 	}
 	var doc struct {
@@ -68,14 +68,14 @@ func check(text []byte, chainID string) error {
 	}
 	switch err := json.Unmarshal(text, &doc); {
 	case err != nil:
-		return fault.New(fault.Config, "it isn't JSON (%w)", err).Hint("check the address")
+		return fault.New(fault.Config, "the file is not valid JSON (%w)", err).Hint("check the URL")
 	case doc.RPC != "":
-		return fault.New(fault.Config, "it is the answer of a node's RPC, which has the genesis inside").
-			Hint("give the address of the file that the chain's people publish; or serve it yourself: curl URL | jq .result.genesis > genesis.json")
+		return fault.New(fault.Config, "the file is an RPC response that wraps the genesis").
+			Hint("specify the URL of the published genesis file, or extract and host the file yourself: curl URL | jq .result.genesis > genesis.json")
 	case doc.ChainID == "":
-		return fault.New(fault.Config, "it has no chain_id").Hint("check the address")
+		return fault.New(fault.Config, "the file has no chain_id").Hint("check the URL")
 	case doc.ChainID != chainID:
-		return fault.New(fault.Config, "it is that of %s", doc.ChainID).Hint("check the address and the chain id")
+		return fault.New(fault.Config, "the file has chain ID %s", doc.ChainID).Hint("check the URL and the chain ID")
 	}
 	return nil
 }
@@ -89,8 +89,9 @@ func Digest(text []byte) string {
 // Same returns an error unless a genesis has the digest that was written down for it.
 func Same(text []byte, digest string) error {
 	if is := Digest(text); is != digest {
-		return fault.New(fault.Config, "the genesis has the SHA-256 %.12s..., not %.12s...: it was changed since this network's file was written", is, digest).
-			Hint("find out which one is right, and write the file again by kubectl rollcall new node")
+		return fault.New(fault.Config, "the genesis has SHA-256 %.12s..., expected %.12s...: "+
+			"the genesis has changed since this network's manifest was generated", is, digest).
+			Hint("verify which genesis is correct, then regenerate the manifest with kubectl rollcall new node")
 	}
 	return nil
 }

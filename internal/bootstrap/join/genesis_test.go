@@ -21,19 +21,19 @@ func TestGenesis(t *testing.T) {
 		want   string
 	}{
 		"the file": {body: plain},
-		"packed":   {"\x1f\x8b\x08\x00rest", 0, fault.Config, "it is packed by gzip; give the address of the unpacked file"},
+		"packed":   {"\x1f\x8b\x08\x00rest", 0, fault.Config, "the file is compressed with gzip; specify the URL of the uncompressed file"},
 		"a web page": {
-			"\n<!DOCTYPE html><html>", 0, fault.Config, "isn't the genesis of test-1: it is a web page; give the address of the file itself; on GitHub that is behind the button Raw",
+			"\n<!DOCTYPE html><html>", 0, fault.Config, "is not the genesis of test-1: the file is a web page; specify the URL of the raw file; on GitHub, use the Raw button",
 		},
-		"a node's answer":       {`{"jsonrpc":"2.0","id":-1,"result":{"genesis":` + plain + `}}`, 0, fault.Config, "it is the answer of a node's RPC, which has the genesis inside; "},
-		"another chain's":       {strings.Replace(plain, "test-1", "test-2", 1), 0, fault.Config, "it is that of test-2; check the address and the chain id"},
-		"some other file":       {`{"name": "x"}`, 0, fault.Config, "it has no chain_id"},
-		"no JSON":               {"version https://git-lfs.github.com/spec/v1", 0, fault.Config, "it isn't JSON"},
-		"nothing":               {"", 0, fault.Config, "it isn't JSON"},
-		"a byte order mark":     {"\ufeff" + plain, 0, fault.Config, "it is saved with a byte order mark, which nodes don't read"},
-		"UTF-16":                {"\xff\xfe{\x00", 0, fault.Config, "it is saved as UTF-16, which nodes don't read"},
-		"too large":             {plain + strings.Repeat(" ", 1<<20), 0, fault.Config, "is larger than 1 MiB, which no genesis is; check the address"},
-		"no such file":          {plain, http.StatusNotFound, fault.Config, "HTTP status 404 Not Found; check the address"},
+		"a node's answer":       {`{"jsonrpc":"2.0","id":-1,"result":{"genesis":` + plain + `}}`, 0, fault.Config, "the file is an RPC response that wraps the genesis; "},
+		"another chain's":       {strings.Replace(plain, "test-1", "test-2", 1), 0, fault.Config, "the file has chain ID test-2; check the URL and the chain ID"},
+		"some other file":       {`{"name": "x"}`, 0, fault.Config, "the file has no chain_id"},
+		"no JSON":               {"version https://git-lfs.github.com/spec/v1", 0, fault.Config, "the file is not valid JSON"},
+		"nothing":               {"", 0, fault.Config, "the file is not valid JSON"},
+		"a byte order mark":     {"\ufeff" + plain, 0, fault.Config, "the file is saved with a byte order mark, which chain nodes cannot read"},
+		"UTF-16":                {"\xff\xfe{\x00", 0, fault.Config, "the file is saved as UTF-16, which chain nodes cannot read"},
+		"too large":             {plain + strings.Repeat(" ", 1<<20), 0, fault.Config, "is larger than 1 MiB, the limit for a genesis; check the URL"},
+		"no such file":          {plain, http.StatusNotFound, fault.Config, "HTTP status 404 Not Found; check the URL"},
 		"a server that is busy": {plain, http.StatusServiceUnavailable, fault.Transient, "HTTP status 503 Service Unavailable"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -56,7 +56,8 @@ func TestGenesis(t *testing.T) {
 			require.NotContains(t, err.Error(), "hidden")
 		})
 	}
-	for address, want := range map[string]string{"http://a b": "isn't an http URL", "": "isn't an http URL", "genesis.json": "isn't an http URL", "file:///genesis.json": "isn't an http URL", "http://127.0.0.1:1/x": "connection refused"} {
+	const notHTTP = "is not an HTTP or HTTPS URL"
+	for address, want := range map[string]string{"http://a b": notHTTP, "": notHTTP, "genesis.json": notHTTP, "file:///genesis.json": notHTTP, "http://127.0.0.1:1/x": "connection refused"} {
 		_, err := Genesis(t.Context(), address, "test-1")
 		require.ErrorContains(t, err, want)
 	}
@@ -66,6 +67,6 @@ func TestTheDigestOfAGenesis(t *testing.T) {
 	t.Parallel()
 	require.NoError(t, Same([]byte("abc"), Digest([]byte("abc"))))
 	err := Same([]byte("abd"), Digest([]byte("abc")))
-	require.ErrorContains(t, err, "not ba7816bf8f01...: it was changed since this network's file was written")
+	require.ErrorContains(t, err, "expected ba7816bf8f01...: the genesis has changed since this network's manifest was generated")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 }

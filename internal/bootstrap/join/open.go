@@ -22,7 +22,7 @@ func open(ctx context.Context, what, from string) (body io.ReadCloser, at string
 	at = chain.Endpoint(from).String() // without the keys that an address may have
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, from, http.NoBody)
 	if err != nil || request.URL.Scheme != "http" && request.URL.Scheme != "https" || request.URL.Host == "" {
-		return nil, at, fault.New(fault.Config, "the address of the %s isn't an http URL", what).Hint("write it like https://example.com/%s", what)
+		return nil, at, fault.New(fault.Config, "the %s URL is not an HTTP or HTTPS URL", what).Hint("use the form https://example.com/%s", what)
 	}
 	way := proxy.Transport()
 	way.ResponseHeaderTimeout = answerTimeout
@@ -32,7 +32,7 @@ func open(ctx context.Context, what, from string) (body io.ReadCloser, at string
 		if errors.As(err, &wrapped) {
 			err = wrapped.Err
 		}
-		return nil, at, proxy.Explain(fault.New(fault.Transient, "load the %s from %s: %w", what, at, err), request.URL)
+		return nil, at, proxy.Explain(fault.New(fault.Transient, "download the %s from %s: %w", what, at, err), request.URL)
 	}
 	if answer.StatusCode == http.StatusOK {
 		return answer.Body, at, nil
@@ -42,5 +42,5 @@ func open(ctx context.Context, what, from string) (body io.ReadCloser, at string
 	if answer.StatusCode >= http.StatusInternalServerError || answer.StatusCode == http.StatusTooManyRequests {
 		code = fault.Transient
 	}
-	return nil, at, fault.New(code, "load the %s from %s: HTTP status %s", what, at, answer.Status).Hint("check the address")
+	return nil, at, fault.New(code, "download the %s from %s: HTTP status %s", what, at, answer.Status).Hint("check the URL")
 }

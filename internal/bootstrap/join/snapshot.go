@@ -20,7 +20,7 @@ import (
 // another one must never get onto a volume.
 var strange = []string{"priv_validator_key.json", "priv_validator_state.json", "node_key.json", "identity.json"}
 
-const form = "it must be a tar archive of a node's folder data, which may be packed by gzip"
+const form = "a snapshot must be a tar archive of a node's data directory, optionally compressed with gzip"
 
 // snapshot opens an archive: tar, which may be packed by gzip.
 func snapshot(ctx context.Context, from string) (all *tar.Reader, body io.Closer, at string, err error) {
@@ -65,13 +65,14 @@ func IsSnapshot(ctx context.Context, from string) error {
 			break
 		}
 		if err != nil {
-			return fault.New(fault.Config, "what %s has isn't a snapshot: %w", at, err).Hint(form)
+			return fault.New(fault.Config, "the file at %s is not a snapshot: %w", at, err).Hint(form)
 		}
 		if place(h) != "" {
 			return nil
 		}
 	}
-	return fault.New(fault.Config, "the snapshot from %s has no folder data at its top", at).Hint("pack it in the node's home: tar -czf snapshot.tar.gz data")
+	return fault.New(fault.Config, "the snapshot from %s has no top-level data directory", at).
+		Hint("create the archive in the node's home directory: tar -czf snapshot.tar.gz data")
 }
 
 // Unpack puts another node's data into an empty home. The home has all of it or nothing.
@@ -83,7 +84,7 @@ func Unpack(ctx context.Context, from, home string) error {
 	defer func() { _ = body.Close() }()
 	part := filepath.Join(home, "snapshot.part")
 	if err := os.RemoveAll(part); err != nil {
-		return fmt.Errorf("take away a part of a snapshot: %w", err)
+		return fmt.Errorf("remove the partially extracted snapshot: %w", err)
 	}
 	for {
 		h, err := all.Next()
@@ -91,7 +92,7 @@ func Unpack(ctx context.Context, from, home string) error {
 			break
 		}
 		if errors.Is(err, tar.ErrHeader) {
-			return fault.New(fault.Config, "what %s has isn't a snapshot: %w", at, err).Hint(form)
+			return fault.New(fault.Config, "the file at %s is not a snapshot: %w", at, err).Hint(form)
 		}
 		if err != nil {
 			return fault.New(fault.Transient, "read the snapshot from %s: %w", at, err)
@@ -101,13 +102,14 @@ func Unpack(ctx context.Context, from, home string) error {
 			continue
 		}
 		if err := save(all, filepath.Join(part, to)); err != nil {
-			return fault.New(fault.Transient, "unpack %s of the snapshot from %s: %w", to, at, err)
+			return fault.New(fault.Transient, "extract %s from the snapshot at %s: %w", to, at, err)
 		}
 	}
 	for _, top := range []string{"wasm", "data"} { // who finds data finds all
 		err := os.Rename(filepath.Join(part, top), filepath.Join(home, top))
 		if err != nil && (top == "data" || !errors.Is(err, os.ErrNotExist)) {
-			return fault.New(fault.Config, "use the snapshot from %s: %w", at, err).Hint("it must have a folder data at its top, and the volume none")
+			return fault.New(fault.Config, "use the snapshot from %s: %w", at, err).
+				Hint("the snapshot must have a top-level data directory, and the volume must not have a data directory yet")
 		}
 	}
 	return os.RemoveAll(part)

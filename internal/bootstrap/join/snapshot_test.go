@@ -53,8 +53,8 @@ func TestASnapshotBringsDataAndNoKeys(t *testing.T) {
 		"packed":      {body: zipped(t, whole)},
 		"cut":         {whole[:1540], fault.Transient, "unexpected EOF"},
 		"cut, packed": {zipped(t, whole)[:200], fault.Transient, "unexpected EOF"},
-		"no data":     {archive(t, "config/config.toml"), fault.Config, "it must have a folder data at its top, and the volume none"},
-		"a web page":  {bytes.Repeat([]byte("<html>"), 1000), fault.Config, "it must be a tar archive of a node's folder data, which may be packed by gzip"},
+		"no data":     {archive(t, "config/config.toml"), fault.Config, "the snapshot must have a top-level data directory, and the volume must not have a data directory yet"},
+		"a web page":  {bytes.Repeat([]byte("<html>"), 1000), fault.Config, "a snapshot must be a tar archive of a node's data directory, optionally compressed with gzip"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -88,8 +88,8 @@ func TestASnapshotBringsDataAndNoKeys(t *testing.T) {
 func TestWhatIsNoSnapshotIsToldBeforeItIsLoaded(t *testing.T) {
 	t.Parallel()
 	for want, body := range map[string][]byte{
-		"isn't a snapshot: ": []byte("{}"),
-		"has no folder data at its top; pack it in the node's home": archive(t, "osmosisd/data/x"),
+		"is not a snapshot: ": []byte("{}"),
+		"has no top-level data directory; create the archive in the node's home directory": archive(t, "osmosisd/data/x"),
 	} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(body) }))
 		err := IsSnapshot(t.Context(), s.URL)

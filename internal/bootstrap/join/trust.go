@@ -45,7 +45,8 @@ func (n Nodes) Trust(ctx context.Context) (b Block, err error) {
 			return b, err
 		}
 		if other, twice := seen[is.NodeID]; twice {
-			return b, fault.New(fault.Config, "%s and %s are the same node, which proves nothing", other, e).Hint("name two nodes of different owners")
+			return b, fault.New(fault.Config, "%s and %s are the same node, so they cannot confirm each other", other, e).
+				Hint("specify two nodes run by different operators")
 		}
 		seen[is.NodeID] = e
 		first = max(first, is.Earliest)
@@ -54,7 +55,9 @@ func (n Nodes) Trust(ctx context.Context) (b Block, err error) {
 		}
 	}
 	if last < first {
-		return b, fault.New(fault.Transient, "the nodes have no block in common: one has them from %d on, another one up to %d", first, last).Hint("name others")
+		return b, fault.New(fault.Transient, "the RPC nodes have no block in common: "+
+			"one node's blocks start at %d, and another node's end at %d", first, last).
+			Hint("specify other RPC nodes")
 	}
 	for back := int64(depth); ; back /= 2 {
 		b.Height = max(first, last-back)
@@ -72,8 +75,9 @@ func (n Nodes) Trust(ctx context.Context) (b Block, err error) {
 			return b, err
 		}
 		if hash != b.Hash {
-			return b, fault.New(fault.Config, "%s and %s disagree about block %d: its hash is %.12s... for one and %.12s... for the other", n.Endpoints[0], e, b.Height, b.Hash, hash).
-				Hint("one of them is on a fork, or lies: find out which, and name another one")
+			return b, fault.New(fault.Config, "%s and %s disagree about block %d: the first reports hash %.12s... and the second %.12s...",
+				n.Endpoints[0], e, b.Height, b.Hash, hash).
+				Hint("one of the nodes is on a fork or is dishonest; identify that node and replace it with another RPC node")
 		}
 	}
 	return b, nil
@@ -86,9 +90,11 @@ func (n Nodes) status(ctx context.Context, e chain.Endpoint) (chain.Node, error)
 	case err != nil:
 		return is, err
 	case is.ChainID != n.ChainID:
-		return is, fault.New(fault.Config, "%s is a node of chain %s, not of %s", e, is.ChainID, n.ChainID).Hint("check its address and the chain id")
+		return is, fault.New(fault.Config, "%s is a node of chain %s, not of %s", e, is.ChainID, n.ChainID).
+			Hint("check the node's address and the chain ID")
 	case is.CatchingUp:
-		return is, fault.New(fault.Transient, "%s is still catching up, at height %d", e, is.Height).Hint("name another one, or wait")
+		return is, fault.New(fault.Transient, "%s is still catching up, at height %d", e, is.Height).
+			Hint("specify another RPC node, or wait until the node is synced")
 	}
 	return is, nil
 }
@@ -130,7 +136,8 @@ func Endpoints(list string) (all []chain.Endpoint, err error) {
 		}
 	}
 	if len(all) < 2 {
-		return nil, fault.New(fault.Config, "%d RPC nodes: joining takes two that agree", len(all)).Hint("name two of different owners, apart by a comma")
+		return nil, fault.New(fault.Config, "got %d distinct RPC nodes, but joining a chain requires two that agree", len(all)).
+			Hint("specify two comma-separated RPC nodes run by different operators")
 	}
 	return all, nil
 }

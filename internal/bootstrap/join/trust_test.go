@@ -60,11 +60,11 @@ func TestABlockIsTrustedIfBothNodesHaveIt(t *testing.T) {
 		want   string
 	}{
 		"they agree":        {second: node(t, own, other)},
-		"they disagree":     {node(t, own, other, hash, strings.Repeat("AB", 32)), fault.Config, "disagree about block 8: its hash is " + hash[:12] + "... for one and ABABABABABAB... for the other; one of them is on a fork, or lies"},
-		"the same one":      {node(t), fault.Config, "are the same node, which proves nothing; name two nodes of different owners"},
+		"they disagree":     {node(t, own, other, hash, strings.Repeat("AB", 32)), fault.Config, "disagree about block 8: the first reports hash " + hash[:12] + "... and the second ABABABABABAB...; one of the nodes is on a fork or is dishonest"},
+		"the same one":      {node(t), fault.Config, "are the same node, so they cannot confirm each other; specify two nodes run by different operators"},
 		"of another chain":  {node(t, own, other, "recorded-1", "recorded-2"), fault.Config, "is a node of chain recorded-2, not of recorded-1"},
-		"still catching up": {node(t, own, other, `"catching_up":false`, `"catching_up":true`), fault.Transient, "is still catching up, at height 9; name another one, or wait"},
-		"far behind":        {node(t, own, other, `"latest_block_height":"5"`, `"latest_block_height":"5"`), fault.Transient, "no block in common: one has them from 8 on, another one up to 4"},
+		"still catching up": {node(t, own, other, `"catching_up":false`, `"catching_up":true`), fault.Transient, "is still catching up, at height 9; specify another RPC node, or wait until the node is synced"},
+		"far behind":        {node(t, own, other, `"latest_block_height":"5"`, `"latest_block_height":"5"`), fault.Transient, "no block in common: one node's blocks start at 8, and another node's end at 4"},
 		"not there":         {"http://127.0.0.1:1", fault.Transient, "connection refused"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -95,9 +95,9 @@ func TestEndpoints(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []chain.Endpoint{"https://rpc.example.com:443/key", "http://10.0.0.7:26657", "http://node:80"}, all)
 	for list, want := range map[string]string{
-		"":                      "0 RPC nodes: joining takes two that agree; name two of different owners, apart by a comma",
-		"http://a,http://a/":    "1 RPC nodes",
-		"http://a,node.example": "isn't an http URL",
+		"":                      "got 0 distinct RPC nodes, but joining a chain requires two that agree; specify two comma-separated RPC nodes run by different operators",
+		"http://a,http://a/":    "got 1 distinct RPC nodes",
+		"http://a,node.example": "is not an HTTP URL",
 	} {
 		_, err := Endpoints(list)
 		require.ErrorContains(t, err, want)

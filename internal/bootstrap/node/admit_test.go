@@ -59,7 +59,7 @@ func TestAKeyReturnsFromTheNodesSignerOnlyOnAPeersEvidence(t *testing.T) {
 	write(t, filepath.Join(c.Secrets, genesis.ConsensusEntry), string(key))
 	_, err = run(t, c)
 	require.Equal(t, fault.Transient, fault.CodeOf(err))
-	require.ErrorContains(t, err, "no peer can say whether the key of validator-0 signs elsewhere")
+	require.ErrorContains(t, err, "no peer can report whether the key of validator-0 signs elsewhere")
 }
 
 func TestAVolumeThatNeverSignedTakesAnyKey(t *testing.T) {

@@ -1,17 +1,20 @@
-// Package node runs a chain's own program as a validator's node, in the image that the chain
-// publishes: rollcall-node is its process there.
+// Package node implements rollcall-node, which runs a chain binary as a validator node in the image
+// that the chain publishes. The node joins a new network or, with internal/bootstrap/join, an
+// existing chain.
 //
-// It joins a new network, or a chain that exists: internal/bootstrap/join has what that takes.
+// Guarantees:
+//   - The binary starts only with the key that the volume's signing state belongs to, or with the
+//     key that replaced it on the chain.
+//   - The binary starts only on the chain that the volume's blocks belong to.
+//   - The binary does not start while a peer shows a recent vote by the key above that signing
+//     state, or with a key that the volume has handed over.
+//   - Settings come from the pod. If the node fails with changed settings, the next start in the
+//     same pod uses the last settings that worked.
+//   - Keys are kept only in memory.
+//   - rollcall-node exits when the binary exits, with the binary's exit code.
 //
-// It guarantees that the program starts only with the key that its volume's signing state
-// belongs to, or the one that the chain has put in its place, and on the chain that its blocks
-// belong to; not while a peer shows a recent vote of the key above that signing state; and not
-// with a key that the volume has handed over. Settings come from the pod. If the node fails with
-// changed settings, the next start in the same pod uses the last settings that worked.
-// Keys are in memory only. The node ends when the program ends, with its exit code.
-//
-// It doesn't guarantee that no second process has the key. The double-sign guard cannot see two
-// processes that start within the same seconds, a signer that does not vote (for example while
-// its validator is jailed), or any signer when no peer answers a volume that has signed. One
-// StatefulSet with one key for each ordinal is what rules those out.
+// It does not guarantee that no second process has the key. The double-sign guard cannot detect two
+// processes that start within the same seconds, a signer that does not vote (for example while its
+// validator is jailed), or any signer when the volume has signed and no peer responds. A single
+// StatefulSet with one key for each ordinal rules those cases out.
 package node

@@ -70,7 +70,8 @@ func readFloor(secrets string) (floor signingState, err error) {
 		floor, _, err = parseState(raw)
 	}
 	if err != nil || floor.Height == 0 { // the error may quote the Secret
-		return floor, fault.New(fault.Config, "entry %s of the validator's Secret isn't a signing state", stateEntry).Hint(`write it like {"height":"48231","round":0,"step":3}`)
+		return floor, fault.New(fault.Config, "entry %s of the validator's Secret is not a valid signing state", stateEntry).
+			Hint(`use the form {"height":"48231","round":0,"step":3}`)
 	}
 	return floor, nil
 }

@@ -29,7 +29,7 @@ func TestTheHigherSigningStateCounts(t *testing.T) {
 		entry(bad)
 		_, err = run(t, c)
 		require.True(t, fault.Is(err, fault.Config), "%s: %v", bad, err)
-		require.ErrorContains(t, err, `write it like {"height":"48231","round":0,"step":3}`)
+		require.ErrorContains(t, err, `use the form {"height":"48231","round":0,"step":3}`)
 	}
 }
 

@@ -66,10 +66,10 @@ func (s subject) check(ctx context.Context, wait time.Duration, log *slog.Logger
 		case fault.Is(err, fault.Config):
 			return err
 		case s.inGenesis && !s.returning:
-			log.Info("no peer can say whether the key signs elsewhere: taking this for the network's first start", "validator", s.name)
+			log.Info("no peer can report whether the key signs elsewhere: assuming that this is the network's first start", "validator", s.name)
 			return nil
 		}
-		return retry.RetryableError(fault.New(fault.Transient, "no peer can say whether the key of %s signs elsewhere: %w", s.name, err))
+		return retry.RetryableError(fault.New(fault.Transient, "no peer can report whether the key of %s signs elsewhere: %w", s.name, err))
 	})
 }
 
@@ -79,8 +79,8 @@ func (s subject) search(ctx context.Context, client *comet.Client) error {
 	peers, err := s.survey(ctx, client)
 	for _, p := range peers {
 		if p.Address == s.address {
-			return fault.New(fault.Refused, "%s isn't started: its consensus key %s is loaded by the node at %s", s.name, s.address, p.name).
-				Hint("stop one of the two nodes permanently, or give it another key")
+			return fault.New(fault.Refused, "refusing to start %s: consensus key %s is loaded by the node at %s", s.name, s.address, p.name).
+				Hint("stop one of the two nodes permanently, or give that node another key")
 		}
 	}
 	for _, p := range peers {
@@ -103,11 +103,15 @@ func (s subject) search(ctx context.Context, client *comet.Client) error {
 
 func (s subject) signsElsewhere(voted int64, p peer) error {
 	if s.lastSigned == 0 {
-		return fault.New(fault.Refused, "%s isn't started: its consensus key %s signed block %d (the chain is at %d), but this volume has never signed", s.name, s.address, voted, p.Height).
-			Hint("either another process uses the key and must be stopped, or the volume was lost: then it starts once %d blocks are without the key", guardCommits)
+		return fault.New(fault.Refused, "refusing to start %s: consensus key %s signed block %d (current height %d), "+
+			"but this volume has never signed", s.name, s.address, voted, p.Height).
+			Hint("if another process uses the key, stop that process; if the volume was lost, "+
+				"the node starts after %d blocks without a signature from the key", guardCommits)
 	}
-	return fault.New(fault.Refused, "%s isn't started: its consensus key %s signed block %d (the chain is at %d), but this volume last signed at height %d", s.name, s.address, voted, p.Height, s.lastSigned).
-		Hint("another process uses the key, or this volume is an older copy; stop the other signer permanently, and this node starts once %d blocks are without the key", guardCommits)
+	return fault.New(fault.Refused, "refusing to start %s: consensus key %s signed block %d (current height %d), "+
+		"but this volume last signed at height %d", s.name, s.address, voted, p.Height, s.lastSigned).
+		Hint("another process uses the key, or this volume is an older copy; stop the other signer permanently; "+
+			"this node starts after %d blocks without a signature from the key", guardCommits)
 }
 
 // requireMember refuses a returning key that is outside the validator set: it cannot vote, so
@@ -171,7 +175,7 @@ func statusOf(ctx context.Context, client *comet.Client, host, chainID string) (
 		p.name = p.rpc.String() // without the API key that the URL may have
 	}
 	if p.Node, err = client.Status(ctx, p.rpc); err == nil && p.ChainID != chainID {
-		err = fault.New(fault.Config, "%s is on the chain %q, the genesis is for %q", p.name, p.ChainID, chainID)
+		err = fault.New(fault.Config, "%s is on chain %q, but the genesis is for %q", p.name, p.ChainID, chainID)
 	}
 	return p, err
 }

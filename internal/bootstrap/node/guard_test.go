@@ -82,14 +82,14 @@ func TestAKeyThatSignsElsewhere(t *testing.T) {
 	}{
 		"signed a moment ago": {
 			subject{name: "validator-4", address: signer, chainID: "recorded-1", hosts: []string{"127.77.9.9", "127.77.9.1"}}, fault.Refused,
-			"validator-4 isn't started: its consensus key " + signer + " signed block 8 (the chain is at 9), but this volume has never signed; " +
-				"either another process uses the key and must be stopped, or the volume was lost: then it starts once 20 blocks are without the key",
+			"refusing to start validator-4: consensus key " + signer + " signed block 8 (current height 9), but this volume has never signed; " +
+				"if another process uses the key, stop that process; if the volume was lost, the node starts after 20 blocks without a signature from the key",
 		},
 		"even one of the first":    {subject{address: signer, chainID: "recorded-1", inGenesis: true, hosts: []string{"127.77.9.1"}}, fault.Refused, "signed block 8"},
 		"told by a node of others": {subject{name: "validator-4", address: signer, chainID: "recorded-1", hosts: []string{"http://127.77.9.1:26657"}}, fault.Refused, "signed block 8"},
 		"silent":                   {subject{address: silent, chainID: "recorded-1", hosts: []string{"127.77.9.1"}}, fault.OK, ""},
-		"another chain":            {subject{address: silent, chainID: "other-1", hosts: []string{"127.77.9.1"}}, fault.Config, `127.77.9.1 is on the chain "recorded-1", the genesis is for "other-1"`},
-		"nobody can say":           {subject{name: "validator-4", address: silent, chainID: "recorded-1", hosts: []string{"127.77.9.2"}}, fault.Transient, "no peer can say whether the key of validator-4 signs elsewhere: 127.77.9.2 is still catching up, at height 9"},
+		"another chain":            {subject{address: silent, chainID: "other-1", hosts: []string{"127.77.9.1"}}, fault.Config, `127.77.9.1 is on chain "recorded-1", but the genesis is for "other-1"`},
+		"nobody can say":           {subject{name: "validator-4", address: silent, chainID: "recorded-1", hosts: []string{"127.77.9.2"}}, fault.Transient, "no peer can report whether the key of validator-4 signs elsewhere: 127.77.9.2 is still catching up, at height 9"},
 		"a chain without blocks":   {subject{address: signer, chainID: "recorded-1", hosts: []string{"127.77.9.5"}}, fault.OK, ""},
 		"nobody answers the first": {subject{address: silent, chainID: "recorded-1", inGenesis: true, hosts: []string{"127.77.9.9"}}, fault.OK, ""},
 	} {
@@ -135,7 +135,7 @@ func TestOnlyAVolumeThatHasNeverSignedNeedsAPeersWord(t *testing.T) {
 	c := site(t)
 	require.NoError(t, os.WriteFile(c.Genesis+"/persistent_peers", []byte(strings.Repeat("0", 40)+"@127.77.9.9:26656\n"), 0o600))
 	_, err := run(t, c)
-	require.ErrorContains(t, err, "no peer can say whether the key of validator-0 signs elsewhere")
+	require.ErrorContains(t, err, "no peer can report whether the key of validator-0 signs elsewhere")
 	c.Unguarded = true
 	_, err = run(t, c)
 	require.NoError(t, err, "a person vouches for it")
@@ -183,13 +183,13 @@ func TestAVoteAboveTheSigningStateProvesAnotherSigner(t *testing.T) {
 		want string
 	}{
 		"an ordinary restart finds only its own votes": {subject{address: signer, lastSigned: 8, hosts: []string{synced}}, fault.OK, ""},
-		"an older copy is refused":                     {subject{address: signer, lastSigned: 7, hosts: []string{nobody, synced}}, fault.Refused, "signed block 8 (the chain is at 9), but this volume last signed at height 7"},
-		"a vote for the latest block counts":           {subject{address: signer, lastSigned: 7, hosts: []string{latest}}, fault.Refused, "signed block 8 (the chain is at 8)"},
+		"an older copy is refused":                     {subject{address: signer, lastSigned: 7, hosts: []string{nobody, synced}}, fault.Refused, "signed block 8 (current height 9), but this volume last signed at height 7"},
+		"a vote for the latest block counts":           {subject{address: signer, lastSigned: 7, hosts: []string{latest}}, fault.Refused, "signed block 8 (current height 8)"},
 		"a vote for the undecided height counts":       {subject{address: signer, lastSigned: 9, hosts: []string{halted}}, fault.Refused, "signed block 10"},
 		"its own vote for that height does not":        {subject{address: signer, lastSigned: 10, hosts: []string{halted}}, fault.OK, ""},
 		"a peer that runs with the key is refused":     {subject{address: silent, lastSigned: 9, hosts: []string{twin}}, fault.Refused, "is loaded by the node at " + twin},
 		"it starts when no peer answers":               {subject{address: signer, lastSigned: 7, hosts: []string{nobody}}, fault.OK, ""},
-		"a returning key needs a peer":                 {subject{address: silent, lastSigned: 7, returning: true, inGenesis: true, hosts: []string{nobody}}, fault.Transient, "no peer can say"},
+		"a returning key needs a peer":                 {subject{address: silent, lastSigned: 7, returning: true, inGenesis: true, hosts: []string{nobody}}, fault.Transient, "no peer can report"},
 		"a returning key starts once it is silent":     {subject{address: silent, lastSigned: 7, returning: true, hosts: []string{latest}}, fault.OK, ""},
 		"silence outside the set proves nothing":       {subject{address: strings.Repeat("B", 40), lastSigned: 7, returning: true, hosts: []string{latest}}, fault.Refused, "was handed over after height 7"},
 	} {

@@ -26,7 +26,7 @@ func DefaultGenesis(ctx context.Context, c Config, chainID, out string) error {
 	}
 	text, err := os.ReadFile(filepath.Join(c.defaultsDir(), "config", "genesis.json"))
 	if err != nil {
-		return fmt.Errorf("read what %s made: %w", c.Program, err)
+		return fmt.Errorf("read the genesis that %s generated: %w", c.Program, err)
 	}
 	return writeFile(filepath.Join(out, "genesis.json"), text)
 }
@@ -39,14 +39,14 @@ const authorities = "/etc/ssl/certs/ca-certificates.crt"
 func Install(dir string) error {
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("find the rollcall-node binary: %w", err)
 	}
 	if err := copyFile(self, filepath.Join(dir, "rollcall-node"), 0o755); err != nil {
-		return fmt.Errorf("copy this program: %w", err)
+		return fmt.Errorf("copy the rollcall-node binary: %w", err)
 	}
 	err = copyFile(authorities, filepath.Join(dir, filepath.Base(authorities)), 0o644)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("copy the public authorities: %w", err)
+		return fmt.Errorf("copy the CA certificates: %w", err)
 	}
 	return nil
 }

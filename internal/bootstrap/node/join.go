@@ -33,11 +33,12 @@ type Join struct {
 
 // Flags adds those that say it.
 func (j *Join) Flags(f *flag.FlagSet) {
-	f.StringVar(&j.ChainID, "join", "", "run: id of a chain that exists, to join it; the ConfigMap has no genesis then")
-	f.StringVar(&j.Genesis, "genesis-url", "", "run: where that chain's genesis.json is loaded from, once")
-	f.StringVar(&j.SHA256, "genesis-sha256", "", "run: the SHA-256 that the file must have, in hex")
-	f.StringVar(&j.Snapshot, "snapshot", "", "run: archive of another node's data folder, for an empty volume; state sync otherwise")
-	f.Func("rpc", "run: RPC addresses of at least two of that chain's nodes, apart by commas", func(list string) (err error) {
+	f.StringVar(&j.ChainID, "join", "", "run: ID of an existing chain to join; the ConfigMap then has no genesis")
+	f.StringVar(&j.Genesis, "genesis-url", "", "run: URL of that chain's genesis.json, which is downloaded once")
+	f.StringVar(&j.SHA256, "genesis-sha256", "", "run: expected SHA-256 of the genesis file, in hex")
+	f.StringVar(&j.Snapshot, "snapshot", "", "run: URL of an archive of another node's data directory, "+
+		"to fill an empty volume; without it, the node uses state sync")
+	f.Func("rpc", "run: comma-separated RPC addresses of at least two nodes of that chain", func(list string) (err error) {
 		j.RPC, err = join.Endpoints(list)
 		return err
 	})
@@ -57,7 +58,8 @@ func (c Config) findChain(ctx context.Context, ownID string, log *slog.Logger) (
 		return readChain(c.Genesis, ownID)
 	}
 	if c.Join.Genesis == "" || c.Join.SHA256 == "" || c.Join.RPC == nil {
-		return chain{}, fault.New(fault.Config, "--join needs --genesis-url, --genesis-sha256 and --rpc, too").Hint("kubectl rollcall new node writes all of them")
+		return chain{}, fault.New(fault.Config, "--join also requires --genesis-url, --genesis-sha256 and --rpc").
+			Hint("generate a manifest with all of these flags: kubectl rollcall new node")
 	}
 	if err := to.readNodes(c.Genesis, ownID); err != nil {
 		return chain{}, err
@@ -83,13 +85,13 @@ func (c Config) findChain(ctx context.Context, ownID string, log *slog.Logger) (
 	}
 	trusted, err := nodes.Trust(ctx)
 	if err != nil {
-		return chain{}, fmt.Errorf("find a block to trust: %w", err)
+		return chain{}, fmt.Errorf("find a trusted block: %w", err)
 	}
 	log.Info("joining by state sync", "trustedHeight", trusted.Height, "trustedHash", trusted.Hash)
 	// Pieces of the state may be more than the folder in memory holds.
 	pieces := filepath.Join(c.Home, "statesync")
 	if err := errors.Join(os.RemoveAll(pieces), os.MkdirAll(pieces, 0o700)); err != nil {
-		return chain{}, fmt.Errorf("make a folder for state sync: %w", err)
+		return chain{}, fmt.Errorf("create the state sync directory: %w", err)
 	}
 	to.sync = map[string]any{"statesync": map[string]any{
 		"enable": true, "rpc_servers": strings.Join(to.witnesses, ","), "trust_height": trusted.Height, "trust_hash": trusted.Hash, "temp_dir": pieces,
@@ -101,13 +103,13 @@ func (c Config) findChain(ctx context.Context, ownID string, log *slog.Logger) (
 func (j Join) unpack(ctx context.Context, home string, log *slog.Logger) error {
 	_, err := os.Stat(filepath.Join(home, "data"))
 	if err == nil {
-		log.Info("the volume has data: the snapshot isn't used")
+		log.Info("skipping the snapshot: the volume already has data")
 		return nil
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("look for the volume's data: %w", err)
+		return fmt.Errorf("check the volume for data: %w", err)
 	}
-	log.Info("loading the snapshot")
+	log.Info("downloading the snapshot")
 	return join.Unpack(ctx, j.Snapshot, home)
 }
 

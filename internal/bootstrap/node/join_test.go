@@ -29,7 +29,7 @@ func TestJoiningAChainThatExists(t *testing.T) {
 		RPC: []chains.Endpoint{"http://127.77.9.15:26657", "http://127.77.9.16:26657"},
 	}
 	_, err := run(t, c)
-	require.ErrorContains(t, err, "it was changed since this network's file was written")
+	require.ErrorContains(t, err, "the genesis has changed since this network's manifest was generated")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.NoFileExists(t, c.Home+"/config/genesis.json")
 

@@ -69,7 +69,7 @@ func (m *monitor) record(s sample, seen symptoms) bool {
 	s.head = m.head
 	if m.remote && s.own != nil && m.progress.startup == 0 {
 		if err := noteSigner(m.trial.c.Home, s.own.Address); err != nil {
-			m.log.Warn("the remote signer is not recorded on the volume", "error", err)
+			m.log.Warn("failed to record the remote signer on the volume", "error", err)
 		}
 	}
 	m.progress.add(s)
@@ -78,7 +78,7 @@ func (m *monitor) record(s sample, seen symptoms) bool {
 	}
 	if m.proven = m.progress.proven(); m.proven {
 		if err := m.trial.succeed(m.progress.startup); err != nil {
-			m.log.Warn("the working settings are not saved", "error", err)
+			m.log.Warn("failed to save the working settings", "error", err)
 		}
 		return false
 	}

@@ -173,7 +173,8 @@ func loadKeys(dir, name string) (keyFiles, error) {
 			if _, err := os.Stat(filepath.Join(dir, publicEntry)); err == nil && file == genesis.ConsensusEntry {
 				continue
 			}
-			return keyFiles{}, fault.New(fault.Config, "no key for %s: Secret %s-keys doesn't exist, or has no %s", name, name, file).Hint("create it, and this pod goes on within minutes")
+			return keyFiles{}, fault.New(fault.Config, "no key for %s: Secret %s-keys does not exist or has no %s", name, name, file).
+				Hint("create the Secret or the entry; the pod then starts within minutes")
 		}
 		if err != nil {
 			return keyFiles{}, fmt.Errorf("read key of %s: %w", name, err)
@@ -190,7 +191,7 @@ func loadKeys(dir, name string) (keyFiles, error) {
 		k.nodeID, err = genesis.NodeID(k.files[genesis.NodeEntry])
 	}
 	if err != nil {
-		return keyFiles{}, fault.New(fault.Config, "bad key for %s, in Secret %s-keys: %w", name, name, err)
+		return keyFiles{}, fault.New(fault.Config, "invalid key for %s in Secret %s-keys: %w", name, name, err)
 	}
 	return k, nil
 }
@@ -200,11 +201,11 @@ func loadKeys(dir, name string) (keyFiles, error) {
 // under a running container. A program whose key a remote signer has makes up one of its own.
 func (k keyFiles) copyTo(dir string) error {
 	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
-		return fmt.Errorf("keep keys in memory: %w", err)
+		return fmt.Errorf("copy keys to memory: %w", err)
 	}
 	for name, content := range k.files {
 		if err := writeFile(filepath.Join(dir, name), content); err != nil {
-			return fmt.Errorf("keep keys in memory: %w", err)
+			return fmt.Errorf("copy keys to memory: %w", err)
 		}
 	}
 	return nil

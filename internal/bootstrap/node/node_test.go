@@ -156,7 +156,7 @@ func TestAVolumeOfAnotherKeyOrNetwork(t *testing.T) {
 		"another key":           {func(t *testing.T, c Config) { sign(t, c); giveKeys(t, c) }, "but Secret validator-0-keys has key "},
 		"another network":       {func(t *testing.T, c Config) { write(t, c.Genesis+"/genesis.json", `{"chain_id":"test-2"}`) }, "belongs to another network"},
 		"signing state is lost": {func(t *testing.T, c Config) { require.NoError(t, os.Remove(stateFile(c.Home))) }, "the signing state of validator-0 is lost"},
-		"signing state is cut":  {func(t *testing.T, c Config) { write(t, stateFile(c.Home), `{"hei`) }, "without it the key must not sign"},
+		"signing state is cut":  {func(t *testing.T, c Config) { write(t, stateFile(c.Home), `{"hei`) }, "the key must not sign without its signing state"},
 		"signed by who knows": {func(t *testing.T, c Config) {
 			sign(t, c)
 			require.NoError(t, os.Remove(identityFile(c.Home)))
@@ -182,7 +182,7 @@ func TestTheDefaultGenesis(t *testing.T) {
 	c, out := site(t), t.TempDir()
 	write(t, c.Settings+"/app.toml", "a = 1\n\nb 2\n")
 	err := DefaultGenesis(t.Context(), c, "new-1", out)
-	require.ErrorContains(t, err, "ConfigMap chain-settings, entry app.toml, line 3: not TOML: ")
+	require.ErrorContains(t, err, "ConfigMap chain-settings, entry app.toml, line 3: invalid TOML: ")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.NoFileExists(t, out+"/genesis.json", "no network begins with settings that its nodes can't read")
 
@@ -199,19 +199,19 @@ func TestWhatIsWrongWithAPod(t *testing.T) {
 	}{
 		"no Secret": {
 			func(t *testing.T, c *Config) { require.NoError(t, os.Remove(c.Secrets+"/priv_validator_key.json")) },
-			"no key for validator-0: Secret validator-0-keys doesn't exist, or has no priv_validator_key.json; create it, and this pod goes on within minutes",
+			"no key for validator-0: Secret validator-0-keys does not exist or has no priv_validator_key.json; create the Secret or the entry; the pod then starts within minutes",
 		},
 		"a malformed node key": {
 			func(t *testing.T, c *Config) { write(t, c.Secrets+"/node_key.json", `{"priv_key":"sesame"}`) },
-			"bad key for validator-0, in Secret validator-0-keys: not a CometBFT node key",
+			"invalid key for validator-0 in Secret validator-0-keys: not a CometBFT node key",
 		},
 		"a malformed consensus key": {
 			func(t *testing.T, c *Config) { write(t, c.Secrets+"/priv_validator_key.json", `{"priv_key":"sesame"}`) },
-			"bad key for validator-0, in Secret validator-0-keys: not a CometBFT key file",
+			"invalid key for validator-0 in Secret validator-0-keys: not a CometBFT key file",
 		},
 		"no genesis": {
 			func(t *testing.T, c *Config) { require.NoError(t, os.Remove(c.Genesis+"/genesis.json")) },
-			"is the ConfigMap chain-genesis mounted?",
+			"check that ConfigMap chain-genesis is mounted",
 		},
 		"a malformed list of peers": {
 			func(t *testing.T, c *Config) { write(t, c.Genesis+"/persistent_peers", "validator-0.validator") },
@@ -219,11 +219,11 @@ func TestWhatIsWrongWithAPod(t *testing.T) {
 		},
 		"settings that aren't TOML": {
 			func(t *testing.T, c *Config) { write(t, c.Settings+"/app.toml", "a = 1\n\nb 2\n") },
-			"ConfigMap chain-settings, entry app.toml, line 3: not TOML: ",
+			"ConfigMap chain-settings, entry app.toml, line 3: invalid TOML: ",
 		},
 		"no program": {
 			func(_ *testing.T, c *Config) { c.Program = "nosuchd" },
-			"nosuchd isn't in this image, in none of ",
+			"nosuchd is not in this image (searched ",
 		},
 		"a program that can't init": {
 			func(_ *testing.T, c *Config) { c.Init = []string{"start", "--home", "/nowhere"} },
@@ -351,7 +351,7 @@ func TestOnlyTheFirstNodesStartWithoutPeers(t *testing.T) {
 	c := site(t)
 	write(t, c.Genesis+"/persistent_peers", strings.Repeat("0", 40)+"@validator-1.invalid:26656\n")
 	_, err := run(t, c)
-	require.ErrorContains(t, err, "none of the peers validator-1.invalid has a name that resolves")
+	require.ErrorContains(t, err, "cannot resolve any of the peers validator-1.invalid")
 	require.Equal(t, fault.Transient, fault.CodeOf(err))
 }
 

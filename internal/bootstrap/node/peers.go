@@ -48,7 +48,7 @@ type chain struct {
 // readChain reads what the ConfigMap chain-genesis has.
 func readChain(dir, ownID string) (c chain, err error) {
 	if c.genesis, err = readGenesis(dir); err != nil {
-		return chain{}, fault.New(fault.Config, "read genesis: %w", err).Hint("is the ConfigMap chain-genesis mounted?")
+		return chain{}, fault.New(fault.Config, "read genesis: %w", err).Hint("check that ConfigMap chain-genesis is mounted")
 	}
 	if c.id, err = chainIDOf(c.genesis); err != nil {
 		return chain{}, err
@@ -68,7 +68,7 @@ func (c *chain) readNodes(dir, ownID string) (err error) {
 		}
 	}
 	if err != nil {
-		return fault.New(fault.Config, "read peers: %w", err).Hint("is the ConfigMap chain-genesis mounted?")
+		return fault.New(fault.Config, "read peers: %w", err).Hint("check that ConfigMap chain-genesis is mounted")
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func hostsOf(peers []string) (hosts []string) {
 	return hosts
 }
 
-var errUnresolved = errors.New("some peers' names don't resolve yet")
+var errUnresolved = errors.New("some peer names do not resolve yet")
 
 // awaitPeers waits until the peers' names resolve: CometBFT looks them up only once, at its
 // start. One of the first nodes goes on without any, since someone must be first; any other
@@ -164,10 +164,11 @@ func (c Config) awaitPeers(ctx context.Context, to chain, log *slog.Logger) erro
 	case last == nil:
 		return nil
 	case err == nil || to.inGenesis:
-		log.Warn("starting without some peers: their names don't resolve", "resolved", some, "of", len(hosts), "error", last)
+		log.Warn("starting without the peers whose names do not resolve", "resolved", some, "of", len(hosts), "error", last)
 		return nil
 	}
-	return fault.New(fault.Transient, "none of the peers %s has a name that resolves: %w", strings.Join(hosts, ", "), last).Hint("are their pods there?")
+	return fault.New(fault.Transient, "cannot resolve any of the peers %s: %w", strings.Join(hosts, ", "), last).
+		Hint("check that the peers' pods exist: kubectl get pods")
 }
 
 // resolve counts the hosts whose names resolve, and returns the last error of the others.
@@ -177,7 +178,7 @@ func resolve(ctx context.Context, hosts []string) (some int, last error) {
 		_, err := net.DefaultResolver.LookupHost(lookup, host)
 		cancel()
 		if err != nil {
-			last = fmt.Errorf("look up %s: %w", host, err)
+			last = fmt.Errorf("resolve %s: %w", host, err)
 			continue
 		}
 		some++

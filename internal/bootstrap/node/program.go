@@ -37,8 +37,8 @@ func missing(name string) error {
 	other := ""
 	for _, dir := range filepath.SplitList(os.Getenv("PATH")) {
 		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
-			return fault.New(fault.Config, "%s may not be run by this user (%d)", filepath.Join(dir, name), os.Getuid()).
-				Hint("make it readable and executable for all in the image: chmod 755")
+			return fault.New(fault.Config, "%s is not executable by user %d", filepath.Join(dir, name), os.Getuid()).
+				Hint("make the binary readable and executable for all users in the image: chmod 755")
 		}
 		files, err := os.ReadDir(dir)
 		if err != nil {
@@ -51,9 +51,10 @@ func missing(name string) error {
 		}
 	}
 	if other != "" {
-		return fault.New(fault.Config, "%s isn't in this image, but %s is", name, other).Hint("take another image, or --chain %s", profile.OfProgram(other))
+		return fault.New(fault.Config, "%s is not in this image, but %s is", name, other).
+			Hint("use another image, or --chain %s", profile.OfProgram(other))
 	}
-	return fault.New(fault.Config, "%s isn't in this image, in none of %s", name, os.Getenv("PATH")).Hint("take an image that has it")
+	return fault.New(fault.Config, "%s is not in this image (searched %s)", name, os.Getenv("PATH")).Hint("use an image that contains the binary")
 }
 
 // machines are processors by Go's names.
@@ -70,7 +71,8 @@ func rightProcessor(path string) error {
 	}
 	defer func() { _ = f.Close() }()
 	if is := machines[f.Machine]; is != "" && is != runtime.GOARCH {
-		return fault.New(fault.Config, "%s is for %s, this machine is %s", filepath.Base(path), is, runtime.GOARCH).Hint("take an image for %s", runtime.GOARCH)
+		return fault.New(fault.Config, "%s is built for %s, but this host's architecture is %s", filepath.Base(path), is, runtime.GOARCH).
+			Hint("use an image for %s", runtime.GOARCH)
 	}
 	return nil
 }
@@ -78,7 +80,7 @@ func rightProcessor(path string) error {
 // makeFiles has the daemon write its default files into an empty home.
 func makeFiles(ctx context.Context, program string, args []string, name, chainID, home string) error {
 	if err := os.RemoveAll(home); err != nil { // of a container that was restarted
-		return fmt.Errorf("empty folder for default files: %w", err)
+		return fmt.Errorf("clear the directory for default files: %w", err)
 	}
 	args = append(slices.Clone(args), name, "--chain-id", chainID, "--home", home)
 	cmd := exec.CommandContext(ctx, program, args...)

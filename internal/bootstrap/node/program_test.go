@@ -16,12 +16,12 @@ func TestAnotherChainsProgramIsInTheImage(t *testing.T) {
 	t.Setenv("PATH", dir)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "gaiad"), nil, 0o755))
 	_, err := findProgram("osmosisd")
-	require.EqualError(t, err, "osmosisd isn't in this image, but gaiad is; take another image, or --chain cosmoshub")
+	require.EqualError(t, err, "osmosisd is not in this image, but gaiad is; use another image, or --chain cosmoshub")
 
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "osmosisd"), nil, 0o600))
 	_, err = findProgram("osmosisd")
-	require.ErrorContains(t, err, "/osmosisd may not be run by this user (")
-	require.ErrorContains(t, err, "; make it readable and executable for all in the image: chmod 755")
+	require.ErrorContains(t, err, "/osmosisd is not executable by user ")
+	require.ErrorContains(t, err, "; make the binary readable and executable for all users in the image: chmod 755")
 }
 
 func TestAProgramForAnotherProcessor(t *testing.T) {
@@ -38,7 +38,7 @@ func TestAProgramForAnotherProcessor(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "osmosisd")
 	require.NoError(t, os.WriteFile(path, raw, 0o755))
 	_, err = findProgram(path)
-	require.EqualError(t, err, "osmosisd is for "+other+", this machine is "+runtime.GOARCH+"; take an image for "+runtime.GOARCH)
+	require.EqualError(t, err, "osmosisd is built for "+other+", but this host's architecture is "+runtime.GOARCH+"; use an image for "+runtime.GOARCH)
 }
 
 func TestTheProgramsEnd(t *testing.T) {

@@ -22,7 +22,7 @@ func serveReady(ctx context.Context, address string, m *monitor) {
 	stop := context.AfterFunc(ctx, func() { _ = s.Close() })
 	defer stop()
 	if err := s.ListenAndServe(); err != nil && ctx.Err() == nil {
-		m.log.Error("nobody can ask whether the node is ready", "error", err)
+		m.log.Error("failed to serve the readiness endpoint", "error", err)
 	}
 }
 

@@ -71,13 +71,14 @@ func noteSigner(home, address string) error {
 // forgetRelease removes the mark once the volume has a private key again.
 func forgetRelease(home string) error {
 	if err := os.Remove(releaseFile(home)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("take the key back: %w", err)
+		return fmt.Errorf("remove the handover marker: %w", err)
 	}
 	return nil
 }
 
 // handedOver is the refusal of a released key.
 func handedOver(name, address string, lastSigned int64) error {
-	return fault.New(fault.Refused, "%s isn't started: its consensus key %s was handed over after height %d, and its Secret holds the private key again", name, address, lastSigned).
+	return fault.New(fault.Refused, "refusing to start %s: consensus key %s was handed over after height %d, "+
+		"but the Secret holds the private key again", name, address, lastSigned).
 		Hint(`remove priv_validator_key.json from the Secret; to move the key back, stop its other signer permanently and add the entry %s with the chain's current height, like {"height":"48231","round":0,"step":3}`, stateEntry)
 }

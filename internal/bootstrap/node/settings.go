@@ -31,7 +31,7 @@ func (c Config) configure(user settingsFiles, peers []string, remoteSigner bool)
 		return fmt.Errorf("find default files: %w", err)
 	}
 	if err := os.MkdirAll(filepath.Join(c.Home, "config"), 0o700); err != nil {
-		return fault.New(fault.Config, "make config folder: %w", err).Hint("the volume must be writable for this user (%d)", os.Getuid())
+		return fault.New(fault.Config, "create the config directory: %w", err).Hint("the volume must be writable by user %d", os.Getuid())
 	}
 	for _, file := range files {
 		name := filepath.Base(file)
@@ -121,9 +121,9 @@ func parseSettings(raw []byte, title string) (map[string]any, error) {
 	var wrong *toml.DecodeError
 	if err := toml.Unmarshal(raw, &all); errors.As(err, &wrong) {
 		line, _ := wrong.Position()
-		return nil, fault.New(fault.Config, "%s, line %d: not TOML: %w", title, line, err)
+		return nil, fault.New(fault.Config, "%s, line %d: invalid TOML: %w", title, line, err)
 	} else if err != nil {
-		return nil, fault.New(fault.Config, "%s: not TOML: %w", title, err)
+		return nil, fault.New(fault.Config, "%s: invalid TOML: %w", title, err)
 	}
 	return all, nil
 }

@@ -25,7 +25,7 @@ func TestTheNextStartInAPodUsesTheSettingsThatWorked(t *testing.T) {
 	t.Parallel()
 	for name, scene := range map[string]struct{ settings, cause string }{
 		"the daemon exits":     {"rate = 2.0\n", "testd exited with code 42: Error: bad rate"},
-		"the TOML is not TOML": {"rate 2.0\n", "entry app.toml, line 1: not TOML"},
+		"the TOML is not TOML": {"rate 2.0\n", "entry app.toml, line 1: invalid TOML"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -32,7 +32,7 @@ func readIdentity(home string) (id identity, claimed bool, err error) {
 		err = json.Unmarshal(raw, &id)
 	}
 	if err != nil {
-		return id, false, fmt.Errorf("read what the volume belongs to, %s: %w", identityFile(home), err)
+		return id, false, fmt.Errorf("read the volume's identity file %s: %w", identityFile(home), err)
 	}
 	return id, true, nil
 }
@@ -54,7 +54,7 @@ func lastSigned(home string) (height int64, hasSignature bool, err error) {
 	}
 	if err != nil {
 		return 0, false, fault.New(fault.Refused, "read signing state %s: %w", stateFile(home), err).
-			Hint("without it the key must not sign: restore the volume, or give the validator a new key")
+			Hint("the key must not sign without its signing state: restore the volume, or give the validator a new key")
 	}
 	return state.Height, state.Signature != "", nil
 }
@@ -81,7 +81,7 @@ func checkVolume(home, name, genesisSHA256 string) (v volume, err error) {
 		return v, nil
 	case have.GenesisSHA256 != genesisSHA256:
 		return v, fault.New(fault.Refused, "the volume of %s belongs to another network (genesis %.12s, not %.12s)", name, have.GenesisSHA256, genesisSHA256).
-			Hint("delete its claim to join the new network")
+			Hint("delete the PersistentVolumeClaim to join the new network")
 	}
 	if _, err := os.Stat(stateFile(home)); err != nil {
 		return v, fault.New(fault.Refused, "the signing state of %s is lost: %w", name, err).Hint("restore the volume, or give the validator a new key")
@@ -99,7 +99,7 @@ func claimVolume(home string, id identity) error {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Join(home, "data"), 0o700); err != nil {
-		return fmt.Errorf("make data folder: %w", err)
+		return fmt.Errorf("create the data directory: %w", err)
 	}
 	if _, err := os.Stat(stateFile(home)); errors.Is(err, fs.ErrNotExist) {
 		if err := writeFile(stateFile(home), []byte("{\n  \"height\": \"0\",\n  \"round\": 0,\n  \"step\": 0\n}\n")); err != nil {
@@ -108,7 +108,7 @@ func claimVolume(home string, id identity) error {
 	}
 	raw, err := json.Marshal(id)
 	if err != nil {
-		return fmt.Errorf("encode what the volume belongs to: %w", err)
+		return fmt.Errorf("encode the volume's identity: %w", err)
 	}
 	return writeFile(identityFile(home), raw)
 }

@@ -1,34 +1,34 @@
-# Facts of chains, for kubectl rollcall new devnet --chain NAME.
+# Chain profiles for kubectl rollcall new devnet --chain NAME.
 #
-# Read, not run: each fact stands in a file named under `sources` (owner/repo: path), at the commit `at` of the chain's
-# own repository, or in cosmos/chain-registry (NAME/chain.json at 627bbab, August 2026): id, program, prefix,
-# denominations, coin type, key algorithm, gas price. What wasn't found is left out.
+# The values were read from source code, not tested. Each comes from a file listed under `sources` (owner/repo: path), at
+# commit `at` of the chain's repository, or from cosmos/chain-registry (NAME/chain.json at 627bbab, August 2026): chain ID,
+# binary, prefix, denominations, coin type, key algorithm and gas price. Values that were not found are omitted.
 #
-# name           as in the registry
-# chainID        the live network's; a devnet needs another one: NAME-devnet-1, or devnetChainID
-# binary, image  the daemon's program, and where the chain publishes its image
-# options        go into spec.chain.options of the ValidatorNetwork as they are
-# keyAlgorithm   of the chain's usual wallets; alsoAccepts: what its transactions may be signed with as well
-# timeoutCommit  the pause between blocks that the daemon comes with; a devnet sets its own
-# init           the command that writes default files, if it isn't `BINARY init`
-# start          more arguments of `BINARY start` on a devnet; {blockTime} is the devnet's
-# genesis        merged into app_state of a devnet; {account} is the first validator's
-# fund           further denominations that every account gets
-# genesisFee     what each validator's genesis transaction pays
-# devnet         likely: the chain's own local network, or another tool's, starts from the defaults and what stands here
-#                open: its own scripts set more; whether it starts without them isn't known
-# module         can be had as a Go module, so that a test can run the real daemon
+# name           the chain's name in the registry
+# chainID        ID of the live network; a devnet uses NAME-devnet-1, or devnetChainID
+# binary, image  the chain binary, and the image that the chain publishes
+# options        copied unchanged to spec.chain.options of the ValidatorNetwork
+# keyAlgorithm   key type of the chain's usual wallets; alsoAccepts: another key type that may sign transactions
+# timeoutCommit  the binary's default pause between blocks; a devnet sets its own
+# init           the subcommand that writes default files, if it is not `BINARY init`
+# start          additional arguments of `BINARY start` on a devnet; {blockTime} is the devnet's block time
+# genesis        merged into app_state of a devnet; {account} is the first validator's account
+# fund           additional denominations that every account receives
+# genesisFee     fee of each validator's genesis transaction
+# devnet         likely: the chain's own local network, or another tool's, starts from the defaults and these values
+#                open: the chain's own scripts configure more; it is unknown whether the chain starts without that
+# module         the Go module of the binary, so that a test can build and run it
 
-defaults: # of every chain that doesn't say otherwise
+defaults: # for every chain that does not override them
   init: [init]
   keyAlgorithm: secp256k1
-  timeoutCommit: 5s # CometBFT's
-  # The SDK's. Some chains build on a fork whose power reduction wasn't read: `profile check` proves it on a live node.
+  timeoutCommit: 5s # CometBFT's default
+  # The SDK's defaults. Some chains use a fork whose power reduction was not checked; `profile check` verifies it on a live node.
   options: {coinType: "118", powerReduction: "1000000"}
 
 chains:
-  - name: pocket # Pocket Network since its change to the Cosmos SDK; all fields are spelled out here, as the example
-    chainID: pocket # its LocalNet has the same one, so the id alone doesn't tell them apart
+  - name: pocket # Pocket Shannon, which uses the Cosmos SDK; this profile sets all fields as an example
+    chainID: pocket # LocalNet uses the same ID, so the ID does not distinguish the two networks
     binary: pocketd
     image: ghcr.io/pokt-network/pocketd
     init: [init]
@@ -38,9 +38,9 @@ chains:
     module: {path: github.com/pokt-network/poktroll, version: v0.1.27, package: cmd/pocketd, cgo: false}
     devnet: likely
     notes:
-      - app.toml comes with minimum-gas-prices 1upokt, 500 times the registry's price; a devnet sets 0upokt
-      - LocalNet's config.yml has max_validators 1; the SDK's default of 100 stays on a devnet
-      - the image runs as user 1025; newer versions replace CometBFT by a fork (go.mod)
+      - app.toml defaults to minimum-gas-prices 1upokt, 500 times the registry's price; a devnet sets 0upokt
+      - LocalNet's config.yml has max_validators 1; a devnet keeps the SDK's default of 100
+      - the image runs as user 1025; newer versions replace CometBFT with a fork (go.mod)
     at: ab401edc7
     sources:
       - "pokt-network/poktroll: cmd/pocketd/cmd/config.go, cmd/pocketd/cmd/commands.go, app/pocket/networks.go"
@@ -54,7 +54,7 @@ chains:
     genesis: {feemarket: {params: {min_base_gas_price: "0.005"}, state: {base_gas_price: "0.005"}}}
     module: {path: github.com/cosmos/gaia/v25, version: v25.1.1, package: cmd/gaiad, cgo: true}
     devnet: likely
-    notes: [fee market (x/feemarket), the image runs as user 1025, the module needs libwasmvm]
+    notes: [the chain has a fee market (x/feemarket), the image runs as user 1025, the module needs libwasmvm]
     at: c3c08fede
     sources:
       - "cosmos/gaia: cmd/gaiad/cmd/root.go, tests/interchain/chainsuite/config.go, app/modules.go, Dockerfile"
@@ -65,13 +65,13 @@ chains:
     binary: osmosisd
     image: osmolabs/osmosis
     timeoutCommit: 400ms
-    options: {bech32Prefix: osmo, denom: uosmo, gasPrice: 0.1uosmo} # the application's floor is 0.03
+    options: {bech32Prefix: osmo, denom: uosmo, gasPrice: 0.1uosmo} # the application's minimum is 0.03
     start: [--reject-config-defaults]
     devnet: likely
     notes:
-      - without that argument `start` overwrites consensus times in config.toml
-      - "`init` without a chain id, or with osmosis-1, downloads the live genesis"
-      - genesis commands stand at the top level; `init` has no --default-denom
+      - without --reject-config-defaults, `start` overwrites the consensus timeouts in config.toml
+      - "`init` without a chain ID, or with osmosis-1, downloads the live genesis"
+      - genesis commands are top-level commands; `init` has no --default-denom
     at: 9829d39c1
     sources:
       - "osmosis-labs/osmosis: cmd/osmosisd/cmd/root.go, cmd/osmosisd/cmd/init.go, x/txfees/types/constants.go"
@@ -89,9 +89,9 @@ chains:
     module: {path: github.com/celestiaorg/celestia-app/v6, version: v6.4.10, package: cmd/celestia-appd, cgo: false}
     devnet: likely
     notes:
-      - the application overrides consensus times and peer-to-peer rates of config.toml at each start
-      - nodes index no transactions and drop their results unless config.toml says otherwise
-      - "`start` refuses a kernel without BBR; forks of the SDK and of CometBFT"
+      - the application overrides the consensus timeouts and peer-to-peer rates in config.toml at each start
+      - by default, nodes do not index transactions or store their results; config.toml can enable both
+      - "`start` refuses a kernel without BBR; the chain uses forks of the SDK and CometBFT"
     at: 74614c2e4
     sources:
       - "celestiaorg/celestia-app: app/default_overrides.go, app/ante/fee.go, pkg/appconsts/app_consts.go, go.mod"
@@ -106,7 +106,7 @@ chains:
     module: {path: github.com/atomone-hub/atomone, version: v1.1.2, package: cmd/atomoned, cgo: false}
     devnet: likely
     notes:
-      - x/photon takes fees in uphoton only, but for exceptions in its parameters; v1.1.2 doesn't have it yet
+      - x/photon accepts fees only in uphoton, except as listed in its parameters; v1.1.2 does not have that module
       - v1.1.2 is on SDK 0.47 and CometBFT 0.37
       - on the live network every commission is 5 %, so join it with commissionRate and commissionMaxRate 0.05
     at: d6828b70
@@ -122,8 +122,8 @@ chains:
     start: [--max-daemon-unhealthy-seconds=4294967295]
     devnet: open
     notes:
-      - its local networks set some 2,000 lines of genesis values (markets, tiers), and vote extensions from block 1
-      - daemons inside the node panic when their sources don't answer; an oracle beside it is expected on localhost:8080
+      - its local networks set about 2,000 lines of genesis values (markets, tiers), and enable vote extensions from block 1
+      - daemons inside the node panic when their sources do not respond; the node expects an oracle sidecar on localhost:8080
     at: 84d4664ba
     sources:
       - "dydxprotocol/v4-chain: protocol/lib/constants.go, protocol/app/app.go, protocol/testing/genesis.sh"
@@ -135,7 +135,7 @@ chains:
     binary: nobled
     timeoutCommit: 500ms
     options: {bech32Prefix: noble, denom: ustake, gasPrice: 0.1uusdc}
-    genesis: {authority: {owner: "{account}"}} # {account}: the first validator's
+    genesis: {authority: {owner: "{account}"}} # {account} is the first validator's account
     fund: [uusdc]
     devnet: open
     notes: [its local network also sets owners and denominations in three more modules]
@@ -149,8 +149,8 @@ chains:
     genesis: {feemarket: {params: {min_base_gas_price: "0.0025"}, state: {base_gas_price: "0.0025"}}}
     devnet: open
     notes:
-      - its local network adds a market map, module owners and vote extensions; an oracle beside the node is expected
-      - genesis commands stand at the top level
+      - its local network adds a market map, module owners and vote extensions; the node expects an oracle sidecar
+      - genesis commands are top-level commands
     at: 06e81b9f
     sources:
       - "neutron-org/neutron: cmd/neutrond/root.go, app/config/config.go, network/init.sh, network/init-neutrond.sh"
@@ -162,7 +162,7 @@ chains:
     timeoutCommit: 2s
     options: {bech32Prefix: juno, denom: ujuno, gasPrice: 0.1ujuno}
     devnet: likely
-    notes: [x/globalfee can set a floor for fees; app.toml comes with 0.075ujuno]
+    notes: [x/globalfee can set a minimum fee; app.toml defaults to 0.075ujuno]
     at: a63f2d3a
     sources: ["CosmosContracts/juno: cmd/junod/cmd/root.go, x/globalfee/ante/fee.go, scripts/test_node.sh"]
 
@@ -172,7 +172,7 @@ chains:
     init: [genesis, init]
     options: {bech32Prefix: akash, denom: uakt, gasPrice: 0.025uakt}
     devnet: likely
-    notes: ["genesis commands have names of their own: genesis init, add-account, collect"]
+    notes: ["genesis commands have nonstandard names: genesis init, add-account, collect"]
     at: 3efe26bf
     sources: ["akash-network/node: cmd/akash/cmd/root.go, cmd/akash/cmd/config.go, _build/single-node.sh, _run/init.sh"]
 
@@ -190,7 +190,7 @@ chains:
     binary: bandd
     options: {bech32Prefix: band, denom: uband, coinType: "494", gasPrice: 0.003uband}
     devnet: likely
-    notes: [a floor of 0.0025uband (x/globalfee) is in the default genesis]
+    notes: [the default genesis sets a minimum gas price of 0.0025uband (x/globalfee)]
     at: cb3517b3d
     sources: ["bandprotocol/chain: app/const.go, app/config.go, app/genesis.go, scripts/generate_genesis.sh"]
 
@@ -201,7 +201,7 @@ chains:
     genesis: {evm: {params: {evm_denom: akava}}, feemarket: {params: {no_base_fee: true}}}
     devnetChainID: kavalocalnet_8888-1
     devnet: open
-    notes: [an EVM chain whose validators have Cosmos keys; its script also nulls six fork heights of the EVM]
+    notes: [an EVM chain whose validators have Cosmos keys; its script also sets six EVM fork heights to null]
     at: 917cc322e
     sources: ["Kava-Labs/kava: app/config.go, app/app.go, cmd/kava/cmd/root.go, contrib/devnet/init-new-chain.sh"]
 
@@ -238,7 +238,7 @@ chains:
     options: {bech32Prefix: archway, denom: aarch, powerReduction: "1000000000000000000", gasPrice: 225400000000aarch}
     genesisFee: 950000000000000000000aarch
     devnet: likely
-    notes: ["x/rewards sets a floor for fees, in genesis transactions too"]
+    notes: ["x/rewards sets a minimum fee, which also applies to genesis transactions"]
     at: bdeda310
     sources:
       - "archway-network/archway: types/precision.go, app/app.go, x/rewards/ante/min_cons_fee.go, scripts/localnet.sh"
@@ -255,7 +255,7 @@ chains:
       coinType: "394"
       gasPrice: 0.03basecro
     devnet: likely
-    notes: ["add-genesis-account stands at the top level, gentx below genesis"]
+    notes: ["add-genesis-account is a top-level command, and gentx is a subcommand of genesis"]
     at: 1ac014c6
     sources: ["crypto-org-chain/chain-main: config/prefix_mainnet.go, cmd/chain-maind/app/app.go, start-local-node.sh"]
 
@@ -291,7 +291,7 @@ chains:
             denom_units: [{denom: axpla, exponent: 0}, {denom: xpla, exponent: 18}]
     genesisFee: 56000000000000000axpla # 200,000 gas at that price
     devnet: likely
-    notes: ["a devnet starts with Cosmos keys; live operators with Ethereum keys can't be used yet"]
+    notes: ["a devnet starts with Cosmos keys; live operators with Ethereum keys are not supported yet"]
     at: 99e0252
     sources: ["xpladev/xpla: app/app.go, types/address.go, types/cointype.go, ante/sigverify.go, local_node.sh"]
 
@@ -309,14 +309,14 @@ chains:
       powerReduction: "1000000000000000000"
       gasPrice: 80000000000amantra
     devnet: likely
-    notes: [as for xpla]
+    notes: ["a devnet starts with Cosmos keys; live operators with Ethereum keys are not supported yet"]
     at: d7cd4d26
     sources:
       - "MANTRA-Chain/mantrachain: app/app.go, app/evmosante.go, cmd/mantrachaind/main.go, Makefile"
       - "MANTRA-Chain/mantrachain: cmd/mantrachaind/cmd/config.go"
       - "cosmos/evm: ante/sigverify.go (at v0.6.0)"
 
-  - name: wasmd # no live network: the daemon of CosmWasm itself, for tests
+  - name: wasmd # no live network: CosmWasm's reference chain, for tests
     binary: wasmd
     options: {bech32Prefix: wasm, denom: stake, gasPrice: 0stake}
     module: {path: github.com/CosmWasm/wasmd, version: v0.61.14, package: cmd/wasmd, cgo: true}
@@ -325,7 +325,7 @@ chains:
     at: bf32628e
     sources: ["CosmWasm/wasmd: cmd/wasmd/commands.go, go.mod"]
 
-  - name: demo-chain # the one of `make demo`
+  - name: demo-chain # the chain that `make demo` runs
     binary: demo-chain
     start: [--log_format=json, --log_no_color]
     options: {bech32Prefix: cosmos, denom: stake}
@@ -333,16 +333,16 @@ chains:
     notes: [images/demo-chain builds it; no image is published]
     sources: ["rollcall-dev/rollcall: images/demo-chain"]
 
-refused: # known, and why not: said instead of "unknown chain"
+refused: # known but unsupported chains; the error gives this reason instead of "unknown chain"
   - name: cronos
-    why: its accounts are EthAccounts, which `new devnet` can't make yet
+    why: its accounts are EthAccounts, which `new devnet` cannot create yet
     source: "crypto-org-chain/cronos: app/app.go"
   - name: injective
-    why: its accounts are EthAccounts, which `new devnet` can't make yet
+    why: its accounts are EthAccounts, which `new devnet` cannot create yet
     source: "cosmos/chain-registry: injective/chain.json"
   - name: babylon
-    why: x/staking takes no messages of its own there
+    why: its x/staking module does not accept messages directly
     source: "babylonlabs-io/babylon: app/app.go"
   - name: stride
-    why: its newest code is proof of authority, where nothing is staked
+    why: its latest version uses proof of authority, so nothing is staked
     source: "Stride-Labs/stride: app/app.go, go.mod"

@@ -1,9 +1,8 @@
-// Package profile knows chains: what a network of theirs needs to be told.
+// Package profile provides the settings that Rollcall needs to run a network of a known chain.
 //
-// Its facts were read in the chains' own repositories and in cosmos/chain-registry, and
-// most were never run: chains.yaml says where each comes from. They are used when a
-// manifest is written, and stand there for people to see and change; nothing reads them
-// afterwards.
+// The values come from the chains' repositories and from cosmos/chain-registry, and most are
+// untested; chains.yaml lists the sources. A profile is used only to generate a manifest, where
+// users can review and change its values.
 package profile
 
 import (
@@ -71,7 +70,7 @@ type file struct {
 var known = sync.OnceValues(func() (file, error) {
 	var f file
 	if err := yaml.UnmarshalStrict(builtIn, &f); err != nil {
-		return file{}, fmt.Errorf("read the chains that are built in: %w", err)
+		return file{}, fmt.Errorf("read the built-in profiles: %w", err)
 	}
 	for i := range f.Chains {
 		f.Chains[i] = f.Chains[i].over(f.Defaults)
@@ -116,14 +115,14 @@ func Find(name string) (Profile, error) {
 	}
 	for _, r := range f.Refused {
 		if r.Name == name {
-			return Profile{}, fault.New(fault.Config, "%s: %s", r.Name, r.Why).Hint("kubectl rollcall profile list shows the chains that work")
+			return Profile{}, fault.New(fault.Config, "%s: %s", r.Name, r.Why).Hint("list the supported chains: kubectl rollcall profile list")
 		}
 	}
-	const list = "kubectl rollcall profile list shows all, and --profile FILE takes a chain of your own"
+	const list = "list the built-in chains with kubectl rollcall profile list, or use --profile FILE for a custom chain"
 	if near := f.nearest(name); near != "" {
-		return Profile{}, fault.New(fault.Config, "no chain %q: did you mean %s?", name, near).Hint(list)
+		return Profile{}, fault.New(fault.Config, "unknown chain %q: did you mean %s?", name, near).Hint(list)
 	}
-	return Profile{}, fault.New(fault.Config, "no chain %q", name).Hint(list)
+	return Profile{}, fault.New(fault.Config, "unknown chain %q", name).Hint(list)
 }
 
 // nearest is the chain that a name was probably meant for: by its program, its live id, or
@@ -198,14 +197,16 @@ func Parse(text []byte, source string) (Profile, error) {
 	}
 	var p Profile
 	if err := yaml.UnmarshalStrict(text, &p); err != nil {
-		return Profile{}, fault.New(fault.Config, "%s isn't a profile: %w", source, err).Hint("kubectl rollcall profile show pocket prints an example")
+		return Profile{}, fault.New(fault.Config, "%s is not a valid profile: %w", source, err).
+			Hint("print an example: kubectl rollcall profile show pocket")
 	}
 	p = p.over(f.Defaults)
 	for _, need := range []struct{ field, value string }{
 		{"name", p.Name}, {"binary", p.Binary}, {"options.bech32Prefix", p.Options["bech32Prefix"]}, {"options.denom", p.Options["denom"]},
 	} {
 		if need.value == "" {
-			return Profile{}, fault.New(fault.Config, "%s: %s is missing", source, need.field).Hint("kubectl rollcall profile show pocket prints an example")
+			return Profile{}, fault.New(fault.Config, "%s: %s is missing", source, need.field).
+				Hint("print an example: kubectl rollcall profile show pocket")
 		}
 	}
 	return p, nil

@@ -44,16 +44,16 @@ func TestChainsAreFoundByTheirName(t *testing.T) {
 	require.Empty(t, OfProgram("bash"))
 	require.Empty(t, LiveID("osmosis-devnet-1"))
 
-	const list = "; kubectl rollcall profile list shows all, and --profile FILE takes a chain of your own"
+	const list = "; list the built-in chains with kubectl rollcall profile list, or use --profile FILE for a custom chain"
 	for name, want := range map[string]string{
-		"osmosys":  `no chain "osmosys": did you mean osmosis?` + list,
-		"gaiad":    `no chain "gaiad": did you mean cosmoshub?` + list,
-		"Juno":     `no chain "Juno": did you mean juno?` + list,
-		"core-1":   `no chain "core-1": did you mean persistence?` + list,
-		"bitcoin":  `no chain "bitcoin"` + list,
-		"":         `no chain ""` + list,
-		"injectve": `no chain "injectve": did you mean injective?` + list,
-		"cronos":   "cronos: its accounts are EthAccounts, which `new devnet` can't make yet; kubectl rollcall profile list shows the chains that work",
+		"osmosys":  `unknown chain "osmosys": did you mean osmosis?` + list,
+		"gaiad":    `unknown chain "gaiad": did you mean cosmoshub?` + list,
+		"Juno":     `unknown chain "Juno": did you mean juno?` + list,
+		"core-1":   `unknown chain "core-1": did you mean persistence?` + list,
+		"bitcoin":  `unknown chain "bitcoin"` + list,
+		"":         `unknown chain ""` + list,
+		"injectve": `unknown chain "injectve": did you mean injective?` + list,
+		"cronos":   "cronos: its accounts are EthAccounts, which `new devnet` cannot create yet; list the supported chains: kubectl rollcall profile list",
 	} {
 		_, err := Find(name)
 		require.EqualError(t, err, want, name)
@@ -69,11 +69,11 @@ func TestAProfileOfOnesOwn(t *testing.T) {
 		Name: "mine", Binary: "mined", Init: []string{"init"}, KeyAlgorithm: "secp256k1", TimeoutCommit: "5s",
 		Options: map[string]string{"bech32Prefix": "mine", "denom": "umine", "coinType": "60", "powerReduction": "1000000"},
 	}, p)
-	const example = "; kubectl rollcall profile show pocket prints an example"
+	const example = "; print an example: kubectl rollcall profile show pocket"
 	for text, want := range map[string]string{
 		"{name: mine}": "mine.yaml: binary is missing" + example,
 		"{name: mine, binary: mined, options: {bech32Prefix: mine}}": "mine.yaml: options.denom is missing" + example,
-		"{nam: mine}": `mine.yaml isn't a profile: error unmarshaling JSON: while decoding JSON: json: unknown field "nam"` + example,
+		"{nam: mine}": `mine.yaml is not a valid profile: error unmarshaling JSON: while decoding JSON: json: unknown field "nam"` + example,
 	} {
 		_, err := Parse([]byte(text), "mine.yaml")
 		require.EqualError(t, err, want)

@@ -1,4 +1,4 @@
-// Package adapters makes the chain adapter that a network asks for.
+// Package adapters creates the chain adapter that a network specifies.
 package adapters
 
 import (
@@ -17,8 +17,9 @@ import (
 // Of returns the adapter of a network's chain, as New does, if its options fit the network.
 func Of(s v1alpha1.ValidatorNetworkSpec, endpoints []chain.Endpoint, client ...comet.Option) (chain.Adapter, error) {
 	if len(s.Workload.Names) > 0 && strings.TrimSpace(s.Chain.Options["operatorIndex"]) == cosmos.Ordinal {
-		return nil, fault.New(fault.Config, "the chain option operatorIndex can't be %s in a network with spec.workload.names: a validator's place in that list can change, and its operator's key with it", cosmos.Ordinal).
-			Hint("give each validator an operator key of its own")
+		return nil, fault.New(fault.Config, "the chain option operatorIndex cannot be %s in a network with spec.workload.names: "+
+			"a validator's position in that list can change, which would change its operator key", cosmos.Ordinal).
+			Hint("give each validator its own operator key")
 	}
 	return New(s.Chain, endpoints, client...)
 }
@@ -29,8 +30,9 @@ func Of(s v1alpha1.ValidatorNetworkSpec, endpoints []chain.Endpoint, client ...c
 // chains' nodes don't tell theirs. client is for the chains that OnCometBFT names.
 func New(c v1alpha1.ChainSpec, endpoints []chain.Endpoint, client ...comet.Option) (chain.Adapter, error) {
 	if OnCometBFT(c.Adapter) && len(endpoints) > 1 && endpoints[0] == endpoints[1] {
-		return nil, fault.New(fault.Config, "spec.chain.rpc gives every validator the same address, %s, but each one's own node must be asked", endpoints[0]).
-			Hint("write it with {pod}, {ordinal} or {id}, for example http://{pod}.validator:26657")
+		return nil, fault.New(fault.Config, "spec.chain.rpc gives every validator the same address, "+
+			"%s, but Rollcall must query each validator's own node", endpoints[0]).
+			Hint("use {pod}, {ordinal} or {id} in the address, for example http://{pod}.validator:26657")
 	}
 	switch c.Adapter {
 	case "cosmos":

@@ -86,7 +86,7 @@ func TestARealNode(t *testing.T) {
 			node, err := c.Status(ctx, e)
 			require.NoError(t, err)
 			_, err = c.Commits(ctx, e, node.Height, node.Height)
-			return err != nil && strings.Contains(err.Error(), "isn't final")
+			return err != nil && strings.Contains(err.Error(), "is not final")
 		}, 30*time.Second, 10*time.Millisecond)
 	})
 

@@ -33,7 +33,7 @@ const (
 // Errors that callers decide on. They are always wrapped in a fault.Error.
 var (
 	// ErrGarbage means that the answer isn't one of CometBFT's.
-	ErrGarbage = fmt.Errorf("%w CometBFT RPC", chain.ErrGarbage)
+	ErrGarbage = fmt.Errorf("%w to a CometBFT RPC request", chain.ErrGarbage)
 	// ErrFutureHeight means that the node doesn't have the height yet.
 	ErrFutureHeight = errors.New("the node has not reached that height")
 	// ErrPruned means that the node doesn't have the height, or no longer.
@@ -41,12 +41,12 @@ var (
 	// ErrNoTx means that no block the node has indexed holds the transaction.
 	ErrNoTx = errors.New("transaction not found")
 	// ErrNoIndex means that the node can't look transactions up by hash.
-	ErrNoIndex = errors.New("the node doesn't index transactions")
+	ErrNoIndex = errors.New("the node does not index transactions")
 	// ErrNoResults means that the node doesn't keep what came of a block's transactions.
-	ErrNoResults = errors.New("the node keeps no results of blocks")
+	ErrNoResults = errors.New("the node does not store block results")
 	// ErrInCache means that the node has seen exactly this transaction lately:
 	// it waits in the mempool, or is in a block, or was refused.
-	ErrInCache = errors.New("the node has seen this transaction already")
+	ErrInCache = errors.New("the node has already seen this transaction")
 )
 
 // Client speaks to any number of nodes.
@@ -92,19 +92,19 @@ func New(options ...Option) *Client {
 // tcp, which is how CometBFT's own tools write it.
 func URL(e chain.Endpoint) (*url.URL, error) {
 	if strings.Contains(string(e), chain.Password) {
-		return nil, fault.New(fault.Config, "the nodes' RPC wants a password, and there is none").
-			Hint("kubectl create secret generic rollcall-settings --from-literal=ROLLCALL_RPC_PASSWORD=... in the network's namespace")
+		return nil, fault.New(fault.Config, "the RPC address requires a password, but none is set").
+			Hint("run in the network's namespace: kubectl create secret generic rollcall-settings --from-literal=ROLLCALL_RPC_PASSWORD=...")
 	}
 	u, err := url.Parse(string(e))
 	if err != nil {
 		// The parser's error quotes the text, which may hold a password.
-		return nil, fault.New(fault.Config, "an RPC endpoint isn't a URL").Hint("write it like http://validator-0.validator:26657")
+		return nil, fault.New(fault.Config, "an RPC endpoint is not a valid URL").Hint("use the form http://validator-0.validator:26657")
 	}
 	if u.Scheme == "tcp" {
 		u.Scheme = "http"
 	}
 	if u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, fault.New(fault.Config, "RPC endpoint %q isn't an http URL", e.String()).Hint("write it like http://validator-0.validator:26657")
+		return nil, fault.New(fault.Config, "RPC endpoint %q is not an HTTP URL", e.String()).Hint("use the form http://validator-0.validator:26657")
 	}
 	return u, nil
 }
@@ -159,14 +159,14 @@ func (c *Client) call(ctx context.Context, e chain.Endpoint, method string, para
 // tells why: mostly it is of a proxy in front of the node.
 func statusError(e fmt.Stringer, method string, status int, why error, body []byte) *fault.Error {
 	if passing(status) {
-		return fault.New(fault.Transient, "ask %s for %s: HTTP status %d", e, method, status)
+		return fault.New(fault.Transient, "query %s for %s: HTTP status %d", e, method, status)
 	}
 	err := garbage(e, method, fmt.Errorf("HTTP status %d %s, %w", status, http.StatusText(status), why), body)
 	switch status {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired:
-		return err.Hint("check the user, password or key in the address of the node's RPC")
+		return err.Hint("check the user name, password or API key in the RPC address")
 	case http.StatusMovedPermanently, http.StatusFound, http.StatusSeeOther, http.StatusTemporaryRedirect, http.StatusPermanentRedirect:
-		return err.Hint("give the address that it leads to: redirects aren't followed")
+		return err.Hint("specify the redirect's target address; redirects are not followed")
 	}
 	return err
 }
@@ -204,21 +204,21 @@ func (c *Client) exchange(ctx context.Context, u *url.URL, method string, reques
 	defer cancel()
 	fail := func(err error) error {
 		if ctx.Err() != nil {
-			return fmt.Errorf("ask %s for %s: %w", address(u), method, context.Cause(ctx))
+			return fmt.Errorf("query %s for %s: %w", address(u), method, context.Cause(ctx))
 		}
 		if limited.Err() != nil {
-			return proxy.Explain(fault.New(fault.Transient, "ask %s for %s: no answer within %s", address(u), method, timeout), u)
+			return proxy.Explain(fault.New(fault.Transient, "query %s for %s: no response within %s", address(u), method, timeout), u)
 		}
 		// url.Error repeats method and URL.
 		var wrapped *url.Error
 		if errors.As(err, &wrapped) {
 			err = wrapped.Err
 		}
-		return proxy.Explain(fault.New(fault.Transient, "ask %s for %s: %w", address(u), method, err), u)
+		return proxy.Explain(fault.New(fault.Transient, "query %s for %s: %w", address(u), method, err), u)
 	}
 	req, err := http.NewRequestWithContext(limited, http.MethodPost, u.String(), bytes.NewReader(request))
 	if err != nil {
-		return fmt.Errorf("make %s request for %s", method, address(u)) // the error would quote the whole URL
+		return fmt.Errorf("create %s request for %s", method, address(u)) // the error would quote the whole URL
 	}
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := c.http.Do(req)
@@ -233,7 +233,7 @@ func (c *Client) exchange(ctx context.Context, u *url.URL, method string, reques
 }
 
 func garbage(e fmt.Stringer, method string, why error, body []byte) *fault.Error {
-	return fault.New(fault.Chain, "%s %w (%s): %w; it began with %q", e, ErrGarbage, method, why, fault.Clip(string(body), quoted)).
+	return fault.New(fault.Chain, "%s %w (%s): %w; the response begins with %q", e, ErrGarbage, method, why, fault.Clip(string(body), quoted)).
 		Hint("check that the endpoint is the RPC port (usually 26657) of a CometBFT node")
 }
 
@@ -244,7 +244,7 @@ var lowestForm = regexp.MustCompile(`is not available, lowest height is ([0-9]{1
 func refused(e fmt.Stringer, method string, r rpcError) error {
 	text := r.text()
 	known := func(code fault.Code, sentinel error) error {
-		return fault.New(code, "ask %s for %s: %w (%s)", e, method, sentinel, text)
+		return fault.New(code, "query %s for %s: %w (%s)", e, method, sentinel, text)
 	}
 	switch {
 	case strings.Contains(text, "must be less than or equal to the current blockchain height"):
@@ -268,12 +268,12 @@ func refused(e fmt.Stringer, method string, r rpcError) error {
 	case strings.Contains(text, "tx already exists in cache"), strings.Contains(text, "tx already seen"):
 		return known(fault.Chain, ErrInCache)
 	case strings.Contains(text, "ool is full"):
-		return fault.New(fault.Transient, "ask %s for %s: %s", e, method, text)
+		return fault.New(fault.Transient, "query %s for %s: %s", e, method, text)
 	case strings.Contains(text, "Tx too large"):
-		return fault.New(fault.Chain, "ask %s for %s: %s", e, method, text)
+		return fault.New(fault.Chain, "query %s for %s: %s", e, method, text)
 	case r.Code == -32601 || r.Code == -32602 || r.Code == -32600 || r.Code == -32700:
-		return fault.New(fault.Chain, "%s refuses the RPC method %s: %s (%d)", e, method, text, r.Code).
+		return fault.New(fault.Chain, "%s rejected the RPC method %s: %s (%d)", e, method, text, r.Code).
 			Hint("check that the endpoint is a CometBFT node that serves this method")
 	}
-	return fault.New(fault.Transient, "ask %s for %s: internal error: %s (%d)", e, method, text, r.Code)
+	return fault.New(fault.Transient, "query %s for %s: internal error: %s (%d)", e, method, text, r.Code)
 }

@@ -162,24 +162,24 @@ func TestWhatIsNoCometBFTNode(t *testing.T) {
 		code   fault.Code
 		says   string
 	}{
-		"a web page":                  {200, "<html>welcome</html>", fault.Chain, "answered what isn't CometBFT RPC (status): not a JSON object; it began with \"<html>welcome</html>\""},
-		"nothing":                     {200, "", fault.Chain, "answered what isn't CometBFT RPC"},
+		"a web page":                  {200, "<html>welcome</html>", fault.Chain, "returned an invalid response to a CometBFT RPC request (status): not a JSON object; the response begins with \"<html>welcome</html>\""},
+		"nothing":                     {200, "", fault.Chain, "returned an invalid response to a CometBFT RPC request"},
 		"another JSON":                {200, `{"hello":1}`, fault.Chain, `no "jsonrpc":"2.0"`},
-		"an Ethereum node's answer":   {200, `{"jsonrpc":"2.0","id":1,"result":"0x1"}`, fault.Chain, "answered what isn't CometBFT RPC"},
+		"an Ethereum node's answer":   {200, `{"jsonrpc":"2.0","id":1,"result":"0x1"}`, fault.Chain, "returned an invalid response to a CometBFT RPC request"},
 		"an index that finds nothing": {200, `{"jsonrpc":"2.0","id":1,"error":{"code":-32603,"message":"Internal error","data":"the TxIndexer.Get method is not supported"}}`, fault.Chain, ErrNoIndex.Error()},
 		"no results kept":             {200, `{"jsonrpc":"2.0","id":1,"error":{"code":-32603,"message":"Internal error","data":"node is not persisting finalize block responses"}}`, fault.Chain, ErrNoResults.Error()},
 		"a null result":               {200, `{"jsonrpc":"2.0","id":1,"result":null}`, fault.Chain, "neither result nor error"},
-		"an unknown method":           {200, `{"jsonrpc":"2.0","id":1,"error":{"code":-32601,"message":"Method not found"}}`, fault.Chain, "refuses the RPC method status"},
+		"an unknown method":           {200, `{"jsonrpc":"2.0","id":1,"error":{"code":-32601,"message":"Method not found"}}`, fault.Chain, "rejected the RPC method status"},
 		"an internal error":           {200, `{"jsonrpc":"2.0","id":1,"error":{"code":-32603,"message":"Internal error","data":"boom"}}`, fault.Transient, "boom"},
-		"half an answer":              {200, `{"jsonrpc":"2.0","id":1,"resu`, fault.Chain, "answered what isn't CometBFT RPC"},
+		"half an answer":              {200, `{"jsonrpc":"2.0","id":1,"resu`, fault.Chain, "returned an invalid response to a CometBFT RPC request"},
 		"a long page is quoted short": {200, strings.Repeat("x", 5000), fault.Chain, `"` + strings.Repeat("x", quoted) + `..."`},
-		"bytes":                       {200, "\xff\xfe\x00", fault.Chain, "answered what isn't CometBFT RPC"},
+		"bytes":                       {200, "\xff\xfe\x00", fault.Chain, "returned an invalid response to a CometBFT RPC request"},
 		"a proxy without its server":  {502, "Bad Gateway", fault.Transient, "HTTP status 502"},
 		"too many requests":           {429, "slow down", fault.Transient, "HTTP status 429"},
-		"not found":                   {404, "404 page not found", fault.Chain, "answered what isn't CometBFT RPC (status): HTTP status 404 Not Found"},
-		"a redirect":                  {302, "", fault.Chain, "answered what isn't CometBFT RPC (status): HTTP status 302 Found"},
+		"not found":                   {404, "404 page not found", fault.Chain, "returned an invalid response to a CometBFT RPC request (status): HTTP status 404 Not Found"},
+		"a redirect":                  {302, "", fault.Chain, "returned an invalid response to a CometBFT RPC request (status): HTTP status 302 Found"},
 		"a login that is missing":     {401, "Authorization Required", fault.Chain, "HTTP status 401 Unauthorized"},
-		"a key that isn't good":       {403, `{"message":"invalid API key"}`, fault.Chain, "check the user, password or key"},
+		"a key that isn't good":       {403, `{"message":"invalid API key"}`, fault.Chain, "check the user name, password or API key"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -248,7 +248,7 @@ func TestDeadlines(t *testing.T) {
 
 	_, err := New(WithTimeout(50*time.Millisecond)).Status(t.Context(), e)
 	require.True(t, fault.Is(err, fault.Transient), "%v", err)
-	require.ErrorContains(t, err, "no answer within 50ms")
+	require.ErrorContains(t, err, "no response within 50ms")
 
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
@@ -368,7 +368,7 @@ func TestCommits(t *testing.T) {
 		f := newFakeNode(t, map[string]string{"commit": swapped, "validators": recorded(t, "validators")})
 		_, err := New().Commits(t.Context(), f.Endpoint, height, height)
 		require.ErrorIs(t, err, ErrGarbage)
-		require.ErrorContains(t, err, "but the validator there is")
+		require.ErrorContains(t, err, "but the validator at that index is")
 	})
 
 	t.Run("a signature that its validator didn't make is refused", func(t *testing.T) {
@@ -384,7 +384,7 @@ func TestCommits(t *testing.T) {
 			f := newFakeNode(t, map[string]string{"commit": forged, "validators": recorded(t, "validators")})
 			_, err := New().Commits(t.Context(), f.Endpoint, height, height)
 			require.ErrorIs(t, err, ErrGarbage, what)
-			require.ErrorContains(t, err, "is wrong", what)
+			require.ErrorContains(t, err, "is invalid", what)
 		}
 	})
 
@@ -418,7 +418,7 @@ func TestPagesThatDoNotAddUp(t *testing.T) {
 	t.Parallel()
 	set, err := parseValidators(result(t, "validators"))
 	require.NoError(t, err)
-	for total, says := range map[string]string{"3": "4 validators of a total of 3", "8": "twice", "20000": "total"} {
+	for total, says := range map[string]string{"3": "got 4 validators, but the total is 3", "8": "duplicate validator", "20000": "total"} {
 		f := newFakeNode(t, map[string]string{"validators": strings.Replace(recorded(t, "validators"), `"total":"4"`, `"total":"`+total+`"`, 1)})
 		_, err := New().Set(t.Context(), f.Endpoint, set.height)
 		require.ErrorIs(t, err, ErrGarbage, total)

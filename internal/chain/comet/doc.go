@@ -1,28 +1,23 @@
-// Package comet reads consensus facts from, and sends transactions through, the
-// JSON-RPC of one CometBFT 0.38 node at a time.
+// Package comet queries consensus state and sends transactions through the JSON-RPC API of one
+// CometBFT 0.38 node at a time.
 //
 // Guarantees:
-//   - Every request has a deadline of its own and a size limit on the answer;
-//     redirects aren't followed.
-//   - An answer is either complete and plausible or an error: missing fields,
-//     negative numbers, keys that don't belong to their address, and pages that
-//     don't add up are refused.
-//   - A commit's signatures are mapped to validators by index, as the protocol
-//     defines, in a set whose Merkle root is the validators hash of that very
-//     block's header (for ed25519 and secp256k1 keys; other types are taken as
-//     the node gives them).
-//   - A signature that counts is one that the validator's key made for this
-//     chain id, height, round and block (ed25519 keys): no node can make up that
-//     a validator takes part.
-//   - Errors carry a fault code: Transient when nobody answered, Chain when the
-//     answer isn't CometBFT's or is a refusal. They name the node's URL, without
-//     a password that may be in it.
-//   - A Client may be used by several goroutines.
+//   - Every request has its own deadline and a limit on the response size. Redirects are not
+//     followed.
+//   - A response is validated completely. Missing fields, negative numbers, keys that do not match
+//     their address, and inconsistent pages are errors.
+//   - A commit's signatures are mapped to validators by index, as the protocol defines. The Merkle
+//     root of the set must equal the validators hash in that block's header (for ed25519 and
+//     secp256k1 keys; other key types are not verified).
+//   - A signature counts only if the validator's key made it for this chain ID, height, round and
+//     block (for ed25519 keys), so a node cannot forge a validator's participation.
+//   - Errors carry a fault code: Transient if the node did not respond, Chain if the response is
+//     invalid or a rejection. They include the node's URL without its password.
+//   - A Client is safe for concurrent use.
 //
-// Not guaranteed: that a node tells the truth about the rest. A header isn't
-// checked against the block id that was signed, so which set decides a block, or
-// that a validator was absent, is the node's word: ask nodes that you run, and
-// more than one. Nothing is retried here.
+// Everything else is taken on trust. A header is not checked against the signed block ID, so a node
+// can misreport which set decides a block, or report a validator as absent. Query several nodes
+// that you operate. A Client does not retry.
 package comet
 
 // ChangeDelay is how many blocks after its cause a change of the consensus set

@@ -50,7 +50,7 @@ type Nodes struct {
 // error is a fault.Config.
 func NewNodes(chainID string, endpoints []chain.Endpoint, still time.Duration, options ...Option) (*Nodes, error) {
 	if chainID == "" {
-		return nil, fault.New(fault.Config, "no chain id")
+		return nil, fault.New(fault.Config, "no chain ID")
 	}
 	if len(endpoints) == 0 {
 		return nil, fault.New(fault.Config, "no RPC endpoint for chain %s", chainID)
@@ -100,7 +100,7 @@ func (n *Nodes) Commits(ctx context.Context, e chain.Endpoint, from, to int64) (
 func (n *Nodes) sameChain(e chain.Endpoint, node chain.Node) error {
 	if node.ChainID != n.chainID {
 		return fault.New(fault.Config, "%s is a node of chain %q, but the network's chain is %q", e, node.ChainID, n.chainID).
-			Hint("correct the chain id or the endpoint")
+			Hint("correct the chain ID or the endpoint")
 	}
 	return nil
 }
@@ -152,7 +152,7 @@ func (n *Nodes) Use(ctx context.Context, f func(ctx context.Context, e chain.End
 	})
 	if err != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 		// The cause tells more, for example that the lock was lost.
-		return fmt.Errorf("ask chain %s: %w", n.chainID, context.Cause(ctx))
+		return fmt.Errorf("query chain %s: %w", n.chainID, context.Cause(ctx))
 	}
 	return err
 }
@@ -257,7 +257,7 @@ func (n *Nodes) FindTx(ctx context.Context, e chain.Endpoint, hash string, scann
 func (n *Nodes) outcome(ctx context.Context, e chain.Endpoint, height int64, index int, hash string, fresh bool) (*TxResult, error) {
 	result, err := n.Outcome(ctx, e, height, index)
 	if errors.Is(err, ErrNoTx) || fresh && errors.Is(err, ErrPruned) {
-		return nil, fault.New(fault.Transient, "%s has no results of block %d yet", e, height)
+		return nil, fault.New(fault.Transient, "%s has no results for block %d yet", e, height)
 	}
 	for _, other := range n.endpoints {
 		if !errors.Is(err, ErrNoResults) {

@@ -78,7 +78,7 @@ func (c *Client) Set(ctx context.Context, e chain.Endpoint, height int64) (chain
 			return chain.Set{}, err
 		}
 		if height = n.Height; height == 0 {
-			return chain.Set{}, fault.New(fault.Transient, "ask %s for the validator set: the node has no block yet", e)
+			return chain.Set{}, fault.New(fault.Transient, "query %s for the validator set: the node has no block yet", e)
 		}
 	}
 	members, err := c.members(ctx, e, height)
@@ -108,14 +108,14 @@ func (c *Client) members(ctx context.Context, e chain.Endpoint, height int64) ([
 				return err
 			}
 			if p.height != height {
-				return fmt.Errorf("asked for height %d, got %d", height, p.height)
+				return fmt.Errorf("requested height %d, got %d", height, p.height)
 			}
 			if len(all)+len(p.members) > p.total {
-				return fmt.Errorf("%d validators of a total of %d", len(all)+len(p.members), p.total)
+				return fmt.Errorf("got %d validators, but the total is %d", len(all)+len(p.members), p.total)
 			}
 			for _, m := range p.members {
 				if seen[m.Address] {
-					return fmt.Errorf("validator %s twice", m.Address)
+					return fmt.Errorf("duplicate validator %s", m.Address)
 				}
 				seen[m.Address] = true
 			}
@@ -147,7 +147,7 @@ func (c *Client) commit(ctx context.Context, e chain.Endpoint, height int64) (h 
 		}
 		h.digest = sha256.Sum256(raw)
 		if h.height != height {
-			return fmt.Errorf("asked for height %d, got %d", height, h.height)
+			return fmt.Errorf("requested height %d, got %d", height, h.height)
 		}
 		return nil
 	})
@@ -158,7 +158,7 @@ func (c *Client) commit(ctx context.Context, e chain.Endpoint, height int64) (h 
 // latest, whose commit isn't canonical yet, is ErrFutureHeight as well.
 func (c *Client) Commits(ctx context.Context, e chain.Endpoint, from, to int64) ([]chain.Commit, error) {
 	if from < 1 || to < from || to-from >= maxCommits {
-		return nil, fmt.Errorf("ask %s for commits: heights %d to %d make no sense", e, from, to)
+		return nil, fmt.Errorf("query %s for commits: invalid height range %d to %d", e, from, to)
 	}
 	out := make([]chain.Commit, to-from+1)
 	// The last one first: if it isn't there yet nothing else needs asking, and
@@ -217,7 +217,7 @@ func (c *Client) commitInto(ctx context.Context, e chain.Endpoint, height int64,
 		return nil
 	}
 	if !h.canonical {
-		return fault.New(fault.Transient, "ask %s for commit %d: %w: it is the latest block, whose commit isn't final", e, height, ErrFutureHeight)
+		return fault.New(fault.Transient, "query %s for commit %d: %w: the commit of the latest block is not final", e, height, ErrFutureHeight)
 	}
 	members, err := c.membersFor(ctx, e, h)
 	if err != nil {
@@ -229,11 +229,11 @@ func (c *Client) commitInto(ctx context.Context, e chain.Endpoint, height int64,
 	votes := make(map[string]chain.Vote, len(members))
 	for i, s := range h.signatures {
 		if s.vote != chain.Absent && s.address != members[i].Address {
-			return fault.New(fault.Chain, "%s %w (commit %d): signature %d is of %s, but the validator there is %s",
+			return fault.New(fault.Chain, "%s %w (commit %d): signature %d is from %s, but the validator at that index is %s",
 				e, ErrGarbage, height, i, s.address, members[i].Address)
 		}
 		if s.vote != chain.Absent && members[i].keyType == keyEd25519 && !ed25519.Verify(members[i].PubKey, h.signBytes(s), s.bytes) {
-			return fault.New(fault.Chain, "%s %w (commit %d): the signature of %s is wrong", e, ErrGarbage, height, s.address)
+			return fault.New(fault.Chain, "%s %w (commit %d): the signature of %s is invalid", e, ErrGarbage, height, s.address)
 		}
 		votes[members[i].Address] = s.vote
 	}
@@ -257,7 +257,8 @@ func (c *Client) membersFor(ctx context.Context, e chain.Endpoint, h signedHeade
 		return m, nil
 	}
 	if hash != h.validatorsHash {
-		return nil, fault.New(fault.Chain, "%s %w (validators %d): the set's hash is %s, but the block says %s", e, ErrGarbage, h.height, hash, h.validatorsHash)
+		return nil, fault.New(fault.Chain, "%s %w (validators %d): the set's hash is %s, but the block header has %s",
+			e, ErrGarbage, h.height, hash, h.validatorsHash)
 	}
 	c.sets.put(hash, m)
 	return m, nil

@@ -42,7 +42,7 @@ func (n *natural) UnmarshalJSON(b []byte) error {
 	// ParseUint, unlike ParseInt, takes no sign.
 	v, err := strconv.ParseUint(s, 10, 63)
 	if err != nil {
-		return errors.New("a number isn't a whole one from 0 to 2^63-1")
+		return errors.New("a number is not an integer from 0 to 2^63-1")
 	}
 	*n = natural(v)
 	return nil
@@ -66,7 +66,7 @@ type hexBytes []byte
 // UnmarshalText takes hex digits of either case.
 func (h *hexBytes) UnmarshalText(text []byte) (err error) {
 	if *h, err = hex.DecodeString(string(text)); err != nil {
-		return errors.New("bytes aren't hex")
+		return errors.New("bytes are not valid hex")
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func decode(raw []byte, into any) error {
 	// The decoder's own text spells out the whole type.
 	var mismatch *json.UnmarshalTypeError
 	if errors.As(err, &mismatch) {
-		return fmt.Errorf("the result has a %s where it should not (%s)", mismatch.Value, mismatch.Field)
+		return fmt.Errorf("the result has an unexpected %s (%s)", mismatch.Value, mismatch.Field)
 	}
 	if err != nil {
 		return fmt.Errorf("decode result: %w", err)

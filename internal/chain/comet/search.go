@@ -45,7 +45,7 @@ func (c *Client) Index(ctx context.Context, e chain.Endpoint, height int64, hash
 		return false, nil
 	})
 	if err == nil && int64(told) != height {
-		err = garbage(e, "block", fmt.Errorf("asked for height %d, got %d", height, told), nil)
+		err = garbage(e, "block", fmt.Errorf("requested height %d, got %d", height, told), nil)
 	}
 	return at, err
 }
@@ -72,7 +72,7 @@ func (c *Client) Outcome(ctx context.Context, e chain.Endpoint, height int64, in
 		return true, err
 	})
 	if err == nil && !found {
-		err = fmt.Errorf("%s has no results of block %d yet: %w", e, height, ErrNoTx)
+		err = fmt.Errorf("%s has no results for block %d yet: %w", e, height, ErrNoTx)
 	}
 	return r, err
 }
@@ -142,7 +142,7 @@ func (n *noted) Read(p []byte) (int, error) {
 // walk passes over the next value, piece by piece, unless visit has read it.
 func walk(d *json.Decoder, path string, depth int, visit func(path string) (read bool, err error)) error {
 	if depth > maxDepth {
-		return errors.New("values are nested too deep")
+		return errors.New("values are nested too deeply")
 	}
 	if read, err := visit(path); read || err != nil {
 		return err

@@ -67,7 +67,7 @@ func TestLargeBlocksAreSearchedInLittleMemory(t *testing.T) {
 	require.Equal(t, -1, i)
 	_, err = c.Index(t.Context(), e, 8, Hash(tx))
 	require.ErrorIs(t, err, ErrGarbage)
-	require.ErrorContains(t, err, "asked for height 8, got 9")
+	require.ErrorContains(t, err, "requested height 8, got 9")
 }
 
 // watched notes how much memory is in use while an answer is read.

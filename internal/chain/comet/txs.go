@@ -61,14 +61,14 @@ func (c *Client) UnconfirmedTxs(ctx context.Context, e chain.Endpoint) (txs [][]
 func (c *Client) Tx(ctx context.Context, e chain.Endpoint, hash string) (r TxResult, err error) {
 	raw, err := hex.DecodeString(hash)
 	if err != nil || len(raw) != sha256.Size {
-		return TxResult{}, fmt.Errorf("look up transaction: %q isn't a hash", fault.Clip(hash, quoted))
+		return TxResult{}, fmt.Errorf("look up transaction: %q is not a hash", fault.Clip(hash, quoted))
 	}
 	err = c.call(ctx, e, "tx", map[string]any{"hash": raw, "prove": false}, func(answer []byte) error {
 		if r, err = parseTx(answer); err != nil {
 			return err
 		}
 		if !strings.EqualFold(r.Hash, hash) {
-			return fmt.Errorf("asked for transaction %s, got %s", hash, r.Hash)
+			return fmt.Errorf("requested transaction %s, got %s", hash, r.Hash)
 		}
 		return nil
 	})

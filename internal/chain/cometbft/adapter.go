@@ -55,7 +55,7 @@ func (a *Adapter) Check(ctx context.Context, _ []chain.Identity) error {
 				return err
 			}
 		}
-		return notKVStore(e, "it knows none of the validators in the set")
+		return notKVStore(e, "the application has no record of any validator in the set")
 	})
 }
 
@@ -113,18 +113,18 @@ func (a *Adapter) power(ctx context.Context, e chain.Endpoint, key ed25519.Publi
 		return 0, err
 	}
 	if q.Code != 0 {
-		return 0, notKVStore(e, fmt.Sprintf("it answers %s with code %d", pathValidator, q.Code))
+		return 0, notKVStore(e, fmt.Sprintf("query %s returned code %d", pathValidator, q.Code))
 	}
 	stored, power, err := parseUpdate(q.Value)
 	if err != nil || power > 0 && !stored.Equal(key) {
-		return 0, notKVStore(e, fmt.Sprintf("it answers %s with something else", pathValidator))
+		return 0, notKVStore(e, fmt.Sprintf("query %s returned an unexpected value", pathValidator))
 	}
 	return power, nil
 }
 
 func notKVStore(e chain.Endpoint, why string) error {
-	return fault.New(fault.Config, "the application at %s doesn't keep its validators as kvstore does: %s", e, why).
-		Hint("set spec.chain.adapter to the one for this chain")
+	return fault.New(fault.Config, "the application at %s does not store validators as kvstore does: %s", e, why).
+		Hint("set spec.chain.adapter to the adapter for this chain")
 }
 
 // Preflight implements chain.Adapter.
@@ -169,7 +169,7 @@ func (a *Adapter) Unstake(ctx context.Context, r chain.UnstakeRequest) (chain.Re
 
 // Unjail implements chain.Adapter: nobody is ever jailed.
 func (a *Adapter) Unjail(context.Context, chain.UnstakeRequest) (chain.Receipt, error) {
-	return chain.Receipt{}, fault.New(fault.Refused, "chain %s jails no validator, so none can be let out", a.ChainID())
+	return chain.Receipt{}, fault.New(fault.Refused, "chain %s does not jail validators, so it does not support unjail", a.ChainID())
 }
 
 // state is what a change is decided on.
@@ -221,13 +221,14 @@ func (a *Adapter) look(ctx context.Context, e chain.Endpoint, key ed25519.Public
 	}
 	switch {
 	case others == 0 && power > 0:
-		return s, notKVStore(e, "it knows none of the validators in the set")
+		return s, notKVStore(e, "the application has no record of any validator in the set")
 	case others == 0:
-		return s, fault.New(fault.Refused, "validator %s is the last one in the set: without it chain %s stops for good", address, a.ChainID()).
+		return s, fault.New(fault.Refused, "validator %s is the last validator in the set: removing it would halt chain %s permanently",
+			address, a.ChainID()).
 			Hint("stake another validator first")
 	case power > maxPower-others:
-		return s, fault.New(fault.Refused, "power %d besides the others' %d is more than the %d that CometBFT allows: chain %s would stop for good",
-			power, others, maxPower, a.ChainID()).Hint("stake less")
+		return s, fault.New(fault.Refused, "power %d plus the other validators' %d exceeds CometBFT's limit of %d: chain %s would halt permanently",
+			power, others, maxPower, a.ChainID()).Hint("use a smaller stake")
 	}
 	return s, nil
 }

@@ -91,7 +91,7 @@ func TestChangesThatWouldStopTheChainAreNotSent(t *testing.T) {
 	t.Run("the removal of the last one", func(t *testing.T) {
 		_, err := a.Unstake(ctx, chain.UnstakeRequest{Keys: only, Origin: stake(only, "0").Origin})
 		require.True(t, fault.Is(err, fault.Refused), "%v", err)
-		require.ErrorContains(t, err, "the last one in the set")
+		require.ErrorContains(t, err, "the last validator in the set")
 		alive()
 	})
 	t.Run("more power than CometBFT allows", func(t *testing.T) {
@@ -132,6 +132,6 @@ func TestChangesThatWouldStopTheChainAreNotSent(t *testing.T) {
 		require.NoError(t, err)
 		_, err = a.Stake(context.WithoutCancel(ctx), stake(other, "1"))
 		require.True(t, fault.Is(err, fault.Config), "%v", err)
-		require.ErrorContains(t, err, "doesn't keep its validators as kvstore does")
+		require.ErrorContains(t, err, "does not store validators as kvstore does")
 	})
 }

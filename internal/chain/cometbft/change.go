@@ -44,7 +44,7 @@ func (a *Adapter) change(ctx context.Context, key ed25519.PublicKey, power int64
 		for _, other := range s.waiting {
 			// It may be this very one, of a run before.
 			if !bytes.Equal(other, next) {
-				s.pending = fmt.Sprintf("transaction %s for it waits for a block", comet.Hash(other))
+				s.pending = fmt.Sprintf("transaction %s for this validator is in a mempool", comet.Hash(other))
 				return false, nil
 			}
 		}
@@ -64,14 +64,15 @@ func (a *Adapter) change(ctx context.Context, key ed25519.PublicKey, power int64
 	case err != nil:
 		return chain.Receipt{}, err
 	case s.done:
-		detail := fmt.Sprintf("validator %s has power already", address)
+		detail := fmt.Sprintf("validator %s already has voting power", address)
 		if power == 0 {
-			detail = fmt.Sprintf("validator %s has no power", address)
+			detail = fmt.Sprintf("validator %s has no voting power", address)
 		}
 		return chain.Receipt{Detail: detail}, nil
 	case tx == nil:
-		return chain.Receipt{}, fault.New(fault.TimedOut, "an earlier change of validator %s did not end within %d blocks: %s", address, maxPending, s.pending).
-			Hint("run again")
+		return chain.Receipt{}, fault.New(fault.TimedOut, "an earlier change of validator %s did not complete within %d blocks: %s",
+			address, maxPending, s.pending).
+			Hint("rerun the operation")
 	}
 	receipt, err := a.deliver(ctx, tx, s.height, origin)
 	if err != nil {
@@ -85,7 +86,7 @@ func (a *Adapter) change(ctx context.Context, key ed25519.PublicKey, power int64
 func (a *Adapter) deliver(ctx context.Context, tx []byte, height int64, origin chain.Origin) (chain.Receipt, error) {
 	hash, scanned := comet.Hash(tx), height-1
 	refusal := func(r comet.CheckResult) error {
-		return fault.New(fault.Chain, "the application refuses it: code %d %s", r.Code, r.Log)
+		return fault.New(fault.Chain, "the application rejected the transaction: code %d %s", r.Code, r.Log)
 	}
 	return chain.Deliver(ctx, a, chain.Delivery{
 		Hash: hash, Until: height + maxBlocks,
@@ -96,7 +97,7 @@ func (a *Adapter) deliver(ctx context.Context, tx []byte, height int64, origin c
 			case result == nil:
 				return nil, err
 			case result.Code != 0:
-				err = fault.New(fault.Chain, "transaction %s was refused in block %d: code %d %s", hash, result.Height, result.Code, result.Log)
+				err = fault.New(fault.Chain, "transaction %s failed in block %d: code %d %s", hash, result.Height, result.Code, result.Log)
 			}
 			return &chain.Fate{Height: result.Height, Err: err}, nil
 		},
@@ -112,10 +113,12 @@ func (a *Adapter) unused(ctx context.Context, e chain.Endpoint, key ed25519.Publ
 		case errors.Is(err, comet.ErrNoTx):
 			return tx, nil
 		case errors.Is(err, comet.ErrNoIndex):
-			return nil, fault.New(fault.Config, "%w", err).Hint(`set tx_index.indexer = "kv" in the node's config.toml: without it nobody knows what was sent before`)
+			return nil, fault.New(fault.Config, "%w", err).
+				Hint(`set tx_index.indexer = "kv" in the node's config.toml: Rollcall needs the index to find earlier transactions`)
 		case err != nil:
 			return nil, err
 		}
 	}
-	return nil, fault.New(fault.Chain, "validator %s was given power %d %d times before", keys.Address(key), power, maxZeros).Hint("stake another power")
+	return nil, fault.New(fault.Chain, "validator %s has already been given power %d the maximum of %d times", keys.Address(key), power, maxZeros).
+		Hint("stake a different power")
 }

@@ -49,11 +49,11 @@ func changes(tx []byte, key ed25519.PublicKey) bool {
 func parsePower(amount string) (int64, error) {
 	m := amountForm.FindStringSubmatch(strings.TrimSpace(amount))
 	if m == nil {
-		return 0, fault.New(fault.Config, "stake amount %q isn't a voting power", amount).Hint("write it like 100 or 100power")
+		return 0, fault.New(fault.Config, "stake amount %q is not a voting power", amount).Hint("use the form 100 or 100power")
 	}
 	power, err := strconv.ParseInt(m[1], 10, 64)
 	if err != nil || power == 0 || power > maxPower {
-		return 0, fault.New(fault.Config, "stake amount %q isn't a voting power from 1 to %d", amount, maxPower)
+		return 0, fault.New(fault.Config, "stake amount %q is not a voting power from 1 to %d", amount, maxPower)
 	}
 	return power, nil
 }

@@ -1,11 +1,10 @@
-// Package conformance is the test that every chain adapter must pass, on a real
-// network of its chain or on a stand-in that says so in its name.
+// Package conformance is the test suite that every chain adapter must pass, on a real network or on
+// a fake whose name identifies it as a fake.
 //
-// It holds an adapter to what package chain asks of it: effects that are done
-// when a block holds them, sent once whatever happens to the answer, and proven
-// in the set; facts at explicit heights; errors with the right code, and without
-// keys. A case that a chain can't have is reported as such with the reason, never
-// left out.
+// It checks the guarantees of package chain: an effect completes when it is in a block, is sent
+// once even if the response is lost, and changes the set; queries use explicit heights; errors have
+// the right code and contain no keys. A case that does not apply to a chain is reported with the
+// reason, never omitted.
 package conformance
 
 import (
@@ -71,19 +70,19 @@ func Run(t *testing.T, n Network) {
 	s := &suite{Network: n, adapter: a}
 	first, second := n.Newcomers[0], n.Newcomers[1]
 
-	s.run(t, "settings that fit the chain are found to fit", func(t *testing.T) {
+	s.run(t, "options that match the chain pass the check", func(t *testing.T) {
 		require.NoError(t, s.adapter.Check(t.Context(), []chain.Identity{s.identity(t, first), s.identity(t, second)}))
 	})
-	s.run(t, "who is not staked is Unstaked", func(t *testing.T) { require.Equal(t, chain.Unstaked, s.record(t, first).Status) })
-	s.run(t, "preflight of a stake that is possible says nothing", func(t *testing.T) { require.NoError(t, s.adapter.Preflight(t.Context(), s.stake(first))) })
+	s.run(t, "a validator without stake is Unstaked", func(t *testing.T) { require.Equal(t, chain.Unstaked, s.record(t, first).Status) })
+	s.run(t, "preflight accepts a valid stake", func(t *testing.T) { require.NoError(t, s.adapter.Preflight(t.Context(), s.stake(first))) })
 	s.run(t, "a lost lock stops a stake before it is sent", s.lostLock)
-	s.run(t, "a stake is in a block, joins at the height it says, and signs", func(t *testing.T) { s.joins(t, first) })
-	s.run(t, "a stake again sends nothing", func(t *testing.T) {
+	s.run(t, "a stake is included, joins at the reported height, and signs", func(t *testing.T) { s.joins(t, first) })
+	s.run(t, "a repeated stake sends nothing", func(t *testing.T) {
 		r := s.sure(t, s.adapter.Stake, s.stake(first))
 		require.False(t, r.Sent)
 		require.NotEmpty(t, r.Detail)
 	})
-	s.run(t, "who is staked is Bonded, with the power of the stake", func(t *testing.T) {
+	s.run(t, "a staked validator is Bonded, with the power of its stake", func(t *testing.T) {
 		r := s.record(t, first)
 		want, err := s.adapter.Power(s.Amount)
 		require.NoError(t, err)
@@ -91,20 +90,20 @@ func Run(t *testing.T, n Network) {
 		require.Equal(t, want, r.Power)
 		require.False(t, r.Foreign)
 	})
-	s.run(t, "a stake whose answer is lost is sent once", s.lostAnswer)
-	s.run(t, "an unstake is in a block and leaves at the height it says", func(t *testing.T) { s.leaves(t, second) })
-	s.run(t, "who left has the status of those who leave", func(t *testing.T) { require.Equal(t, s.Leaving, s.record(t, second).Status) })
-	s.run(t, "an unstake again sends nothing", func(t *testing.T) { require.False(t, s.sureToLeave(t, s.adapter.Unstake, s.unstake(second)).Sent) })
-	s.run(t, "who left can be staked again", func(t *testing.T) { s.joins(t, second) })
-	s.run(t, "two that unstake one validator at once send one transaction", s.race)
-	s.run(t, "a node of another chain is refused by every question and effect", s.wrongChain)
-	s.run(t, "garbage is an error that names the node", s.garbage)
-	s.run(t, "a node that never answers ends at a deadline", s.silence)
-	s.run(t, "another node is asked when one is gone", s.gone)
+	s.run(t, "a stake whose response is lost is sent once", s.lostAnswer)
+	s.run(t, "an unstake is included and leaves at the reported height", func(t *testing.T) { s.leaves(t, second) })
+	s.run(t, "an unstaked validator has the chain's leaving status", func(t *testing.T) { require.Equal(t, s.Leaving, s.record(t, second).Status) })
+	s.run(t, "a repeated unstake sends nothing", func(t *testing.T) { require.False(t, s.sureToLeave(t, s.adapter.Unstake, s.unstake(second)).Sent) })
+	s.run(t, "an unstaked validator can be staked again", func(t *testing.T) { s.joins(t, second) })
+	s.run(t, "two concurrent unstakes of one validator send one transaction", s.race)
+	s.run(t, "every query and transaction refuses a node of another chain", s.wrongChain)
+	s.run(t, "an invalid response is an error that names the node", s.garbage)
+	s.run(t, "a request to an unresponsive node times out", s.silence)
+	s.run(t, "another node is queried when a node is down", s.gone)
 	if n.NoJail != "" {
-		s.notHere(t, "who is jailed is Jailed, and let out by unjail", n.NoJail)
+		s.notHere(t, "a jailed validator is Jailed, and unjail releases it", n.NoJail)
 	} else {
-		s.run(t, "who is jailed is Jailed, and let out by unjail", s.jailed)
+		s.run(t, "a jailed validator is Jailed, and unjail releases it", s.jailed)
 	}
 	s.run(t, "no error quotes a key", func(t *testing.T) {
 		require.NotEmpty(t, s.errors)
@@ -130,7 +129,7 @@ func (s *suite) run(t *testing.T, name string, f func(t *testing.T)) {
 // notHere records a case that the chain can't have.
 func (s *suite) notHere(t *testing.T, name, why string) {
 	t.Helper()
-	t.Logf("%s: not on this chain: %s", name, why)
+	t.Logf("%s: not applicable to this chain: %s", name, why)
 	s.note(t, name, "n/a: "+why)
 }
 
@@ -234,7 +233,7 @@ func (s *suite) joins(t *testing.T, v keys.Validator) {
 	require.True(t, ok, "in the set at height %d", r.Effective)
 	require.Positive(t, m.Power)
 	height := r.Effective
-	s.eventually(t, "signature of the newcomer", func() error {
+	s.eventually(t, "signature of the new validator", func() error {
 		commits, err := s.adapter.Commits(t.Context(), s.Endpoints[0], height, height)
 		if err != nil {
 			return err
@@ -272,7 +271,7 @@ func (s *suite) leaves(t *testing.T, v keys.Validator) {
 	require.False(t, after, "in the set at height %d", r.Effective)
 }
 
-var errLock = fault.New(fault.LockLost, "the lock is somebody else's")
+var errLock = fault.New(fault.LockLost, "another run holds the lock")
 
 func (s *suite) lostLock(t *testing.T) {
 	gate := s.gate(t)
@@ -293,7 +292,7 @@ func (s *suite) lostAnswer(t *testing.T) {
 	request.Origin.Sending = func(hash string) { told = append(told, hash) }
 	r := s.sure(t, gate.adapter.Stake, request)
 	s.sent(t, r)
-	require.Contains(t, told, r.Hash, "told before it was sent")
+	require.Contains(t, told, r.Hash, "the hash is reported before the transaction is sent")
 	require.Len(t, gate.broadcasts(), 1, "different transactions")
 	id := s.identity(t, s.Newcomers[1])
 	_, ok := s.at(t, r.Effective).Find(id.Address)
@@ -351,7 +350,7 @@ func (s *suite) wrongChain(t *testing.T) {
 
 func (s *suite) garbage(t *testing.T) {
 	for name, body := range map[string]string{
-		"a page": "<html>login</html>", "nothing": "", "half of an answer": `{"jsonrpc":"2.0","id":1,"result":{"no`, "null": "null", "a number": "17",
+		"a page": "<html>login</html>", "nothing": "", "a truncated response": `{"jsonrpc":"2.0","id":1,"result":{"no`, "null": "null", "a number": "17",
 		"an empty object": "{}",
 	} {
 		gate := s.gate(t)
@@ -361,7 +360,7 @@ func (s *suite) garbage(t *testing.T) {
 			s.refused(t, err, fault.Chain, fault.Transient)
 			require.ErrorContains(t, err, gate.host(), what)
 		}
-		require.Empty(t, gate.broadcasts(), "nothing is sent on the word of garbage")
+		require.Empty(t, gate.broadcasts(), "nothing is sent after an invalid response")
 	}
 }
 
@@ -374,7 +373,7 @@ func (s *suite) silence(t *testing.T) {
 	ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, errLock)
 	defer cancel()
 	_, err = gate.adapter.Stake(ctx, s.stake(s.Newcomers[1]))
-	require.ErrorIs(t, err, errLock, "the cause of the cancellation is told")
+	require.ErrorIs(t, err, errLock, "the error reports the cause of the cancellation")
 	s.refused(t, err, fault.LockLost)
 }
 
@@ -391,7 +390,7 @@ func (s *suite) jailed(t *testing.T) {
 	s.Jail(t, v)
 	require.Equal(t, chain.Jailed, s.record(t, v).Status)
 	var r chain.Receipt
-	s.eventually(t, "end of the time in jail", func() (err error) {
+	s.eventually(t, "end of the jail period", func() (err error) {
 		r, err = s.adapter.Unjail(t.Context(), s.unstake(v))
 		return err
 	})

@@ -77,7 +77,7 @@ func parseAccount(raw []byte) (account, error) {
 	case strings.HasPrefix(url, "/cosmos.vesting.v1beta1."):
 		depth = 2
 	default:
-		return account{}, fmt.Errorf("accounts of type %q aren't supported", url)
+		return account{}, fmt.Errorf("accounts of type %q are not supported", url)
 	}
 	for range depth {
 		if value, err = sub(value, 1); err != nil {
@@ -102,9 +102,10 @@ func (a *Adapter) account(ctx context.Context, e chain.Endpoint, address string)
 	acc, err := a.info(ctx, e, address)
 	switch signs := isEthereumKey(acc.key); {
 	case isNotFound(err):
-		return account{}, fault.New(fault.Chain, "the operator's account doesn't exist on chain %s, so it has no funds: %w", a.ChainID(), err)
+		return account{}, fault.New(fault.Chain, "the operator account does not exist on chain %s, so it has no funds: %w", a.ChainID(), err)
 	case err == nil && acc.key != "" && signs != a.ethereum:
-		return account{}, fault.New(fault.Config, "the operator's account signs with another type of key: the chain option operatorKey must be %s, not %s", keyNames[signs], keyNames[a.ethereum])
+		return account{}, fault.New(fault.Config, "the operator account signs with a different key type: "+
+			"the chain option operatorKey must be %s, not %s", keyNames[signs], keyNames[a.ethereum])
 	}
 	return acc, err
 }
@@ -113,15 +114,15 @@ func (a *Adapter) account(ctx context.Context, e chain.Endpoint, address string)
 // if that is the one which the chain's own wallets show for the same key: whoever reads it
 // will send money there.
 func (a *Adapter) poor(ctx context.Context, e chain.Endpoint, op operator, denom string, has, needs *big.Int, what string) error {
-	advice := fmt.Sprintf("send it at least %s%s", new(big.Int).Sub(needs, has), denom)
+	advice := fmt.Sprintf("send at least %s%s to the account", new(big.Int).Sub(needs, has), denom)
 	if a.keyIsSet { // nobody but the wallet can tell whether that is right
-		advice = "compare the address with your wallet's first, then " + advice
+		advice = "verify that your wallet shows the same address, then " + advice
 	}
 	if _, err := a.info(ctx, e, op.account); isNotFound(err) { // it never had anything
 		if err := a.otherOptions(ctx, e, op, denom, needs); err != nil {
 			return err
 		}
-		advice += "; if your wallet shows another address, check the words, operatorKey, coinType and operatorIndex"
+		advice += "; if your wallet shows a different address, check the mnemonic, operatorKey, coinType and operatorIndex"
 	}
 	if err := a.known(ctx, e, op.account); err != nil {
 		return err
@@ -145,8 +146,10 @@ func (a *Adapter) known(ctx context.Context, e chain.Endpoint, address string) e
 	if err != nil || !ethereum {
 		return err
 	}
-	return fault.New(fault.Config, "chain %s has Ethereum accounts: set the chain option operatorKey, since an operator's address depends on it, and money sent to the wrong one is lost", a.ChainID()).
-		Hint("it is ethsecp256k1 if your wallet shows an address with 0x for the operator's words, and secp256k1 only for an account that really has a Cosmos key")
+	return fault.New(fault.Config, "chain %s has Ethereum accounts, so the chain option operatorKey is required: "+
+		"the operator's address depends on it, and funds sent to the wrong address are lost", a.ChainID()).
+		Hint("set operatorKey to ethsecp256k1 if your wallet shows a 0x address for the operator's mnemonic; " +
+			"use secp256k1 only if the account has a Cosmos key")
 }
 
 // keyTypes returns the names of all types of keys that a chain knows.
@@ -207,7 +210,8 @@ func (a *Adapter) otherOptions(ctx context.Context, e chain.Endpoint, op operato
 			return err
 		}
 		if has.Cmp(needs) >= 0 {
-			return fault.New(fault.Config, "the chain option %s: so the operator's key gives account %s, which has the funds", v.options, v.wallet())
+			return fault.New(fault.Config, "the chain option %s: with that setting, the operator key derives account %s, which has the funds",
+				v.options, v.wallet())
 		}
 	}
 	return nil

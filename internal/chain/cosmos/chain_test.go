@@ -289,7 +289,7 @@ func TestAWithdrawalThatWouldStopTheChainIsRefused(t *testing.T) {
 	l.WaitHeight(0, 4)
 	_, err := l.Unstake(t.Context(), l.unstakeRequest(3))
 	require.Equal(t, fault.Refused, fault.CodeOf(err), "%v", err)
-	require.ErrorContains(t, err, "would stop chain "+l.ChainID+" for good: it is free after 1s, and a block takes 1")
+	require.ErrorContains(t, err, "would halt chain "+l.ChainID+" permanently: unbonding takes 1s and a block takes 1")
 	require.Equal(t, chain.Bonded, l.record(3).Status)
 	l.WaitHeight(0, l.Height(0)+3)
 }
@@ -382,7 +382,7 @@ func TestRefusalsBeforeSending(t *testing.T) {
 	err := stake(func(r *chain.StakeRequest) { r.Amount = "99999999999stake" })
 	require.True(t, fault.Is(err, fault.Chain))
 	require.ErrorContains(t, err, "insufficient funds")
-	require.ErrorContains(t, err, "send it at least 89999999999stake")
+	require.ErrorContains(t, err, "send at least 89999999999stake")
 
 	err = stake(func(r *chain.StakeRequest) { r.Amount = "100000000uatom" })
 	require.True(t, fault.Is(err, fault.Config), "%v", err)
@@ -393,11 +393,11 @@ func TestRefusalsBeforeSending(t *testing.T) {
 
 	err = stake(func(r *chain.StakeRequest) { r.Amount = "99000000" })
 	require.True(t, fault.Is(err, fault.Refused), "%v", err)
-	require.ErrorContains(t, err, "would wait outside")
+	require.ErrorContains(t, err, "would stay inactive")
 
 	err = stake(func(r *chain.StakeRequest) { r.Amount = "101000000" })
 	require.True(t, fault.Is(err, fault.Refused), "%v", err)
-	require.ErrorContains(t, err, "would push out validator")
+	require.ErrorContains(t, err, "would displace validator")
 	require.ErrorContains(t, err, "(validator-")
 
 	// The set is full, so this one would be refused too, but worse comes first.
@@ -410,7 +410,7 @@ func TestRefusalsBeforeSending(t *testing.T) {
 		r.Keys.Consensus = l.Validator(2).Consensus
 	})
 	require.True(t, fault.Is(err, fault.Refused), "%v", err)
-	require.ErrorContains(t, err, "another consensus key")
+	require.ErrorContains(t, err, "whose consensus key is not")
 	swapped := l.Validator(0)
 	swapped.Consensus = l.Validator(2).Consensus
 	id, err := l.Identity(swapped)
@@ -424,7 +424,7 @@ func TestRefusalsBeforeSending(t *testing.T) {
 	other := l.with(map[string]string{"denom": "ucoin"})
 	err = other.Preflight(ctx, chain.StakeRequest{Keys: l.Validator(2), Moniker: "m", Amount: "100000000"})
 	require.True(t, fault.Is(err, fault.Config), "%v", err)
-	require.ErrorContains(t, err, `stakes "stake"`)
+	require.ErrorContains(t, err, `is "stake", but the chain option denom is`)
 
 	wrong, err := New(nil, "another-chain", l.Endpoints())
 	require.NoError(t, err)
@@ -605,7 +605,7 @@ func TestNodesThatFail(t *testing.T) {
 		request.Origin.Sending = func(hash string) { hashes = append(hashes, hash) }
 		_, err := l.with(map[string]string{"gasAdjustment": "1"}, chain.Endpoint(l.RPC(5))).Stake(ctx, request)
 		require.True(t, fault.Is(err, fault.Chain), "%v", err)
-		require.ErrorContains(t, err, "it had no effect, so it failed there")
+		require.ErrorContains(t, err, "the transaction had no effect, so it failed")
 		require.Len(t, hashes, 1)
 		result := l.indexed(0, hashes[0])
 		require.EqualValues(t, codeOutOfGas, result.Code)
@@ -642,7 +642,7 @@ func TestNodesThatFail(t *testing.T) {
 		}
 		_, err := halted.Unstake(ctx, request)
 		require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
-		require.ErrorContains(t, err, "may still get into a block")
+		require.ErrorContains(t, err, "may still be included")
 		t.Log(err)
 		for i := 1; i < 4; i++ {
 			l.StartNode(i)

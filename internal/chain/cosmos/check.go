@@ -60,7 +60,7 @@ func (a *Adapter) Check(ctx context.Context, validators []chain.Identity) error 
 			problems, hint = append(problems, operators...), hint+", or put the operator key that owns the stake into the validator's Secret"
 		}
 		if problems != nil {
-			return fault.New(fault.Config, "the chain options don't fit chain %s: %s", a.ChainID(), strings.Join(problems, "; ")).Hint("%s", hint)
+			return fault.New(fault.Config, "the chain options do not match chain %s: %s", a.ChainID(), strings.Join(problems, "; ")).Hint("%s", hint)
 		}
 		if err := a.chosen(ctx, e, records, height); err != nil {
 			return err
@@ -181,7 +181,9 @@ func (a *Adapter) checkOperators(records []validator, validators []chain.Identit
 			}
 			continue
 		}
-		others = append(others, fmt.Sprintf("consensus key %s (%s) is staked by %s, but the operator's key in its Secret gives %s with coinType %d", id.Address, records[i].moniker, staker, id.Operator, a.coinType))
+		others = append(others, fmt.Sprintf("consensus key %s (%s) is staked by %s, "+
+			"but the operator key in its Secret derives %s with coinType %d",
+			id.Address, records[i].moniker, staker, id.Operator, a.coinType))
 	}
 	if others != nil {
 		problems = append(problems, fault.Several(others))
@@ -261,9 +263,10 @@ func (a *Adapter) chosen(ctx context.Context, e chain.Endpoint, records []valida
 			return nil
 		}
 		if again {
-			return fault.New(fault.Refused, "the consensus set of chain %s isn't that of its x/staking: of %d members %d are bonded there; a stake would be locked and never join",
+			return fault.New(fault.Refused, "the consensus set of chain %s does not come from its x/staking module: of %d members, "+
+				"only %d are bonded there; a stake would be locked and never join the set",
 				a.ChainID(), len(set.Members), in).
-				Hint("this chain's validators can't be managed here: see docs/chains.md")
+				Hint("Rollcall cannot manage this chain's validators; see docs/chains.md")
 		}
 		// A change of the records reaches the set two blocks later.
 		want := height + comet.ChangeDelay

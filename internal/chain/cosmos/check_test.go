@@ -71,7 +71,7 @@ func TestNoMoneyIsAskedForAtAnAddressThatNoWalletShows(t *testing.T) {
 				require.True(t, fault.Is(err, c.code), "%s: %v", what, err)
 				if c.named {
 					require.ErrorContains(t, err, "insufficient funds: account "+wrong)
-					require.ErrorContains(t, err, "send it at least 60000000stake")
+					require.ErrorContains(t, err, "send at least 60000000stake")
 				} else {
 					require.ErrorContains(t, err, "ethsecp256k1")
 					require.NotContains(t, err.Error(), "evmos1")
@@ -98,7 +98,7 @@ func TestFundsInAnAccountOfAnotherCoinTypeNameTheRightOne(t *testing.T) {
 	f.mu.Unlock()
 	err = adapterFor(t, f).Preflight(t.Context(), request(t, words12))
 	require.True(t, fault.Is(err, fault.Chain), "%v", err)
-	require.ErrorContains(t, err, "send it at least 60000000stake")
+	require.ErrorContains(t, err, "send at least 60000000stake")
 }
 
 func TestAWithdrawalThatPutsNobodyOutIsNotSent(t *testing.T) {
@@ -108,7 +108,7 @@ func TestAWithdrawalThatPutsNobodyOutIsNotSent(t *testing.T) {
 		says                 string
 	}{
 		"no minimum, others have delegated":       {0, 500000000, 100000000, "edit-validator --min-self-delegation 1"},
-		"all that is left is the stake of others": {0, 500000000, 0, "has no stake of its own left and goes on"},
+		"all that is left is the stake of others": {0, 500000000, 0, "has no self-delegation left but stays active"},
 		"no minimum, and nobody else's stake":     {0, 50000000, 50000000, ""},
 		"a minimum, others have delegated":        {1, 500000000, 50000000, ""},
 	} {
@@ -145,7 +145,7 @@ func TestAStakeIsNotLockedWhereOthersChooseTheSet(t *testing.T) {
 		"check": a.Check(t.Context(), nil), "preflight": a.Preflight(t.Context(), request(t, words12)), "stake": second(a.Stake(t.Context(), request(t, words12))),
 	} {
 		require.True(t, fault.Is(err, fault.Refused), "%s: %v", what, err)
-		require.ErrorContains(t, err, "isn't that of its x/staking", what)
+		require.ErrorContains(t, err, "does not come from its x/staking", what)
 	}
 	require.Empty(t, f.sent())
 }
@@ -210,7 +210,7 @@ func TestNodesWithoutIndexAndResults(t *testing.T) {
 		f.outcomes = []outcome{{codespace: spaceSDK, code: codeOutOfGas, log: "out of gas"}}
 		_, err := unstake(t, adapterFor(t, f))
 		require.True(t, fault.Is(err, fault.Chain), "%v", err)
-		require.ErrorContains(t, err, "it had no effect, so it failed there")
+		require.ErrorContains(t, err, "the transaction had no effect, so it failed")
 		require.Len(t, f.sent(), 1)
 	})
 	t.Run("results without an index are enough", func(t *testing.T) {
@@ -391,7 +391,7 @@ func TestRefusalsSayWhichOptionIsWrong(t *testing.T) {
 		"a fee market":                  {Refusal{Stage: StageCheck, Codespace: "feemarket", Code: 1, Log: "no fee coin provided"}, fault.Chain, "gasPrice"},
 		"another chain's prefix":        {Refusal{Stage: StageQuery, Codespace: "undefined", Code: 1, Log: "hrp does not match bech32 prefix: expected 'pokt' got 'cosmos'"}, fault.Config, "begin with pokt1, not cosmos1"},
 		"the same before SDK 0.50":      {Refusal{Stage: StageQuery, Codespace: "undefined", Code: 1, Log: "invalid Bech32 prefix; expected pokt, got cosmos"}, fault.Config, "begin with pokt1, not cosmos1"},
-		"a chain that wants other keys": {Refusal{Stage: StageCheck, Codespace: spaceSDK, Code: codeInvalidPubKey, Log: "invalid pubkey"}, fault.Chain, "takes no Cosmos keys"},
+		"a chain that wants other keys": {Refusal{Stage: StageCheck, Codespace: spaceSDK, Code: codeInvalidPubKey, Log: "invalid pubkey"}, fault.Chain, "does not accept this key type"},
 	} {
 		err := c.refusal.fault()
 		require.True(t, fault.Is(err, c.code), "%s: %v", name, err)

@@ -169,7 +169,7 @@ func (a *Adapter) compareNode(ctx context.Context, e chain.Endpoint, d Described
 		return nil, err
 	}
 	return append(all, pause, Fact{Name: "transaction index", Told: index},
-		Fact{"program", d.Program, program.name, d.Program != "" && program.name != "" && d.Program != program.name},
+		Fact{"binary", d.Program, program.name, d.Program != "" && program.name != "" && d.Program != program.name},
 		Fact{Name: "version", Told: program.version}), nil
 }
 

@@ -32,7 +32,7 @@ func TestWhatANodeTellsBesideTheOptions(t *testing.T) {
 		{"bech32Prefix", "cosmos", "cosmos", false}, {"validatorPrefix", "cosmosvaloper", "cosmosvaloper", false}, {"consensusPrefix", "cosmosvalcons", "", false},
 		{"denom", "stake", "stake", false}, {"powerReduction", "1000000", "1000000", false}, {"commissionRate", "0.1", "at least 0", false},
 		{"operatorKey", "secp256k1", "secp256k1", false}, {"gasPrice", "0.02stake", "0.01stake", false},
-		{"time between blocks", "1m0s", "1ms", false}, {"transaction index", "", "", false}, {"program", "demod", "demod", false}, {"version", "", "v1.2.3", false},
+		{"time between blocks", "1m0s", "1ms", false}, {"transaction index", "", "", false}, {"binary", "demod", "demod", false}, {"version", "", "v1.2.3", false},
 	} {
 		require.Equal(t, want, all[want.Name])
 	}
@@ -51,7 +51,7 @@ func TestWhatANodeTellsBesideTheOptions(t *testing.T) {
 		}, "commissionRate is at least 0.15, not 0.1"},
 		"operatorKey": {map[string]string{"operatorKey": "ethsecp256k1"}, Described{}, nil, "operatorKey is secp256k1, not ethsecp256k1"},
 		"gasPrice":    {map[string]string{"gasPrice": "0.001stake"}, Described{}, nil, "gasPrice is 0.01stake, not 0.001stake"},
-		"program":     {nil, Described{Program: "gaiad"}, nil, "program is demod, not gaiad"},
+		"binary":      {nil, Described{Program: "gaiad"}, nil, "binary is demod, not gaiad"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

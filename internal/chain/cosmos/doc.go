@@ -1,43 +1,42 @@
-// Package cosmos is the chain adapter for chains built on the Cosmos SDK, with
-// x/staking and x/slashing, and CometBFT; docs/chains.md says on which it was run.
-// It needs nothing but the nodes' RPC port, and signs in this process.
+// Package cosmos is the chain adapter for Cosmos SDK chains with x/staking, x/slashing and
+// CometBFT; docs/chains.md lists the tested chains. It needs only the nodes' RPC port, and signs
+// transactions in the calling process.
 //
-// Guarantees, beyond those of chain.Adapter:
-//   - Every endpoint proves its chain id before it is used; another one's is a
-//     fault.Config error.
-//   - A transaction can enter a block only up to its timeout height. The same
-//     bytes are sent again, through another node if need be, until they are in
-//     a block or that height has passed; nothing else is signed before. If the
-//     lock is lost meanwhile, nothing is sent any more.
-//   - The state is read again before each transaction that is signed, so two
-//     processes that do the same thing end with one of them having done it.
-//   - Nothing is sent that would push a validator out of a full set, put one
-//     outside of it, use a tombstoned key, or take the last validator away.
-//   - No stake is locked, or withdrawn, for nothing: not on a chain whose consensus
-//     set x/staking doesn't choose, not twice while the first one is on its way, and
-//     not from a validator that would go on with the stake of others.
-//   - No account is named for funding unless the chain's own wallets show it too.
+// Guarantees, in addition to those of chain.Adapter:
+//   - Every endpoint's chain ID is verified before use. A different chain ID is a fault.Config
+//     error.
+//   - A transaction can be included only up to its timeout height. The same bytes are resent,
+//     through another node if necessary, until they are in a block or that height has passed. No
+//     other transaction is signed until then. If the lock is lost, nothing more is sent.
+//   - The state is read again before each transaction is signed, so if two processes request the
+//     same change, only one applies it.
+//   - No transaction is sent that would displace a validator from a full set, leave a validator
+//     outside the active set, use a tombstoned key, or remove the last validator.
+//   - No stake is locked or undelegated without effect. The adapter does not stake on a chain whose
+//     consensus set does not come from x/staking, or while an earlier stake is pending. It does not
+//     undelegate from a validator that other delegators would keep active.
+//   - An error asks for funds for an account only if the chain's wallets derive the same address.
 //
-// Not guaranteed: agreement between nodes (one is asked, the others are for when
-// it fails), or that a validator which staked signs blocks.
+// It does not guarantee that nodes agree (one node is queried, and the others are fallbacks), or
+// that a staked validator signs blocks.
 //
 // # Options
 //
-//	bech32Prefix             cosmos   accounts are PREFIX1...
-//	validatorPrefix                   operators are PREFIX1...; empty: bech32Prefix and valoper
-//	consensusPrefix                   consensus addresses are PREFIX1...; empty: bech32Prefix and valcons
-//	operatorKey                       secp256k1 or ethsecp256k1, for accounts that wallets show with 0x; empty: secp256k1, unless the chain has Ethereum accounts
-//	denom                    stake    what is staked
-//	coinType                 118      SLIP-44 number N in the path m/44'/N'/0'/0/I of a mnemonic's key; 60 with ethsecp256k1
-//	operatorIndex            0        I in that path; {ordinal}: each validator's own number, for one mnemonic for all
-//	gasPrice                          price of gas, e.g. 0.025stake; empty: what the chain's fee market and the node ask for
-//	gasAdjustment            1.5      gas limit = gas of the rehearsal times this, 1 to 10
-//	powerReduction           1000000  tokens for one unit of voting power
-//	commissionRate           0.1      of a validator that is created: share of the rewards, 0 to 1
-//	commissionMaxRate        0.2
-//	commissionMaxChangeRate  0.01
-//	minSelfDelegation        1        of a validator that is created, in tokens
-//	txTimeoutBlocks          20       a transaction may enter this many blocks, 2 to 10000
-//	haltAfter                1m       a wait ends after this long without a block, and no less than ten block times; 1s to 24h
-//	createEmptyBlocks        true     false if blocks are made only for transactions, and the nodes don't serve consensus_state, which tells it
+//	bech32Prefix             cosmos   Bech32 prefix of account addresses
+//	validatorPrefix                   prefix of operator addresses; empty: bech32Prefix + valoper
+//	consensusPrefix                   prefix of consensus addresses; empty: bech32Prefix + valcons
+//	operatorKey                       secp256k1, or ethsecp256k1 for accounts that wallets show with 0x; empty: secp256k1, unless the chain has Ethereum accounts
+//	denom                    stake    bond denomination
+//	coinType                 118      SLIP-44 coin type N in a mnemonic's derivation path m/44'/N'/0'/0/I; 60 with ethsecp256k1
+//	operatorIndex            0        address index I in that path; {ordinal} derives every validator's key from one mnemonic
+//	gasPrice                          gas price, e.g. 0.025stake; empty: the price that the chain's fee market and the node require
+//	gasAdjustment            1.5      gas limit as a multiple of the simulated gas, 1 to 10
+//	powerReduction           1000000  tokens per unit of voting power
+//	commissionRate           0.1      commission rate of a new validator, 0 to 1
+//	commissionMaxRate        0.2      maximum commission rate of a new validator
+//	commissionMaxChangeRate  0.01     maximum daily change of that commission rate
+//	minSelfDelegation        1        minimum self-delegation of a new validator, in tokens
+//	txTimeoutBlocks          20       number of blocks in which a transaction can be included, 2 to 10000
+//	haltAfter                1m       a wait fails after this long without a block, but at least ten block times; 1s to 24h
+//	createEmptyBlocks        true     set to false if the chain produces blocks only for transactions and its nodes do not serve consensus_state, from which the adapter detects that
 package cosmos

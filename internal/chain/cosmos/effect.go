@@ -174,7 +174,7 @@ func (a *Adapter) effect(ctx context.Context, op operator, decide decision, do f
 type unknownResult struct{ chain.Receipt }
 
 func (u *unknownResult) Error() string {
-	return fmt.Sprintf("transaction %s is in block %d, and no node has kept its result", u.Hash, u.Height)
+	return fmt.Sprintf("transaction %s is in block %d, but no node stored its result", u.Hash, u.Height)
 }
 
 // settle tells by the state whether such a transaction had its effect. One that hadn't
@@ -196,8 +196,9 @@ func (a *Adapter) settle(ctx context.Context, decide decision, r chain.Receipt) 
 	case p.action == "":
 		return r, nil
 	}
-	return chain.Receipt{}, fault.New(fault.Chain, "%s; it had no effect, so it failed there, and its fee was taken", unknown).
-		Hint(`find out why before you run again: have one node keep an index (tx_index.indexer = "kv") or results (storage.discard_abci_responses = false)`)
+	return chain.Receipt{}, fault.New(fault.Chain, "%s; the transaction had no effect, so it failed, and its fee was charged", unknown).
+		Hint(`find the cause before you rerun: on one node, ` +
+			`enable the transaction index (tx_index.indexer = "kv") or store results (storage.discard_abci_responses = false)`)
 }
 
 // awaitSequence waits until the account's transaction that took a sequence

@@ -104,17 +104,17 @@ func TestWhichAccountGetsMoneyOnAChainWithEthereumAccounts(t *testing.T) {
 		code    fault.Code
 		says    []string
 	}{
-		"nobody says which key it is": {map[string]string{"coinType": "60"}, func(*fakeNode) {}, fault.Config, []string{"has Ethereum accounts: set the chain option operatorKey"}},
+		"nobody says which key it is": {map[string]string{"coinType": "60"}, func(*fakeNode) {}, fault.Config, []string{"has Ethereum accounts, so the chain option operatorKey is required"}},
 		"an Ethereum-style key": {ethereumOptions(), func(*fakeNode) {}, fault.Chain, []string{
 			"insufficient funds: account " + right + " (0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266) has 0stake",
-			"compare the address with your wallet's first, then send it at least 60000000stake", "check the words, operatorKey, coinType and operatorIndex",
+			"verify that your wallet shows the same address, then send at least 60000000stake", "check the mnemonic, operatorKey, coinType and operatorIndex",
 		}},
 		"one that has been used": {ethereumOptions(), func(f *fakeNode) { f.strange, f.key = false, ethermintKey }, fault.Chain, []string{"account " + right}},
 		"the money is where the wallet has it": {nil, func(f *fakeNode) { f.balances[right] = 60000000 }, fault.Config, []string{
 			"operatorKey must be ethsecp256k1, not secp256k1, coinType must be 60, not 118", right,
 		}},
 		"money was lost before":                    {ethereumOptions(), func(f *fakeNode) { f.balances[wrong] = 60000000 }, fault.Chain, []string{"account " + right}},
-		"it was lost, and nobody says which it is": {map[string]string{"coinType": "118"}, func(f *fakeNode) { f.balances[wrong] = 60000000 }, fault.Config, []string{"set the chain option operatorKey"}},
+		"it was lost, and nobody says which it is": {map[string]string{"coinType": "118"}, func(f *fakeNode) { f.balances[wrong] = 60000000 }, fault.Config, []string{"the chain option operatorKey is required"}},
 		"the chain has no such keys": {ethereumOptions(), func(f *fakeNode) {
 			f.answers[pathImplemented] = listed("/cosmos.crypto.secp256k1.PubKey")
 			f.balances[right] = 60000000

@@ -151,9 +151,9 @@ func (m market) fits(p price) string {
 	asked, ok := m.in(p.denom)
 	switch {
 	case ok && p.amount.Cmp(asked.amount) < 0:
-		return fmt.Sprintf("gasPrice must be at least %s, not %s: left out, it follows the chain's fee market", asked, p)
+		return fmt.Sprintf("gasPrice must be at least %s, not %s (omit gasPrice to follow the chain's fee market)", asked, p)
 	case !ok && m.complete && len(m.prices) > 0:
-		return fmt.Sprintf("gasPrice must be at least %s, not %s: the chain takes fees in no other denomination", m, p)
+		return fmt.Sprintf("gasPrice must be at least %s, not %s: the chain accepts fees in no other denomination", m, p)
 	}
 	return ""
 }

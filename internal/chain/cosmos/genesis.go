@@ -38,7 +38,8 @@ func (a *Adapter) GenesisTx(k keys.Validator, g GenesisStake) (json.RawMessage, 
 		keyType = g.KeyType
 	}
 	if keyType == "" {
-		return nil, fault.New(fault.Config, "a genesis for operators with Ethereum keys can't be made").Hint("set the chain option operatorKey to secp256k1, if the chain takes such keys, too")
+		return nil, fault.New(fault.Config, "cannot generate a genesis for operators with Ethereum keys").
+			Hint("set the chain option operatorKey to secp256k1 if the chain also accepts that key type")
 	}
 	op, err := a.operator(k)
 	if err != nil {
@@ -57,7 +58,7 @@ func (a *Adapter) GenesisTx(k keys.Validator, g GenesisStake) (json.RawMessage, 
 	if g.Fee != "" {
 		p, err := parsePrice(g.Fee) // of the same form, but whole
 		if err != nil || !p.amount.IsInt() {
-			return nil, fault.New(fault.Config, "the fee %q of genesis transactions is not an amount such as 500utia", g.Fee)
+			return nil, fault.New(fault.Config, "the genesis transaction fee %q is not an amount such as 500utia", g.Fee)
 		}
 		tx.fee, tx.feeDenom = p.amount.Num(), p.denom
 		fee = append(fee, map[string]string{"denom": p.denom, "amount": tx.fee.String()})

@@ -38,9 +38,9 @@ func TestWhatNoGenesisTxIsMadeOf(t *testing.T) {
 		options map[string]string
 		stake   GenesisStake
 	}{
-		"a genesis for operators with Ethereum keys can't be made; set the chain option operatorKey to secp256k1, if the chain takes such keys, too": {
+		"cannot generate a genesis for operators with Ethereum keys; set the chain option operatorKey to secp256k1 if the chain also accepts that key type": {
 			map[string]string{"operatorKey": "ethsecp256k1"}, GenesisStake{Amount: "1stake"}},
-		`the fee "0.5stake" of genesis transactions is not an amount such as 500utia`:         {nil, GenesisStake{Amount: "1stake", Fee: "0.5stake"}},
+		`the genesis transaction fee "0.5stake" is not an amount such as 500utia`:             {nil, GenesisStake{Amount: "1stake", Fee: "0.5stake"}},
 		`stake amount "1atom" has the denomination atom, but the chain option denom is stake`: {nil, GenesisStake{Amount: "1atom"}},
 	} {
 		_, err := mustAdapter(t, scene.options).GenesisTx(mustValidator(t, words12), scene.stake)

@@ -37,7 +37,7 @@ func parsePatience(raw []byte) (patience, error) {
 		return err
 	})
 	if err == nil && p.window <= 0 {
-		err = fmt.Errorf("%w: no window of signed blocks", errWire)
+		err = fmt.Errorf("%w: no signed blocks window", errWire)
 	}
 	return p, err
 }

@@ -66,7 +66,7 @@ func (s settings) operator(k keys.Validator) (operator, error) {
 		raw    []byte
 	}{{&op.account, s.prefix, raw}, {&op.valoper, s.valPrefix, raw}, {&op.valcons, s.consPrefix, consensus}} {
 		if *a.into, err = bech32.EncodeFromBase256(a.prefix, a.raw); err != nil {
-			return operator{}, fault.New(fault.Config, "write address with prefix %q: %w", a.prefix, err)
+			return operator{}, fault.New(fault.Config, "encode address with prefix %q: %w", a.prefix, err)
 		}
 	}
 	return op, nil
@@ -159,11 +159,11 @@ var keyNames = map[bool]string{true: ethsecp256k1, false: secp256k1Key}
 // order less one.
 func scalar(raw []byte) (*secp256k1.PrivateKey, error) {
 	if len(raw) != 32 {
-		return nil, fmt.Errorf("not a private key of secp256k1: %d bytes instead of 32", len(raw))
+		return nil, fmt.Errorf("not a secp256k1 private key: %d bytes instead of 32", len(raw))
 	}
 	var s secp256k1.ModNScalar
 	if overflow := s.SetByteSlice(raw); overflow || s.IsZero() {
-		return nil, errors.New("not a private key of secp256k1: out of range")
+		return nil, errors.New("not a secp256k1 private key: out of range")
 	}
 	return secp256k1.NewPrivateKey(&s), nil
 }
@@ -200,11 +200,11 @@ func derive(seed []byte, path []uint32) (*secp256k1.PrivateKey, error) {
 		node = mac(node[32:], binary.BigEndian.AppendUint32(data, index))
 		var sum secp256k1.ModNScalar
 		if sum.SetByteSlice(node[:32]) {
-			return nil, errors.New("this path has no key (BIP32: one in 2^127 hasn't)")
+			return nil, errors.New("the BIP32 derivation path yields no valid key (probability 1 in 2^127)")
 		}
 		sum.Add(&key.Key)
 		if sum.IsZero() {
-			return nil, errors.New("this path has no key (BIP32: one in 2^127 hasn't)")
+			return nil, errors.New("the BIP32 derivation path yields no valid key (probability 1 in 2^127)")
 		}
 		key = secp256k1.NewPrivateKey(&sum)
 	}

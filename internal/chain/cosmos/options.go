@@ -153,7 +153,7 @@ func decimal(o *chain.Options, name string, low, high int64) *big.Rat {
 func whole(o *chain.Options, name string) *big.Int {
 	n, ok := parseInt(o.Text(name))
 	if !ok || n.Sign() == 0 {
-		o.Bad(name, "a whole number above 0")
+		o.Bad(name, "a positive integer")
 		return big.NewInt(1)
 	}
 	return n
@@ -178,11 +178,11 @@ func parseInt(s string) (*big.Int, bool) {
 func parsePrice(s string) (price, error) {
 	m := priceForm.FindStringSubmatch(s)
 	if m == nil {
-		return price{}, fmt.Errorf("%q isn't a price", s)
+		return price{}, fmt.Errorf("%q is not a price", s)
 	}
 	r, ok := parseDec(m[1])
 	if !ok {
-		return price{}, fmt.Errorf("%q isn't a price", s)
+		return price{}, fmt.Errorf("%q is not a price", s)
 	}
 	return price{amount: r, denom: m[2]}, nil
 }
@@ -191,8 +191,8 @@ func parsePrice(s string) (price, error) {
 func (s settings) amount(text string) (*big.Int, error) {
 	m := amountForm.FindStringSubmatch(strings.TrimSpace(text))
 	if m == nil {
-		return nil, fault.New(fault.Config, "stake amount %q isn't a whole number with or without a denomination", text).
-			Hint("write it like 100000000%s", s.denom)
+		return nil, fault.New(fault.Config, "stake amount %q is not an integer with an optional denomination", text).
+			Hint("use the form 100000000%s", s.denom)
 	}
 	if m[2] != "" && m[2] != s.denom {
 		return nil, fault.New(fault.Config, "stake amount %q has the denomination %s, but the chain option denom is %s", text, m[2], s.denom)
@@ -226,7 +226,7 @@ func (s settings) Power(amount string) (int64, error) {
 	}
 	p := s.power(tokens)
 	if p == maxPower {
-		return 0, fault.New(fault.Config, "%s%s is more voting power than a chain can have, with one unit for %s%s", tokens, s.denom, s.powerReduction, s.denom).
+		return 0, fault.New(fault.Config, "%s%s exceeds the maximum voting power, at one unit per %s%s", tokens, s.denom, s.powerReduction, s.denom).
 			Hint("set the chain option powerReduction: it is 1000000000000000000 on most chains whose token has 18 decimals")
 	}
 	return p, nil

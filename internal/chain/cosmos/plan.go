@@ -43,10 +43,11 @@ func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, op operator, 
 	case f.record == nil:
 		return a.planCreate(ctx, e, f, op, moniker, amount)
 	case f.record.jailed && !f.left():
-		return plan{}, fault.New(fault.Refused, "validator %s is jailed, not unstaked: it was put out for misbehaviour or downtime and has %s%s staked", op.valoper, f.own, a.denom).
-			Hint("find out why, then unjail it")
+		return plan{}, fault.New(fault.Refused, "validator %s is jailed for misbehavior or downtime, not unstaked, and still has %s%s staked",
+			op.valoper, f.own, a.denom).
+			Hint("fix the cause, then unjail the validator")
 	case !f.record.jailed && a.power(f.record.tokens) > 0:
-		return already("validator %s has %s%s staked already", op.valoper, f.record.tokens, a.denom), nil
+		return already("validator %s already has %s%s staked", op.valoper, f.record.tokens, a.denom), nil
 	}
 
 	if err := a.underWay(ctx, e, f, op); err != nil {
@@ -54,7 +55,8 @@ func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, op operator, 
 	}
 	total := new(big.Int).Add(f.own, amount)
 	if total.Cmp(f.record.minSelf) < 0 {
-		return plan{}, fault.New(fault.Config, "%s%s is less than the validator's minimum self delegation of %s%s", amount, a.denom, f.record.minSelf, a.denom)
+		return plan{}, fault.New(fault.Config, "%s%s is less than the validator's minimum self-delegation of %s%s",
+			amount, a.denom, f.record.minSelf, a.denom)
 	}
 	if err := a.afford(ctx, e, f, op, amount); err != nil {
 		return plan{}, err
@@ -102,18 +104,19 @@ func (a *Adapter) planCreate(ctx context.Context, e chain.Endpoint, f facts, op 
 }
 
 func tombstoned(op operator) error {
-	return fault.New(fault.Refused, "consensus key %s is tombstoned: it signed two blocks of one height, and the chain never takes it back", op.address).
+	return fault.New(fault.Refused, "consensus key %s is tombstoned: the key signed two blocks at the same height and can never rejoin the set",
+		op.address).
 		Hint("give the validator a new consensus key and a new operator key")
 }
 
 func foreign(op operator) error {
-	return fault.New(fault.Refused, "operator %s runs a validator with another consensus key than %s", op.valoper, op.address).
-		Hint("check that the Secret holds the keys that belong together")
+	return fault.New(fault.Refused, "operator %s runs a validator whose consensus key is not %s", op.valoper, op.address).
+		Hint("check that the consensus key and the operator key in the Secret belong to the same validator")
 }
 
 func (a *Adapter) sameDenom(p params) error {
 	if p.denom != a.denom {
-		return fault.New(fault.Config, "chain %s stakes %q, but the chain option denom is %q", a.ChainID(), p.denom, a.denom)
+		return fault.New(fault.Config, "the bond denomination of chain %s is %q, but the chain option denom is %q", a.ChainID(), p.denom, a.denom)
 	}
 	return nil
 }
@@ -129,7 +132,7 @@ func (a *Adapter) afford(ctx context.Context, e chain.Endpoint, f facts, op oper
 
 func (a *Adapter) enough(ctx context.Context, e chain.Endpoint, op operator, has, amount, fee *big.Int) error {
 	if total := new(big.Int).Add(amount, fee); has.Cmp(total) < 0 {
-		return a.poor(ctx, e, op, a.denom, has, total, fmt.Sprintf("the stake is %s%s and the fee %s%s", amount, a.denom, fee, a.denom))
+		return a.poor(ctx, e, op, a.denom, has, total, fmt.Sprintf("the stake is %s%s and the fee is %s%s", amount, a.denom, fee, a.denom))
 	}
 	return nil
 }
@@ -144,7 +147,7 @@ func (a *Adapter) enough(ctx context.Context, e chain.Endpoint, op operator, has
 func (a *Adapter) place(ctx context.Context, e chain.Endpoint, f facts, op operator, tokens *big.Int) error {
 	power := a.power(tokens)
 	if power == 0 {
-		return fault.New(fault.Config, "%s%s stands for no voting power: one unit is %s%s", tokens, a.denom, a.powerReduction, a.denom)
+		return fault.New(fault.Config, "%s%s gives no voting power: one unit is %s%s", tokens, a.denom, a.powerReduction, a.denom)
 	}
 	all, err := a.validators(ctx, e, f.height)
 	if err != nil {
@@ -165,7 +168,7 @@ func (a *Adapter) place(ctx context.Context, e chain.Endpoint, f facts, op opera
 		}
 		if bytes.Equal(v.pubKey, op.consensus) {
 			return fault.New(fault.Refused, "consensus key %s is used by another validator, %s (%s)", op.address, v.operator, v.moniker).
-				Hint("never run one consensus key twice: give this validator its own")
+				Hint("give this validator its own consensus key; two validators must never share a key")
 		}
 		if v.status != bondBonded || v.jailed {
 			continue
@@ -181,18 +184,20 @@ func (a *Adapter) place(ctx context.Context, e chain.Endpoint, f facts, op opera
 		a.places[op.valoper] = true
 		return nil
 	case room > 0:
-		return fault.New(fault.Refused, "the set is full (max_validators %d) with %d validators that are being staked at this moment", f.params.maxValidators, len(promised)).
-			Hint("ask for fewer validators, or have max_validators raised")
+		return fault.New(fault.Refused, "the set is full (max_validators %d), including %d validators that are currently being staked",
+			f.params.maxValidators, len(promised)).
+			Hint("request fewer validators, or raise the staking parameter max_validators")
 	}
 	lowest := a.power(last.tokens)
 	if a.before(op.valoper, power, last.operator, lowest) {
-		return fault.New(fault.Refused, "the set is full (max_validators %d): power %d would push out validator %s (%s) with power %d",
+		return fault.New(fault.Refused, "the set is full (max_validators %d): power %d would displace validator %s (%s) with power %d",
 			f.params.maxValidators, power, last.operator, last.moniker, lowest).
-			Hint("unstake a validator first, or have max_validators raised")
+			Hint("unstake a validator first, or raise the staking parameter max_validators")
 	}
-	return fault.New(fault.Refused, "the set is full (max_validators %d): a validator with power %d would wait outside, the lowest inside is %s (%s) with power %d",
+	return fault.New(fault.Refused, "the set is full (max_validators %d): a validator with power %d would stay inactive; "+
+		"the lowest active validator is %s (%s) with power %d",
 		f.params.maxValidators, power, last.operator, last.moniker, lowest).
-		Hint("unstake a validator first, or have max_validators raised")
+		Hint("unstake a validator first, or raise the staking parameter max_validators")
 }
 
 // before reports whether the chain gives x a place before y.
@@ -218,20 +223,24 @@ func (a *Adapter) planUnstake(ctx context.Context, e chain.Endpoint, op operator
 	case f.record == nil:
 		return already("validator %s has no stake", op.valoper), nil
 	case f.own.Sign() == 0 && !f.record.jailed && a.power(f.record.tokens) > 0:
-		return plan{}, fault.New(fault.Refused, "validator %s has no stake of its own left and goes on with the %s%s of others: nothing that is withdrawn puts it out", op.valoper, f.record.tokens, a.denom).
-			Hint("delegate %s%s to it from %s, raise its minimum self delegation to that (tx staking edit-validator --min-self-delegation), and run again", a.powerReduction, a.denom, op.account)
+		return plan{}, fault.New(fault.Refused, "validator %s has no self-delegation left but stays active with %s%s from other delegators, "+
+			"so undelegating cannot remove it from the set", op.valoper, f.record.tokens, a.denom).
+			Hint("delegate %s%s to the validator from %s, "+
+				"raise its minimum self-delegation to that amount (tx staking edit-validator --min-self-delegation), and rerun",
+				a.powerReduction, a.denom, op.account)
 	case f.own.Sign() == 0:
-		return already("validator %s has no stake of its own left", op.valoper), nil
+		return already("validator %s has no self-delegation left", op.valoper), nil
 	case f.foreign(op.identity()):
 		return plan{}, foreign(op)
 	case !f.record.jailed && f.record.minSelf.Sign() == 0 && a.power(new(big.Int).Sub(f.record.tokens, f.own)) > 0:
 		// The chain puts out whose own stake is below the minimum, and 0 isn't below 0.
-		return plan{}, fault.New(fault.Refused, "withdrawing the %s%s of validator %s would lock them and not put it out: its minimum self delegation is 0, and others have delegated to it",
+		return plan{}, fault.New(fault.Refused, "undelegating %s%s from validator %s would lock the tokens without removing the "+
+			"validator from the set: its minimum self-delegation is 0, and it has other delegators",
 			f.own, a.denom, op.valoper).
-			Hint("raise that minimum first (tx staking edit-validator --min-self-delegation 1), and run again")
+			Hint("raise the minimum first (tx staking edit-validator --min-self-delegation 1), and rerun")
 	case f.params.maxEntries > 0 && len(f.unbonding) >= f.params.maxEntries:
-		return plan{}, fault.New(fault.Chain, "validator %s has %d withdrawals under way, and the chain allows no more", op.valoper, len(f.unbonding)).
-			Hint("wait until %s, when the first one ends", f.unbonding[0].end.Format(time.RFC3339))
+		return plan{}, fault.New(fault.Chain, "validator %s has %d unbonding entries, the maximum that the chain allows", op.valoper, len(f.unbonding)).
+			Hint("wait until %s, when the first entry completes", f.unbonding[0].end.Format(time.RFC3339))
 	}
 	if err := a.sameDenom(f.params); err != nil {
 		return plan{}, err
@@ -248,7 +257,8 @@ func (a *Adapter) planUnstake(ctx context.Context, e chain.Endpoint, op operator
 			}
 		}
 		if others == 0 {
-			return plan{}, fault.New(fault.Refused, "%s is the last validator in the set: without it chain %s stops for good", op.valoper, a.ChainID())
+			return plan{}, fault.New(fault.Refused, "%s is the last validator in the set: removing it would halt chain %s permanently",
+				op.valoper, a.ChainID())
 		}
 		if err := a.outlivesItsVotes(ctx, e, f, op); err != nil {
 			return plan{}, err
@@ -256,7 +266,7 @@ func (a *Adapter) planUnstake(ctx context.Context, e chain.Endpoint, op operator
 	}
 	return plan{
 		action: "MsgUndelegate", msgs: []message{a.msgUndelegate(op, f.own)}, spends: new(big.Int),
-		detail: fmt.Sprintf("withdrew %s%s from validator %s, free after %s", f.own, a.denom, op.valoper, f.params.unbondingTime),
+		detail: fmt.Sprintf("undelegated %s%s from validator %s; unbonding takes %s", f.own, a.denom, op.valoper, f.params.unbondingTime),
 	}, nil
 }
 
@@ -273,14 +283,15 @@ func (a *Adapter) planUnjail(ctx context.Context, e chain.Endpoint, op operator)
 	case f.signing.tombstoned:
 		return plan{}, tombstoned(op)
 	case f.record == nil || f.left():
-		return plan{}, fault.New(fault.Refused, "validator %s isn't jailed but has no stake", op.valoper).Hint("stake it")
+		return plan{}, fault.New(fault.Refused, "validator %s is unstaked, not jailed", op.valoper).Hint("stake the validator instead")
 	case f.foreign(op.identity()):
 		return plan{}, foreign(op)
 	case !f.record.jailed:
-		return already("validator %s isn't jailed", op.valoper), nil
+		return already("validator %s is not jailed", op.valoper), nil
 	case f.own.Cmp(f.record.minSelf) < 0:
-		return plan{}, fault.New(fault.Refused, "validator %s has %s%s of its own staked, less than its minimum self delegation of %s%s", op.valoper, f.own, a.denom, f.record.minSelf, a.denom).
-			Hint("delegate the difference to it first")
+		return plan{}, fault.New(fault.Refused, "validator %s has a self-delegation of %s%s, less than its minimum self-delegation of %s%s",
+			op.valoper, f.own, a.denom, f.record.minSelf, a.denom).
+			Hint("delegate the difference from the operator account first")
 	}
 	if err := a.place(ctx, e, f, op, f.record.tokens); err != nil {
 		return plan{}, err
@@ -305,7 +316,7 @@ func (a *Adapter) awaitRelease(ctx context.Context, f facts, op operator) error 
 	deadline, ok := ctx.Deadline()
 	if left > a.jail || ok && time.Until(deadline) < left {
 		return fault.New(fault.Chain, "validator %s is jailed until %s, for another %s", op.valoper, until.Format(time.RFC3339), left.Round(time.Second)).
-			Hint("run again after that")
+			Hint("rerun after that time")
 	}
 	return a.AwaitBlock(ctx, chain.NoLimit, func(ctx context.Context, e chain.Endpoint) (bool, error) {
 		n, err := a.Status(ctx, e)

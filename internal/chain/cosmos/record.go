@@ -91,11 +91,11 @@ func unlessNotFound(err error) error {
 func (s settings) valcons(address string) (string, error) {
 	raw, err := hex.DecodeString(address)
 	if err != nil || len(raw) != 20 {
-		return "", fault.New(fault.Config, "%q isn't a consensus address", address)
+		return "", fault.New(fault.Config, "%q is not a consensus address", address)
 	}
 	text, err := bech32.EncodeFromBase256(s.consPrefix, raw)
 	if err != nil {
-		return "", fault.New(fault.Config, "write address with prefix %q: %w", s.consPrefix, err)
+		return "", fault.New(fault.Config, "encode address with prefix %q: %w", s.consPrefix, err)
 	}
 	return text, nil
 }
@@ -104,11 +104,11 @@ func (s settings) valcons(address string) (string, error) {
 func (s settings) accountOf(operator string) (string, error) {
 	hrp, raw, err := bech32.DecodeToBase256(operator)
 	if err != nil || hrp != s.valPrefix {
-		return "", fault.New(fault.Config, "%q isn't an operator address with prefix %s", operator, s.valPrefix)
+		return "", fault.New(fault.Config, "%q is not an operator address with prefix %s", operator, s.valPrefix)
 	}
 	text, err := bech32.EncodeFromBase256(s.prefix, raw)
 	if err != nil {
-		return "", fault.New(fault.Config, "write address with prefix %q: %w", s.prefix, err)
+		return "", fault.New(fault.Config, "encode address with prefix %q: %w", s.prefix, err)
 	}
 	return text, nil
 }

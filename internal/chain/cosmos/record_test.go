@@ -79,7 +79,7 @@ func TestWithdrawalsAreLimitedByTheChain(t *testing.T) {
 	f.unbonding = 7
 	_, err := unstake(t, adapterFor(t, f))
 	require.True(t, fault.Is(err, fault.Chain), "%v", err)
-	require.ErrorContains(t, err, "7 withdrawals under way")
+	require.ErrorContains(t, err, "7 unbonding entries")
 	require.ErrorContains(t, err, "2023-11-14T22:15:00Z")
 	require.Empty(t, f.sent())
 }

@@ -135,17 +135,18 @@ func (r *Refusal) fault() error {
 	e := fault.New(fault.Chain, "%w", r)
 	if m := prefixes.FindStringSubmatch(r.Log); m != nil {
 		return fault.New(fault.Config, "%w", r).
-			Hint("set the chain options bech32Prefix, validatorPrefix and consensusPrefix to the chain's: it has addresses that begin with %s1, not %s1", m[1], m[2])
+			Hint("set the chain options bech32Prefix, validatorPrefix and consensusPrefix to match the chain: "+
+				"its addresses begin with %s1, not %s1", m[1], m[2])
 	}
 	switch {
 	case r.unavailable(), r.notYet():
 		return fault.New(fault.Transient, "%w", r)
 	case r.isSDK(codeInsufficient):
-		return e.Hint("send the operator's account more funds")
+		return e.Hint("send more funds to the operator account")
 	case r.aboutFee():
-		return e.Hint("set the chain option gasPrice to at least what the log asks for, in a denomination that the chain takes for fees")
+		return e.Hint("set the chain option gasPrice to at least the required price, in a denomination that the chain accepts for fees")
 	case r.isSDK(codeInvalidPubKey):
-		return e.Hint("the chain takes no Cosmos keys (secp256k1), or no others: set the chain option operatorKey to the other type")
+		return e.Hint("the chain does not accept this key type: set the chain option operatorKey to the other type (secp256k1 or ethsecp256k1)")
 	case r.isSDK(codeOutOfGas):
 		return e.Hint("raise the chain option gasAdjustment")
 	case r.isSDK(codeUnknownRequest) && r.Stage == StageQuery:

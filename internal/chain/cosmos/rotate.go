@@ -40,15 +40,15 @@ func (a *Adapter) rotating(op operator) decision {
 		case err != nil:
 			return plan{}, err
 		case f.record == nil:
-			return plan{}, fault.New(fault.Refused, "operator %s has no validator on the chain whose key could be changed", op.valoper).
-				Hint("stake one with this key: kubectl rollcall scale")
+			return plan{}, fault.New(fault.Refused, "cannot rotate the key: operator %s has no validator on the chain", op.valoper).
+				Hint("stake a validator with this key: kubectl rollcall scale")
 		case !f.foreign(op.identity()):
-			return already("validator %s has the consensus key %s", op.valoper, op.address), nil
+			return already("validator %s already has consensus key %s", op.valoper, op.address), nil
 		case f.signing.tombstoned:
 			return plan{}, tombstoned(op)
 		case f.record.jailed:
-			return plan{}, fault.New(fault.Refused, "validator %s is jailed, and the chain changes no key of such a one", op.valoper).
-				Hint("put the old key back, unjail it, and run again")
+			return plan{}, fault.New(fault.Refused, "validator %s is jailed, and the chain does not rotate the key of a jailed validator", op.valoper).
+				Hint("restore the old key, unjail the validator, and rerun")
 		}
 		return plan{
 			action: "MsgRotateConsPubKey", msgs: []message{msgRotate(op)}, spends: new(big.Int),
@@ -63,7 +63,7 @@ func msgRotate(op operator) message {
 
 // explainRotation says what helps when the chain refuses a new key.
 func (a *Adapter) explainRotation(err error) error {
-	const back = "put the old key back into the Secret: its pod still has it"
+	const back = "restore the old key in the Secret; the validator's pod still uses that key"
 	var r *Refusal
 	switch {
 	case !fault.Is(err, fault.Chain):
@@ -71,8 +71,8 @@ func (a *Adapter) explainRotation(err error) error {
 	case !errors.As(err, &r): // too little for the fees
 		return fault.New(fault.Chain, "%w", err).Hint("or " + back)
 	case strings.Contains(r.Log, "unable to resolve type URL "+urlRotate):
-		return fault.New(fault.Config, "chain %s changes no validator's consensus key: the Cosmos SDK can from 0.55 on", a.ChainID()).
-			Hint("put the old key back; with kubectl rollcall replace a validator with new keys takes this one's place")
+		return fault.New(fault.Config, "chain %s does not support consensus key rotation, which requires Cosmos SDK 0.55 or later", a.ChainID()).
+			Hint("restore the old key; to replace the validator with one that has new keys, run kubectl rollcall replace")
 	case r.Codespace == spaceStaking:
 		return fault.New(fault.Chain, "%w", r).Hint(back)
 	}

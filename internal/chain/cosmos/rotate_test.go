@@ -21,14 +21,14 @@ func TestWhoGetsANewConsensusKey(t *testing.T) {
 		"one with another key":  {func(*fakeNode) {}, fault.OK, ""},
 		"one that has it":       {func(f *fakeNode) { f.record.pubKey = mustOperator(f.t, nil, words12).consensus }, fault.OK, ""},
 		"one that isn't staked": {func(f *fakeNode) { f.record.operator = "" }, fault.Refused, "has no validator on the chain"},
-		"a jailed one":          {func(f *fakeNode) { f.record.jailed = true }, fault.Refused, "put the old key back, unjail it"},
+		"a jailed one":          {func(f *fakeNode) { f.record.jailed = true }, fault.Refused, "restore the old key, unjail the validator"},
 		"nobody, on an older chain": {func(f *fakeNode) {
 			f.simulated = []outcome{{codespace: spaceSDK, code: 2, log: "unable to resolve type URL " + urlRotate + ": tx parse error"}}
-		}, fault.Config, "the Cosmos SDK can from 0.55 on"},
-		"one that got a key lately": {func(f *fakeNode) { f.simulated = []outcome{lately, lately, lately} }, fault.Chain, "put the old key back into the Secret"},
+		}, fault.Config, "requires Cosmos SDK 0.55 or later"},
+		"one that got a key lately": {func(f *fakeNode) { f.simulated = []outcome{lately, lately, lately} }, fault.Chain, "restore the old key in the Secret"},
 		"one that can't pay for it": {func(f *fakeNode) {
 			f.simulated = []outcome{{codespace: spaceSDK, code: codeInsufficient, log: "spendable balance 5stake is smaller than 1000000stake: insufficient funds"}}
-		}, fault.Chain, "send the operator's account more funds; or put the old key back into the Secret: its pod still has it"},
+		}, fault.Chain, "send more funds to the operator account; or restore the old key in the Secret; the validator's pod still uses that key"},
 		"one that the chain swaps at this moment": {func(f *fakeNode) { f.simulated = []outcome{lately, lately} }, fault.OK, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

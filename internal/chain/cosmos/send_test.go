@@ -99,11 +99,11 @@ func TestSending(t *testing.T) {
 			for range many {
 				f.outcomes = append(f.outcomes, outcome{drop: true})
 			}
-		}, fault.TimedOut, "can't get into a later one", 0, 1},
+		}, fault.TimedOut, "has expired", 0, 1},
 		"a chain that stands still ends the wait": {func(f *fakeNode) {
 			f.broadcasts = []reply{{keep: true}}
 			f.still = true
-		}, fault.TimedOut, "made no block", 1, 1},
+		}, fault.TimedOut, "produced no block", 1, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -162,7 +162,7 @@ func TestLockIsCheckedBeforeEveryBroadcast(t *testing.T) {
 			}
 		})
 		require.True(t, fault.Is(err, fault.LockLost), "%v", err)
-		require.ErrorContains(t, err, "may still get into a block")
+		require.ErrorContains(t, err, "may still be included")
 		require.Len(t, f.sent(), 1)
 		require.Equal(t, 2, checks)
 	})
@@ -195,7 +195,7 @@ func TestEndpoints(t *testing.T) {
 		for _, err := range []error{
 			second(a.Node(t.Context(), bad.Endpoint)), second(a.Set(t.Context(), bad.Endpoint, 3)), second(a.Commits(t.Context(), bad.Endpoint, 3, 4)),
 		} {
-			require.Error(t, err)
+			require.Equal(t, fault.Config, fault.CodeOf(err), "%v", err)
 		}
 	})
 

@@ -23,9 +23,10 @@ func (a *Adapter) outlivesItsVotes(ctx context.Context, e chain.Endpoint, f fact
 	if err != nil || f.params.unbondingTime >= 2*pace {
 		return err
 	}
-	return fault.New(fault.Refused, "withdrawing the stake of validator %s would stop chain %s for good: it is free after %s, and a block takes %s; the chain would no longer know who voted on the last one",
+	return fault.New(fault.Refused, "undelegating the stake of validator %s would halt chain %s permanently: "+
+		"unbonding takes %s and a block takes %s, so the chain would delete the validator before processing its last vote",
 		op.valoper, a.ChainID(), f.params.unbondingTime, pace.Round(time.Millisecond)).
-		Hint("first raise the staking parameter unbonding_time to more than two blocks, by a proposal")
+		Hint("first raise the staking parameter unbonding_time to more than two block times, with a governance proposal")
 }
 
 // pace is the shortest of the last few times between two blocks: a longer one may have been

@@ -41,9 +41,10 @@ func (a *Adapter) underWay(ctx context.Context, e chain.Endpoint, f facts, op op
 		if err != nil || f.now.Sub(at) >= f.params.unbondingTime {
 			return ctx.Err()
 		}
-		return fault.New(fault.TimedOut, "the stake of validator %s was accepted in block %d (transaction %s), and block %d doesn't have it yet: this chain changes its validators at the end of an epoch",
+		return fault.New(fault.TimedOut, "the stake of validator %s was accepted in block %d (transaction %s) but is not "+
+			"applied as of block %d: this chain changes its validators at the end of an epoch",
 			op.valoper, tx.Height, tx.Hash, f.height).
-			Hint("run again after that; no second stake is sent meanwhile")
+			Hint("rerun after the epoch ends; no second stake is sent in the meantime")
 	}
 	return nil
 }

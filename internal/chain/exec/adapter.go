@@ -49,7 +49,7 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint) 
 		return nil, err
 	}
 	if chainID == "" || len(endpoints) == 0 {
-		return nil, fault.New(fault.Config, "no chain id or no RPC endpoint for the exec adapter")
+		return nil, fault.New(fault.Config, "the exec adapter requires a chain ID and an RPC endpoint")
 	}
 	return &Adapter{
 		Config: c, chainID: chainID, endpoints: slices.Clone(endpoints), identities: map[string]chain.Identity{},
@@ -92,7 +92,7 @@ func (a *Adapter) digits(amount string) (string, error) {
 	digits := strings.TrimSuffix(strings.TrimSpace(amount), a.Denom)
 	n, ok := new(big.Int).SetString(digits, 10)
 	if !ok || n.Sign() <= 0 {
-		return "", fault.New(fault.Config, "stake amount %q isn't a whole number above 0, with or without %q", amount, a.Denom)
+		return "", fault.New(fault.Config, "stake amount %q is not a positive integer, with or without %q", amount, a.Denom)
 	}
 	return digits, nil
 }
@@ -125,11 +125,11 @@ func (a *Adapter) Node(ctx context.Context, e chain.Endpoint) (n chain.Node, err
 		}
 	}
 	if n.ChainID == "" {
-		return n, r.garbage("chainID", errors.New("it is empty"))
+		return n, r.garbage("chainID", errors.New("the value is empty"))
 	}
 	if n.ChainID != a.chainID {
 		return n, fault.New(fault.Config, "%s is a node of chain %q, but the network's chain is %q", e, n.ChainID, a.chainID).
-			Hint("correct the chain id or the endpoint")
+			Hint("correct the chain ID or the endpoint")
 	}
 	if n.Height, err = r.number("height", true); err != nil {
 		return n, err
@@ -190,7 +190,7 @@ func (a *Adapter) set(ctx context.Context, e chain.Endpoint, height int64) (chai
 		}
 		power, ok := new(big.Int).SetString(powers[i], 10)
 		if !ok || !power.IsInt64() || power.Sign() < 0 {
-			return chain.Set{}, r.garbage("powers", fmt.Errorf("%q is not a power", clip(powers[i])))
+			return chain.Set{}, r.garbage("powers", fmt.Errorf("%q is not a voting power", clip(powers[i])))
 		}
 		set.Members = append(set.Members, chain.Member{Address: keys.Address(key), PubKey: key, Power: power.Int64()})
 	}
@@ -201,7 +201,7 @@ func (a *Adapter) set(ctx context.Context, e chain.Endpoint, height int64) (chai
 // between them only when those differ: a tool takes its time.
 func (a *Adapter) Commits(ctx context.Context, e chain.Endpoint, from, to int64) ([]chain.Commit, error) {
 	if from < 1 || to < from || to-from > 1000 {
-		return nil, fmt.Errorf("ask %s for commits: heights %d to %d make no sense", e, from, to)
+		return nil, fmt.Errorf("query %s for commits: invalid height range %d to %d", e, from, to)
 	}
 	last, err := a.Set(ctx, e, to)
 	if err != nil {
@@ -250,7 +250,7 @@ func (a *Adapter) commit(ctx context.Context, e chain.Endpoint, height int64, se
 		return c, err
 	}
 	if len(votes) != len(addresses) || len(votes) == 0 {
-		return c, r.garbage("votes", fmt.Errorf("%d votes of %d validators", len(votes), len(addresses)))
+		return c, r.garbage("votes", fmt.Errorf("%d votes for %d validators", len(votes), len(addresses)))
 	}
 	c = chain.Commit{Height: height, Votes: map[string]chain.Vote{}}
 	for _, m := range set.Members {
@@ -288,7 +288,7 @@ func consensusAddress(text string) (string, error) {
 	}
 	raw, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || len(raw) != 20 {
-		return "", fmt.Errorf("%q is no consensus address in hex or base64", clip(text))
+		return "", fmt.Errorf("%q is not a consensus address in hex or base64", clip(text))
 	}
 	return fmt.Sprintf("%X", raw), nil
 }
@@ -314,7 +314,7 @@ func (a *Adapter) withKey(ctx context.Context, k keys.Validator, f func(Data, ch
 	defer done()
 	d.Home, d.KeyFile = dir, filepath.Join(dir, fileKey)
 	if err := os.WriteFile(d.KeyFile, k.Operator, 0o600); err != nil {
-		return fmt.Errorf("hold the operator's key in memory: %w", err)
+		return fmt.Errorf("write the operator key to memory: %w", err)
 	}
 	if _, err := a.call(ctx, &a.Key, d, k.Operator); err != nil {
 		return fmt.Errorf("load the key in %s: %w", k.Source, err)
@@ -333,7 +333,7 @@ func (a *Adapter) withKey(ctx context.Context, k keys.Validator, f func(Data, ch
 				return fmt.Errorf("derive an address from the key in %s: %w", k.Source, err)
 			}
 			if *part.to = strings.TrimSpace(string(r.text)); *part.to == "" || len(*part.to) > 200 || strings.ContainsAny(*part.to, " \n") {
-				return fault.New(fault.Chain, "%s %w: %q is no address", r.what, errGarbage, clip(redact(*part.to, k.Operator, "")))
+				return fault.New(fault.Chain, "%s %w: %q is not an address", r.what, chain.ErrGarbage, clip(redact(*part.to, k.Operator, "")))
 			}
 		}
 		a.mu.Lock()
@@ -387,7 +387,7 @@ func (a *Adapter) record(ctx context.Context, e chain.Endpoint, n chain.Node, id
 	}
 	r.Power = a.power(r.Tokens)
 	if r.Status, ok = statuses[word]; !ok {
-		return r, false, got.garbage("status", fmt.Errorf("%q means nothing", clip(word)))
+		return r, false, got.garbage("status", fmt.Errorf("unknown status %q", clip(word)))
 	}
 	if jailed == "true" && tokens.Sign() > 0 {
 		r.Status = chain.Jailed

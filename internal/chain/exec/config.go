@@ -24,30 +24,30 @@ const optionCommands = "commands"
 type Config struct {
 	// Program is the tool: a path, or a name in PATH.
 	Program string `json:"program"`
-	// Timeout is the longest that one command may take; 20s.
+	// Timeout is the time limit of one command. The default is 20s.
 	Timeout metav1.Duration `json:"timeout,omitempty"`
-	// HaltAfter is how long the chain may stand still, at least, before a wait ends;
-	// a slow chain gets ten of its block times; 90s.
+	// HaltAfter is how long a wait continues without a new block; on a slow chain, at least ten block
+	// times. The default is 90s.
 	HaltAfter metav1.Duration `json:"haltAfter,omitempty"`
-	// TimeoutBlocks is for how many blocks a transaction is looked for, and sent
-	// again; 20. {{.TimeoutHeight}} is that many blocks from now.
+	// TimeoutBlocks is the number of blocks during which a transaction is searched for and resent. The
+	// default is 20. {{.TimeoutHeight}} is the current height plus this number.
 	TimeoutBlocks int64 `json:"timeoutBlocks,omitempty"`
-	// ChangeDelay is how many blocks after its transaction a change of the set is
-	// effective; 2, as CometBFT has it.
+	// ChangeDelay is the number of blocks between a transaction and its effect on the validator set.
+	// The default is 2, as in CometBFT.
 	ChangeDelay int64 `json:"changeDelay,omitempty"`
-	// Denom is the unit of amounts, and PowerReduction how many make one unit of
-	// voting power; 1.
+	// Denom is the denomination of amounts. PowerReduction is the number of tokens per unit of voting
+	// power; the default is 1.
 	Denom          string `json:"denom,omitempty"`
 	PowerReduction int64  `json:"powerReduction,omitempty"`
-	// Statuses translates the record's status of a validator that has a stake, and
-	// StatusesWithoutStake of one that has none.
+	// Statuses maps the tool's status of a validator with stake to Rollcall's status.
+	// StatusesWithoutStake does the same for a validator without stake.
 	Statuses             map[string]chain.Status `json:"statuses"`
 	StatusesWithoutStake map[string]chain.Status `json:"statusesWithoutStake"`
-	// SequenceTrouble matches what a refusal says when another transaction of the
-	// same account came first: the effect starts again.
+	// SequenceTrouble matches the rejection of a transaction whose account sequence was already used.
+	// The effect is then retried.
 	SequenceTrouble string `json:"sequenceTrouble,omitempty"`
-	// AlreadySent matches what broadcast says of a transaction that the node has:
-	// the tool's error, or "code CODE: LOG".
+	// AlreadySent matches the result of broadcasting a transaction that the node already has: the
+	// tool's error, or "code CODE: LOG".
 	AlreadySent string `json:"alreadySent,omitempty"`
 
 	// Key loads the operator's key, from {{.KeyFile}}, into {{.Home}}. Account and
@@ -56,8 +56,8 @@ type Config struct {
 	Account  Command `json:"account"`
 	Operator Command `json:"operator"`
 
-	// Node asks {{.Node}} for itself: chainID, height, and as far as there are:
-	// version, nodeID, time, appHash, catchingUp, peers, address, power.
+	// Node queries the status of {{.Node}}. Results: chainID, height, and optionally version, nodeID,
+	// time, appHash, catchingUp, peers, address, power.
 	Node Command `json:"node"`
 	// Set is the set that decides {{.Height}}: pubKeys (base64, ed25519), powers.
 	Set Command `json:"set"`
@@ -66,18 +66,18 @@ type Config struct {
 	Commit       Command `json:"commit"`
 	VoteForBlock string  `json:"voteForBlock"`
 	VoteForNil   string  `json:"voteForNil,omitempty"`
-	// Record is the stake record of {{.Operator}}: status, tokens, and as far as
-	// there are: jailed, jailedUntil, pubKey.
+	// Record queries the validator {{.Operator}}. Results: status, tokens, and optionally jailed,
+	// jailedUntil, pubKey.
 	Record Command `json:"record"`
-	// Tx looks {{.Hash}} up: height, code, and log.
+	// Tx queries the transaction {{.Hash}}. Results: height, code, log.
 	Tx Command `json:"tx"`
 
-	// Stake is for a validator without a record, StakeAgain for one with a record
-	// (empty: Stake is for both).
+	// Stake creates a validator. StakeAgain stakes a validator that already exists on the chain; if it
+	// is empty, Stake is used.
 	Stake      Effect `json:"stake"`
 	StakeAgain Effect `json:"stakeAgain,omitempty"`
-	// UnjailAfterStake says that the chain puts who withdraws its own stake into
-	// jail, so that StakeAgain is followed by Unjail.
+	// UnjailAfterStake runs Unjail after StakeAgain, for chains that jail a validator when it
+	// withdraws its self-delegation.
 	UnjailAfterStake bool   `json:"unjailAfterStake,omitempty"`
 	Unstake          Effect `json:"unstake"`
 	Unjail           Effect `json:"unjail,omitempty"`
@@ -91,13 +91,14 @@ type Config struct {
 type Command struct {
 	// Args are the arguments, with placeholders.
 	Args []string `json:"args"`
-	// Files are written to {{.Home}} before, by name; with placeholders.
+	// Files maps file names to contents, which may have placeholders. The files are written to
+	// {{.Home}} before the command runs.
 	Files map[string]string `json:"files,omitempty"`
-	// SaveAs is the file in {{.Home}} that gets what the tool prints.
+	// SaveAs is the file in {{.Home}} that receives the tool's output.
 	SaveAs string `json:"saveAs,omitempty"`
 	// Results are JSONPath expressions by the result's name.
 	Results map[string]string `json:"results,omitempty"`
-	// NotFound matches what a failing tool says when there is no such thing.
+	// NotFound matches the tool's error output when the queried object does not exist.
 	NotFound string `json:"notFound,omitempty"`
 
 	name     string
@@ -145,7 +146,7 @@ func parse(options map[string]string) (*Config, error) {
 	}
 	for name := range options {
 		if name != optionCommands {
-			return nil, bad("unknown option %q (there is %s)", name, optionCommands)
+			return nil, bad("unknown option %q (the only option is %s)", name, optionCommands)
 		}
 	}
 	c := &Config{
@@ -161,18 +162,18 @@ func parse(options map[string]string) (*Config, error) {
 			problems = append(problems, fmt.Errorf(format, args...))
 		}
 	}
-	check(c.Program != "", "program is missing")
-	check(c.Timeout.Duration >= time.Second && c.Timeout.Duration <= 10*time.Minute, "timeout %s is not from 1s to 10m", c.Timeout.Duration)
-	check(c.HaltAfter.Duration >= time.Second && c.HaltAfter.Duration <= 24*time.Hour, "haltAfter %s is not from 1s to 24h", c.HaltAfter.Duration)
-	check(c.TimeoutBlocks >= 2 && c.TimeoutBlocks <= 10000, "timeoutBlocks %d is not from 2 to 10000", c.TimeoutBlocks)
-	check(c.ChangeDelay >= 0 && c.ChangeDelay <= 10000, "changeDelay %d is not from 0 to 10000", c.ChangeDelay)
-	check(c.PowerReduction > 0, "powerReduction must be above 0")
+	check(c.Program != "", "`program` is missing")
+	check(c.Timeout.Duration >= time.Second && c.Timeout.Duration <= 10*time.Minute, "timeout %s must be from 1s to 10m", c.Timeout.Duration)
+	check(c.HaltAfter.Duration >= time.Second && c.HaltAfter.Duration <= 24*time.Hour, "haltAfter %s must be from 1s to 24h", c.HaltAfter.Duration)
+	check(c.TimeoutBlocks >= 2 && c.TimeoutBlocks <= 10000, "timeoutBlocks %d must be from 2 to 10000", c.TimeoutBlocks)
+	check(c.ChangeDelay >= 0 && c.ChangeDelay <= 10000, "changeDelay %d must be from 0 to 10000", c.ChangeDelay)
+	check(c.PowerReduction > 0, "powerReduction must be positive")
 	for _, known := range []map[string]chain.Status{c.Statuses, c.StatusesWithoutStake} {
 		for word, s := range known {
 			switch s {
 			case chain.Unstaked, chain.Waiting, chain.Bonded, chain.Unstaking, chain.Jailed, chain.Tombstoned:
 			default:
-				check(false, "status %q means %q, which is none of Unstaked, Waiting, Bonded, Unstaking, Jailed, Tombstoned", word, s)
+				check(false, "status %q maps to %q, which is not one of Unstaked, Waiting, Bonded, Unstaking, Jailed, Tombstoned", word, s)
 			}
 		}
 	}
@@ -206,9 +207,9 @@ func parse(options map[string]string) (*Config, error) {
 			problems = append(problems, e[i].compile(fmt.Sprintf("%s[%d]", name, i)))
 			signed = signed || e[i].SaveAs == fileSigned
 		}
-		check(signed || len(e) == 0, "%s leaves no file %s: give the call that signs saveAs: %s", name, fileSigned, fileSigned)
+		check(signed || len(e) == 0, "%s does not write the file %s: add saveAs: %s to the command that signs", name, fileSigned, fileSigned)
 	}
-	check(len(c.Stake) > 0 && len(c.Unstake) > 0, "stake and unstake must be there")
+	check(len(c.Stake) > 0 && len(c.Unstake) > 0, "stake and unstake are required")
 	if err := errors.Join(problems...); err != nil {
 		return nil, bad("%s: %s", optionCommands, strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
@@ -223,7 +224,7 @@ func (c *Command) compile(name string) error {
 	check := func(what, text string) {
 		for _, m := range placeholder.FindAllStringSubmatch(text, -1) {
 			if _, ok := known[m[1]]; !ok {
-				problems = append(problems, fmt.Errorf("%s: %s: there is no placeholder %s", name, what, m[0]))
+				problems = append(problems, fmt.Errorf("%s: %s: unknown placeholder %s", name, what, m[0]))
 			}
 		}
 	}
@@ -232,12 +233,12 @@ func (c *Command) compile(name string) error {
 	}
 	for file, text := range c.Files {
 		if strings.ContainsAny(file, "/\\") || file == "" {
-			problems = append(problems, fmt.Errorf("%s: file %q is not a plain name", name, file))
+			problems = append(problems, fmt.Errorf("%s: file %q is not a plain file name", name, file))
 		}
 		check(file, text)
 	}
 	if strings.ContainsAny(c.SaveAs, "/\\") {
-		problems = append(problems, fmt.Errorf("%s: saveAs %q is not a plain name", name, c.SaveAs))
+		problems = append(problems, fmt.Errorf("%s: saveAs %q is not a plain file name", name, c.SaveAs))
 	}
 	c.results = map[string]*jsonpath.JSONPath{}
 	for result, path := range c.Results {

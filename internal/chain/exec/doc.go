@@ -1,20 +1,19 @@
-// Package exec speaks to any chain through the chain's own command-line tool:
-// arguments with placeholders for each question and effect, JSONPath for the
-// answers. The configuration is one YAML document, Config, in the option "commands".
+// Package exec supports any chain through the chain's command-line tool. Each query and effect is a
+// list of arguments with placeholders, and results are extracted with JSONPath. The configuration
+// is one YAML document, Config, in the option "commands".
 //
 // Guarantees:
-//   - No shell: an argument stays one argument, whatever a placeholder stands for.
-//   - An operator's key is written only to files of mode 0600 in a folder of mode
-//     0700 in memory (tmpfs), which is gone when the effect is; never to an
-//     argument or the environment, and what the tool says is searched for it
-//     before it is quoted.
-//   - Every command has a time limit and a limit on its output; at the end of
-//     either its whole process group is killed.
-//   - A transaction is signed first, so that its hash is known, told and searched
-//     for, and the same bytes are sent again after an answer that was lost. An
-//     effect is done when the tool finds the transaction in a block with code 0.
-//   - An effect reads the record first; what is there already is not sent again.
+//   - No shell is used: an argument stays one argument, whatever a placeholder expands to.
+//   - An operator key is written only to files with mode 0600 in an in-memory (tmpfs) directory
+//     with mode 0700, which is removed when the effect ends. The key never appears in an argument
+//     or the environment, and is redacted from the tool's output before that output is quoted.
+//   - Every command has a time limit and an output limit. If it exceeds either, its whole process
+//     group is killed.
+//   - A transaction is signed before it is sent, so its hash can be reported and searched for, and
+//     the same bytes are resent after a lost response. An effect completes when the tool finds the
+//     transaction in a block with code 0.
+//   - An effect queries the validator first, and does not resend a change that is already applied.
 //
-// Not guaranteed: anything that the tool gets wrong. Facts cost a process each, so
-// that a look at a network of many validators takes seconds.
+// The adapter cannot detect incorrect results from the tool. Each query starts a process, so
+// checking a network with many validators takes seconds.
 package exec

@@ -22,7 +22,7 @@ const (
 )
 
 // errSequence means that another transaction of the account came first.
-var errSequence = errors.New("another transaction of the account came first")
+var errSequence = errors.New("another transaction used the account sequence first")
 
 // Preflight implements chain.Adapter: it signs the stake, which has most tools
 // rehearse it, and doesn't send it.
@@ -39,7 +39,7 @@ func (a *Adapter) Stake(ctx context.Context, r chain.StakeRequest) (chain.Receip
 	}
 	out, err := a.Unjail(ctx, chain.UnstakeRequest{Keys: r.Keys, Origin: r.Origin})
 	if err != nil {
-		return receipt, fmt.Errorf("let the validator, staked by %s, out of jail: %w", receipt.Hash, err)
+		return receipt, fmt.Errorf("unjail the validator after stake transaction %s: %w", receipt.Hash, err)
 	}
 	if out.Sent {
 		receipt.Hash, receipt.Height, receipt.Effective = out.Hash, out.Height, out.Effective
@@ -59,13 +59,15 @@ func (a *Adapter) staking(r chain.StakeRequest) decision {
 		d.Moniker, d.Amount = r.Moniker, digits+a.Denom
 		switch {
 		case record.Foreign:
-			return nil, "", fault.New(fault.Refused, "operator %s staked another consensus key than the one in %s", d.Operator, r.Keys.Source)
+			return nil, "", fault.New(fault.Refused, "operator %s staked a consensus key that differs from the key in %s", d.Operator, r.Keys.Source)
 		case record.Status == chain.Bonded, record.Status == chain.Waiting:
-			return nil, fmt.Sprintf("validator %s has a stake of %s already", d.Operator, record.Tokens), nil
+			return nil, fmt.Sprintf("validator %s already has a stake of %s", d.Operator, record.Tokens), nil
 		case record.Status == chain.Jailed:
-			return nil, "", fault.New(fault.Refused, "validator %s is jailed: more stake does not let it out", d.Operator).Hint("unjail it")
+			return nil, "", fault.New(fault.Refused, "validator %s is jailed, and more stake does not unjail it", d.Operator).
+				Hint("unjail the validator")
 		case record.Status == chain.Tombstoned:
-			return nil, "", fault.New(fault.Refused, "validator %s is tombstoned: its key can't be used again", d.Operator).Hint("give it a new key")
+			return nil, "", fault.New(fault.Refused, "validator %s is tombstoned: its key cannot be used again", d.Operator).
+				Hint("give the validator a new key")
 		case known && len(a.StakeAgain) > 0:
 			return a.StakeAgain, fmt.Sprintf("staked %s again", d.Operator), nil
 		}
@@ -89,7 +91,7 @@ func (a *Adapter) Unjail(ctx context.Context, r chain.UnstakeRequest) (chain.Rec
 	return a.effect(ctx, r.Keys, r.Origin, func(d *Data, record chain.Record, _ bool) (Effect, string, error) {
 		switch {
 		case len(a.Config.Unjail) == 0:
-			return nil, "", fault.New(fault.Refused, "there is no command that lets validators of chain %s out of jail", a.chainID)
+			return nil, "", fault.New(fault.Refused, "no unjail command is configured for chain %s", a.chainID)
 		case record.Status == chain.Tombstoned:
 			return nil, "", fault.New(fault.Refused, "validator %s is tombstoned", d.Operator)
 		case record.Status != chain.Jailed:
@@ -145,7 +147,7 @@ func (a *Adapter) once(ctx context.Context, d Data, id chain.Identity, secret ke
 		}
 		raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(r.text)))
 		if err != nil || len(raw) == 0 {
-			return fault.New(fault.Chain, "%s %w: it isn't base64", r.what, errGarbage)
+			return fault.New(fault.Chain, "%s %w: the output is not base64", r.what, chain.ErrGarbage)
 		}
 		d.Hash = fmt.Sprintf("%X", sha256.Sum256(raw))
 		return nil
@@ -186,7 +188,7 @@ func (a *Adapter) deliver(ctx context.Context, d Data, secret keys.Secret, origi
 			if no == "" || a.alreadySent.MatchString(no) {
 				return true, err
 			}
-			return false, a.refusal(fault.New(fault.Chain, "a node refuses it: %s", no))
+			return false, a.refusal(fault.New(fault.Chain, "a node rejected the transaction: %s", no))
 		},
 		Find: func(e chain.Endpoint, _ int64) (*chain.Fate, error) {
 			d.Node = string(e)
@@ -206,7 +208,7 @@ func (a *Adapter) deliver(ctx context.Context, d Data, secret keys.Secret, origi
 			case err != nil:
 				return nil, err
 			case no != "":
-				err = a.refusal(fault.New(fault.Chain, "transaction %s was refused in block %d: %s", d.Hash, height, no))
+				err = a.refusal(fault.New(fault.Chain, "transaction %s failed in block %d: %s", d.Hash, height, no))
 			}
 			return &chain.Fate{Height: height, Err: err}, nil
 		},

@@ -67,15 +67,15 @@ func TestAConfigurationThatCantBeRightIsRefusedWithEveryProblem(t *testing.T) {
 	t.Parallel()
 	for more, says := range map[string]string{
 		"nonsense: 1":                      `unknown field "nonsense"`,
-		"timeout: 1ms":                     "timeout 1ms is not from 1s to 10m",
-		"stakeAgain: [{args: [sign]}]":     "stakeAgain leaves no file signed",
-		`encode: {args: ["{{.Keyfile}}"]}`: "there is no placeholder {{.Keyfile}}",
+		"timeout: 1ms":                     "timeout 1ms must be from 1s to 10m",
+		"stakeAgain: [{args: [sign]}]":     "stakeAgain does not write the file signed",
+		`encode: {args: ["{{.Keyfile}}"]}`: "unknown placeholder {{.Keyfile}}",
 		`tx: {args: [x], results: {}}`:     "tx has no result height",
 		`node: {args: [x], results: {height: "{.x", chainID: "{.y}"}}`: "node: result height",
-		"statuses: {A: Happy}":                  `means "Happy"`,
+		"statuses: {A: Happy}":                  `maps to "Happy"`,
 		"sequenceTrouble: (":                    "sequenceTrouble",
-		"program: ''":                           "program is missing",
-		`encode: {args: [x], files: {../a: x}}`: "is not a plain name",
+		"program: ''":                           "`program` is missing",
+		`encode: {args: [x], files: {../a: x}}`: "is not a plain file name",
 	} {
 		// The last of two equal keys counts.
 		base := with("tool", "")[optionCommands]
@@ -102,10 +102,10 @@ func TestAToolThatMisbehaves(t *testing.T) {
 		code    fault.Code
 		says    string
 	}{
-		"it hangs, with a child": {`sleep 3600 & sleep 3600`, true, fault.Transient, "no end within 1s"},
+		"it hangs, with a child": {`sleep 3600 & sleep 3600`, true, fault.Transient, "timed out after 1s"},
 		"it floods":              {`yes 0123456789012345678901234567890123456789012345678901234567890123456789`, true, fault.Transient, ""},
 		"it fails":               {`echo no node >&2; exit 3`, false, fault.Transient, "exit code 3: no node"},
-		"it prints no JSON":      {`echo '<html>'`, false, fault.Chain, "isn't JSON"},
+		"it prints no JSON":      {`echo '<html>'`, false, fault.Chain, "is not JSON"},
 		"a field is missing":     {`echo '{}'`, false, fault.Chain, "chainID"},
 		"a number is none":       {`echo '{"id":"c","height":"x"}'`, false, fault.Chain, "is not a number"},
 		"another chain":          {`echo '{"id":"d","height":"1"}'`, false, fault.Config, `chain "d"`},

@@ -12,7 +12,7 @@ const tmpfsMagic = 0x01021994
 func inMemory(dir string) error {
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(dir, &fs); err != nil {
-		return fmt.Errorf("look at %s: %w", dir, err)
+		return fmt.Errorf("check the file system of %s: %w", dir, err)
 	}
 	if fs.Type != tmpfsMagic {
 		return fmt.Errorf("%s is not in memory", dir)

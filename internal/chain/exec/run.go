@@ -38,9 +38,6 @@ const (
 // errNotFound means that the tool said there is no such thing.
 var errNotFound = errors.New("not found")
 
-// errGarbage means that the tool's answer makes no sense.
-var errGarbage = fmt.Errorf("%w expected", chain.ErrGarbage)
-
 // answer is what a command printed.
 type answer struct {
 	command *Command
@@ -63,8 +60,8 @@ func home() (dir string, done func(), err error) {
 			return dir, func() { _ = os.RemoveAll(dir) }, nil
 		}
 	}
-	return "", nil, fault.New(fault.Config, "no folder in memory for keys: %w", last).
-		Hint("mount an emptyDir with medium Memory and name it in ROLLCALL_MEMORY_DIR")
+	return "", nil, fault.New(fault.Config, "no in-memory directory for keys: %w", last).
+		Hint("mount an emptyDir with medium Memory and set ROLLCALL_MEMORY_DIR to its path")
 }
 
 // limited is a buffer that refuses what is too much.
@@ -128,13 +125,13 @@ func (a *Adapter) call(ctx context.Context, c *Command, d Data, secret keys.Secr
 	case ctx.Err() != nil:
 		return answer{}, fmt.Errorf("%s: %w", what, context.Cause(ctx))
 	case bounded.Err() != nil:
-		return answer{}, fault.New(fault.Transient, "%s: no end within %s", what, a.Timeout.Duration)
+		return answer{}, fault.New(fault.Transient, "%s: timed out after %s", what, a.Timeout.Duration)
 	case errors.As(err, &exit) && c.notFound != nil && c.notFound.MatchString(says):
 		return answer{}, fmt.Errorf("%s: %w", what, errNotFound)
 	case errors.As(err, &exit):
 		return answer{}, fault.New(fault.Transient, "%s: exit code %d: %s", what, exit.ExitCode(), clip(says))
 	case errors.Is(err, osexec.ErrNotFound), errors.Is(err, os.ErrNotExist), errors.Is(err, os.ErrPermission):
-		return answer{}, fault.New(fault.Config, "%s: %w", what, err).Hint("put the chain's tool into the image of the steps")
+		return answer{}, fault.New(fault.Config, "%s: %w", what, err).Hint("add the chain's command-line tool to the image that runs the steps")
 	default:
 		return answer{}, fault.New(fault.Transient, "%s: %w", what, err)
 	}
@@ -148,7 +145,7 @@ func (a *Adapter) call(ctx context.Context, c *Command, d Data, secret keys.Secr
 		return out, nil
 	}
 	if err := decode(&out); err != nil {
-		return answer{}, fault.New(fault.Chain, "%s %w: it isn't JSON, and begins with %q", what, errGarbage, clip(clean(&stdout)))
+		return answer{}, fault.New(fault.Chain, "%s %w: the output is not JSON and begins with %q", what, chain.ErrGarbage, clip(clean(&stdout)))
 	}
 	return out, nil
 }
@@ -187,7 +184,7 @@ func (a answer) all(name string) ([]string, error) {
 			case bool:
 				out = append(out, strconv.FormatBool(x))
 			default:
-				return nil, a.garbage(name, errors.New("it is no plain value"))
+				return nil, a.garbage(name, errors.New("the value is not a scalar"))
 			}
 		}
 	}
@@ -220,7 +217,7 @@ func (a answer) number(name string, needed bool) (int64, error) {
 }
 
 func (a answer) garbage(result string, why error) error {
-	return fault.New(fault.Chain, "%s %w (%s): %w", a.what, errGarbage, result, why)
+	return fault.New(fault.Chain, "%s %w (%s): %w", a.what, chain.ErrGarbage, result, why)
 }
 
 // redact takes a secret out of a text, and each of its words: a tool may well say

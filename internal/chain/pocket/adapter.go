@@ -68,7 +68,7 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint) 
 		return nil, err
 	}
 	if chainID == "" || len(endpoints) == 0 {
-		return nil, fault.New(fault.Config, "no chain id or no RPC endpoint for the pocket adapter")
+		return nil, fault.New(fault.Config, "the pocket adapter requires a chain ID and an RPC endpoint")
 	}
 	for _, e := range endpoints {
 		if _, err := comet.URL(e); err != nil {
@@ -103,7 +103,7 @@ func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
 func amount(text string) (uint64, error) {
 	n, err := strconv.ParseUint(strings.TrimSuffix(strings.TrimSpace(text), "upokt"), 10, 63)
 	if err != nil || n == 0 {
-		return 0, fault.New(fault.Config, "stake amount %q isn't a whole number of uPOKT above 0", text).Hint("write it like 150000000001upokt")
+		return 0, fault.New(fault.Config, "stake amount %q is not a positive integer of uPOKT", text).Hint("use the form 150000000001upokt")
 	}
 	return n, nil
 }
@@ -136,7 +136,7 @@ func (a *Adapter) Node(ctx context.Context, e chain.Endpoint) (n chain.Node, err
 	}
 	if n.ChainID = b.Header.NetworkID; n.ChainID != a.chainID {
 		return n, fault.New(fault.Config, "%s is a node of chain %q, but the network's chain is %q", e, n.ChainID, a.chainID).
-			Hint("correct the chain id or the endpoint")
+			Hint("correct the chain ID or the endpoint")
 	}
 	n.BlockTime, n.AppHash = b.at, strings.ToUpper(b.Header.StateHash)
 	return n, nil
@@ -157,7 +157,7 @@ func (a *Adapter) Set(ctx context.Context, e chain.Endpoint, height int64) (chai
 		height = n.Height
 	}
 	if height > n.Height+1 {
-		return chain.Set{}, fault.New(fault.Transient, "ask %s for the set at height %d: the node is at %d", e, height, n.Height)
+		return chain.Set{}, fault.New(fault.Transient, "query %s for the set at height %d: the node is at height %d", e, height, n.Height)
 	}
 	before := max(height-1, 1)
 	rows, err := a.validators(ctx, e, before)
@@ -171,7 +171,7 @@ func (a *Adapter) Set(ctx context.Context, e chain.Endpoint, height int64) (chai
 		}
 	}
 	if len(set.Members) == 0 {
-		return chain.Set{}, a.nonsense(e, "/v1/query/validators", "nobody counts for consensus")
+		return chain.Set{}, a.nonsense(e, "/v1/query/validators", "no validator is in the consensus set")
 	}
 	return set, nil
 }
@@ -179,14 +179,14 @@ func (a *Adapter) Set(ctx context.Context, e chain.Endpoint, height int64) (chai
 // Commits implements chain.Observer; see signatureWindow.
 func (a *Adapter) Commits(ctx context.Context, e chain.Endpoint, from, to int64) ([]chain.Commit, error) {
 	if from < 1 || to < from || to-from > 1000 {
-		return nil, fmt.Errorf("ask %s for commits: heights %d to %d make no sense", e, from, to)
+		return nil, fmt.Errorf("query %s for commits: invalid height range %d to %d", e, from, to)
 	}
 	n, err := a.Node(ctx, e)
 	if err != nil {
 		return nil, err
 	}
 	if to > n.Height {
-		return nil, fault.New(fault.Transient, "ask %s for commit %d: the node is at %d", e, to, n.Height)
+		return nil, fault.New(fault.Transient, "query %s for commit %d: the node is at height %d", e, to, n.Height)
 	}
 	first := max(1, from-a.window+1)
 	signers := make([]map[string]bool, to-first+1)

@@ -30,9 +30,9 @@ const (
 
 // Errors that callers decide on, always wrapped in a fault.Error.
 var (
-	errGarbage   = fmt.Errorf("%w Pocket RPC", chain.ErrGarbage)
+	errGarbage   = fmt.Errorf("%w to a Pocket RPC request", chain.ErrGarbage)
 	errNoRecord  = errors.New("no such validator")
-	errCommitted = errors.New("the transaction is in a block already")
+	errCommitted = errors.New("the transaction is already in a block")
 )
 
 // The texts of a node's refusals, by code.
@@ -59,13 +59,13 @@ type record struct {
 func (r *record) check() error {
 	key, err := hex.DecodeString(r.PublicKey)
 	if err != nil || len(key) != 32 {
-		return errors.New("public_key isn't 64 hex digits")
+		return errors.New("public_key is not 64 hex digits")
 	}
 	if hex.EncodeToString(address(key)) != strings.ToLower(r.Address) {
-		return errors.New("address and public_key don't belong together")
+		return errors.New("address does not match public_key")
 	}
 	if _, err := strconv.ParseUint(r.Staked, 10, 63); err != nil {
-		return errors.New("staked_amount isn't a number")
+		return errors.New("staked_amount is not a number")
 	}
 	if r.PausedAt == nil || r.UnstakingAt == nil {
 		return errors.New("paused_height or unstaking_height is missing")
@@ -104,7 +104,7 @@ func (a *Adapter) call(ctx context.Context, e chain.Endpoint, method, path strin
 	if err != nil {
 		return err
 	}
-	what := fmt.Sprintf("ask %s for %s", e, path)
+	what := fmt.Sprintf("query %s for %s", e, path)
 	var body io.Reader
 	if request != nil {
 		raw, err := json.Marshal(request)
@@ -120,7 +120,7 @@ func (a *Adapter) call(ctx context.Context, e chain.Endpoint, method, path strin
 		case ctx.Err() != nil:
 			return fmt.Errorf("%s: %w", what, context.Cause(ctx))
 		case bounded.Err() != nil:
-			return fault.New(fault.Transient, "%s: no answer within %s", what, requestTimeout)
+			return fault.New(fault.Transient, "%s: no response within %s", what, requestTimeout)
 		}
 		var wrapped *url.Error
 		if errors.As(err, &wrapped) {
@@ -143,11 +143,11 @@ func (a *Adapter) call(ctx context.Context, e chain.Endpoint, method, path strin
 		return fail(err)
 	}
 	garbage := func(why any) error {
-		return fault.New(fault.Chain, "%s: it %w: %v; it began with %q", what, errGarbage, why, fault.Clip(string(raw), quoted)).
+		return fault.New(fault.Chain, "%s: the node %w: %v; the response begins with %q", what, errGarbage, why, fault.Clip(string(raw), quoted)).
 			Hint("check that the endpoint is the RPC port (usually 50832) of a Pocket node")
 	}
 	if len(raw) > maxAnswer {
-		return garbage("too much")
+		return garbage("response too large")
 	}
 	if answer.StatusCode != http.StatusOK {
 		return refused(what, answer.StatusCode, strings.TrimSpace(string(raw)))
@@ -155,15 +155,15 @@ func (a *Adapter) call(ctx context.Context, e chain.Endpoint, method, path strin
 	switch to := into.(type) {
 	case nil: // a broadcast, which has an empty answer
 		if len(bytes.TrimSpace(raw)) != 0 {
-			return garbage("it should be empty")
+			return garbage("expected an empty response")
 		}
 	case *string:
 		if *to = strings.TrimSpace(string(raw)); *to == "" || len(*to) > quoted || strings.ContainsAny(*to, "<>{}") {
-			return garbage("it is no version")
+			return garbage("expected a version")
 		}
 	default:
 		if err := json.Unmarshal(raw, into); err != nil {
-			return garbage("it isn't the JSON of this answer")
+			return garbage("unexpected or malformed JSON")
 		}
 	}
 	return nil
@@ -181,7 +181,8 @@ func refused(what string, status int, text string) error {
 		case codeSignature:
 			return fault.New(fault.Chain, "%s: %s (code %d)", what, m[2], code).Hint("check that the key belongs to this network's validator")
 		case codeProtobuf:
-			return fault.New(fault.Chain, "%s: %s (code %d)", what, m[2], code).Hint("this version of Rollcall may not fit this version of Pocket")
+			return fault.New(fault.Chain, "%s: %s (code %d)", what, m[2], code).
+				Hint("this version of Rollcall may be incompatible with this version of Pocket")
 		default:
 			return fault.New(fault.Chain, "%s: %s (code %d)", what, fault.Clip(m[2], quoted), code)
 		}
@@ -206,7 +207,7 @@ func (a *Adapter) height(ctx context.Context, e chain.Endpoint) (int64, error) {
 }
 
 func (a *Adapter) nonsense(e chain.Endpoint, path string, why any) error {
-	return fault.New(fault.Chain, "ask %s for %s: it %w: %v", e, path, errGarbage, why)
+	return fault.New(fault.Chain, "query %s for %s: the node %w: %v", e, path, errGarbage, why)
 }
 
 func (a *Adapter) block(ctx context.Context, e chain.Endpoint, height int64) (b block, err error) {
@@ -215,7 +216,7 @@ func (a *Adapter) block(ctx context.Context, e chain.Endpoint, height int64) (b 
 		return b, err
 	}
 	if b.Header.Height != height {
-		return b, a.nonsense(e, path, fmt.Sprintf("asked for height %d, got %d", height, b.Header.Height))
+		return b, a.nonsense(e, path, fmt.Sprintf("requested height %d, got %d", height, b.Header.Height))
 	}
 	// Go's own form of a time, with or without a monotonic reading.
 	text, _, _ := strings.Cut(b.Header.Timestamp, " m=")
@@ -236,7 +237,7 @@ func (a *Adapter) validator(ctx context.Context, e chain.Endpoint, address strin
 		return r, a.nonsense(e, path, err)
 	}
 	if !strings.EqualFold(r.Address, address) {
-		return r, a.nonsense(e, path, "the validator of another address")
+		return r, a.nonsense(e, path, "the returned validator has a different address")
 	}
 	return r, nil
 }
@@ -264,7 +265,7 @@ func (a *Adapter) validators(ctx context.Context, e chain.Endpoint, height int64
 		rows = append(rows, p.Rows...)
 		if int64(page) >= *p.Pages {
 			if int64(len(rows)) != *p.Total {
-				return nil, a.nonsense(e, path, fmt.Sprintf("%d validators of a total of %d", len(rows), *p.Total))
+				return nil, a.nonsense(e, path, fmt.Sprintf("got %d validators, but the total is %d", len(rows), *p.Total))
 			}
 			return rows, nil
 		}

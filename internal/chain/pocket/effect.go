@@ -35,21 +35,23 @@ func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, n chain.Node,
 	}
 	at := hex.EncodeToString(s.address)
 	if r.Keys.Ordinal < a.genesis {
-		return change{detail: fmt.Sprintf("validator %s is one of the genesis, which are left alone", at)}, nil
+		return change{detail: fmt.Sprintf("validator %s is a genesis validator, which Rollcall does not change", at)}, nil
 	}
 	record, unstaking, err := a.look(ctx, e, n, at, hex.EncodeToString(s.public()))
 	switch {
 	case err != nil:
 		return c, err
 	case record.Status == chain.Bonded:
-		return change{detail: fmt.Sprintf("validator %s has %s uPOKT staked already", at, record.Tokens)}, nil
+		return change{detail: fmt.Sprintf("validator %s already has %s uPOKT staked", at, record.Tokens)}, nil
 	case record.Status == chain.Jailed:
-		return c, fault.New(fault.Refused, "validator %s is paused, not unstaked", at).Hint("find out why, then unpause it with Pocket's own client")
+		return c, fault.New(fault.Refused, "validator %s is paused, not unstaked", at).
+			Hint("fix the cause, then unpause the validator with the Pocket client")
 	case record.Status == chain.Unstaking:
-		return c, fault.New(fault.Refused, "validator %s is unstaking until block %d", at, unstaking).Hint("run again after that block")
+		return c, fault.New(fault.Refused, "validator %s is unstaking until block %d", at, unstaking).Hint("rerun after that block")
 	case unstaking > 0 && !a.restake:
-		return c, fault.New(fault.Refused, "validator %s has unstaked, and nodes of this release never take a second stake of it, but say that they do", at).
-			Hint(`give it a new key, or set the chain option restake to "true" if your nodes are better`)
+		return c, fault.New(fault.Refused, "validator %s has unstaked, and nodes of this Pocket "+
+			"release report success for a second stake but never apply it", at).
+			Hint(`give the validator a new key, or set the chain option restake to "true" if your nodes support restaking`)
 	}
 	minimum, err := a.param(ctx, e, "validator_minimum_stake")
 	if err != nil {
@@ -71,24 +73,25 @@ func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, n chain.Node,
 func (a *Adapter) planUnstake(ctx context.Context, e chain.Endpoint, n chain.Node, s signer, ordinal int) (c change, err error) {
 	at := hex.EncodeToString(s.address)
 	if ordinal < a.genesis {
-		return c, fault.New(fault.Refused, "validator %s is one of the genesis, which are left alone", at)
+		return c, fault.New(fault.Refused, "validator %s is a genesis validator, which Rollcall does not change", at)
 	}
 	record, _, err := a.look(ctx, e, n, at, hex.EncodeToString(s.public()))
 	switch {
 	case err != nil:
 		return c, err
 	case record.Status == chain.Unstaked || record.Status == chain.Unstaking:
-		return change{detail: fmt.Sprintf("validator %s has unstaked already", at)}, nil
+		return change{detail: fmt.Sprintf("validator %s has already unstaked", at)}, nil
 	case !a.leave:
-		return c, fault.New(fault.Refused, "nodes of this release keep counting a validator that has unstaked: without its pod the chain would halt").
-			Hint(`set the chain option unstakedLeave to "true" if your nodes are better`)
+		return c, fault.New(fault.Refused, "nodes of this Pocket release keep an unstaked validator in the consensus set, "+
+			"so stopping its pod would halt the chain").
+			Hint(`set the chain option unstakedLeave to "true" if your nodes remove unstaked validators from the set`)
 	}
 	set, err := a.Set(ctx, e, n.Height+1)
 	if err != nil {
 		return c, err
 	}
 	if len(set.Members) == 1 {
-		return c, fault.New(fault.Refused, "%s is the last validator in the set: without it chain %s stops for good", at, a.chainID)
+		return c, fault.New(fault.Refused, "%s is the last validator in the set: removing it would halt chain %s permanently", at, a.chainID)
 	}
 	if err := a.afford(ctx, e, at, 0, "message_unstake_validator_fee"); err != nil {
 		return c, err
@@ -155,7 +158,8 @@ func (a *Adapter) Unstake(ctx context.Context, r chain.UnstakeRequest) (chain.Re
 
 // Unjail implements chain.Adapter: nobody but a person unpauses.
 func (a *Adapter) Unjail(context.Context, chain.UnstakeRequest) (chain.Receipt, error) {
-	return chain.Receipt{}, fault.New(fault.Refused, "a paused validator is not let out by Rollcall").Hint("use Pocket's own client: p1 Validator Unpause")
+	return chain.Receipt{}, fault.New(fault.Refused, "Rollcall does not unpause validators").
+		Hint("use the Pocket client: p1 Validator Unpause")
 }
 
 // effect sees the transaction of a change into a block.
@@ -204,7 +208,7 @@ func (a *Adapter) deliver(ctx context.Context, s signer, c change, origin chain.
 					switch {
 					case tx.Tx.Hash != h:
 					case tx.ResultCode != 0:
-						return &chain.Fate{Err: fault.New(fault.Chain, "transaction %s was refused in block %d: code %d", h, scanned+1, tx.ResultCode)}, nil
+						return &chain.Fate{Err: fault.New(fault.Chain, "transaction %s failed in block %d: code %d", h, scanned+1, tx.ResultCode)}, nil
 					default:
 						return &chain.Fate{Height: scanned + 1}, nil
 					}

@@ -134,7 +134,7 @@ func TestQuirksOfTheRealRelease(t *testing.T) {
 		require.NoError(t, err, "3 of 4 decide the block of the stake; what Rollcall's quorum rule would have refused")
 		_, err = a.Stake(ctx, chain.StakeRequest{Keys: validator(t, n, 5), Amount: stakeAmount})
 		require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
-		require.ErrorContains(t, err, "made no block")
+		require.ErrorContains(t, err, "produced no block")
 	})
 	t.Run("nodes that are gone after they took a stake end the wait", func(t *testing.T) {
 		t.Parallel()
@@ -155,7 +155,7 @@ func TestQuirksOfTheRealRelease(t *testing.T) {
 		require.NoError(t, err)
 		_, err = a.Stake(ctx, chain.StakeRequest{Keys: validator(t, n, 4), Amount: stakeAmount})
 		require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
-		require.ErrorContains(t, err, "which may still get into a block: no node of chain standin-1 answered for 1s")
+		require.ErrorContains(t, err, "which may still be included in a block: no node of chain standin-1 responded for 1s")
 	})
 	t.Run("a paused validator is Jailed and left to a person", func(t *testing.T) {
 		t.Parallel()
@@ -187,7 +187,7 @@ func TestQuirksOfTheRealRelease(t *testing.T) {
 		t.Parallel()
 		n := start(t, standin.Quirks{})
 		a := adapter(t, n, nil)
-		for amount, says := range map[string]string{"100000000000000": "but needs 100000000000000 and a fee of 10000", "15": "less than the minimum stake of 15000000000", "0": "above 0", "1pokt": "write it like"} {
+		for amount, says := range map[string]string{"100000000000000": "but needs 100000000000000 and a fee of 10000", "15": "less than the minimum stake of 15000000000", "0": "not a positive integer", "1pokt": "use the form"} {
 			err := a.Preflight(ctx, chain.StakeRequest{Keys: validator(t, n, 4), Amount: amount})
 			require.ErrorContains(t, err, says)
 		}

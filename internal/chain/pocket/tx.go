@@ -32,19 +32,21 @@ type signer struct {
 // public half must be the validator's consensus key.
 func newSigner(k keys.Validator) (signer, error) {
 	if k.Remote {
-		return signer{}, fault.New(fault.Config, "%s holds only the public half of the validator's key, but transactions of Pocket V1 are signed with it", k.Source).
-			Hint("put the key itself there: a remote signer can't be used on this chain")
+		return signer{}, fault.New(fault.Config, "%s holds only the validator's public key, "+
+			"but Pocket V1 transactions are signed with the private key", k.Source).
+			Hint("put the private key in the Secret: this chain does not support remote signers")
 	}
 	raw := make([]byte, hex.DecodedLen(len(k.Operator)))
 	defer clear(raw)
 	n, err := hex.Decode(raw, k.Operator)
 	if err != nil || n != ed25519.PrivateKeySize {
-		return signer{}, fault.New(fault.Config, "the key in %s isn't a Pocket private key", k.Source).Hint("put 128 hex digits there: seed and public key")
+		return signer{}, fault.New(fault.Config, "the key in %s is not a Pocket private key", k.Source).
+			Hint("store 128 hex digits in the Secret: the seed followed by the public key")
 	}
 	private := ed25519.NewKeyFromSeed(raw[:ed25519.SeedSize])
 	public, _ := private.Public().(ed25519.PublicKey)
 	if string(private) != string(raw) || !public.Equal(k.Consensus) {
-		return signer{}, fault.New(fault.Config, "the halves of the key in %s don't belong together", k.Source)
+		return signer{}, fault.New(fault.Config, "the seed and the public key in %s do not match", k.Source)
 	}
 	return signer{private: private, address: address(public)}, nil
 }

@@ -16,6 +16,6 @@ func TestARemoteSignerIsRefused(t *testing.T) {
 	v.Remote = true
 	_, err = (&Adapter{}).Identity(v)
 	require.True(t, fault.Is(err, fault.Config), "%v", err)
-	require.EqualError(t, err, "Secret validators-private-keys holds only the public half of the validator's key, but transactions of Pocket V1 are signed with it; "+
-		"put the key itself there: a remote signer can't be used on this chain")
+	require.EqualError(t, err, "Secret validators-private-keys holds only the validator's public key, but Pocket V1 transactions are signed with the private key; "+
+		"put the private key in the Secret: this chain does not support remote signers")
 }

@@ -1,12 +1,12 @@
-// Package quorum holds the arithmetic that keeps a BFT network alive while its
-// validator set changes. It is pure: numbers in, decisions out.
+// Package quorum computes which changes of a validator set keep a BFT network producing blocks. Its
+// functions are pure.
 //
-// It guarantees that a change it allows leaves more than two thirds of the
-// voting power alive, given that the powers are true. It doesn't fetch them,
-// and it can't know of faults that haven't shown in commits yet.
+// An allowed change leaves more than two thirds of the voting power online, provided that the given
+// powers are correct. The package does not query them, and cannot account for failures that commits
+// do not show yet.
 //
-// Source of the rule: a block commits with signatures of strictly more than
-// two thirds of the total power of the set (BFT; CometBFT's consensus spec).
+// Source of the rule: a block commits with signatures from strictly more than two thirds of the
+// set's total power (CometBFT's consensus specification).
 package quorum
 
 import (
@@ -36,7 +36,7 @@ func (p Power) Margin() int64 {
 
 // String shows the numbers of the rule.
 func (p Power) String() string {
-	return fmt.Sprintf("%d of %d power signs, more than %d is needed", p.Live, p.Total, 2*p.Total/3)
+	return fmt.Sprintf("%d of %d voting power is signing; more than %d is required", p.Live, p.Total, 2*p.Total/3)
 }
 
 // MayStake reports whether unproven power n may join: the live power must carry

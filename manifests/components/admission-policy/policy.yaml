@@ -1,7 +1,7 @@
-# A validator has to leave consensus before its pod goes. Whoever lowers the
-# replicas of a StatefulSet with the label rollcall.dev/network is told what to
-# run instead. In an emergency, write a new reason into the StatefulSet's annotation
-# rollcall.dev/break-glass in the same change. kubectl scale cannot do that.
+# A validator must leave consensus before its pod stops. This policy denies reducing the replicas of a
+# StatefulSet with the label rollcall.dev/network, and prints the command to run instead. In an emergency, set
+# the StatefulSet's annotation rollcall.dev/break-glass to a new reason in the same change. kubectl scale
+# cannot do that.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -27,7 +27,7 @@ spec:
       expression: "has(oldObject.spec.replicas) ? oldObject.spec.replicas : (variables.scale ? 0 : 1)"
     - name: after
       expression: "has(object.spec.replicas) ? object.spec.replicas : (variables.scale ? 0 : 1)"
-    # With another start, pods of validators stop that nobody has asked to leave.
+    # Changing the start ordinal stops the pods of validators that are still in consensus.
     - name: start
       expression: "!variables.scale && has(object.spec.ordinals) && has(object.spec.ordinals.start) ? object.spec.ordinals.start : 0"
     - name: startBefore
@@ -41,7 +41,7 @@ spec:
       expression: >-
         !variables.scale && request.userInfo.username == 'system:serviceaccount:' + request.namespace + ':genesis'
         && !(has(oldObject.status) && has(oldObject.status.readyReplicas) && oldObject.status.readyReplicas > 0)
-    # A reason that was left from an earlier emergency permits nothing.
+    # A reason left over from an earlier emergency does not count.
     - name: breakGlass
       expression: >-
         has(object.metadata.annotations) && 'rollcall.dev/break-glass' in object.metadata.annotations
@@ -61,7 +61,7 @@ spec:
     - expression: "!variables.validators || variables.start == variables.startBefore || variables.start == 0 || variables.breakGlass"
       reason: Forbidden
       messageExpression: >-
-        'spec.ordinals.start of ' + request.name + ' must stay 0: another one would stop validator 0, which is still in consensus'
+        'spec.ordinals.start of ' + request.name + ' must stay 0: any other value would stop validator 0, which is still in consensus'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -1,5 +1,5 @@
-# Backups of the network's state, and their way back: the workflow templates
-# backup-state and restore-state with the rights that they need beyond the base.
+# Backup and restore of the network's state: the WorkflowTemplates backup-state and restore-state, and the
+# permissions that they need in addition to the base.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -22,8 +22,8 @@ subjects:
   - kind: ServiceAccount
     name: rollcall
 ---
-# restore-state creates a network and Secrets, which no other step ever does: it
-# has an account of its own.
+# restore-state creates a ValidatorNetwork and Secrets, which the base Role does not permit, so it has its own
+# service account.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -60,7 +60,7 @@ subjects:
   - kind: ServiceAccount
     name: rollcall-restore
 ---
-# And what every step may do.
+# The base permissions that every step has.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:

@@ -1,4 +1,4 @@
-# What reconcile may do beyond a step's rights: submit the repair and follow it.
+# Additional permissions for reconcile: submit a repair and follow it.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -32,7 +32,7 @@ subjects:
   - kind: ServiceAccount
     name: rollcall-reconcile
 ---
-# And what every step may do.
+# The base permissions that every step has.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:

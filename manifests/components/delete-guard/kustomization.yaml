@@ -1,5 +1,5 @@
-# Optional, cluster-wide: nobody deletes or stops the workload of a validator that is in
-# consensus, neither by hand nor by a tool, until kubectl rollcall remove has taken it out.
+# Optional, cluster-scoped: prevents users and tools from deleting or stopping the workload of a validator
+# that is in consensus. Run kubectl rollcall remove first.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -1,13 +1,13 @@
-# A validator has to leave consensus before its workload goes. Which StatefulSets run
-# validators is in the ValidatorNetwork of their namespace, so that they need no label. In an
-# emergency, annotate the StatefulSet with rollcall.dev/break-glass: "the reason", first or in
-# the same change. kubectl scale is refused even then, since a Scale has no annotations.
+# A validator must leave consensus before its workload is deleted. The ValidatorNetwork in the same namespace
+# identifies the validators' StatefulSets, so they need no label. In an emergency, annotate the StatefulSet
+# with rollcall.dev/break-glass: "the reason", beforehand or in the same change. kubectl scale is denied even
+# then, because a Scale has no annotations.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: remove-validators-first.rollcall.dev
 spec:
-  # Without the network's definition no StatefulSet of the cluster could be deleted otherwise.
+  # With Fail, a missing ValidatorNetwork CRD would block the deletion of every StatefulSet in the cluster.
   failurePolicy: Ignore
   paramKind:
     apiVersion: rollcall.dev/v1alpha1
@@ -19,7 +19,7 @@ spec:
         operations: [DELETE, UPDATE]
         resources: [statefulsets, statefulsets/scale]
   matchConditions:
-    # A Scale leaves out a 0, and a StatefulSet a 1.
+    # Omitted replicas mean 0 in a Scale, and 1 in a StatefulSet.
     - name: stops
       expression: >-
         request.operation == 'DELETE' || (has(request.subResource) && request.subResource == 'scale'
@@ -36,7 +36,7 @@ spec:
         && !(request.operation == 'UPDATE' && has(object.metadata.annotations) && 'rollcall.dev/break-glass' in object.metadata.annotations
         && object.metadata.annotations['rollcall.dev/break-glass'] != '')
   variables:
-    # Everything goes with its namespace, which would hang otherwise.
+    # Allow deletions in a terminating namespace, which would otherwise hang.
     - name: ending
       expression: "has(namespaceObject.metadata.deletionTimestamp)"
     - name: running

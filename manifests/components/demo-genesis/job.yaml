@@ -5,7 +5,7 @@ metadata:
   name: genesis
 automountServiceAccountToken: false
 ---
-# What the Job below may do: make what they need, and start them.
+# Permissions for the genesis Job: create the keys and the genesis, and start the nodes.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -44,17 +44,17 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: genesis}
 subjects:
   - {kind: ServiceAccount, name: genesis}
 ---
-# Makes the keys, and a new chain's genesis, once, and starts the first nodes. Applied again it
-# finds all in place. Its name changes with what it says, since a Job can't be changed.
+# Generates the keys (and the genesis, for a new chain) once, and starts the first nodes. A rerun changes
+# nothing. The name includes a hash of the content, because a Job's pod template is immutable.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: genesis-5214438e
+  name: genesis-a4820e67
   labels: {app.kubernetes.io/part-of: rollcall, app.kubernetes.io/component: genesis}
 spec:
-  # Some ten minutes of tries: what is wrong may be put right meanwhile, such as chain-settings.
+  # Retries for about ten minutes, which leaves time to fix a cause such as invalid chain-settings.
   backoffLimit: 6
-  # It ends one whose image never comes.
+  # Ends the Job if an image can never be pulled.
   activeDeadlineSeconds: 3600
   ttlSecondsAfterFinished: 600
   podFailurePolicy:
@@ -69,7 +69,7 @@ spec:
     spec:
       restartPolicy: Never
       serviceAccountName: genesis
-      # The token is only for the last container: the chain's image gets neither it nor a key.
+      # Only the last container gets the token. The chain's image has no access to the token or to any key.
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:

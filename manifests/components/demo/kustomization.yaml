@@ -1,7 +1,7 @@
-# A proof-of-stake network of 4 validators to try Rollcall on. Its nodes are those that
-# `kubectl rollcall new devnet` writes for any chain.
+# A proof-of-stake network of 4 validators for trying Rollcall. `kubectl rollcall new devnet` generates the
+# same nodes for any chain.
 #
-# The keys and the genesis are not here: the component demo-genesis makes them.
+# The component demo-genesis generates the keys and the genesis.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
@@ -11,7 +11,7 @@ resources:
   - poddisruptionbudget.yaml
 patches:
   - path: small.yaml
-  # It can't be changed where the demo runs already.
+  # This field is immutable, so a running demo must keep its value.
   - target: {kind: StatefulSet, name: validator}
     patch: |
       - {op: replace, path: /spec/volumeClaimTemplates/0/spec/resources/requests/storage, value: 1Gi}

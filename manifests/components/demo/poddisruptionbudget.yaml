@@ -6,7 +6,7 @@ metadata:
   labels: {app.kubernetes.io/name: demo-chain, app.kubernetes.io/component: validator, rollcall.dev/network: demo}
 spec:
   maxUnavailable: 1
-  # A pod that isn't ready may still be needed for a quorum.
+  # A pod that is not ready may still be needed for a quorum.
   unhealthyPodEvictionPolicy: IfHealthyBudget
   selector:
     matchLabels: {app.kubernetes.io/name: demo-chain, app.kubernetes.io/component: validator, rollcall.dev/network: demo}

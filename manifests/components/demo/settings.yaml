@@ -1,4 +1,4 @@
-# What goes over the default files of the chain's program. Each node reads it at its start.
+# Overrides for the chain binary's default configuration files. Each node reads them at startup.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -8,8 +8,8 @@ metadata:
     app.kubernetes.io/component: settings
     rollcall.dev/network: demo
 data:
-  # A block a second, between nodes that are near each other. The default of
-  # flush_throttle_timeout alone would cost a quarter of a second each.
+  # One block per second, for nodes with low latency. The default flush_throttle_timeout alone would add a
+  # quarter of a second to each block.
   config.toml: |
     consensus.timeout_commit = "1s"
     consensus.timeout_propose = "1s"
@@ -30,7 +30,8 @@ data:
     api.address = "tcp://0.0.0.0:1317"
     grpc.address = "0.0.0.0:9090"
     grpc-web.enable = false
-  # Counts only until the first block. Half of 120 blocks: a pod has a minute to restart.
+  # Has no effect after the first block. A validator may miss half of 120 blocks, so a pod has a minute to
+  # restart.
   genesis.yaml: |
     staking: {params: {unbonding_time: 20s, max_validators: 20}}
     slashing: {params: {signed_blocks_window: "120", downtime_jail_duration: 60s}}

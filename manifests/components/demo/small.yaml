@@ -1,12 +1,12 @@
-# What the demo has otherwise than a devnet.
+# Differences between the demo and a devnet.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: validator
 spec:
-  # Applied over a demo that has the field, a manifest without it would leave one pod.
+  # Applying a manifest without this field to a demo that has it would scale the demo to one pod.
   replicas: 4
-  # Its image has one tag for all versions, so a pod with an old template can't come back.
+  # The demo image has one tag for all versions, so a pod with an old template may fail to start.
   updateStrategy: {type: RollingUpdate, rollingUpdate: null}
   template:
     spec:
@@ -14,7 +14,7 @@ spec:
       containers:
         - name: node
           env:
-            # Below the memory limit, so that the collector works before the kernel does.
+            # Below the memory limit, so that Go collects garbage before the container is OOM-killed.
             - {name: GOMEMLIMIT, value: 420MiB}
           resources:
             requests: {cpu: 75m, memory: 192Mi}

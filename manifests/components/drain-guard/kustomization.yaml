@@ -1,5 +1,6 @@
-# Optional, beside the components watcher and cronjob: a node drain takes no validator that the
-# set can't spare (docs/operations.md, "Node drains", with how to name other budgets).
+# Optional; requires the components watcher and cronjob. Prevents a node drain from evicting a validator that
+# the set cannot spare. To use other PodDisruptionBudgets, see
+# docs/operations.md, "Node drains".
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
@@ -10,7 +11,7 @@ configMapGenerator:
     options:
       labels: {app.kubernetes.io/name: rollcall}
 patches:
-  # The drain may take the watcher, too: another one is there at once, on another node.
+  # A drain may also evict the watcher, so a standby replica runs on another Kubernetes node.
   - target: {kind: Deployment, name: rollcall-watch}
     patch: |
       apiVersion: apps/v1

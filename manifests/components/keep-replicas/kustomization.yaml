@@ -1,5 +1,5 @@
-# Optional, cluster-wide, from Kubernetes 1.36 on: manifests may be applied again, with
-# replicas or without, and the number of validator pods stays what Rollcall has made it.
+# Optional, cluster-scoped, requires Kubernetes 1.36 or later: reapplying a manifest, with or without
+# replicas, keeps the number of validator pods that Rollcall set.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

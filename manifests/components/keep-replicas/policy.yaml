@@ -1,6 +1,6 @@
-# Whatever is applied to a StatefulSet with the label rollcall.dev/network, its replicas
-# stay. They are changed by Rollcall, by kubectl scale, and in an emergency by a change
-# that also writes a new reason into the annotation rollcall.dev/break-glass.
+# Applying a manifest does not change the replicas of a StatefulSet with the label rollcall.dev/network. Only
+# Rollcall and kubectl scale can change them. In an emergency, set the annotation rollcall.dev/break-glass to
+# a new reason in the same change.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata:
@@ -33,8 +33,8 @@ spec:
     - name: before
       expression: "has(oldObject.spec.replicas) ? oldObject.spec.replicas : 1"
   mutations:
-    # Rollcall is told that the number is kept: it needs no ownership of the field then,
-    # which would be a conflict for whoever applies a manifest.
+    # The annotation signals to Rollcall that this policy preserves the replicas. Rollcall then does not need
+    # to own the field, which would cause conflicts when a manifest is applied.
     - patchType: ApplyConfiguration
       applyConfiguration:
         expression: >-

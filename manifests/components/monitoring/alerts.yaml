@@ -1,15 +1,15 @@
-# Alert rules for Prometheus. The first group needs kube-state-metrics with the
-# configuration beside this file, the second the watcher, the third either.
+# Alert rules for Prometheus. The first group needs kube-state-metrics with kube-state-metrics.yaml, the
+# second group needs the watcher, and the third group works with either.
 groups:
   - name: rollcall-record
     rules:
       - alert: RollcallDrifted
-        # A template or an upgrade may wait on purpose, for the upgrade's height for example.
+        # A template or an upgrade may be pending on purpose, for example until the upgrade height.
         expr: max by (namespace, network, reason) (rollcall_network_condition{type="Drifted",reason!~"TemplateWaits|UpgradePending"}) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Network {{ $labels.namespace }}/{{ $labels.network }} has drifted ({{ $labels.reason }}) and wasn't repaired."
+          summary: "Network {{ $labels.namespace }}/{{ $labels.network }} has drifted ({{ $labels.reason }}) and has not been repaired."
           runbook: kubectl rollcall status; docs/operations.md, "Drift"
       - alert: RollcallStalled
         expr: max by (namespace, network, reason) (rollcall_network_condition{type="Stalled"}) == 1
@@ -24,13 +24,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} validators of network {{ $labels.namespace }}/{{ $labels.network }} are jailed."
-          runbook: find out why before you unjail; docs/operations.md
+          runbook: kubectl rollcall status; fix the cause before you unjail; docs/operations.md
       - alert: RollcallLockHeldTooLong
         expr: time() - rollcall_lock_acquired_timestamp_seconds > 3600
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Lock {{ $labels.namespace }}/{{ $labels.lock }} is held for {{ $value | humanizeDuration }}."
+          summary: "Lock {{ $labels.namespace }}/{{ $labels.lock }} has been held for {{ $value | humanizeDuration }}."
           runbook: kubectl rollcall lock
   - name: rollcall-watcher
     rules:
@@ -39,30 +39,31 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: The failure of one more validator stops the chain.
-          runbook: kubectl rollcall status; bring silent validators back
+          summary: The chain will halt if one more validator fails.
+          runbook: kubectl rollcall status; restore the validators that are not signing
       - alert: RollcallBlind
-        # Since the last look, or since the watcher's start if it has never looked. One that only stands by doesn't look.
+        # Time since the last reconciliation, or since startup if there was none. Standby replicas do not
+        # reconcile.
         expr: >-
           time() - (rollcall_watch_last_look_timestamp_seconds > 0 or process_start_time_seconds) > 900
           and on (instance) rollcall_watch_leader == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The watcher can't tell how the network is for {{ $value | humanizeDuration }}."
+          summary: "The watcher has been unable to check the network for {{ $value | humanizeDuration }}."
           runbook: kubectl logs deployment/rollcall-watch
       - alert: RollcallRepairsFail
         expr: increase(rollcall_watch_repairs_total{ending="failed"}[30m]) >= 3
         labels: {severity: warning}
         annotations:
-          summary: "Repairs ({{ $labels.operation }}) fail again and again."
+          summary: "Repairs ({{ $labels.operation }}) are failing repeatedly."
           runbook: kubectl rollcall history
       - alert: RollcallDrainsWait
         expr: time() - (rollcall_drains_wait_timestamp_seconds > 0) > 1800
         labels: {severity: warning}
         annotations:
-          summary: "Node drains have to wait for the validators for {{ $value | humanizeDuration }}."
-          runbook: kubectl get pdb -o yaml says why; docs/operations.md, "Node drains"
+          summary: "Node drains have been blocked by the validators for {{ $value | humanizeDuration }}."
+          runbook: kubectl get pdb -o yaml shows the cause; docs/operations.md, "Node drains"
   - name: rollcall-chain
     rules:
       - alert: RollcallChainHalted

@@ -1,5 +1,5 @@
-# For kube-state-metrics --custom-resource-state-config-file. Its account needs to list
-# and watch these two resources, and the definitions that it finds them by:
+# For kube-state-metrics --custom-resource-state-config-file. Its service account needs permission to list and
+# watch these two resources and CRDs:
 #   - {apiGroups: [rollcall.dev], resources: [validatornetworks, deploymentlocks], verbs: [list, watch]}
 #   - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], verbs: [list, watch]}
 kind: CustomResourceStateMetrics
@@ -12,19 +12,19 @@ spec:
         network: [metadata, name]
       metrics:
         - name: validators_wanted
-          help: Number of validators that the network should have.
+          help: Desired number of validators.
           each: {type: Gauge, gauge: {path: [spec, wanted]}}
         - name: validators_bonded
-          help: Validators of the roster in the consensus set, as recorded.
+          help: Managed validators in the consensus set, according to the network's status.
           each: {type: Gauge, gauge: {path: [status, bonded]}}
         - name: validators_signing
-          help: Validators of the roster that sign, as recorded.
+          help: Managed validators that are signing, according to the network's status.
           each: {type: Gauge, gauge: {path: [status, signing]}}
         - name: validators_jailed
-          help: Jailed validators of the roster, as recorded.
+          help: Managed validators that are jailed, according to the network's status.
           each: {type: Gauge, gauge: {path: [status, jailed]}}
         - name: height
-          help: Height of the chain at which the record was made.
+          help: Chain height at which the network's status was last updated.
           each: {type: Gauge, gauge: {path: [status, height]}}
         - name: condition
           help: "Conditions of the network: 1 for True, 0 for False."
@@ -41,8 +41,8 @@ spec:
         lock: [metadata, name]
       metrics:
         - name: token
-          help: Fencing token of the present or last holding.
+          help: Fencing token of the current or last lock holder.
           each: {type: Gauge, gauge: {path: [spec, token]}}
         - name: acquired_timestamp_seconds
-          help: Unix time at which the present holder got the lock, by its own clock; absent while the lock is free.
+          help: Unix time at which the current holder acquired the lock, by the holder's clock; absent while the lock is free.
           each: {type: Gauge, gauge: {path: [spec, acquiredAt], nilIsZero: false}}

@@ -1,6 +1,6 @@
-# What to watch Rollcall with: alert rules for Prometheus, a Grafana dashboard, and
-# kube-state-metrics' configuration for the custom resources, each in a ConfigMap
-# for whatever loads it in your cluster (docs/operations.md, "Metrics and alerts").
+# Monitoring for Rollcall: Prometheus alert rules, a Grafana dashboard, and the kube-state-metrics
+# configuration for the custom resources. Each is a ConfigMap for your monitoring stack to load; see
+# docs/operations.md, "Metrics and alerts".
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 configMapGenerator:

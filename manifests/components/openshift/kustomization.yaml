@@ -1,6 +1,5 @@
-# OpenShift gives each namespace a range of user ids and refuses pods that name
-# another one: here Rollcall's pods name none. List this component last, since it
-# changes what the others bring.
+# OpenShift assigns each namespace a range of user IDs and rejects pods that specify an ID outside it. This
+# component removes the IDs from Rollcall's pods. List it last, because it patches the other components.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -1,4 +1,4 @@
-# What the watcher may do beyond a step's rights: lead, submit the repair, follow it.
+# Additional permissions for the watcher: leader election, and submitting and following repairs.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -18,7 +18,7 @@ rules:
   - apiGroups: [argoproj.io]
     resources: [workflows]
     verbs: [get, list, watch, create]
-  # A name can't limit a creation.
+  # RBAC cannot restrict create requests by name.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]
@@ -40,7 +40,7 @@ subjects:
   - kind: ServiceAccount
     name: rollcall-watch
 ---
-# And what every step may do.
+# The base permissions that every step has.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:

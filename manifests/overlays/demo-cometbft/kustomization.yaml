@@ -1,13 +1,12 @@
-# The demo on a chain that is CometBFT alone: the same nodes run CometBFT's own
-# application, the kvstore (`make demo CHAIN=cometbft`, which makes a genesis for
-# it). Validators have a voting power, but no accounts and no funds.
+# The demo on plain CometBFT: the same nodes run CometBFT's kvstore application. `make demo CHAIN=cometbft`
+# generates its genesis. Validators have voting power, but no accounts or funds.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: rollcall-demo
 resources:
   - ../demo
 patches:
-  # The Job makes a genesis for the adapter cosmos only.
+  # The Job generates a genesis only for the cosmos adapter.
   - target: {kind: Job}
     patch: |
       {$patch: delete, apiVersion: batch/v1, kind: Job, metadata: {name: genesis}}

@@ -1,5 +1,5 @@
-# The demo with its drift repaired, by schedule and by event, and what to watch it with. The network's
-# description is the demo's own, so that only what is added here is applied:
+# Adds drift repair (CronJob and watcher) and monitoring to the demo. The ValidatorNetwork is unchanged, so
+# only the additions are applied:
 #   kubectl apply --server-side -k manifests/overlays/demo-drift
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -1,5 +1,5 @@
-# The demo with a workload for each validator: WORKLOADS=each make demo. The workloads of the
-# first four are made of node/, those of the others Rollcall makes after the first one's.
+# The demo with one workload per validator: WORKLOADS=each make demo. The first four workloads are generated
+# from node/. Rollcall creates further workloads by copying the first.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: rollcall-demo

@@ -1,6 +1,6 @@
-# The demo by the chain's own command-line tool (`make demo CHAIN=exec`, which puts
-# the tool into the image of the steps). A process of the tool takes 90 MiB, and up
-# to four run at once.
+# The demo with the exec adapter, which calls the chain's command-line tool. `make demo CHAIN=exec` adds the
+# tool to the image that runs the steps. Each process of the tool uses 90 MiB, and up to four run
+# concurrently.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: rollcall-demo
@@ -11,7 +11,7 @@ images:
     newName: local.test/rollcall-exec
     newTag: dev
 patches:
-  # The Job makes a genesis for the adapter cosmos only.
+  # The Job generates a genesis only for the cosmos adapter.
   - target: {kind: Job}
     patch: |
       {$patch: delete, apiVersion: batch/v1, kind: Job, metadata: {name: genesis}}

@@ -1,5 +1,5 @@
-# The demo chain by its own command-line tool. Arguments hold placeholders; results
-# are JSONPath (docs/chains.md).
+# The demo chain, managed through its command-line tool. Arguments contain placeholders, and results are
+# JSONPath expressions (docs/chains.md).
 apiVersion: rollcall.dev/v1alpha1
 kind: ValidatorNetwork
 metadata:
@@ -36,7 +36,7 @@ spec:
         set:
           args: [query, comet-validator-set, "{{.Height}}", --node, "{{.Node}}", --home, "{{.Home}}", --output, json]
           results: {pubKeys: "{.validators[*].pub_key.key}", powers: "{.validators[*].voting_power}"}
-        # A block holds the commit of the one before it.
+        # A block contains the commit of the previous block.
         commit:
           args: [query, block, --type=height, "{{.Next}}", --node, "{{.Node}}", --home, "{{.Home}}", --output, json]
           results:
@@ -71,8 +71,8 @@ spec:
             args: [tx, sign, "{{.Home}}/unsigned", --from, operator,
               --keyring-backend, test, --home, "{{.Home}}", --chain-id, "{{.ChainID}}", --node, "{{.Node}}"]
             saveAs: signed
-        # A validator that left still has its record: more is delegated to it, and it
-        # leaves the jail into which the chain puts who withdraws its own stake.
+        # An unstaked validator still exists on the chain, so it gets a new delegation. It is then unjailed,
+        # because the chain jails a validator that withdraws its self-delegation.
         unjailAfterStake: true
         stakeAgain:
           - args: [tx, staking, delegate, "{{.Operator}}", "{{.Amount}}", --from, operator, --generate-only,

@@ -1,5 +1,5 @@
-# The demo: Rollcall, a chain of 4 validators, and the network's description, in
-# a namespace that enforces Pod Security "restricted". `make demo` applies it.
+# The demo: Rollcall, a chain of 4 validators and its ValidatorNetwork, in a namespace that enforces the
+# "restricted" Pod Security Standard. `make demo` applies it.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: rollcall-demo

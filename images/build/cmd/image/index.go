@@ -13,10 +13,10 @@ import (
 func indexCommand(out io.Writer) *cobra.Command {
 	var tag, oci string
 	c := &cobra.Command{
-		Use:   "index --tag NAME:TAG --oci TARGET FOLDER...",
-		Short: "Join images for several platforms under one digest, and print it",
-		Long: "Joins images for several platforms under one digest, and prints it. Each folder is an\n" +
-			"OCI image layout that \"image build --oci FOLDER\" wrote.",
+		Use:   "index --tag NAME:TAG --oci TARGET DIR...",
+		Short: "Combine images for several platforms into an index and print its digest",
+		Long: "Combines images for several platforms into an index and prints its digest. " +
+			"Each directory\nis an OCI image layout written by \"image build --oci DIR\".",
 		Example: "  image index --tag registry.example/rollcall:v1 --oci rollcall.tar out/amd64 out/arm64",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, folders []string) error {
@@ -44,7 +44,7 @@ func indexCommand(out io.Writer) *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&tag, "tag", "", "name and tag of the image")
-	c.Flags().StringVar(&oci, "oci", "", "OCI image layout to write: a folder, or a file ending in .tar")
+	c.Flags().StringVar(&oci, "oci", "", "OCI image layout to write: a directory, or a file ending in .tar")
 	for _, required := range []string{"tag", "oci"} {
 		cobra.CheckErr(c.MarkFlagRequired(required))
 	}

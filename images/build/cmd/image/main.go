@@ -16,7 +16,7 @@ import (
 )
 
 func main() {
-	root := &cobra.Command{Use: "image", Short: "Make container images without a container engine", SilenceUsage: true}
+	root := &cobra.Command{Use: "image", Short: "Build container images without a container engine", SilenceUsage: true}
 	root.AddCommand(buildCommand(os.Stdout), indexCommand(os.Stdout))
 	if err := root.Execute(); err != nil {
 		os.Exit(1)
@@ -34,8 +34,8 @@ type request struct {
 func buildCommand(out io.Writer) *cobra.Command {
 	var r request
 	c := &cobra.Command{
-		Use:   "build --tag NAME:TAG --output FILE --entrypoint PROGRAM --file SOURCE:TARGET [flags]",
-		Short: "Build one image from scratch; prints its digest and compressed size",
+		Use:   "build --tag NAME:TAG --output FILE --entrypoint BINARY --file SOURCE:TARGET [flags]",
+		Short: "Build an image from scratch and print its digest and compressed size",
 		Example: "  image build --tag rollcall:dev --output rollcall.tar --entrypoint /usr/bin/rollcall \\\n" +
 			"    --file out/rollcall:/usr/bin/rollcall --link /usr/bin/stake=rollcall --dir /tmp:1777",
 		Args: cobra.NoArgs,
@@ -43,17 +43,17 @@ func buildCommand(out io.Writer) *cobra.Command {
 	}
 	f := c.Flags()
 	f.StringVar(&r.output, "output", "", "docker-archive to write, for \"ctr images import\" or \"docker load\"")
-	f.StringVar(&r.oci, "oci", "", "OCI image layout to write as well: a folder, or a file ending in .tar")
-	f.StringVar(&r.root, "rootfs", "", "folder to write the image's file system into, e.g. within a Dockerfile")
+	f.StringVar(&r.oci, "oci", "", "OCI image layout to write as well: a directory, or a file ending in .tar")
+	f.StringVar(&r.root, "rootfs", "", "directory to write the image's file system to, e.g. in a Dockerfile")
 	f.StringVar(&r.tag, "tag", "", "name and tag of the image")
-	f.StringVar(&r.arch, "arch", runtime.GOARCH, "processor architecture of the programs, as Go names it")
+	f.StringVar(&r.arch, "arch", runtime.GOARCH, "CPU architecture of the binaries, as a GOARCH value")
 	f.StringVar(&r.user, "user", fmt.Sprintf("%d:%d", build.NonRootUser, build.NonRootUser), "numeric UID:GID that containers run as")
-	f.StringArrayVar(&r.entrypoint, "entrypoint", nil, "program that containers start; again for each fixed argument")
+	f.StringArrayVar(&r.entrypoint, "entrypoint", nil, "binary that containers start; repeat the flag for each fixed argument")
 	f.StringArrayVar(&r.cmd, "cmd", nil, "default argument; may be repeated")
 	f.StringArrayVar(&r.files, "file", nil, "SOURCE:TARGET, a file to copy in; may be repeated")
 	f.StringArrayVar(&r.links, "link", nil, "PATH=TARGET, a symbolic link to a file of the image; may be repeated")
 	f.StringArrayVar(&r.dirs, "dir", nil, "PATH[:MODE], a directory; may be repeated")
-	f.BoolVar(&r.roots, "roots", false, "put the certificates of public authorities into the image, for https addresses")
+	f.BoolVar(&r.roots, "roots", false, "add the public CA certificates to the image, for HTTPS")
 	f.StringArrayVar(&r.env, "env", nil, "NAME=value; may be repeated")
 	f.StringArrayVar(&r.labels, "label", nil, "KEY=value; may be repeated; org.opencontainers.image.title and .version default to the tag's parts")
 	for _, required := range []string{"tag", "entrypoint"} {

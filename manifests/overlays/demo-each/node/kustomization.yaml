@@ -1,5 +1,5 @@
-# The workload of validator-0, out of the demo's StatefulSet for all: one pod, with its own
-# Secret. test/demo/demo.sh makes those of the others by the name.
+# The workload of validator-0, derived from the demo's shared StatefulSet: one pod with its own Secret.
+# test/demo/demo.sh generates the other workloads by replacing the name.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: rollcall-demo
