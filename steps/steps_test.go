@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kelseyhightower/envconfig"
 	"github.com/stretchr/testify/require"
@@ -14,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps"
+	"github.com/rollcall-dev/rollcall/steps/roll"
 	"github.com/rollcall-dev/rollcall/steps/run"
 )
 
@@ -112,4 +114,12 @@ func TestChainsRunTheStepsOfTheTable(t *testing.T) {
 		same := func(s step.Step, name string) bool { return s.Name() == name }
 		require.True(t, slices.EqualFunc(run.Chains[o.Name], o.StepNames(), same), o.Name)
 	}
+}
+
+func TestAResumedUpgradeHasTheTimeoutOfASubmittedOne(t *testing.T) {
+	t.Parallel()
+	p, _ := operation.Of(operation.Upgrade).Parameter(operation.ParamReadyTimeout)
+	timeout, err := time.ParseDuration(p.Default)
+	require.NoError(t, err)
+	require.Equal(t, roll.MigrationLimit, timeout)
 }

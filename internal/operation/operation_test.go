@@ -1,6 +1,7 @@
 package operation_test
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -106,4 +107,13 @@ func TestAnUnknownNameIsRejected(t *testing.T) {
 	require.ErrorContains(t, n.UnmarshalText([]byte("repair")), `, not "repair"`)
 	require.NoError(t, n.UnmarshalText([]byte("roll")))
 	require.EqualValues(t, operation.Roll, n)
+}
+
+func TestEveryOperationHasAReferenceEntry(t *testing.T) {
+	t.Parallel()
+	reference, err := os.ReadFile("../../docs/reference/operations.md")
+	require.NoError(t, err)
+	for _, o := range operation.All {
+		require.True(t, strings.Contains(string(reference), "\n## "+string(o.Name)+"\n"), "%s has no entry: run make generate", o.Name)
+	}
 }

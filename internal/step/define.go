@@ -153,7 +153,7 @@ func (a as) In(ctx context.Context, run *Session) (Result, error) {
 
 func (d Definition[C]) do(ctx context.Context, s *Session, c C) (Result, error) {
 	res, err := s.within(ctx, d.needs, func(ctx context.Context) (Result, error) { return d.work(ctx, s, c) })
-	if err = InWordsOf(s.Common.RunKind, err); err != nil {
+	if err = AdaptHints(s.Common.RunKind, err); err != nil {
 		s.noteFailure(ctx, err)
 	}
 	return res, err

@@ -179,3 +179,15 @@ func TestVariablesTableShowsTypeDefaultAndMeaning(t *testing.T) {
 		require.Regexp(t, want, b.String())
 	}
 }
+
+func TestAssignFillsAConfigurationFromParametersAlone(t *testing.T) {
+	t.Setenv("ROLLCALL_COUNT", "9")
+	var s sample
+	require.NoError(t, step.Assign(&s, map[string]string{"must": "x", "stakeTimeout": "90s", "dryRun": "true", "names": "a,b", "other": "1"}))
+	require.Equal(t, "x", s.Must)
+	require.Equal(t, 90*time.Second, s.StakeTimeout)
+	require.True(t, s.DryRun)
+	require.Equal(t, step.Names{"a", "b"}, s.Names)
+	require.EqualValues(t, 3, s.Count)
+	require.Equal(t, fault.Config, fault.CodeOf(step.Assign(&s, map[string]string{"count": "many"})))
+}

@@ -82,7 +82,7 @@ func Connect(step string, c Common, config *rest.Config, ns string, log *slog.Lo
 	if err != nil {
 		return nil, err
 	}
-	s := &Session{Step: step, Common: c, Config: config, Now: time.Now, Out: os.Stdout, Taker: census.Taker{Clients: clients}, log: log}
+	s := &Session{Step: step, Common: c, Config: config, Now: time.Now, Out: tableOutput(), Taker: census.Taker{Clients: clients}, log: log}
 	s.members = sync.OnceValues(func() (map[string]*kube.Clients, error) { return kube.Contexts(c.ClustersKubeconfig, ns) })
 	s.LogTo(log)
 	return s, nil

@@ -1,18 +1,16 @@
-// Package step is the harness that every step shares: it turns environment
-// variables into a configuration, a configuration into clients, a Run function
-// into a process with logs, exit code, outputs and termination message.
+// Package step is the runtime of every step. It loads the configuration from the environment, opens
+// a Session on the cluster, and turns the step's result into logs, outputs, a termination message
+// and an exit code.
 //
-// It guarantees that a configuration error lists every problem at once and
-// nothing is touched before the configuration is sound; that SIGTERM and SIGINT
-// cancel the step's context; that the exit code is fault.CodeOf of the step's
-// error; and that one JSON object goes to the termination message. It doesn't
-// guarantee that a step runs to its end: a step must survive SIGKILL anywhere.
+// A configuration error lists every problem, and nothing is changed before the configuration is
+// valid. SIGTERM and SIGINT cancel the step's context. The exit code is fault.CodeOf of the step's
+// error. The package does not guarantee that a step runs to its end: a step must survive SIGKILL
+// at any point.
 package step
 
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -29,6 +27,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/proxy"
+	"github.com/rollcall-dev/rollcall/internal/step/termination"
 )
 
 // Prefix of every environment variable.
@@ -70,13 +69,20 @@ func Main(s Step, args []string) int {
 	if stopped(ctx, err) {
 		err = fault.New(fault.Transient, "stopped by a signal: %w", err).Hint("run again to resume")
 	}
-	if werr := report(s.Name(), res, err); werr != nil {
-		log.Warn("the step's report could not be written", "error", werr)
+	message := termination.Message{Step: s.Name(), Text: res.Message}
+	if err != nil {
+		message = termination.Failure(s.Name(), err)
+	}
+	message.Outputs = res.Outputs
+	complete, werr := report(message)
+	if werr != nil {
+		log.Warn("cannot write the step's outputs or termination message", "error", werr)
 	}
 	if err != nil {
 		code := fault.CodeOf(err)
-		if text := err.Error(); strings.Contains(text, "\n") {
-			fmt.Println(text) // for people; the log has it in one line
+		// The log has the error in one line. The plugin prints a complete termination message itself.
+		if text := err.Error(); strings.Contains(text, "\n") && !complete {
+			fmt.Fprintln(tableOutput(), text)
 		}
 		log.Error(Line(err), "exitCode", int(code), "reason", code.String())
 		return int(code)
@@ -129,61 +135,35 @@ func NewLogger(w io.Writer) *slog.Logger {
 }
 
 // Line flattens an error into one line.
-func Line(err error) string {
-	var b []string
-	for l := range strings.Lines(err.Error()) {
-		if l = strings.TrimSpace(l); l != "" {
-			b = append(b, l)
-		}
+func Line(err error) string { return termination.OneLine(err.Error()) }
+
+// tableOutput is where text for users goes. In a pod that is the log's stream: the container runtime
+// reads the two streams independently, and a log line could split a table.
+func tableOutput() io.Writer {
+	if os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
+		return os.Stderr
 	}
-	return strings.Join(b, "; ")
+	return os.Stdout
 }
 
-// maxTermination is the longest termination message, in bytes. The kubelet cuts
-// longer ones off, which leaves no JSON: the limit is 4 KiB, but the containers
-// of a pod share 12 KiB in equal parts, and a workflow's pod has 9 steps and
-// Argo's two.
-const maxTermination = 1024
-
-// report writes the outputs and the termination message where they are wanted.
-func report(name string, res Result, err error) error {
-	text := res.Message
-	msg := map[string]any{"step": name, "exitCode": int(fault.CodeOf(err))}
-	if err != nil {
-		text, msg["reason"] = Line(err), fault.CodeOf(err).String()
-	}
-	msg["message"] = text
-	if len(res.Outputs) > 0 {
-		msg["outputs"] = res.Outputs
-	}
-	b, jerr := json.Marshal(msg)
-	if jerr != nil {
-		return jerr
-	}
-	if len(b) > maxTermination {
-		delete(msg, "outputs")
-		if b, jerr = json.Marshal(msg); jerr != nil {
-			return jerr
-		}
-	}
-	// JSON makes some characters up to six times as long.
-	for keep := maxTermination; len(b) > maxTermination; keep -= maxTermination / 16 {
-		msg["message"] = strings.ToValidUTF8(text[:min(keep, len(text))], "") + " ..."
-		if b, jerr = json.Marshal(msg); jerr != nil {
-			return jerr
-		}
-	}
+// report writes the outputs, and the termination message if the process has a file for it. It
+// returns whether that file now holds the whole text.
+func report(m termination.Message) (complete bool, err error) {
 	var errs []error
-	if p := terminationPath(); p != "" {
-		errs = append(errs, os.WriteFile(p, b, 0o644))
+	if path := terminationPath(); path != "" {
+		var encoded []byte
+		if encoded, complete, err = m.Encode(); err == nil {
+			err = os.WriteFile(path, encoded, 0o644)
+		}
+		complete, errs = complete && err == nil, append(errs, err)
 	}
 	if dir := os.Getenv(Prefix + "_OUT"); dir != "" {
 		errs = append(errs, os.MkdirAll(dir, 0o755))
-		for k, v := range res.Outputs {
-			errs = append(errs, os.WriteFile(filepath.Join(dir, k), []byte(v), 0o644))
+		for name, value := range m.Outputs {
+			errs = append(errs, os.WriteFile(filepath.Join(dir, name), []byte(value), 0o644))
 		}
 	}
-	return errors.Join(errs...)
+	return complete, errors.Join(errs...)
 }
 
 // terminationPath is the pod's termination log, if this is a pod.

@@ -8,10 +8,9 @@ import (
 	"strconv"
 	"time"
 
-	wfv1 "github.com/argoproj/argo-workflows/v3/pkg/apis/workflow/v1alpha1"
-
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/runs"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -20,7 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/run"
 )
 
-// repair has the operation run, and waits for its end.
+// repair runs the operation that the report has chosen, and waits until it has ended.
 func repair(ctx context.Context, s *step.Session, c Settings, o *Outcome) error {
 	r, token := *o.Report.Repair, o.token
 	limit := c.RepairTimeout.At(o.Report.Interval)
@@ -33,48 +32,52 @@ func repair(ctx context.Context, s *step.Session, c Settings, o *Outcome) error 
 	user := cmp.Or(s.Common.User, "reconcile")
 	reason := "drift: " + o.Report.Reason()
 	what := r.String()
-	client, err := runs.Connect(s.Config, s.Clients.Namespace)
+	workflows, err := runs.Connect(s.Config, s.Clients.Namespace)
 	if err != nil {
 		return err
 	}
 	parameters := map[string]string{
-		"operation": r.Operation, "validators": strconv.Itoa(r.Wanted), "afterToken": afterToken(token), "user": user, "reason": reason,
+		operation.ParamOperation: r.Operation, operation.ParamValidators: strconv.Itoa(r.Wanted), operation.ParamAfterToken: afterToken(token),
+		operation.ParamUser: user, operation.ParamReason: reason,
 	}
 	if r.Resume {
-		parameters["resume"] = "true"
+		parameters[operation.ParamResume] = "true"
 	}
-	name, fresh, err := client.Submit(ctx, request(s.Network.Name, c, token, parameters))
-	if errors.Is(err, runs.ErrNoArgo) {
-		s.Log.Info("no Argo here: the repair runs in this process", "repair", what, "reason", reason)
-		return repairHere(ctx, s, c, token, what, reason, o)
+	err = repairWith(ctx, s, workflows, request(s.Network.Name, c, token, parameters), o)
+	switch {
+	case errors.Is(err, runs.ErrNoArgo):
+		s.Log.Info("Argo is not installed: the repair runs in this process", "repair", what, "reason", reason)
+	case runs.NoController(err) && ctx.Err() == nil:
+		s.Event(ctx, network.Warning, "NoController", err.Error())
+		if token == 0 { // without a token, a controller that starts later would repeat the repair
+			o.Ending, o.Message, o.Failure = Failed, what+" did not start: "+step.Line(err), err
+			return nil
+		}
+		s.Log.Warn("the repair runs in this process; the workflow is refused if a controller starts it later", "repair", what, "why", step.Line(err))
+		o.Workflow = ""
+	default:
+		return err
 	}
+	return repairHere(ctx, s, c, token, what, reason, o)
+}
+
+// repairWith submits a repair, follows it, and records how it ended in o.
+func repairWith(ctx context.Context, s *step.Session, runner runs.Runner, r runs.Request, o *Outcome) error {
+	what := o.Report.Repair.String()
+	submitted, err := runner.Submit(ctx, r)
 	if err != nil {
 		return err
 	}
-	o.Workflow = name
-	if fresh {
-		s.Log.Info("submitted a workflow", "workflow", name, "repair", what, "reason", reason)
-		s.Event(ctx, network.Normal, "Repairing", fmt.Sprintf("%s: submitted workflow %s", what, name))
+	o.Workflow = submitted.Name
+	if submitted.Existing {
+		s.Log.Info("another reconciliation has already submitted the workflow", "workflow", submitted.Name)
 	} else {
-		s.Log.Info("another reconcile submitted the workflow", "workflow", name)
+		s.Log.Info("submitted a workflow", "workflow", submitted.Name, "repair", what, "reason", r.Parameters[operation.ParamReason])
+		s.Event(ctx, network.Normal, "Repairing", fmt.Sprintf("%s: submitted %s", what, submitted))
 	}
-	if err := client.Taken(ctx, name, untakenLimit); runs.Untaken(err) && ctx.Err() == nil {
-		s.Event(ctx, network.Warning, "NoController", err.Error())
-		if token == 0 { // nothing would keep a controller that comes later from running it too
-			o.Ending, o.Message, o.Failure = Failed, what+" doesn't begin: "+step.Line(err), err
-			return nil
-		}
-		s.Log.Warn("the repair runs in this process; the workflow is refused if a controller takes it later", "repair", what, "why", step.Line(err))
-		o.Workflow = ""
-		return repairHere(ctx, s, c, token, what, reason, o)
-	}
-	phase := wfv1.WorkflowUnknown
-	end, err := client.Follow(ctx, name, func(w *wfv1.Workflow) {
-		if w.Status.Phase != phase {
-			phase = w.Status.Phase
-			s.Log.Info("waiting: repair", "workflow", name, "phase", string(phase), "progress", string(w.Status.Progress))
-		}
-	})
+	end, err := runner.Follow(ctx, submitted, runs.Watch{StartTimeout: startTimeout, Phase: func(phase, progress string) {
+		s.Log.Info("waiting: repair", "workflow", submitted.Name, "phase", phase, "progress", progress)
+	}})
 	if err != nil {
 		return err
 	}
@@ -84,26 +87,26 @@ func repair(ctx context.Context, s *step.Session, c Settings, o *Outcome) error 
 	}
 	switch end = end.Recorded(n); {
 	case end.Succeeded:
-		o.Ending, o.Message = Repaired, fmt.Sprintf("%s by workflow %s", what, name)
+		o.Ending, o.Message = Repaired, fmt.Sprintf("%s by %s", what, submitted)
 	case end.Busy():
-		o.Ending, o.Message = Busy, fmt.Sprintf("nothing done: workflow %s met another run", name)
+		o.Ending, o.Message = Busy, fmt.Sprintf("nothing done: another run acquired the lock before %s", submitted)
 	default:
-		o.Ending, o.Message = Failed, fmt.Sprintf("%s by workflow %s failed: %s", what, name, end.Message)
-		o.Failure = fault.New(fault.Unexpected, "%s", o.Message).Hint("look at it: argo get -n %s %s", s.Clients.Namespace, name)
+		o.Failure = fault.New(fault.Unexpected, "%s by %w", what, end.Err(submitted))
+		o.Ending, o.Message = Failed, step.Line(o.Failure)
 	}
 	return nil
 }
 
-// untakenLimit is how long a repair's workflow may be without a controller.
-const untakenLimit = 15 * time.Second
+// startTimeout is how long a repair's workflow may wait for a controller.
+const startTimeout = 15 * time.Second
 
 // request is the repair's run. One decision is one run: every run raises the token.
 func request(name string, c Settings, token int64, parameters map[string]string) runs.Request {
-	r := runs.Request{Name: fmt.Sprintf("repair-%s-%d", name, token+1), Template: "repair", Network: name, Parameters: parameters}
+	r := runs.Request{Name: fmt.Sprintf("repair-%s-%d", name, token+1), Template: operation.RepairName, Network: name, Parameters: parameters}
 	if c.InstanceID != "" {
 		r.Instance = &c.InstanceID
 	}
-	for parameter, d := range map[string]time.Duration{"readyTimeout": c.ReadyTimeout, "troubleAfter": c.TroubleAfter} {
+	for parameter, d := range map[string]time.Duration{operation.ParamReadyTimeout: c.ReadyTimeout, operation.ParamTroubleAfter: c.TroubleAfter} {
 		if d > 0 {
 			parameters[parameter] = d.String()
 		}
@@ -121,12 +124,12 @@ func afterToken(token int64) string {
 
 // repairHere runs the repair's steps in this process.
 func repairHere(ctx context.Context, s *step.Session, c Settings, token int64, what, reason string, o *Outcome) error {
-	s.Event(ctx, network.Normal, "Repairing", what+": run by reconcile itself")
+	s.Event(ctx, network.Normal, "Repairing", what+": running in the reconcile process")
 	r := o.Report.Repair
 	_, err := run.Operate(ctx, s, run.Decision{Operation: step.Operation(r.Operation), Wanted: r.Wanted, AfterToken: token, Reason: reason, Resume: r.Resume, ReadyTimeout: c.ReadyTimeout})
 	switch {
 	case fault.Is(err, fault.LockBusy):
-		o.Ending, o.Message = Busy, "nothing done: another run was faster: "+step.Line(err)
+		o.Ending, o.Message = Busy, "nothing done: another run acquired the lock first: "+step.Line(err)
 	case err != nil:
 		o.Ending, o.Message, o.Failure = Failed, what+" failed: "+step.Line(err), err
 	default:

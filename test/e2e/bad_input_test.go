@@ -139,7 +139,7 @@ func (d *demo) otherNetworks(t *testing.T, all []asked) {
 		describe(t, "no-pods", func(s *v1alpha1.ValidatorNetworkSpec) { s.Workload.StatefulSet = "nope" })
 		specs := map[string]v1alpha1.ValidatorNetworkSpec{}
 		all = append(all, []asked{
-			{name: "several networks and none named", validators: "7", code: 2, says: []string{`has several ValidatorNetworks: .*demo.*other-chain`, `add -p network=NAME`}},
+			{name: "several networks and none named", validators: "7", code: 2, says: []string{`has several ValidatorNetworks: .*demo.*other-chain`, `-p network=NAME`}},
 			{name: "a second network over the same pods", validators: "7", network: "other-chain", code: 5, says: []string{`StatefulSet rollcall-demo/validator belongs to ValidatorNetwork demo`}},
 		}...)
 		if *whole {

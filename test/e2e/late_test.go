@@ -171,8 +171,8 @@ func instanceID(t *testing.T, d *demo) string {
 	}()
 	out, code := d.rollcall(t, "scale", "6", "--instanceid=")
 	require.Equal(t, 2, code, out)
-	require.Contains(t, out, "no controller takes workflow")
-	require.Contains(t, out, "it is withdrawn")
+	require.Contains(t, out, "no Argo controller has picked up workflow")
+	require.Contains(t, out, "it was deleted and nothing was changed")
 	for _, args := range [][]string{{"scale", "6", "--instanceid=team-a"}, {"scale", "5"}} {
 		out, code = d.rollcall(t, args...)
 		require.Zero(t, code, out)

@@ -172,7 +172,7 @@ func TestMembersOfASharedStatefulSet(t *testing.T) {
 	t.Run("reinstate clears the name and raises the count in one write", func(t *testing.T) {
 		before := w.network(t).Generation
 		out, err := plugin("reinstate", "validator-1", "--without-argo")
-		require.ErrorContains(t, err, "left before the end", out)
+		require.ErrorContains(t, err, "stopped following job", out)
 		net := w.network(t)
 		require.Equal(t, before+1, net.Generation)
 		require.Empty(t, workload.Retired(net))

@@ -10,22 +10,41 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/plan"
 )
 
-// aim is what an operation is to bring a network to.
+// aim is the target of an operation: the network, and the value of the command's argument.
 type aim struct {
 	session *step.Session // its Common has the operation
 	network *v1alpha1.ValidatorNetwork
-	// parameter and value are the workflow's.
+	// parameter is the name of the parameter that the command's argument sets.
 	parameter, value string
-	planned          plan.Config // what else its plan depends on, for a look without a workflow
-	what             string      // in words
+	planned          plan.Config // the configuration of a plan that is made in this process
+	what             string      // such as "scale-up to 5"
 }
 
-// aim at a number of validators.
+// aimOf returns the target that a command's positional arguments specify.
+func (o *options) aimOf(cmd *cobra.Command, op operation.Operation, args []string) (*aim, error) {
+	switch op.Command.Argument {
+	case operation.ParamValidators:
+		return o.aim(cmd, args[0])
+	case operation.ParamNames:
+		return o.aimAt(cmd, op.Name, args)
+	}
+	a, err := o.aimAt(cmd, op.Name, nil)
+	if err != nil {
+		return nil, err
+	}
+	if a.parameter, a.value = op.Command.Argument, strings.Join(args, ","); a.value != "" {
+		a.what += " to " + a.value
+	}
+	return a, nil
+}
+
+// aim returns the scale-up or scale-down that leads to a validator count.
 func (o *options) aim(cmd *cobra.Command, number string) (*aim, error) {
 	var wanted step.Validators
 	if err := wanted.UnmarshalText([]byte(number)); err != nil {
@@ -36,7 +55,7 @@ func (o *options) aim(cmd *cobra.Command, number string) (*aim, error) {
 		return nil, err
 	}
 	s.Common.Wanted = wanted
-	if _, err := s.Common.Number(n, network.Facts{}); err != nil {
+	if err := network.CheckCount(n, int(wanted)); err != nil {
 		return nil, err
 	}
 	units, err := workload.New(s.Clients, n).List(cmd.Context())
@@ -48,12 +67,12 @@ func (o *options) aim(cmd *cobra.Command, number string) (*aim, error) {
 		s.Common.Operation = step.ScaleDown
 	}
 	return &aim{
-		session: s, network: n, parameter: "validators", value: strconv.Itoa(int(wanted)),
-		what: fmt.Sprintf("%s to %d", s.Common.Operation, wanted),
+		session: s, network: n, parameter: operation.ParamValidators, value: strconv.Itoa(int(wanted)),
+		what: operation.Of(s.Common.Operation).Headline(int(wanted)),
 	}, nil
 }
 
-// aimAt particular validators.
+// aimAt returns an operation on the named validators.
 func (o *options) aimAt(cmd *cobra.Command, op step.Operation, names []string) (*aim, error) {
 	s, n, err := o.read(cmd)
 	if err != nil {
@@ -70,5 +89,5 @@ func (o *options) aimAt(cmd *cobra.Command, op step.Operation, names []string) (
 		return nil, err
 	}
 	all := strings.Join(s.Common.Names, ",")
-	return &aim{session: s, network: n, parameter: "names", value: all, what: strings.TrimSpace(fmt.Sprintf("%s %s", op, strings.ReplaceAll(all, ",", ", ")))}, nil
+	return &aim{session: s, network: n, parameter: operation.ParamNames, value: all, what: strings.TrimSpace(fmt.Sprintf("%s %s", op, strings.ReplaceAll(all, ",", ", ")))}, nil
 }

@@ -40,7 +40,7 @@ func Command() *cobra.Command {
 	o.addGlobalFlags(root)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usageError(cmd, fault.Config, err) })
 
-	operations := []*cobra.Command{o.scale(), o.remove(), o.replace(), o.reinstate(), o.roll(), o.upgrade(), o.handover(), o.rotate()}
+	operations := append(o.operationCommands(), o.reinstate())
 	o.completeValidatorArgs(operations)
 	addGroup(root, "inspect", "Inspect a network:", o.status(), o.history(), o.plan(), o.verify(), o.board())
 	addGroup(root, "operate", "Change a network:", operations...)

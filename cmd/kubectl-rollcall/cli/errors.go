@@ -13,7 +13,7 @@ import (
 // PrintError writes a command's error as the lines "error:", "cause:" and "next:". Commands
 // return their errors and never print them.
 func PrintError(w io.Writer, err error) {
-	fmt.Fprint(w, fault.Describe(step.InWordsOf(step.Plugin, err)))
+	fmt.Fprint(w, fault.Describe(step.AdaptHints(step.Plugin, err)))
 }
 
 // usageError points to the help of a command whose command line is invalid.

@@ -7,16 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-
-	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/runs"
 )
-
-func TestTheCommandEndsWithTheStepsCode(t *testing.T) {
-	t.Parallel()
-	require.Equal(t, fault.Refused, codeOf(runs.Outcome{Code: fault.Refused}))
-	require.Equal(t, fault.Unexpected, codeOf(runs.Outcome{Message: "Stopped with strategy 'Terminate'"}), "no step reported a code")
-}
 
 func TestATrialOnTheFallbackNodeIsAWarning(t *testing.T) {
 	t.Parallel()

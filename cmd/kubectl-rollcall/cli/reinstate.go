@@ -12,19 +12,21 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 func (o *options) reinstate() *cobra.Command {
-	var f runFlags
-	var dryRun bool
+	var f *runFlags
 	cmd := &cobra.Command{
 		Use:   "reinstate NAME...",
-		Short: "Make retired validators members again, and follow the run",
+		Short: "Make retired validators members again",
 		Long: `Clears the names from spec.retired and raises the desired count in one write, so that no
-other validator is affected. Then it runs a scale-up, which stakes the validators and proves
-that they sign. The command can be repeated. Ctrl-C leaves; the run continues.`,
+other validator is affected. Then it runs a scale-up, which stakes the validators and verifies
+that they sign. The command can be repeated.
+
+` + followNote,
 		Example: `  kubectl rollcall reinstate validator-2 --reason "disk replaced"
   kubectl rollcall reinstate bob --dry-run`,
 		Args: cobra.MinimumNArgs(1),
@@ -34,22 +36,21 @@ that they sign. The command can be repeated. Ctrl-C leaves; the run continues.`,
 				return fault.New(fault.Config, "names: %w", err)
 			}
 			if len(names) == 0 {
-				return fault.New(fault.Config, "no validator is named").Hint("kubectl rollcall status lists the retired validators")
+				return fault.New(fault.Config, "no validator is named").Hint("list the retired validators with kubectl rollcall status")
 			}
 			s, n, err := o.read(cmd)
 			if err != nil {
 				return err
 			}
 			s.Common.Operation = step.ScaleUp
-			r := reinstatement{aim: aim{session: s, network: n, parameter: "validators"}, names: names}
-			if dryRun {
+			r := reinstatement{aim: aim{session: s, network: n, parameter: operation.ParamValidators}, names: names}
+			if isDryRun(f.values()) {
 				return r.preview(cmd)
 			}
-			return r.run(cmd, &f)
+			return r.run(cmd, f)
 		},
 	}
-	f.add(cmd, 10*time.Minute, "how long pods may take to become ready, including Kubernetes nodes and volumes that are provisioned late")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan and stop")
+	f = addRunFlags(cmd, operation.Of(operation.ScaleUp))
 	return cmd
 }
 
@@ -98,17 +99,21 @@ func (r *reinstatement) preview(cmd *cobra.Command) error {
 
 func (r *reinstatement) run(cmd *cobra.Command, f *runFlags) error {
 	ctx := cmd.Context()
-	if err := r.awaitFreeLock(ctx, f.wait); err != nil {
+	lockWait, err := cmd.Flags().GetDuration("lock-wait")
+	if err != nil {
+		return err
+	}
+	if err := r.awaitFreeLock(ctx, lockWait); err != nil {
 		return err
 	}
 	if err := r.preview(cmd); err != nil {
 		return err
 	}
-	err := r.session.Store.Request(ctx, func(n *v1alpha1.ValidatorNetwork) (network.Request, error) { return r.decide(ctx, n) })
+	err = r.session.Store.Request(ctx, func(n *v1alpha1.ValidatorNetwork) (network.Request, error) { return r.decide(ctx, n) })
 	if err != nil {
 		return err
 	}
-	return r.submit(cmd, f.argo, f.parameters(cmd))
+	return r.submit(cmd, f.runner, f.values())
 }
 
 // awaitFreeLock waits for the run in progress, whose plan could overwrite the edit.

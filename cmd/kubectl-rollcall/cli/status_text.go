@@ -53,7 +53,7 @@ func (p picture) writeText(w io.Writer) error {
 	t := newTable(w)
 	row := func(label, text string) { fmt.Fprintf(t, "  %s\t%s\n", label, text) }
 	if p.unread != nil {
-		row("Not live", paint(w, yellow, fault.Clip(step.Line(step.InWordsOf(step.Plugin, p.unread)), 300)))
+		row("Not live", paint(w, yellow, fault.Clip(step.Line(step.AdaptHints(step.Plugin, p.unread)), 300)))
 	}
 	p.validatorRows(w, n, row)
 	p.conditionRows(w, n, row)

@@ -42,6 +42,8 @@ func TestWhatACommandSubmits(t *testing.T) {
 	for line, want := range map[string]string{
 		"scale 6 --trouble-after=1m --lock-wait=0s": "OPERATION=scale-up VALIDATORS=6 TROUBLE_AFTER=1m0s LOCK_WAIT=0s",
 		"scale 4 --reason=$(ROLLCALL_POD)":          "OPERATION=scale-down VALIDATORS=4 REASON=$$(ROLLCALL_POD)",
+		"scale 6 --dry-run":                         "OPERATION=scale-up VALIDATORS=6 DRY_RUN=true",
+		"roll --no-rollback":                        "OPERATION=roll NO_ROLLBACK=true",
 		"plan 6":                                    "OPERATION=scale-up VALIDATORS=6 DRY_RUN=true",
 		"remove validator-1":                        "OPERATION=remove NAMES=validator-1",
 		"remove validator-1 --trouble-after=2m":     "OPERATION=remove TROUBLE_AFTER=2m0s",
@@ -61,7 +63,7 @@ func TestWhatACommandSubmits(t *testing.T) {
 			out, root := &hasty{leave: leave}, Command()
 			root.SetOut(out)
 			root.SetArgs(append(strings.Fields(line), "--kubeconfig", s.Kubeconfig(), "-n", s.NS))
-			require.ErrorContains(t, root.ExecuteContext(ctx), "left before the end; the run goes on")
+			require.ErrorContains(t, root.ExecuteContext(ctx), "stopped following job")
 
 			name, _, _ := strings.Cut(strings.TrimPrefix(out.String(), "job "), ":")
 			job, err := s.Admin().BatchV1().Jobs(s.NS).Get(t.Context(), name, metav1.GetOptions{})

@@ -37,19 +37,19 @@ func verify(ctx context.Context, d *step.Session, network string, out, trouble i
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 	jobs := runs.Jobs{Kube: d.Clients.Kube, Namespace: d.Clients.Namespace}
-	name, err := jobs.Submit(ctx, runs.Request{Name: "verify-" + rand.String(5), Template: "verify", Network: network})
+	run, err := jobs.Submit(ctx, runs.Request{Name: "verify-" + rand.String(5), Template: "verify", Network: network})
 	if err != nil {
 		return err
 	}
-	defer jobs.Delete(ctx, name)
-	stop := tellProgress(ctx, d, runs.JobPods(name), out, trouble)
-	end, err := jobs.Follow(ctx, name)
+	defer jobs.Delete(ctx, run)
+	stop := tellProgress(ctx, d, run.Pods(), out, trouble)
+	end, err := jobs.Follow(ctx, run, runs.Watch{})
 	stop(err == nil)
 	switch {
 	case ctx.Err() != nil:
 		return fault.New(fault.TimedOut, "the roll call: %w", context.Cause(ctx))
 	case err == nil && !end.Succeeded:
-		return fault.New(codeOf(end), "verification failed").Because("%s", end.Message)
+		return end.Explain("verification failed")
 	}
 	return err
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/sethvargo/go-retry"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
@@ -30,7 +29,7 @@ const enoughTaken = 500
 // instance finds the instance id of the controller that serves the namespace: the
 // template's label or, without one, that of the newest workflow that a controller took.
 // Where neither tells, it is empty, as a stock controller's is.
-func (c *Client) instance(ctx context.Context, t *wfv1.WorkflowTemplate) string {
+func (c *Workflows) instance(ctx context.Context, t *wfv1.WorkflowTemplate) string {
 	if id := t.Labels[instanceLabel]; id != "" {
 		return id
 	}
@@ -45,63 +44,78 @@ func (c *Client) instance(ctx context.Context, t *wfv1.WorkflowTemplate) string 
 	}).Labels[instanceLabel]
 }
 
-// UntakenError is a workflow that no controller has taken.
-type UntakenError struct {
-	Namespace, Name string
-	Instance        string // that the workflow asks for
+// NoControllerError is a Workflow that no controller has picked up.
+type NoControllerError struct {
+	Run      Run
+	Instance string // the instance ID that the Workflow specifies
 }
 
-// Error names the usual reasons.
-func (e *UntakenError) Error() string {
-	other := "it serves an instance id of its own"
+func (e *NoControllerError) Error() string {
+	return fmt.Sprintf("no Argo controller has picked up workflow %s/%s", e.Run.Namespace, e.Run.Name)
+}
+
+// explain adds the usual causes, and what became of the Workflow.
+func (e *NoControllerError) explain(consequence string) error {
+	instance := "requires an instance ID"
 	if e.Instance != "" {
-		other = fmt.Sprintf("its instance id isn't %q", e.Instance)
+		instance = fmt.Sprintf("has another instance ID than %q", e.Instance)
 	}
-	return fmt.Sprintf("no controller takes workflow %s/%s: Argo's controller doesn't run, doesn't watch namespace %s, or %s",
-		e.Namespace, e.Name, e.Namespace, other)
+	return fault.New(fault.Config, "%w%s", e, consequence).
+		Because("the controller is not running, does not watch namespace %s, or %s", e.Run.Namespace, instance).
+		Hint("check it with kubectl get pods -A -l app=workflow-controller; pass its instance ID with --instanceid, or ROLLCALL_INSTANCE_ID for reconcile")
 }
 
-// takenPause is how often a new workflow is looked at: a controller takes it at once.
-const takenPause = 200 * time.Millisecond
+// NoController reports whether err wraps a NoControllerError.
+func NoController(err error) bool { return errors.As(err, new(*NoControllerError)) }
 
-// Taken waits until a controller has taken a workflow. The error has an UntakenError when
-// none does within limit.
-func (c *Client) Taken(ctx context.Context, name string, limit time.Duration) error {
-	start := time.Now()
-	return retry.Do(ctx, retry.NewConstant(takenPause), func(ctx context.Context) error {
-		w, err := c.get(ctx, name)
+const (
+	// startPoll is short because a controller normally picks up a Workflow immediately.
+	startPoll = 200 * time.Millisecond
+	// startNotice is after how long a wait for the controller is reported.
+	startNotice = 10 * time.Second
+)
+
+// awaitStart waits until a controller has picked up a Workflow.
+func (c *Workflows) awaitStart(ctx context.Context, run Run, watch Watch) error {
+	if watch.StartTimeout == 0 {
+		return nil
+	}
+	start, reported := time.Now(), false
+	return retry.Do(ctx, retry.NewConstant(startPoll), func(ctx context.Context) error {
+		w, err := c.get(ctx, run.Name)
 		switch {
 		case apierrors.IsNotFound(err):
-			return nil // Follow tells
+			return run.deleted()
 		case err != nil:
 			return retry.RetryableError(err)
 		case w.Status.Phase != wfv1.WorkflowUnknown:
 			return nil
 		}
-		untaken := &UntakenError{c.namespace, name, w.Labels[instanceLabel]}
-		if time.Since(start) > limit {
-			return fault.New(fault.Config, "%w", untaken).
-				Hint("kubectl get pods -A -l app=workflow-controller shows the controller; kubectl rollcall takes its instance id by --instanceid, the steps by ROLLCALL_INSTANCE_ID")
+		pending := &NoControllerError{run, w.Labels[instanceLabel]}
+		if time.Since(start) > startNotice && !reported {
+			reported = true
+			watch.waiting(pending.Error())
 		}
-		return retry.RetryableError(untaken)
+		switch {
+		case time.Since(start) <= watch.StartTimeout:
+			return retry.RetryableError(pending)
+		case watch.Withdraw:
+			return c.withdraw(ctx, w, pending)
+		}
+		return pending.explain("")
 	})
 }
 
-// Withdraw deletes a workflow that no controller has taken, so that none runs it long
-// after it was wanted. It returns false when one has taken it by now.
-func (c *Client) Withdraw(ctx context.Context, name string) (withdrawn bool, err error) {
-	w, err := c.get(ctx, name)
-	if err != nil || w.Status.Phase != wfv1.WorkflowUnknown {
-		return apierrors.IsNotFound(err), err
-	}
+// withdraw deletes a Workflow, unless it has changed since it was read.
+func (c *Workflows) withdraw(ctx context.Context, w *wfv1.Workflow, pending *NoControllerError) error {
 	ctx, cancel := bounded(ctx)
 	defer cancel()
-	err = c.workflows.Delete(ctx, name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &w.UID, ResourceVersion: ptr.To(w.ResourceVersion)}})
-	if apierrors.IsConflict(err) {
-		return false, nil
+	err := c.workflows.Delete(ctx, w.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &w.UID, ResourceVersion: &w.ResourceVersion}})
+	switch {
+	case apierrors.IsConflict(err): // a controller may just have picked it up
+		return retry.RetryableError(err)
+	case err != nil && !apierrors.IsNotFound(err):
+		return pending.explain(fmt.Sprintf("; it may still start unless you run kubectl -n %s delete workflow %s", c.namespace, w.Name))
 	}
-	return err == nil, err
+	return pending.explain("; it was deleted and nothing was changed")
 }
-
-// Untaken reports whether err is about a workflow that no controller takes.
-func Untaken(err error) bool { return errors.As(err, new(*UntakenError)) }

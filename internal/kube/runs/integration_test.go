@@ -29,7 +29,7 @@ func TestMain(m *testing.M) { os.Exit(kubetest.Main(m)) }
 type site struct {
 	kubetest.Site
 	argo versioned.Interface
-	*runs.Client
+	*runs.Workflows
 }
 
 func newSite(t *testing.T, opts ...kubetest.Option) *site {
@@ -37,7 +37,7 @@ func newSite(t *testing.T, opts ...kubetest.Option) *site {
 	s := &site{Site: kubetest.NewSite(t, opts...)}
 	s.argo = versioned.NewForConfigOrDie(s.Config())
 	var err error
-	s.Client, err = runs.Connect(s.Config(), s.NS)
+	s.Workflows, err = runs.Connect(s.Config(), s.NS)
 	require.NoError(t, err)
 	return s
 }
@@ -79,20 +79,26 @@ func TestRuns(t *testing.T) {
 	r := runs.Request{Name: "repair-demo-7", Template: "repair", Network: "demo", Parameters: map[string]string{"validators": "5"}}
 
 	t.Run("without Argo it says so", func(t *testing.T) {
-		_, _, err := s.Submit(t.Context(), r)
+		_, err := s.Submit(t.Context(), r)
 		require.ErrorIs(t, err, runs.ErrNoArgo)
 		require.Equal(t, fault.Config, fault.CodeOf(err))
 	})
 	s.define(t)
 
+	t.Run("a parameter that the template would ignore is refused", func(t *testing.T) {
+		_, err := s.Submit(t.Context(), runs.Request{Name: "old", Template: "repair", Required: []string{"noRollback"}})
+		require.ErrorContains(t, err, "does not support parameter noRollback")
+		require.NotErrorIs(t, err, runs.ErrNoArgo)
+	})
+
 	t.Run("of many with one name one is fresh", func(t *testing.T) {
 		const many = 8
 		var wg sync.WaitGroup
-		fresh, names := make([]bool, many), make([]string, many)
+		submitted := make([]runs.Run, many)
 		for i := range many {
 			wg.Go(func() {
 				var err error
-				if names[i], fresh[i], err = s.Submit(t.Context(), r); err != nil {
+				if submitted[i], err = s.Submit(t.Context(), r); err != nil {
 					t.Error(err)
 				}
 			})
@@ -100,8 +106,8 @@ func TestRuns(t *testing.T) {
 		wg.Wait()
 		count := 0
 		for i := range many {
-			require.Equal(t, "repair-demo-7", names[i])
-			if fresh[i] {
+			require.Equal(t, "repair-demo-7", submitted[i].Name)
+			if !submitted[i].Existing {
 				count++
 			}
 		}
@@ -122,7 +128,7 @@ func TestRuns(t *testing.T) {
 		}
 		done := make(chan answer, 1)
 		go func() {
-			o, err := s.Follow(t.Context(), "repair-demo-7", func(w *wfv1.Workflow) { seen <- w.ResourceVersion })
+			o, err := s.Follow(t.Context(), runs.Run{Name: "repair-demo-7"}, runs.Watch{Phase: func(phase, _ string) { seen <- phase }})
 			done <- answer{o, err}
 		}()
 		<-seen // it follows
@@ -135,41 +141,41 @@ func TestRuns(t *testing.T) {
 	})
 
 	t.Run("one that has ended gets a successor", func(t *testing.T) {
-		name, fresh, err := s.Submit(t.Context(), r)
+		run, err := s.Submit(t.Context(), r)
 		require.NoError(t, err)
-		require.True(t, fresh)
-		require.Equal(t, "repair-demo-7-2", name)
-		s.end(t, name, wfv1.WorkflowSucceeded, "")
-		o, err := s.Follow(t.Context(), name, nil)
+		require.False(t, run.Existing)
+		require.Equal(t, "repair-demo-7-2", run.Name)
+		s.end(t, run.Name, wfv1.WorkflowSucceeded, "")
+		o, err := s.Follow(t.Context(), run, runs.Watch{})
 		require.NoError(t, err)
 		require.True(t, o.Succeeded)
 	})
 
 	t.Run("one that was deleted is told", func(t *testing.T) {
 		require.NoError(t, s.argo.ArgoprojV1alpha1().Workflows(s.NS).Delete(t.Context(), "repair-demo-7-2", metav1.DeleteOptions{}))
-		_, err := s.Follow(t.Context(), "repair-demo-7-2", nil)
-		require.ErrorContains(t, err, "somebody deleted it")
+		_, err := s.Follow(t.Context(), runs.Run{Name: "repair-demo-7-2"}, runs.Watch{})
+		require.ErrorContains(t, err, "was deleted before it ended")
 		require.Equal(t, fault.Transient, fault.CodeOf(err))
 	})
 
 	t.Run("one that no controller takes is told, and withdrawn", func(t *testing.T) {
 		none := ""
-		name, _, err := s.Submit(t.Context(), runs.Request{Name: "plan-1", Template: "repair", Network: "demo", Instance: &none})
+		run, err := s.Submit(t.Context(), runs.Request{Name: "plan-1", Template: "repair", Network: "demo", Instance: &none})
 		require.NoError(t, err)
-		err = s.Taken(t.Context(), name, 0)
-		require.True(t, runs.Untaken(err), "%v", err)
-		require.ErrorContains(t, err, "no controller takes workflow "+s.NS+"/plan-1")
-		gone, err := s.Withdraw(t.Context(), name)
-		require.NoError(t, err)
-		require.True(t, gone)
-		_, err = s.argo.ArgoprojV1alpha1().Workflows(s.NS).Get(t.Context(), name, metav1.GetOptions{})
+		_, err = s.Follow(t.Context(), run, runs.Watch{StartTimeout: time.Nanosecond})
+		require.True(t, runs.NoController(err), "%v", err)
+		require.ErrorContains(t, err, "no Argo controller has picked up workflow "+s.NS+"/plan-1")
+		_, err = s.Follow(t.Context(), run, runs.Watch{StartTimeout: time.Nanosecond, Withdraw: true})
+		require.True(t, runs.NoController(err), "the first Follow has left the workflow: %v", err)
+		require.Equal(t, fault.Config, fault.CodeOf(err))
+		_, err = s.argo.ArgoprojV1alpha1().Workflows(s.NS).Get(t.Context(), run.Name, metav1.GetOptions{})
 		require.True(t, apierrors.IsNotFound(err), "%v", err)
 	})
 
 	t.Run("the controller's instance id is that of the workflow it took last, or the template's", func(t *testing.T) {
 		const instance, phase = "workflows.argoproj.io/controller-instanceid", "workflows.argoproj.io/phase"
 		submit := func(name string) string {
-			_, _, err := s.Submit(t.Context(), runs.Request{Name: name, Template: "repair", Network: strings.Repeat("n", 100)})
+			_, err := s.Submit(t.Context(), runs.Request{Name: name, Template: "repair", Network: strings.Repeat("n", 100)})
 			require.NoError(t, err)
 			w, err := s.argo.ArgoprojV1alpha1().Workflows(s.NS).Get(t.Context(), name, metav1.GetOptions{})
 			require.NoError(t, err)
@@ -180,10 +186,14 @@ func TestRuns(t *testing.T) {
 		_, err := s.argo.ArgoprojV1alpha1().Workflows(s.NS).Create(t.Context(), taken, metav1.CreateOptions{})
 		require.NoError(t, err)
 		require.Equal(t, "team-a", submit("second"))
-		require.NoError(t, s.Taken(t.Context(), "by-hand", 0))
-		gone, err := s.Withdraw(t.Context(), "by-hand")
-		require.NoError(t, err)
-		require.False(t, gone, "it is at work")
+		finish := func(phase, _ string) {
+			if phase == string(wfv1.WorkflowRunning) {
+				s.end(t, "by-hand", wfv1.WorkflowSucceeded, "")
+			}
+		}
+		o, err := s.Follow(t.Context(), runs.Run{Name: "by-hand"}, runs.Watch{StartTimeout: time.Nanosecond, Withdraw: true, Phase: finish})
+		require.NoError(t, err, "a running workflow is not withdrawn")
+		require.True(t, o.Succeeded)
 		template, err := s.argo.ArgoprojV1alpha1().WorkflowTemplates(s.NS).Get(t.Context(), "repair", metav1.GetOptions{})
 		require.NoError(t, err)
 		template.Labels = map[string]string{instance: "team-b"}

@@ -1,13 +1,10 @@
 package runs
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
-	"unicode"
 
 	"github.com/sethvargo/go-retry"
 	batchv1 "k8s.io/api/batch/v1"
@@ -20,32 +17,49 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// Jobs runs the same operations without Argo, as plain Jobs that are made from a CronJob.
+// Jobs is the Runner that needs no Argo. It creates each Job from a suspended CronJob.
 type Jobs struct {
 	Kube      kubernetes.Interface
 	Namespace string
 }
 
-// JobPods selects the pods of a Job.
-func JobPods(name string) string { return batchv1.JobNameLabel + "=" + name }
-
-// Submit makes a request's Job; Template is the CronJob's name.
-func (j Jobs) Submit(ctx context.Context, r Request) (name string, err error) {
-	c, err := j.Kube.BatchV1().CronJobs(j.Namespace).Get(ctx, r.Template, metav1.GetOptions{})
+// Submit implements Runner.
+func (j Jobs) Submit(ctx context.Context, r Request) (Run, error) {
+	cronJobs := j.Kube.BatchV1().CronJobs(j.Namespace)
+	c, err := cronJobs.Get(ctx, r.Template, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) && (r.Template == operation.Handover || r.Template == operation.Rotate) {
+		// The first release runs these operations, but has no CronJobs for them.
+		parameters := map[string]string{operation.ParamOperation: r.Template}
+		maps.Copy(parameters, r.Parameters)
+		r.Parameters = parameters
+		c, err = cronJobs.Get(ctx, operation.Roll, metav1.GetOptions{})
+	}
 	if apierrors.IsNotFound(err) {
-		return "", fault.New(fault.Config, "CronJob %s/%s, the template of Jobs, doesn't exist", j.Namespace, r.Template).
-			Hint("install Rollcall in this namespace (docs/install.md), or choose another by -n")
+		return Run{}, fault.New(fault.Config, "CronJob %s/%s, the template for the Job, does not exist", j.Namespace, r.Template).
+			Hint("install Rollcall in this namespace (docs/install.md), or select another namespace with -n")
 	}
 	if err != nil {
-		return "", kube.Explain(err, "get", "cronjobs.batch", j.Namespace, r.Template)
+		return Run{}, kube.Explain(err, "get", "cronjobs.batch", j.Namespace, r.Template)
+	}
+	// The first release ignores noRollback, and its CronJob does not set the variable.
+	if slices.Contains(r.Required, operation.ParamNoRollback) && !sets(c, operation.ParamNoRollback) {
+		return Run{}, unsupported("CronJob", j.Namespace, c.Name, operation.ParamNoRollback)
 	}
 	job := r.job(c)
 	if _, err = j.Kube.BatchV1().Jobs(j.Namespace).Create(ctx, job, metav1.CreateOptions{}); err != nil {
-		return "", kube.Explain(err, "create", "jobs.batch", j.Namespace, job.Name)
+		return Run{}, kube.Explain(err, "create", "jobs.batch", j.Namespace, job.Name)
 	}
-	return job.Name, nil
+	return Run{Kind: jobKind, Namespace: j.Namespace, Name: job.Name}, nil
+}
+
+// sets reports whether a CronJob sets the variable of a parameter.
+func sets(c *batchv1.CronJob, parameter string) bool {
+	return slices.ContainsFunc(c.Spec.JobTemplate.Spec.Template.Spec.Containers, func(c corev1.Container) bool {
+		return slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == operation.Variable(parameter) })
+	})
 }
 
 // job is what kubectl create job --from makes, with the request's parameters.
@@ -74,7 +88,7 @@ func (r Request) job(c *batchv1.CronJob) *batchv1.Job {
 // set gives a container the variables of a workflow's parameters.
 func set(c *corev1.Container, parameters map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(parameters)) {
-		v := corev1.EnvVar{Name: Variable(name), Value: parameters[name]}
+		v := corev1.EnvVar{Name: operation.Variable(name), Value: parameters[name]}
 		if i := slices.IndexFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == v.Name }); i >= 0 {
 			c.Env[i] = v
 		} else {
@@ -83,62 +97,49 @@ func set(c *corev1.Container, parameters map[string]string) {
 	}
 }
 
-// Variable is the environment variable of a workflow's parameter: lockWait is
-// ROLLCALL_LOCK_WAIT.
-func Variable(parameter string) string {
-	var b strings.Builder
-	b.WriteString("ROLLCALL_")
-	for _, r := range parameter {
-		if unicode.IsUpper(r) {
-			b.WriteByte('_')
-		}
-		b.WriteRune(unicode.ToUpper(r))
-	}
-	return b.String()
-}
-
-// Follow waits until a Job has ended.
-func (j Jobs) Follow(ctx context.Context, name string) (o Outcome, err error) {
+// Follow implements Runner. A Job whose pod is rejected is deleted.
+func (j Jobs) Follow(ctx context.Context, run Run, _ Watch) (o Outcome, err error) {
 	var last error
 	err = retry.Do(ctx, retry.NewConstant(followPause), func(ctx context.Context) error {
-		got, err := j.Kube.BatchV1().Jobs(j.Namespace).Get(ctx, name, metav1.GetOptions{})
+		got, err := j.Kube.BatchV1().Jobs(j.Namespace).Get(ctx, run.Name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
-			return fault.New(fault.Transient, "job %s/%s is gone: somebody deleted it", j.Namespace, name).Hint("run again")
+			return run.deleted()
 		}
 		if last = err; err != nil {
 			return retry.RetryableError(err)
 		}
 		for _, c := range got.Status.Conditions {
 			if c.Status == corev1.ConditionTrue && (c.Type == batchv1.JobComplete || c.Type == batchv1.JobFailed) {
-				o = Outcome{Succeeded: c.Type == batchv1.JobComplete, Message: c.Message, UID: string(got.UID)}
+				o = Outcome{Succeeded: c.Type == batchv1.JobComplete, Failure: described(c.Message), UID: string(got.UID)}
 				return nil
 			}
 		}
-		if j.exitedWell(ctx, name) {
+		if j.podSucceeded(ctx, run) {
 			o = Outcome{Succeeded: true, UID: string(got.UID)}
 			return nil
 		}
 		if why := j.refused(ctx, got); why != "" {
-			j.Delete(ctx, name)
-			return fault.New(fault.Config, "the pod of job %s can't be made: %s; it is withdrawn, nothing was changed", name, why).
-				Hint("a quota on CPU or memory needs a LimitRange with defaults; see docs/install.md")
+			j.Delete(ctx, run)
+			return fault.New(fault.Config, "%s cannot create its pod; it was deleted and nothing was changed", run).Because("%s", why).
+				Hint("if the namespace has a CPU or memory quota, add a LimitRange with defaults; see docs/install.md")
 		}
-		return retry.RetryableError(fmt.Errorf("job %s hasn't ended", name))
+		return retry.RetryableError(fmt.Errorf("%s has not ended", run))
 	})
 	switch {
 	case err != nil && ctx.Err() != nil && last != nil:
-		return o, fault.New(fault.TimedOut, "follow job %s: %w; last trouble: %w", name, context.Cause(ctx), last)
+		return o, run.abandoned(ctx, last)
 	case err == nil && !o.Succeeded:
-		code, message := j.lastFailure(ctx, name)
-		o.Code, o.Message = code, cmp.Or(message, o.Message)
+		if failure, known := j.lastFailure(ctx, run); known {
+			o.Failure = failure
+		}
 	}
 	return o, err
 }
 
-// exitedWell reports whether all containers of one of a Job's pods have ended with 0. The Job
-// says so only some seconds later, when the kubelet has taken the pod apart.
-func (j Jobs) exitedWell(ctx context.Context, name string) bool {
-	l, err := j.Kube.CoreV1().Pods(j.Namespace).List(ctx, metav1.ListOptions{LabelSelector: JobPods(name)})
+// podSucceeded reports whether all containers of one of a Job's pods have exited with 0. The Job's
+// status shows that only some seconds later, when the kubelet has torn the pod down.
+func (j Jobs) podSucceeded(ctx context.Context, run Run) bool {
+	l, err := j.Kube.CoreV1().Pods(j.Namespace).List(ctx, metav1.ListOptions{LabelSelector: run.Pods()})
 	return err == nil && slices.ContainsFunc(l.Items, func(p corev1.Pod) bool {
 		well := 0
 		for _, s := range p.Status.ContainerStatuses {
@@ -166,24 +167,24 @@ func (j Jobs) refused(ctx context.Context, job *batchv1.Job) string {
 }
 
 // Delete removes a Job and its pods, also when ctx has ended.
-func (j Jobs) Delete(ctx context.Context, name string) {
+func (j Jobs) Delete(ctx context.Context, run Run) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
 	background := metav1.DeletePropagationBackground
-	_ = j.Kube.BatchV1().Jobs(j.Namespace).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: &background}) // its time to live ends it, too
+	_ = j.Kube.BatchV1().Jobs(j.Namespace).Delete(ctx, run.Name, metav1.DeleteOptions{PropagationPolicy: &background}) // its time to live ends it, too
 }
 
-// lastFailure returns why a Job's last pod failed; the message is empty when that is unknown.
-func (j Jobs) lastFailure(ctx context.Context, name string) (fault.Code, string) {
-	l, err := j.Kube.CoreV1().Pods(j.Namespace).List(ctx, metav1.ListOptions{LabelSelector: JobPods(name)})
+// lastFailure returns why a Job's last pod failed.
+func (j Jobs) lastFailure(ctx context.Context, run Run) (f Failure, known bool) {
+	l, err := j.Kube.CoreV1().Pods(j.Namespace).List(ctx, metav1.ListOptions{LabelSelector: run.Pods()})
 	if err != nil || len(l.Items) == 0 {
-		return fault.OK, ""
+		return Failure{}, false
 	}
 	last := slices.MaxFunc(l.Items, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
 	for _, s := range last.Status.ContainerStatuses {
 		if t := s.State.Terminated; t != nil && t.ExitCode != 0 {
-			return containerFailure(t.Reason, int(t.ExitCode), t.Message)
+			return containerFailure(t.Reason, int(t.ExitCode), t.Message), true
 		}
 	}
-	return fault.OK, ""
+	return Failure{}, false
 }

@@ -31,7 +31,7 @@ func TestJobs(t *testing.T) {
 	r := runs.Request{Name: "scale-up-1", Template: "scale-up", Network: "demo", Parameters: map[string]string{"validators": "5", "lockWait": "0s"}}
 
 	_, err := jobs.Submit(t.Context(), r)
-	require.ErrorContains(t, err, "CronJob "+ns+"/scale-up, the template of Jobs, doesn't exist")
+	require.ErrorContains(t, err, "CronJob "+ns+"/scale-up, the template for the Job, does not exist")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 
 	run := corev1.PodTemplateSpec{Spec: corev1.PodSpec{RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{
@@ -42,20 +42,20 @@ func TestJobs(t *testing.T) {
 	}}, metav1.CreateOptions{})
 	require.NoError(t, err)
 
-	name, err := jobs.Submit(t.Context(), r)
+	submitted, err := jobs.Submit(t.Context(), r)
 	require.NoError(t, err)
-	job, err := client.BatchV1().Jobs(ns).Get(t.Context(), name, metav1.GetOptions{})
+	job, err := client.BatchV1().Jobs(ns).Get(t.Context(), submitted.Name, metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Equal(t, []corev1.EnvVar{
 		{Name: "ROLLCALL_LOCK_WAIT", Value: "0s"}, {Name: "ROLLCALL_RUN_KIND", Value: "Job"},
 		{Name: "ROLLCALL_NETWORK", Value: "demo"}, {Name: "ROLLCALL_VALIDATORS", Value: "5"},
 	}, job.Spec.Template.Spec.Containers[0].Env)
 
-	exit := func(t *testing.T, job string, phase corev1.PodPhase, code int, message string) {
+	exit := func(t *testing.T, job runs.Run, phase corev1.PodPhase, code int, message string) {
 		t.Helper()
 		var pods *corev1.PodList
 		require.Eventually(t, func() bool {
-			pods, err = client.CoreV1().Pods(ns).List(t.Context(), metav1.ListOptions{LabelSelector: runs.JobPods(job)})
+			pods, err = client.CoreV1().Pods(ns).List(t.Context(), metav1.ListOptions{LabelSelector: job.Pods()})
 			return err == nil && len(pods.Items) == 1
 		}, time.Minute, 50*time.Millisecond, "the Job's pod")
 		// A patch, as the kubelet's: the scheduler writes the pod's status at the same time.
@@ -65,22 +65,39 @@ func TestJobs(t *testing.T) {
 	}
 
 	t.Run("its end is told in the words of its last pod", func(t *testing.T) {
-		exit(t, name, corev1.PodFailed, 5, `{"exitCode":5,"message":"too little power","step":"run"}`)
-		o, err := jobs.Follow(t.Context(), name)
+		exit(t, submitted, corev1.PodFailed, 5, `{"exitCode":5,"message":"too little power","step":"run"}`)
+		o, err := jobs.Follow(t.Context(), submitted, runs.Watch{})
 		require.NoError(t, err)
-		require.Equal(t, runs.Outcome{Code: fault.Refused, Message: "too little power", UID: string(job.UID)}, o)
+		require.Equal(t, runs.Outcome{Failure: runs.Failure{Code: fault.Refused, Report: fault.Report{Summary: "too little power"}}, UID: string(job.UID)}, o)
 	})
 
 	t.Run("a success is told before the pod is taken apart", func(t *testing.T) {
 		r.Name = "scale-up-quick"
-		name, err := jobs.Submit(t.Context(), r)
+		submitted, err := jobs.Submit(t.Context(), r)
 		require.NoError(t, err)
-		exit(t, name, corev1.PodRunning, 0, "")
+		exit(t, submitted, corev1.PodRunning, 0, "")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		o, err := jobs.Follow(ctx, name)
+		o, err := jobs.Follow(ctx, submitted, runs.Watch{})
 		require.NoError(t, err)
 		require.True(t, o.Succeeded)
+	})
+
+	t.Run("with the first release's CronJobs", func(t *testing.T) {
+		_, err := client.BatchV1().CronJobs(ns).Create(t.Context(), &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Name: "roll"}, Spec: batchv1.CronJobSpec{
+			Schedule: "0 0 1 1 *", Suspend: ptr.To(true), JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{Template: run}},
+		}}, metav1.CreateOptions{})
+		require.NoError(t, err)
+		for _, name := range []string{"handover", "rotate"} {
+			submitted, err := jobs.Submit(t.Context(), runs.Request{Name: name, Template: name})
+			require.NoError(t, err)
+			job, err := client.BatchV1().Jobs(ns).Get(t.Context(), submitted.Name, metav1.GetOptions{})
+			require.NoError(t, err)
+			require.Contains(t, job.Spec.Template.Spec.Containers[0].Env, corev1.EnvVar{Name: "ROLLCALL_OPERATION", Value: name})
+		}
+		_, err = jobs.Submit(t.Context(), runs.Request{Name: "roll", Template: "roll", Required: []string{"noRollback"}})
+		require.ErrorContains(t, err, "does not support parameter noRollback")
+		require.Equal(t, fault.Config, fault.CodeOf(err))
 	})
 
 	t.Run("one whose pod is refused is withdrawn", func(t *testing.T) {
@@ -93,13 +110,13 @@ func TestJobs(t *testing.T) {
 			return apierrors.IsForbidden(err)
 		}, time.Minute, 50*time.Millisecond)
 		r.Name = "scale-up-2"
-		name, err := jobs.Submit(t.Context(), r)
+		submitted, err := jobs.Submit(t.Context(), r)
 		require.NoError(t, err)
-		_, err = jobs.Follow(t.Context(), name)
+		_, err = jobs.Follow(t.Context(), submitted, runs.Watch{})
 		require.ErrorContains(t, err, "quota: none")
-		require.ErrorContains(t, err, "it is withdrawn, nothing was changed")
+		require.ErrorContains(t, err, "it was deleted and nothing was changed")
 		require.Equal(t, fault.Config, fault.CodeOf(err))
-		_, err = client.BatchV1().Jobs(ns).Get(t.Context(), name, metav1.GetOptions{})
+		_, err = client.BatchV1().Jobs(ns).Get(t.Context(), submitted.Name, metav1.GetOptions{})
 		require.True(t, apierrors.IsNotFound(err), "%v", err)
 	})
 }

@@ -2,7 +2,6 @@ package runs
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"regexp"
@@ -13,16 +12,43 @@ import (
 	wfv1 "github.com/argoproj/argo-workflows/v3/pkg/apis/workflow/v1alpha1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/step/termination"
 )
 
 // Outcome is how a run ended, according to Argo or to its Job. See Recorded.
 type Outcome struct {
 	Succeeded bool
-	// Code is the exit code of the step that failed in the last attempt. It is zero when no step
-	// reported one, as after an eviction.
-	Code    fault.Code
-	Message string // why the last attempt failed, in one line of plain text
-	UID     string // of the workflow or Job, which is the run's
+	Failure
+	UID string // of the Workflow or Job, which is also the run's UID
+}
+
+// Failure is why the last attempt of a run failed. It contains no JSON.
+type Failure struct {
+	// Code is the exit code of the step that failed. It is zero when no step reported one, as after
+	// an eviction.
+	Code   fault.Code
+	Report fault.Report
+}
+
+// described is a failure that no step has reported.
+func described(text string) Failure { return Failure{Report: fault.Report{Summary: oneLine(text)}} }
+
+// Err returns the error of a run that failed, and nil for a run that succeeded.
+func (o Outcome) Err(run Run) error {
+	if o.Succeeded {
+		return nil
+	}
+	o.Report.Next = cmp.Or(o.Report.Next, run.Inspect())
+	return o.Explain(run.String() + " failed")
+}
+
+// Explain returns the failure as an error that begins with a headline, and has the step's exit code.
+func (f Failure) Explain(headline string) error {
+	r := fault.Report{Summary: headline, Cause: cmp.Or(f.Report.Summary, "the cause is unknown"), Next: f.Report.Next}
+	if f.Report.Cause != "" {
+		r.Summary, r.Cause = headline+": "+f.Report.Summary, f.Report.Cause
+	}
+	return r.Err(cmp.Or(f.Code, fault.Unexpected))
 }
 
 // TryImage is the template, and the container, by which an upgrade's workflow has a node
@@ -44,14 +70,15 @@ func outcomeOf(w *wfv1.Workflow) Outcome {
 	switch {
 	case !found || w.Spec.Shutdown.Enabled():
 		if !strings.HasPrefix(w.Status.Message, "retryStrategy") {
-			o.Code, o.Message = parseFailure(w.Status.Message)
+			o.Failure = parseFailure(w.Status.Message)
 		}
 	case pod.TemplateName == TryImage:
-		o.Code = fault.Config
-		o.Message = fmt.Sprintf("image %s does not run on node %s: %s",
-			input(pod, "image"), cmp.Or(pod.HostNodeName, input(pod, "machine")), oneLine(pod.Message))
+		o.Failure = Failure{fault.Config, fault.Report{
+			Summary: fmt.Sprintf("image %s does not run on node %s", input(pod, "image"), cmp.Or(pod.HostNodeName, input(pod, "machine"))),
+			Cause:   oneLine(pod.Message),
+		}}
 	default:
-		o.Code, o.Message = podFailure(w, pod)
+		o.Failure = podFailure(w, pod)
 	}
 	return o
 }
@@ -84,19 +111,19 @@ func failedAttempt(w *wfv1.Workflow) (pod wfv1.NodeStatus, found bool) {
 
 // podFailure returns the failure that a step of the pod reported. The pod's message is that of
 // its first container with an exit code, which may be one that Argo killed during its cleanup.
-func podFailure(w *wfv1.Workflow, pod wfv1.NodeStatus) (fault.Code, string) {
-	code, message := parseFailure(pod.Message)
-	if code != fault.OK {
-		return code, message
+func podFailure(w *wfv1.Workflow, pod wfv1.NodeStatus) Failure {
+	failure := parseFailure(pod.Message)
+	if failure.Code != fault.OK {
+		return failure
 	}
 	for _, id := range slices.Sorted(maps.Keys(w.Status.Nodes)) {
 		if n := w.Status.Nodes[id]; n.Type == wfv1.NodeTypeContainer && strings.HasPrefix(n.Name, pod.Name+".") {
-			if code, message := parseFailure(n.Message); code != fault.OK {
-				return code, message
+			if reported := parseFailure(n.Message); reported.Code != fault.OK {
+				return reported
 			}
 		}
 	}
-	return code, message
+	return failure
 }
 
 // terminated matches Argo's description of a container that has ended: an optional name, the
@@ -104,10 +131,10 @@ func podFailure(w *wfv1.Workflow, pod wfv1.NodeStatus) (fault.Code, string) {
 var terminated = regexp.MustCompile(`(?s)^([^{]*?) ?\(exit code (\d+)\)(?:: ?(.*))?$`)
 
 // parseFailure reads one of Argo's messages about a pod or a container.
-func parseFailure(message string) (fault.Code, string) {
+func parseFailure(message string) Failure {
 	m := terminated.FindStringSubmatch(message)
 	if m == nil {
-		return fault.OK, oneLine(message)
+		return described(message)
 	}
 	exitCode, _ := strconv.Atoi(m[2]) // digits, by the pattern
 	return containerFailure(m[1], exitCode, m[3])
@@ -115,31 +142,28 @@ func parseFailure(message string) (fault.Code, string) {
 
 // containerFailure describes a container that has ended with an error. The code is zero unless a
 // step chose it: without a termination message, even exit code 2 is the Go runtime's.
-func containerFailure(reason string, exitCode int, termination string) (fault.Code, string) {
-	var report struct {
-		Step, Message string
-		ExitCode      fault.Code
-	}
-	isReport := json.Unmarshal([]byte(termination), &report) == nil
-	if isReport && report.ExitCode != fault.OK {
-		if report.Step == "" || report.Step == "run" { // run names the step that failed
-			return report.ExitCode, oneLine(report.Message)
+func containerFailure(reason string, exitCode int, message string) Failure {
+	reported, isReport := termination.Decode(message)
+	if isReport && reported.ExitCode != fault.OK {
+		f := Failure{reported.ExitCode, reported.Report()}
+		if reported.Step != "" && reported.Step != "run" { // run itself names the step that failed
+			f.Report.Summary = reported.Step + ": " + f.Report.Summary
 		}
-		return report.ExitCode, report.Step + ": " + oneLine(report.Message)
+		return f
 	}
-	message := oneLine(fmt.Sprintf("%s (exit code %d)", reason, exitCode))
-	if termination != "" && !strings.HasPrefix(termination, "{") {
-		message += ": " + oneLine(termination)
+	f := described(fmt.Sprintf("%s (exit code %d)", reason, exitCode))
+	if message != "" && !strings.HasPrefix(message, "{") {
+		f.Report.Summary += ": " + oneLine(message)
 	}
-	if termination == "" && exitCode == int(fault.Config) || isReport {
-		return fault.OK, message
+	if message == "" && exitCode == int(fault.Config) || isReport {
+		return f
 	}
 	for _, known := range fault.Codes {
 		if int(known.Code) == exitCode {
-			return known.Code, message
+			f.Code = known.Code
 		}
 	}
-	return fault.OK, message
+	return f
 }
 
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }

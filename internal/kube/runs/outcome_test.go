@@ -2,6 +2,7 @@ package runs
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	wfv1 "github.com/argoproj/argo-workflows/v3/pkg/apis/workflow/v1alpha1"
@@ -85,7 +86,42 @@ func TestAFailedWorkflowHasTheCodeAndTheMessageOfItsLastAttempt(t *testing.T) {
 			w := &wfv1.Workflow{Status: wfv1.WorkflowStatus{Phase: wfv1.WorkflowFailed, Message: "retryStrategy.expression evaluated to false", Nodes: wfv1.Nodes{}}}
 			w.Name = "w"
 			c.history(w)
-			require.Equal(t, Outcome{Code: c.code, Message: c.message}, outcomeOf(w))
+			o := outcomeOf(w)
+			require.False(t, o.Succeeded)
+			require.Equal(t, c.code, o.Code)
+			require.Equal(t, c.message, strings.TrimSuffix(o.Report.Summary+": "+o.Report.Cause, ": "))
 		})
 	}
+}
+
+func TestAFailedWorkflowBecomesOneReadableError(t *testing.T) {
+	t.Parallel()
+	const crashed = `wait-ready: Error (exit code 6): {"exitCode":6,` +
+		`"message":"validator-5 is not ready: container node exited 1; kubectl logs validator-5 --previous",` +
+		`"next":"kubectl logs validator-5 --previous","reason":"TimedOut","step":"wait-ready","summary":"validator-5 is not ready"}`
+	for name, c := range map[string]struct {
+		attempts []string
+		code     fault.Code
+		printed  string
+	}{
+		"a step reports all three parts": {[]string{evicted, crashed}, fault.TimedOut,
+			"error: workflow w failed: wait-ready: validator-5 is not ready\ncause: container node exited 1\nnext:  kubectl logs validator-5 --previous\n"},
+		"a step of the first release reports one text": {[]string{refused}, fault.Refused,
+			"error: workflow w failed\ncause: plan: too little power\nnext:  argo get -n chain w\n"},
+		"no step reports anything": {[]string{refused, "pod deleted"}, fault.Unexpected,
+			"error: workflow w failed\ncause: pod deleted\nnext:  argo get -n chain w\n"},
+		"Argo only reports that it did not retry": {nil, fault.Unexpected,
+			"error: workflow w failed\ncause: the cause is unknown\nnext:  argo get -n chain w\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := &wfv1.Workflow{Status: wfv1.WorkflowStatus{Phase: wfv1.WorkflowFailed, Message: "retryStrategy.expression evaluated to false", Nodes: wfv1.Nodes{}}}
+			w.Name = "w"
+			attempts(w, "w", "run", c.attempts...)
+			err := outcomeOf(w).Err(Run{Kind: workflowKind, Namespace: "chain", Name: "w"})
+			require.Equal(t, c.code, fault.CodeOf(err))
+			require.Equal(t, c.printed, fault.Describe(err).String())
+		})
+	}
+	require.NoError(t, Outcome{Succeeded: true}.Err(Run{}))
 }

@@ -1,220 +1,107 @@
-// Package runs submits Rollcall's workflows through Argo's API and follows them.
+// Package runs submits operations to a cluster, as Argo Workflows or as Jobs, and follows them.
 //
-// It guarantees that a run is submitted at most once under one name, and that
-// following survives a closed watch and an API server that is away for a while.
-// It doesn't guarantee that a run succeeds: Outcome tells.
+// Following survives a closed watch and an outage of the API server. Submitting does not
+// guarantee that a run starts or succeeds: Follow returns its Outcome.
 package runs
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
-	"github.com/argoproj/argo-workflows/v3/pkg/apis/workflow"
-	wfv1 "github.com/argoproj/argo-workflows/v3/pkg/apis/workflow/v1alpha1"
-	"github.com/argoproj/argo-workflows/v3/pkg/client/clientset/versioned"
-	wfclient "github.com/argoproj/argo-workflows/v3/pkg/client/clientset/versioned/typed/workflow/v1alpha1"
-	"github.com/sethvargo/go-retry"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/validation"
-	"k8s.io/client-go/metadata"
-	"k8s.io/client-go/rest"
-	"k8s.io/utils/ptr"
+	batchv1 "k8s.io/api/batch/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// NetworkLabel of a workflow names the ValidatorNetwork that it was submitted for, as
-// Short makes it.
-const NetworkLabel = "rollcall.dev/network"
-
-// ErrNoArgo is in the error of a namespace without Argo or without the run's
-// WorkflowTemplate.
-var ErrNoArgo = errors.New("no such workflow template")
-
-// Client submits workflows in one namespace.
-type Client struct {
-	workflows wfclient.WorkflowInterface
-	templates wfclient.WorkflowTemplateInterface
-	labels    metadata.ResourceInterface // of the workflows
-	namespace string
-}
-
-// Connect returns a client for a namespace.
-func Connect(config *rest.Config, namespace string) (*Client, error) {
-	config = rest.CopyConfig(config)
-	config.Timeout = 0 // it would cut watches short; bounded does it for the rest
-	c, err := versioned.NewForConfig(config)
-	if err != nil {
-		return nil, fault.New(fault.Config, "configure Argo's client: %w", err)
-	}
-	m, err := metadata.NewForConfig(config)
-	if err != nil {
-		return nil, fault.New(fault.Config, "configure Argo's client: %w", err)
-	}
-	v1 := c.ArgoprojV1alpha1()
-	return &Client{
-		v1.Workflows(namespace), v1.WorkflowTemplates(namespace),
-		m.Resource(wfv1.SchemeGroupVersion.WithResource(workflow.WorkflowPlural)).Namespace(namespace), namespace,
-	}, nil
-}
-
-// bounded is the context of one request that isn't a watch.
-func bounded(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, kube.RequestTimeout)
-}
-
-func (c *Client) get(ctx context.Context, name string) (*wfv1.Workflow, error) {
-	ctx, cancel := bounded(ctx)
-	defer cancel()
-	return c.workflows.Get(ctx, name, metav1.GetOptions{})
-}
-
-func (c *Client) create(ctx context.Context, w *wfv1.Workflow) error {
-	ctx, cancel := bounded(ctx)
-	defer cancel()
-	_, err := c.workflows.Create(ctx, w, metav1.CreateOptions{})
-	return err
-}
-
-// template finds a template.
-func (c *Client) template(ctx context.Context, name string) (*wfv1.WorkflowTemplate, error) {
-	ctx, cancel := bounded(ctx)
-	defer cancel()
-	t, err := c.templates.Get(ctx, name, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return nil, fault.New(fault.Config, "WorkflowTemplate %s/%s: %w", c.namespace, name, ErrNoArgo)
-	}
-	return t, kube.Explain(err, "get", "workflowtemplates.argoproj.io", c.namespace, name)
+// Runner runs operations in one namespace. Workflows and Jobs implement it.
+type Runner interface {
+	// Submit creates the run of a request.
+	Submit(ctx context.Context, r Request) (Run, error)
+	// Follow waits until a run has ended. An error means that it has not ended, or never started.
+	Follow(ctx context.Context, r Run, w Watch) (Outcome, error)
 }
 
 // Request describes a run.
 type Request struct {
-	// Name of the workflow, as Short makes it; two requests with one name become one run.
+	// Name of the run. It is shortened if necessary.
 	Name string
-	// Template is the WorkflowTemplate: scale-up, scale-down or repair.
+	// Template is the name of the WorkflowTemplate or of the CronJob.
 	Template   string
 	Network    string
-	Parameters map[string]string // of the template, besides network
-	// Instance is the instance id of the controller that is to run it; nil to find it out.
+	Parameters map[string]string // in addition to network
+	// Required are the parameters that the run must not ignore. An installation that is known to
+	// lack one is refused.
+	Required []string
+	// Instance is the instance ID of the Argo controller; nil to detect it.
 	Instance *string
 }
 
-// maxAttempts bounds how many ended workflows may have a request's name already.
-const maxAttempts = 20
+// The kinds of runs.
+const (
+	workflowKind = "workflow"
+	jobKind      = "job"
+)
 
-// Submit submits a run and returns its name. A run of that name that is under way
-// is returned instead; one that has ended gets a successor with a number.
-func (c *Client) Submit(ctx context.Context, r Request) (name string, fresh bool, err error) {
-	t, err := c.template(ctx, r.Template)
-	if err != nil {
-		return "", false, err
-	}
-	if r.Instance == nil {
-		r.Instance = ptr.To(c.instance(ctx, t))
-	}
-	for i := range maxAttempts {
-		name = Short(r.Name, maxName)
-		if i > 0 {
-			name = fmt.Sprintf("%s-%d", name, i+1)
-		}
-		err := c.create(ctx, r.workflow(name))
-		if err == nil {
-			return name, true, nil
-		}
-		if !apierrors.IsAlreadyExists(err) {
-			return "", false, kube.Explain(err, "create", "workflows.argoproj.io", c.namespace, name)
-		}
-		w, err := c.get(ctx, name)
-		switch {
-		case apierrors.IsNotFound(err): // deleted meanwhile
-		case err != nil:
-			return "", false, kube.Explain(err, "get", "workflows.argoproj.io", c.namespace, name)
-		case !w.Status.Fulfilled():
-			return name, false, nil
-		}
-	}
-	return "", false, fault.New(fault.Refused, "%d runs named %s have ended already without an effect", maxAttempts, r.Name).
-		Hint("look at them: argo list -n %s", c.namespace)
+// Run identifies a Workflow or a Job.
+type Run struct {
+	Kind, Namespace, Name string
+	// Existing is true if another client has already submitted the same request.
+	Existing bool
 }
 
-func (r Request) workflow(name string) *wfv1.Workflow {
-	w := &wfv1.Workflow{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{NetworkLabel: Short(r.Network, validation.LabelValueMaxLength)}}}
-	if r.Instance != nil && *r.Instance != "" {
-		w.Labels[instanceLabel] = *r.Instance
+// String returns the kind and the name, such as "job roll-x7k2p".
+func (r Run) String() string { return r.Kind + " " + r.Name }
+
+// Pods returns the label selector of the run's pods.
+func (r Run) Pods() string {
+	if r.Kind == jobKind {
+		return batchv1.JobNameLabel + "=" + r.Name
 	}
-	w.Spec.WorkflowTemplateRef = &wfv1.WorkflowTemplateRef{Name: r.Template}
-	add := func(name, value string) {
-		w.Spec.Arguments.Parameters = append(w.Spec.Arguments.Parameters, wfv1.Parameter{Name: name, Value: wfv1.AnyStringPtr(value)})
-	}
-	add("network", r.Network)
-	for _, name := range slices.Sorted(maps.Keys(r.Parameters)) {
-		add(name, r.Parameters[name])
-	}
-	return w
+	return "workflows.argoproj.io/workflow=" + r.Name
 }
 
-// followPause is how long a closed or refused watch waits for the next.
+// Inspect returns the command that shows the run.
+func (r Run) Inspect() string {
+	if r.Kind == jobKind {
+		return fmt.Sprintf("kubectl -n %s logs -f job/%s", r.Namespace, r.Name)
+	}
+	return fmt.Sprintf("argo get -n %s %s", r.Namespace, r.Name)
+}
+
+func (r Run) deleted() error {
+	return fault.New(fault.Transient, "%s %s/%s was deleted before it ended", r.Kind, r.Namespace, r.Name).Hint("run the operation again")
+}
+
+// abandoned is the error of a Follow whose context ended while the API server was failing.
+func (r Run) abandoned(ctx context.Context, last error) error {
+	return fault.New(fault.TimedOut, "cannot follow %s: %w; last error: %w", r, context.Cause(ctx), last)
+}
+
+// Watch configures Follow. All fields are optional.
+type Watch struct {
+	// Waiting is called once for each reason why the run or one of its pods has not started.
+	Waiting func(reason string)
+	// Phase is called with a Workflow's phase and progress, at first and whenever the phase changes.
+	Phase func(phase, progress string)
+	// StartTimeout bounds the wait for a controller to pick up a Workflow. After it, Follow returns
+	// a NoControllerError.
+	StartTimeout time.Duration
+	// Withdraw deletes the Workflow after StartTimeout, so that it cannot start much later.
+	Withdraw bool
+}
+
+func (w Watch) waiting(reason string) {
+	if w.Waiting != nil {
+		w.Waiting(reason)
+	}
+}
+
+// followPause is the interval between polls of a Job, and between watches of a Workflow.
 const followPause = time.Second
 
-// Follow waits until a run has ended. progress, if set, is told every change of
-// what the workflow says of itself.
-func (c *Client) Follow(ctx context.Context, name string, progress func(*wfv1.Workflow)) (Outcome, error) {
-	var end *wfv1.Workflow
-	var last error
-	err := retry.Do(ctx, retry.NewConstant(followPause), func(ctx context.Context) error {
-		w, err := c.get(ctx, name)
-		if apierrors.IsNotFound(err) {
-			return fault.New(fault.Transient, "workflow %s/%s is gone: somebody deleted it", c.namespace, name).Hint("run again")
-		}
-		if err != nil {
-			last = err
-			return retry.RetryableError(err)
-		}
-		for {
-			if progress != nil {
-				progress(w)
-			}
-			if w.Status.Fulfilled() && !w.Status.FinishedAt.IsZero() {
-				end = w
-				return nil
-			}
-			if w, err = c.next(ctx, w); err != nil {
-				last = err
-				return retry.RetryableError(err)
-			}
-		}
-	})
-	if err != nil {
-		if ctx.Err() != nil && last != nil {
-			return Outcome{}, fault.New(fault.TimedOut, "follow workflow %s: %w; last trouble: %w", name, context.Cause(ctx), last)
-		}
-		return Outcome{}, err
-	}
-	return outcomeOf(end), nil
-}
-
-// watchSeconds bounds one watch, so that one that went silent is noticed.
-const watchSeconds = 60
-
-// next waits for the workflow's next version.
-func (c *Client) next(ctx context.Context, w *wfv1.Workflow) (*wfv1.Workflow, error) {
-	o := metav1.SingleObject(w.ObjectMeta)
-	o.TimeoutSeconds = ptr.To[int64](watchSeconds)
-	events, err := c.workflows.Watch(ctx, o)
-	if err != nil {
-		return nil, err
-	}
-	defer events.Stop()
-	for e := range events.ResultChan() {
-		if now, ok := e.Object.(*wfv1.Workflow); ok && now.ResourceVersion != w.ResourceVersion {
-			return now, nil
-		}
-	}
-	return nil, errors.New("the watch was closed")
+// unsupported is the error for a parameter that an outdated template would ignore.
+func unsupported(kind, namespace, template, parameter string) error {
+	return fault.New(fault.Config, "%s %s/%s does not support parameter %s", kind, namespace, template, parameter).
+		Hint("apply the manifests of this Rollcall version to the namespace")
 }

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/runs"
 )
 
@@ -34,6 +35,7 @@ func TestARunsEndIsReadFromTheRecord(t *testing.T) {
 	operation := func(uid string, phase v1alpha1.OperationPhase) v1alpha1.Operation {
 		return v1alpha1.Operation{Run: v1alpha1.RunReference{UID: uid}, Phase: phase, Step: "stake", Message: "no funds"}
 	}
+	failure := func(summary string) runs.Failure { return runs.Failure{Report: fault.Report{Summary: summary}} }
 	last := operation("last", v1alpha1.OperationRunning)
 	n := &v1alpha1.ValidatorNetwork{Status: v1alpha1.ValidatorNetworkStatus{LastOperation: &last, History: []v1alpha1.Operation{
 		operation("good", v1alpha1.OperationSucceeded), operation("bad", v1alpha1.OperationFailed),
@@ -44,15 +46,15 @@ func TestARunsEndIsReadFromTheRecord(t *testing.T) {
 		says      string
 	}{
 		"both say that it succeeded":                     {runs.Outcome{UID: "good", Succeeded: true}, true, ""},
-		"the work was done, the pod failed after it":     {runs.Outcome{UID: "good", Message: "lost"}, true, "lost"},
-		"both say that it failed":                        {runs.Outcome{UID: "bad", Message: "stake: Error (exit code 7)"}, false, "exit code 7"},
+		"the work was done, the pod failed after it":     {runs.Outcome{UID: "good", Failure: failure("lost")}, true, "lost"},
+		"both say that it failed":                        {runs.Outcome{UID: "bad", Failure: failure("stake: Error (exit code 7)")}, false, "exit code 7"},
 		"Argo doesn't say why":                           {runs.Outcome{UID: "bad"}, false, "no funds"},
-		"the pod was lost, which Argo takes for success": {runs.Outcome{UID: "last", Succeeded: true}, false, "by the network's record it ended in step stake"},
-		"it never began, which Argo takes for success":   {runs.Outcome{UID: "other", Succeeded: true}, false, "doesn't know it"},
-		"it was refused before it was recorded":          {runs.Outcome{UID: "other", Message: "(exit code 3)"}, false, "(exit code 3)"},
+		"the pod was lost, which Argo takes for success": {runs.Outcome{UID: "last", Succeeded: true}, false, "status shows that the run ended in step stake"},
+		"it never began, which Argo takes for success":   {runs.Outcome{UID: "other", Succeeded: true}, false, "has no such run"},
+		"it was refused before it was recorded":          {runs.Outcome{UID: "other", Failure: failure("(exit code 3)")}, false, "(exit code 3)"},
 	} {
 		got := c.argo.Recorded(n)
 		require.Equal(t, c.succeeded, got.Succeeded, name)
-		require.Contains(t, got.Message, c.says, name)
+		require.Contains(t, got.Report.Summary, c.says, name)
 	}
 }

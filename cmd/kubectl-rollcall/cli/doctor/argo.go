@@ -12,17 +12,16 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	runstep "github.com/rollcall-dev/rollcall/steps/run"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // staleAfter is when a new workflow without a phase means that no controller works.
 const staleAfter = 20 * time.Second
 
 // templateNames are the WorkflowTemplates that runs need: one for each operation, and repair.
-func templateNames() []string {
-	names := []string{"repair"}
-	for operation := range runstep.Chains {
-		names = append(names, string(operation))
+func templateNames() (names []string) {
+	for _, o := range operation.Templates() {
+		names = append(names, string(o.Name))
 	}
 	slices.Sort(names)
 	return names

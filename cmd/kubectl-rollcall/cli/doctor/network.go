@@ -32,7 +32,7 @@ func (x *examination) network(ctx context.Context, name string) bool {
 		return false
 	}
 	if err != nil {
-		x.add(check, Failed, "", "%v", step.InWordsOf(step.Plugin, err))
+		x.add(check, Failed, "", "%v", step.AdaptHints(step.Plugin, err))
 		return false
 	}
 	if err := x.d.Use(x.n); err != nil {

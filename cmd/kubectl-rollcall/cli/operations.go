@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// followNote ends the help of every command that submits a run.
+const followNote = `The command submits an Argo Workflow, or a Job if the cluster has no Argo, and follows it.
+Ctrl-C stops following the run; the run continues.`
+
+// operationCommands returns the commands of the table of operations.
+func (o *options) operationCommands() (commands []*cobra.Command) {
+	for _, op := range operation.All {
+		if sharing := operation.ByCommand(op.Command.Name); sharing[0].Name == op.Name {
+			commands = append(commands, o.operationCommand(sharing))
+		}
+	}
+	return commands
+}
+
+// operationCommand returns the command that submits one of the operations. They have the same parameters.
+func (o *options) operationCommand(operations []operation.Operation) *cobra.Command {
+	op := operations[0]
+	cmd := &cobra.Command{
+		Use:     op.Command.Name + " " + op.Command.Args,
+		Short:   cmp.Or(op.Command.Short, op.Title),
+		Long:    longHelp(operations),
+		Example: op.Command.Example,
+		Args:    positionalArgs(op),
+	}
+	flags := addRunFlags(cmd, op)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		a, err := o.aimOf(cmd, op, args)
+		if err != nil {
+			return err
+		}
+		values := flags.values()
+		values[a.parameter] = a.value
+		if !isDryRun(values) || op.Command.PlanInCluster {
+			return a.submit(cmd, flags.runner, values)
+		}
+		if err := step.Assign(&a.planned, values); err != nil {
+			return err
+		}
+		return a.plan(cmd, flags.runner, values)
+	}
+	return cmd
+}
+
+func longHelp(operations []operation.Operation) string {
+	var paragraphs []string
+	for _, op := range operations {
+		text := op.Description
+		if len(operations) > 1 {
+			text = string(op.Name) + ":\n" + text
+		}
+		paragraphs = append(paragraphs, text)
+	}
+	if notes := operations[0].Command.Notes; notes != "" {
+		paragraphs = append(paragraphs, notes)
+	}
+	return strings.Join(append(paragraphs, followNote), "\n\n")
+}
+
+func positionalArgs(op operation.Operation) cobra.PositionalArgs {
+	argument, _ := op.Parameter(op.Command.Argument)
+	switch several := strings.Contains(op.Command.Args, "..."); {
+	case several && argument.Required:
+		return cobra.MinimumNArgs(1)
+	case several:
+		return cobra.ArbitraryArgs
+	case argument.Required:
+		return cobra.ExactArgs(1)
+	}
+	return cobra.MaximumNArgs(1)
+}

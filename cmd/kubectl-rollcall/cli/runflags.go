@@ -1,0 +1,124 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/rollcall-dev/rollcall/internal/operation"
+)
+
+// runner has the flags that select what runs an operation: an Argo controller, or a Job.
+type runner struct {
+	instance string
+	job      bool
+}
+
+const instanceFlag = "instanceid" // the name in Argo's CLI
+
+func (r *runner) flag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&r.job, "without-argo", false, "run the operation as a Job, even if Argo is installed")
+	cmd.Flags().StringVar(&r.instance, instanceFlag, os.Getenv("ARGO_INSTANCEID"), "instance ID of the Argo controller for the namespace; detected if omitted")
+}
+
+// id is nil if the instance ID is to be detected.
+func (r *runner) id(cmd *cobra.Command) *string {
+	if r.instance == "" && !cmd.Flags().Changed(instanceFlag) {
+		return nil
+	}
+	return &r.instance
+}
+
+// runFlags are the flags of a command that submits an operation.
+type runFlags struct {
+	runner    runner
+	operation operation.Operation
+	set       *pflag.FlagSet
+}
+
+// addRunFlags adds the flags of an operation's parameters.
+func addRunFlags(cmd *cobra.Command, op operation.Operation) *runFlags {
+	f := &runFlags{operation: op, set: cmd.Flags()}
+	f.runner.flag(cmd)
+	for _, p := range op.Parameters() {
+		switch {
+		case op.Flags(p) == nil:
+		case len(p.Choices) == 0:
+			addFlag(f.set, p)
+		default:
+			var names []string
+			for _, c := range p.Choices {
+				f.set.Bool(c.Value, false, flagUsage(c.Description))
+				names = append(names, c.Value)
+			}
+			cmd.MarkFlagsMutuallyExclusive(names...)
+		}
+	}
+	if len(op.Command.Exclusive) > 0 {
+		cmd.MarkFlagsMutuallyExclusive(op.Command.Exclusive...)
+	}
+	return f
+}
+
+// addFlag panics if the table has a default of the wrong kind.
+func addFlag(set *pflag.FlagSet, p operation.Parameter) {
+	name, usage := p.Flag(), flagUsage(p.Description)
+	switch p.Kind {
+	case operation.Text:
+		set.String(name, "", usage)
+	case operation.Integer:
+		set.Int(name, 0, usage)
+	case operation.Boolean:
+		set.Bool(name, false, usage)
+	case operation.Duration:
+		set.Duration(name, 0, usage)
+	}
+	flag := set.Lookup(name)
+	if err := flag.Value.Set(cmp.Or(p.Default, flag.DefValue)); err != nil {
+		panic(fmt.Sprintf("default of parameter %s: %v", p.Name, err))
+	}
+	flag.DefValue = flag.Value.String()
+}
+
+// flagUsage converts a sentence to the style of a flag's help.
+func flagUsage(sentence string) string {
+	return strings.ToLower(sentence[:1]) + strings.TrimSuffix(sentence[1:], ".")
+}
+
+// values returns the parameters that the flags set.
+func (f *runFlags) values() operation.Values {
+	values := operation.Values{}
+	for _, p := range f.operation.Parameters() {
+		switch {
+		case f.operation.Flags(p) == nil:
+		case len(p.Choices) > 0:
+			for _, c := range p.Choices {
+				if f.set.Lookup(c.Value).Value.String() == "true" {
+					values[p.Name] = c.Value
+				}
+			}
+		case p.AlwaysSent || f.set.Changed(p.Flag()):
+			values[p.Name] = f.set.Lookup(p.Flag()).Value.String()
+		}
+	}
+	return values
+}
+
+func isDryRun(values operation.Values) bool { return values[operation.ParamDryRun] == "true" }
+
+// requested returns the parameters that the user has explicitly asked for.
+func requested(cmd *cobra.Command, op operation.Operation, values operation.Values) (names []string) {
+	given := func(flag string) bool { return cmd.Flags().Changed(strings.TrimPrefix(flag, "--")) }
+	for _, p := range op.Parameters() {
+		value, sent := values[p.Name]
+		if sent && value != p.Default && (p.Name == operation.ParamDryRun || slices.ContainsFunc(op.Flags(p), given)) {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}

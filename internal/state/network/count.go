@@ -1,0 +1,33 @@
+package network
+
+import (
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// BegunCount returns the validator count of an unfinished operation that the run has already
+// recorded. A later pod of the same run must keep that count: the desired count may have changed
+// since, or was withdrawn when the first pod failed.
+func BegunCount(n *v1alpha1.ValidatorNetwork, runUID string) (count int, begun bool) {
+	op := n.Status.LastOperation
+	if op == nil || op.Run.UID != runUID || op.Phase == v1alpha1.OperationSucceeded {
+		return 0, false
+	}
+	return int(op.Validators), true
+}
+
+// CheckCount checks a run's validator count against the network's safety limits.
+func CheckCount(n *v1alpha1.ValidatorNetwork, count int) error {
+	switch s := n.Spec.Safety; {
+	case count == 0:
+		return fault.New(fault.Config, "ValidatorNetwork %s/%s has no desired validator count", n.Namespace, n.Name).
+			Hint("kubectl -n %s scale vnet/%s --replicas=N", n.Namespace, n.Name)
+	case count > int(s.MaxValidators):
+		return fault.New(fault.Config, "%d validators are above the limit of %d", count, s.MaxValidators).
+			Hint("request fewer, or raise spec.safety.maxValidators of ValidatorNetwork %s/%s", n.Namespace, n.Name)
+	case count < int(s.MinValidators):
+		return fault.New(fault.Config, "%d validators are below the safety minimum of %d", count, s.MinValidators).
+			Hint("request at least %d, or lower spec.safety.minValidators of ValidatorNetwork %s/%s", s.MinValidators, n.Namespace, n.Name)
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+package step
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// Choose determines the validators that the run's network is to have, and sets Order and Wanted.
+func (s *Session) Choose(ctx context.Context, f network.Facts) error {
+	now, err := s.Workload.Order(ctx)
+	if err != nil {
+		return err
+	}
+	leaving, err := now.Retiring(s.Common.Names)
+	if err != nil {
+		return err
+	}
+	if s.Order = now; s.Common.retires() {
+		s.Order = leaving
+	}
+	count := s.count(f, now)
+	if err := network.CheckCount(s.Network, count); err != nil {
+		return err
+	}
+	s.Wanted, err = s.Order.First(count)
+	if err != nil || s.Common.Operation != Handover || s.Common.Side != In {
+		return err
+	}
+	return s.arrive(count)
+}
+
+// retires reports whether the run retires the validators that it names.
+func (c Common) retires() bool { return operation.Of(c.Operation).Retires }
+
+// arrive adds the validator whose key comes from another network.
+func (s *Session) arrive(count int) (err error) {
+	for _, name := range s.Common.Names {
+		o, _ := s.Order.Ordinal(name)
+		if s.Wanted.Has(o) {
+			continue
+		}
+		if err := network.CheckCount(s.Network, count+1); err != nil {
+			return err
+		}
+		before := s.Wanted
+		if s.Wanted, err = s.Order.First(count + 1); err != nil {
+			return err
+		}
+		if !s.Wanted.Has(o) {
+			return fault.New(fault.Config, "%s is not the next candidate in this network: %s is", name, fault.Several(s.Order.Names(s.Wanted.Without(before)))).Hint("name the next candidate instead")
+		}
+	}
+	return nil
+}
+
+// count returns the run's validator count: its parameter, or else the network's desired count when
+// the run began. before is the order in which the run has not retired any validator yet.
+func (s *Session) count(f network.Facts, before workload.Order) int {
+	if s.Common.Wanted > 0 {
+		return int(s.Common.Wanted)
+	}
+	if count, begun := network.BegunCount(s.Network, s.Common.RunUID); begun {
+		return count
+	}
+	count := int(network.WishFor(s.Network, f).Wanted)
+	if s.Common.Operation == Remove {
+		members, _ := before.First(count) // Choose reports too few names
+		for _, o := range members {
+			if s.Order.IsRetired(o) {
+				count--
+			}
+		}
+	}
+	return count
+}

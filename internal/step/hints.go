@@ -1,0 +1,35 @@
+package step
+
+import (
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// Plugin is the caller of AdaptHints for kubectl rollcall.
+const Plugin = "kubectl"
+
+// spellings replace the names of variables for users who never see a step's environment.
+var spellings = map[string]*strings.Replacer{
+	"Workflow": strings.NewReplacer(Prefix+"_NETWORK", "-p network=NAME", Prefix+"_NAMESPACE", "-n NAMESPACE"),
+	Plugin:     strings.NewReplacer(Prefix+"_NETWORK", "--network NAME", Prefix+"_NAMESPACE", "-n NAMESPACE"),
+}
+
+// AdaptHints replaces the variables that the hints in err name by the caller's parameters or
+// flags. The caller is the kind of the run, or Plugin. Other text is unchanged.
+func AdaptHints(caller string, err error) error {
+	r := spellings[caller]
+	if r == nil {
+		return err
+	}
+	switch e := err.(type) { //nolint:errorlint // the whole tree is walked
+	case *fault.Error:
+		e.Advice = r.Replace(e.Advice)
+		_ = AdaptHints(caller, e.Err)
+	case interface{ Unwrap() []error }:
+		for _, part := range e.Unwrap() {
+			_ = AdaptHints(caller, part)
+		}
+	}
+	return err
+}

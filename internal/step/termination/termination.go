@@ -1,0 +1,107 @@
+// Package termination encodes and decodes the termination message of a step's container.
+//
+// The message is one JSON object that fits the kubelet's limit. A text that is too long is cut.
+package termination
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// maxSize is the longest message, in bytes. The kubelet truncates longer ones, which breaks the
+// JSON. Its limit is 4 KiB, but the containers of a pod share 12 KiB in equal parts, and a
+// workflow's pod has up to 9 steps and Argo's 2 containers.
+const maxSize = 1024
+
+// Message is how a step ended.
+type Message struct {
+	ExitCode fault.Code `json:"exitCode"`
+	// Text is the result or the whole error, in one line.
+	Text string `json:"message"`
+	// Next repeats the hints in Text, one on each line.
+	Next    string            `json:"next,omitempty"`
+	Outputs map[string]string `json:"outputs,omitempty"`
+	Reason  string            `json:"reason,omitempty"`
+	Step    string            `json:"step"`
+	// Summary repeats the beginning of Text, up to the cause.
+	Summary string `json:"summary,omitempty"`
+}
+
+// Failure returns the message of a step that failed.
+func Failure(step string, err error) Message {
+	code, report := fault.CodeOf(err), fault.Describe(err)
+	m := Message{ExitCode: code, Reason: code.String(), Step: step, Text: OneLine(err.Error()), Next: report.Next}
+	if report.Cause != "" {
+		m.Summary = OneLine(report.Summary)
+	}
+	return m
+}
+
+// OneLine joins the lines of a text with semicolons.
+func OneLine(text string) string {
+	var lines []string
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" {
+			lines = append(lines, line)
+		}
+	}
+	return strings.Join(lines, "; ")
+}
+
+// Encode returns the message as JSON, and whether all of its text is included. What does not fit
+// is dropped in this order: the outputs, the repetitions, and the end of the text.
+func (m Message) Encode() (encoded []byte, complete bool, err error) {
+	fits := func() bool {
+		encoded, err = json.Marshal(m)
+		return err != nil || len(encoded) <= maxSize
+	}
+	for _, shorten := range []func(){
+		func() {},
+		func() { m.Outputs = nil },
+		func() { m.Summary = "" },
+		func() { m.Text = m.withoutHints() },
+	} {
+		if shorten(); fits() {
+			return encoded, true, err
+		}
+	}
+	// JSON makes some characters up to six times as long.
+	text, next := m.Text, m.Next
+	for keep := maxSize; keep >= 0 && !fits(); keep -= maxSize / 32 {
+		m.Text, m.Next = clip(text, keep), clip(next, keep/2)
+	}
+	return encoded, false, err
+}
+
+func clip(text string, size int) string {
+	if len(text) <= size {
+		return text
+	}
+	return strings.ToValidUTF8(text[:size], "") + " ..."
+}
+
+// Decode parses a container's termination message. It returns false for any other text.
+func Decode(text string) (m Message, ok bool) {
+	err := json.Unmarshal([]byte(text), &m)
+	return m, err == nil
+}
+
+// Report splits the text into what failed, the cause and the next step. A message of an earlier
+// release has only the first part.
+func (m Message) Report() fault.Report {
+	r := fault.Report{Summary: m.withoutHints(), Next: m.Next}
+	if cause, ok := strings.CutPrefix(r.Summary, m.Summary+": "); ok && m.Summary != "" {
+		r.Summary, r.Cause = m.Summary, cause
+	}
+	return r
+}
+
+func (m Message) withoutHints() string {
+	text := m.Text
+	for hint := range strings.Lines(m.Next) {
+		text = strings.ReplaceAll(text, "; "+strings.TrimSpace(hint), "")
+	}
+	return text
+}

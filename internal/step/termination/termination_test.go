@@ -1,0 +1,60 @@
+package termination_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/step/termination"
+)
+
+func roundTrip(t *testing.T, failure error) (m termination.Message, complete bool) {
+	t.Helper()
+	encoded, complete, err := termination.Failure("plan", failure).Encode()
+	require.NoError(t, err)
+	require.LessOrEqual(t, len(encoded), 1024)
+	m, ok := termination.Decode(string(encoded))
+	require.True(t, ok)
+	return m, complete
+}
+
+func TestTheThreePartsOfAnErrorSurviveTheMessage(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		err  error
+		want fault.Report
+	}{
+		"all parts": {
+			fault.New(fault.TimedOut, "validator-5 is not ready").Because("exit code 1").Hint("read its log"),
+			fault.Report{Summary: "validator-5 is not ready", Cause: "exit code 1", Next: "read its log"},
+		},
+		"only a summary": {errors.New("no block"), fault.Report{Summary: "no block"}},
+		"two errors with hints": {
+			errors.Join(fault.New(fault.Config, "a").Hint("fix a"), fault.New(fault.Config, "b").Hint("fix b")),
+			fault.Report{Summary: "a; b", Next: "fix a\nfix b"},
+		},
+	} {
+		m, complete := roundTrip(t, c.err)
+		require.True(t, complete, name)
+		require.Equal(t, termination.OneLine(c.err.Error()), m.Text, name)
+		require.Equal(t, c.want, m.Report(), name)
+	}
+}
+
+func TestAnErrorThatIsCutKeepsItsHint(t *testing.T) {
+	t.Parallel()
+	m, complete := roundTrip(t, fault.New(fault.TimedOut, "not ready").Because("%s", strings.Repeat("log ", 500)).Hint("read its log"))
+	require.False(t, complete)
+	require.Equal(t, "read its log", m.Report().Next)
+	require.Regexp(t, `^not ready: log log .* \.\.\.$`, m.Report().Summary)
+}
+
+func TestAHugeHintIsCutToo(t *testing.T) {
+	t.Parallel()
+	m, _ := roundTrip(t, fault.New(fault.Refused, "refused").Hint("%s", strings.Repeat("<", 5000)))
+	require.Equal(t, "refused", m.Text)
+	require.Equal(t, fault.Refused, m.ExitCode)
+}
