@@ -29,12 +29,12 @@ type Config struct {
 
 // Target is the image of an upgrade, and its expected height.
 type Target struct {
-	Image  string `desc:"of an upgrade: the image of the new binary; when empty, the pod template has it already"`
-	Height int    `desc:"of an upgrade: the height at which it must be planned when the run starts; any when empty"`
+	Image  string `desc:"upgrade only: image of the new binary; if empty, the image in the pod template is used"`
+	Height int    `desc:"upgrade only: height at which the upgrade must be planned when the run starts; if empty, any height is accepted"`
 }
 
 // Step is await-height.
-var Step = step.New("await-height", "add the upgrade to spec.upgrades, and wait until its height is near", await, step.Looking, step.IdleInDryRun("no height is waited for"))
+var Step = step.New("await-height", "add the upgrade to spec.upgrades, and wait until its height is near", await, step.Looking, step.IdleInDryRun("not waiting for the upgrade height"))
 
 const (
 	// answerLimit is how long the nodes that an earlier run has restarted may be unavailable.
@@ -56,7 +56,7 @@ func await(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	u := p.Rolling.Upgrade
 	entry, next := v1alpha1.UpgradeSpec{Name: u.Name, Image: u.Requested}, Next{Upgrade: u.Upgrade}
 	added := false
-	err = s.Wait(ctx, "the upgrade's height", longest, pollEvery, func(ctx context.Context) (_ bool, _ string, err error) {
+	err = s.Wait(ctx, "the upgrade height", longest, pollEvery, func(ctx context.Context) (_ bool, _ string, err error) {
 		// Days may have passed since the network was read.
 		if err := s.Read(ctx); err != nil {
 			return false, "", err
@@ -84,7 +84,7 @@ func await(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 
 // Planned plans the upgrade as soon as a node responds, and checks what could fail at its height.
 func Planned(ctx context.Context, s *step.Session, t Target) (p *plan.Plan, err error) {
-	err = s.Wait(ctx, "the chain to tell of its upgrade", answerLimit, time.Second, func(ctx context.Context) (_ bool, _ string, err error) {
+	err = s.Wait(ctx, "the chain to report its upgrade plan", answerLimit, time.Second, func(ctx context.Context) (_ bool, _ string, err error) {
 		if p, err = Plan(ctx, s, t); err == nil {
 			err = preflight(ctx, s, p)
 		}

@@ -20,9 +20,9 @@ func TestHowFarAnUpgradeIs(t *testing.T) {
 	}{
 		"days away":      {Next{Upgrade: v2, Head: 1400, Interval: time.Minute}, 60 * time.Hour, `upgrade "v2" at height 5000, in 3600 blocks, about 60.0 h`},
 		"the next block": {Next{Upgrade: v2, Head: 4999, Interval: time.Second}, time.Second, `upgrade "v2" at height 5000, in 1 block, about 1 s`},
-		"there":          {Next{Upgrade: v2, Head: 5000, Interval: time.Second}, 0, `upgrade "v2" at height 5000, where the chain is`},
-		"nobody answers": {Next{Upgrade: v2}, 0, `upgrade "v2" at height 5000, where the chain is`},
-		"long past":      {Next{Upgrade: v2, Head: 9000, Interval: time.Second}, 0, `upgrade "v2" at height 5000, which is past`},
+		"there":          {Next{Upgrade: v2, Head: 5000, Interval: time.Second}, 0, `upgrade "v2" at height 5000, which the chain has reached`},
+		"nobody answers": {Next{Upgrade: v2}, 0, `upgrade "v2" at height 5000, which the chain has reached`},
+		"long past":      {Next{Upgrade: v2, Head: 9000, Interval: time.Second}, 0, `upgrade "v2" at height 5000, which the chain has passed`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

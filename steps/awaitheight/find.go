@@ -32,9 +32,9 @@ func (n Next) String() string {
 	text := fmt.Sprintf("upgrade %q at height %d", n.Name, n.Height)
 	switch left := n.Height - n.Head; {
 	case n.Head == 0 || left == 0:
-		return text + ", where the chain is"
+		return text + ", which the chain has reached"
 	case left < 0:
-		return text + ", which is past"
+		return text + ", which the chain has passed"
 	default:
 		return text + ", in " + census.Blocks(int(left), n.Interval)
 	}

@@ -18,13 +18,13 @@ func (m *mover) comeIn(ctx context.Context) (step.Result, error) {
 		if err := m.runWithout(ctx); err != nil {
 			return step.Result{}, err
 		}
-		return step.Result{Message: fmt.Sprintf("%s runs without the key, and has caught up: have the old network let go (kubectl rollcall handover NAME --out), put the key into the Secret, and run here: kubectl rollcall handover %s --in --floor N", title, name)}, nil
+		return step.Result{Message: fmt.Sprintf("%s runs with a temporary key and is synced; release the key in the source network (kubectl rollcall handover NAME --out), put it into the Secret, then run in this network: kubectl rollcall handover %s --in --floor N", title, name)}, nil
 	}
 	// The plan has recorded the transition, together with the key.
 	if err := m.gate.GiveKey(ctx, m.Ordinal); err != nil {
 		return step.Result{}, err
 	}
-	return m.awaitSigner(ctx, title+" signs here now")
+	return m.awaitSigner(ctx, title+" now signs in this network")
 }
 
 // runWithout waits until the node runs with a key of its own, and has caught up.
@@ -39,7 +39,7 @@ func (m *mover) runWithout(ctx context.Context) error {
 		}
 	}
 	var id chain.Identity
-	err = m.s.WaitOn(ctx, m.s.Workload.Changes, "the node without the key", m.c.ReadyTimeout, m.c.ReadyPoll, func(ctx context.Context) (bool, string, error) {
+	err = m.s.WaitOn(ctx, m.s.Workload.Changes, "the node with the temporary key to sync", m.c.ReadyTimeout, m.c.ReadyPoll, func(ctx context.Context) (bool, string, error) {
 		c, err := m.gate.Census(ctx, m.Ordinal)
 		if err != nil {
 			return false, "", err

@@ -1,20 +1,20 @@
-// Package handover is the step that moves a validator's consensus key to another signer, or to
+// Package handover is the step that moves a validator's consensus key to another signer or to
 // another network.
 //
-// It guarantees that the new signer is asked for only when the old place has let go: its pod,
-// which had the key, is gone, or a person has vouched for a signer that Rollcall can't see;
-// and the key has signed nothing for 20 blocks. It tells the height that all old signatures
-// are below, which the new signer must begin with, and succeeds when the node reports the key
-// and it signs again. The handover is recorded in the roster, so that any later run can finish
-// it. It never reads the private
-// half, nor moves it: people do.
+// The step requests the new signer only after the previous signer has stopped and the key has not
+// voted for 20 blocks. A pod has stopped when it no longer exists. For a remote signer, which
+// Rollcall cannot observe, the user confirms the stop. The step prints the minimum signing height,
+// which is above every signature of the previous signer. It succeeds when the node reports the key
+// and the validator signs again. The handover is recorded in the roster, so that any later run can
+// finish it. The step never reads or moves the private key; the user moves it.
 //
-// Between two networks three runs do that. The first, at the new one, runs the node with a key
-// of its own until it has caught up; the second, at the old one, ends when the key is silent,
-// tells the height, and marks the validator as one that is elsewhere: no run there stakes,
-// unstakes or unjails it any more. The third restarts the new node with the key. It doesn't
-// guarantee that the old network's Secret never gets the key again: load-keys and
-// rollcall-node refuse that key, but another entry point does not.
+// A handover between two networks takes three runs. The first run, in the destination, starts the
+// node with a temporary key and waits until the node is synced. The second run, in the source,
+// waits until the key has stopped voting, prints the minimum signing height, and marks the
+// validator as moved: no run in the source stakes, unstakes or unjails it afterwards. The third
+// run restarts the destination's node with the key. The step does not prevent the key from being
+// restored to the source's Secret. load-keys and rollcall-node refuse that key, but other entry
+// points do not.
 package handover
 
 import (
@@ -34,11 +34,11 @@ import (
 type Config struct {
 	step.Common
 	waitready.Patience
-	ReleaseTimeout step.Limit `split_words:"true" default:"40 blocks, at least 3m" desc:"how long the old pod may take to go, and its key to be silent for 20 blocks"`
+	ReleaseTimeout step.Limit `split_words:"true" default:"40 blocks, at least 3m" desc:"timeout for the old pod to terminate and for its key to stay without a vote for 20 blocks"`
 }
 
 // Step is handover.
-var Step = step.New("handover", "move a validator's consensus key to another signer, never to two at once", handOver, step.UnderLock("no key is handed over"))
+var Step = step.New("handover", "move a validator's consensus key to another signer, without two active signers at any time", handOver, step.UnderLock("no key is handed over"))
 
 func handOver(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	p, err := plan.Recorded(s.Network.Status.LastOperation)
@@ -46,7 +46,7 @@ func handOver(ctx context.Context, s *step.Session, c Config) (step.Result, erro
 		return step.Result{}, err
 	}
 	if p.Moving == nil {
-		return step.Result{Message: "no key is to be handed over"}, nil
+		return step.Result{Message: "the plan has no key to hand over"}, nil
 	}
 	p.Moving.Ordinal = p.Subject(s.Order)
 	m := mover{s: s, c: c, gate: transition.NewGate(s, c.Patience), Moving: *p.Moving}
@@ -74,7 +74,7 @@ func handOver(ctx context.Context, s *step.Session, c Config) (step.Result, erro
 	if m.Side == plan.Out {
 		return step.Result{Message: transition.Released(title, m.Floor), Outputs: m.outputs()}, nil
 	}
-	return m.awaitSigner(ctx, title+" signs by its new signer")
+	return m.awaitSigner(ctx, title+" signs with its new signer")
 }
 
 // mover moves the key of one validator.

@@ -17,9 +17,9 @@ func (o *Outcome) guard(ctx context.Context, s *step.Session, budgets []string, 
 	g := pdb.Guard{Clients: s.Clients, Budgets: budgets, Log: s.Log, Now: s.Now}
 	switch {
 	case atWork || o.Ending == Busy:
-		o.Waits, o.Unguarded = g.Close(ctx, "a run is at work")
+		o.Waits, o.Unguarded = g.Close(ctx, "a run is in progress")
 	case o.found == nil:
-		o.Waits, o.Unguarded = g.Close(ctx, "nobody can tell who signs")
+		o.Waits, o.Unguarded = g.Close(ctx, "no node reports which validators sign")
 	default:
 		o.Waits, o.Unguarded = g.Open(ctx, func(ctx context.Context) pdb.Judge {
 			// The census may be seconds old: a pod that has gone since then counts.

@@ -10,7 +10,7 @@ import (
 )
 
 func busy(who string) Outcome {
-	return Outcome{Ending: Busy, Message: "nothing done: a run is at work: " + who}
+	return Outcome{Ending: Busy, Message: "nothing done: a run is in progress: " + who}
 }
 
 // lockStanding looks at the lock as somebody who never holds it.

@@ -1,16 +1,15 @@
-// Package reconcile is the step that finds what has drifted and has it repaired.
+// Package reconcile is the step that detects drift and starts its repair.
 //
-// It guarantees that a network as it should be costs one line and no write; that
-// a busy lock is no failure, since whoever holds it is at work; that at most one
-// repair is started, decided upon facts that no other run has changed since; and
-// that what may not be repaired is told. The repair itself is a workflow of the
-// namespace or, where no Argo takes it, the same steps in this process: it
-// follows all their rules. Before there is a network it has nothing to do, and
-// succeeds. It doesn't guarantee that the network is as wanted afterwards: the
-// schedule and the watcher look again.
+// A network without drift costs one log line and no write. A busy lock is not a failure, because
+// another run is in progress. The step starts at most one repair, based on facts that no other run
+// has changed since. It reports drift that it may not repair. The repair is a workflow in the
+// namespace. If no Argo controller runs the workflow, the same steps run in this process, with the
+// same rules. If no ValidatorNetwork exists yet, the step succeeds without an effect. It does not
+// guarantee that the network has the desired state afterwards: the CronJob and the watcher
+// reconcile again.
 //
-// Where it is given the validators' PodDisruptionBudgets, node drains have to wait while
-// a run is at work, and while the set can spare none of them.
+// If the validators' PodDisruptionBudgets are configured, the step blocks node drains while a run
+// is in progress, and while the validator set cannot tolerate an eviction.
 package reconcile
 
 import (
@@ -30,12 +29,12 @@ import (
 
 // Settings are what the schedule and the watcher share.
 type Settings struct {
-	Budget        int           `default:"4" desc:"most validators that one repair may start, stop, stake or unstake; a larger repair is only reported"`
-	RepairTimeout step.Limit    `split_words:"true" default:"200 blocks, at least 30m" desc:"how long a repair is waited for; a workflow goes on after that"`
-	InstanceID    string        `split_words:"true" desc:"instance id of the Argo controller that serves this namespace; found out from the templates' label and earlier workflows when empty"`
-	ReadyTimeout  time.Duration `split_words:"true" desc:"the repair's readyTimeout; the template's own when empty"`
-	TroubleAfter  time.Duration `split_words:"true" desc:"the repair's troubleAfter; the template's own when empty"`
-	Guard         step.Names    `desc:"PodDisruptionBudgets of the validators, apart by commas, that let no pod go while the set can spare none; those of the component drain-guard"`
+	Budget        int           `default:"4" desc:"maximum number of validators that one repair may start, stop, stake or unstake; a larger repair is only reported"`
+	RepairTimeout step.Limit    `split_words:"true" default:"200 blocks, at least 30m" desc:"how long to wait for a repair; a workflow continues after this timeout"`
+	InstanceID    string        `split_words:"true" desc:"instance ID of the Argo controller for this namespace; if empty, it is detected from the templates' label and earlier workflows"`
+	ReadyTimeout  time.Duration `split_words:"true" desc:"readyTimeout parameter of a repair; if empty, the template's default is used"`
+	TroubleAfter  time.Duration `split_words:"true" desc:"troubleAfter parameter of a repair; if empty, the template's default is used"`
+	Guard         step.Names    `desc:"comma-separated PodDisruptionBudgets that block evictions while the validator set cannot tolerate one; set by the drain-guard component"`
 }
 
 // Options of one look.
@@ -54,7 +53,7 @@ type Config struct {
 }
 
 // Step is reconcile.
-var Step = step.New("reconcile", "find what has drifted and repair it, by the network's drift policy", reconcile, step.OnCluster)
+var Step = step.New("reconcile", "detect drift and repair it according to the network's drift policy", reconcile, step.OnCluster)
 
 func reconcile(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	if err := s.Find(ctx); errors.Is(err, network.ErrNone) {
@@ -161,7 +160,7 @@ func look(ctx context.Context, s *step.Session, c Options) (o Outcome, err error
 	o.Report = drift.Find(s.Network, o.found, drift.Options{Budget: c.Budget, Dead: after.Over, Token: after.Info.Token, Upgrades: upgrades})
 	if err := recordDrift(ctx, s, o.found, o.Report, after.Info.Token); err != nil {
 		if fault.Is(err, fault.LockLost) {
-			return busy("another run has begun"), nil
+			return busy("it started during this reconciliation"), nil
 		}
 		return o, err
 	}
@@ -180,7 +179,7 @@ func toRepair(s *step.Session, c Options, o Outcome, is lock.Standing) (Outcome,
 	}
 	switch {
 	case c.Skip != "" && r.Summary() == c.Skip:
-		o.Ending, o.Message = Reported, "its repair has failed a moment ago: "+r.Summary()
+		o.Ending, o.Message = Reported, "the repair has just failed and is retried later: "+r.Summary()
 		return o, nil
 	case r.Repair == nil:
 		o.Ending, o.Message = Reported, fmt.Sprintf("%d differences, none repaired", len(r.Differences))

@@ -23,7 +23,7 @@ func TestWhatIsRepairedNow(t *testing.T) {
 	}{
 		"no drift":                           {ending: AsWanted, says: "no drift"},
 		"drift with a repair":                {report: mendable},
-		"drift whose repair has just failed": {report: mendable, skip: mendable.Summary(), ending: Reported, says: "has failed a moment ago"},
+		"drift whose repair has just failed": {report: mendable, skip: mendable.Summary(), ending: Reported, says: "has just failed"},
 		"another drift than the failed one":  {report: mendable, skip: "Jailed: validator-1 is jailed"},
 		"drift that may not be repaired":     {report: drift.Report{Differences: found, Blocked: "too large"}, ending: Reported, says: "none repaired: too large"},
 	} {

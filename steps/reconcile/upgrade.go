@@ -90,7 +90,7 @@ func unprepared(ctx context.Context, s *step.Session, planned chain.Upgrade) (re
 	what := describeUpgrade(planned.Name, planned.Height)
 	entry := plan.UpgradeEntry(s.Network, planned.Name)
 	if entry == nil {
-		return reasonNoEntry, "the chain plans " + what + ", which spec.upgrades has no entry for; run: kubectl rollcall upgrade IMAGE", nil
+		return reasonNoEntry, "the chain plans " + what + ", but spec.upgrades has no entry for it; run: kubectl rollcall upgrade IMAGE", nil
 	}
 	u, err := s.Workload.List(ctx)
 	if err != nil {

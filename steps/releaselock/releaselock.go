@@ -1,10 +1,9 @@
-// Package releaselock is the step that ends a run.
+// Package releaselock is the step that releases the lock at the end of a run.
 //
-// It guarantees that the lock is free afterwards if this run still held it, and
-// that a run which ended without success is recorded as failed. It never
-// touches a lock that somebody else holds, so it is safe as the exit handler of
-// a run that never got the lock. Correctness doesn't depend on it: a lock whose
-// run is gone is taken over.
+// If this run still holds the lock, the lock is free afterwards, and an operation without a
+// recorded result is marked as failed. The step never changes a lock that another run holds, so
+// it is safe as the exit handler of a run that never acquired the lock. Safety does not depend on
+// this step: the next run takes over the lock of a run that has ended.
 package releaselock
 
 import (
@@ -21,7 +20,7 @@ import (
 type Config struct{ step.Common }
 
 // Step is release-lock.
-var Step = step.New("release-lock", "free the lock if this run still holds it", release, step.IdleInDryRun("no lock was taken"))
+var Step = step.New("release-lock", "release the lock if this run still holds it", release, step.IdleInDryRun("no lock was acquired"))
 
 func release(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	n, err := s.Store.Get(ctx)
@@ -34,7 +33,7 @@ func release(ctx context.Context, s *step.Session, _ Config) (step.Result, error
 	}
 	held, err := l.Attach(ctx)
 	if fault.Is(err, fault.LockLost) {
-		return step.Result{Message: "this run doesn't hold the lock: " + step.Line(err)}, nil
+		return step.Result{Message: "this run does not hold the lock: " + step.Line(err)}, nil
 	}
 	if err != nil {
 		return step.Result{}, err
@@ -44,7 +43,7 @@ func release(ctx context.Context, s *step.Session, _ Config) (step.Result, error
 		network.Abandon(n, s.Common.RunUID, s.Now())
 		return true
 	}); err != nil {
-		s.Log.Warn("the end of the run is not recorded", "error", err)
+		s.Log.Warn("failed to record the end of the run", "error", err)
 	}
 	if err := held.Release(ctx); err != nil {
 		return step.Result{}, err

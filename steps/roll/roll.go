@@ -1,15 +1,16 @@
-// Package roll is the step that restarts validators one after another, with their pod template if
-// they lack it. It also replaces the pods of an upgrade and of a key rotation.
+// Package roll is the step that restarts validators one after another, and gives them the current
+// pod template. It also replaces the pods for an upgrade and for a key rotation.
 //
-// The next validator is restarted only when the last one signs again: blocks above the height at
-// which its new pod was ready, read from another validator's node. Validators that do not sign go
-// first. No validator that signs is restarted while another one is unavailable, or if the chain
-// would halt. A validator that does not sign with a new template is rolled back, and the others
-// stay as they are. A node that loses its peers when their addresses change is restarted again.
-// On a halted chain only pods that are not ready are restarted.
+// The next validator is restarted only when the previous validator signs again. The evidence is
+// blocks above the height at which the new pod became ready, read from another validator's node.
+// Validators that do not sign are restarted first. A signing validator is not restarted while
+// another validator is unavailable, or if the chain would halt. A validator that does not sign
+// with a new template is rolled back, and the other validators are not changed. A node that loses
+// its peers when their addresses change is restarted again. On a halted chain, only pods that are
+// not ready are restarted.
 //
 // Each restart is recorded in the roster first, so that any later run can finish it. The step
-// never touches a volume or a signing state.
+// never changes a volume or a signing state.
 package roll
 
 import (
@@ -36,11 +37,11 @@ import (
 type Config struct {
 	step.Common
 	waitready.Patience
-	AtOnce        int        `split_words:"true" default:"1" desc:"most validators to restart at once, if the others can spare them; the first one that signs always goes alone"`
-	SettleTimeout step.Limit `split_words:"true" default:"10 blocks, at least 1m" desc:"how long to wait for an unavailable validator before a restart is refused, and in an upgrade for a node that is behind"`
+	AtOnce        int        `split_words:"true" default:"1" desc:"maximum number of validators to restart concurrently, within the quorum rules; the first signing validator is always restarted alone"`
+	SettleTimeout step.Limit `split_words:"true" default:"10 blocks, at least 1m" desc:"how long to wait for an unavailable validator before a restart is refused; in an upgrade, how long to wait for a node that is behind"`
 }
 
-const summary = "restart validators one after another, each proven to sign before the next"
+const summary = "restart validators one after another, and verify that each signs before the next restart"
 
 var underLock = step.UnderLock("no validator is restarted")
 
@@ -55,7 +56,7 @@ func roll(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	gate := transition.NewGate(s, c.Patience)
 	switch {
 	case p.Rolling == nil:
-		return step.Result{Message: "no validator is to be restarted"}, nil
+		return step.Result{Message: "the plan has no validator to restart"}, nil
 	case p.Rolling.Upgrade != nil:
 		return deployUpgrade(ctx, s, c, gate, p.Rolling.Upgrade.Upgrade)
 	case p.Key != "":
@@ -70,7 +71,7 @@ func roll(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 }
 
 func result(restarted int, gate *transition.Gate) step.Result {
-	msg := fmt.Sprintf("%s restarted, and all sign again; longest gap between blocks %s", plan.Count(restarted, "validator"), gate.Gap.Round(100*time.Millisecond))
+	msg := fmt.Sprintf("%s restarted and signing again; longest gap between blocks %s", plan.Count(restarted, "validator"), gate.Gap.Round(100*time.Millisecond))
 	return step.Result{Message: msg, Outputs: map[string]string{"restarted": strconv.Itoa(restarted)}}
 }
 
@@ -149,7 +150,7 @@ func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, 
 		case r.templateChanged(c):
 			return false, "", r.refuseTemplate(ctx)
 		case halted && r.s.Common.Resume:
-			return false, "", fault.New(fault.Refused, "the chain is halted at height %d, so the roll is not continued", c.Height).Hint("kubectl rollcall doctor")
+			return false, "", fault.New(fault.Refused, "the chain is halted at height %d, so the roll is not continued", c.Height).Hint("find the cause with: kubectl rollcall doctor")
 		case halted:
 			chosen, refusal = plan.RestartsWhileHalted(c, left)
 		case !moves:
@@ -192,7 +193,7 @@ func (r *roller) choose(c *census.Census, left workload.Wanted) ([]census.Valida
 	}
 	batch, waitFor, err := plan.NextRestart(r.s.Network, c, left, atOnce)
 	if waitFor != "" {
-		return nil, fault.New(fault.Refused, "no validator is restarted: waited for %s", waitFor).Hint("see why with kubectl rollcall status; to restart that validator: kubectl rollcall roll NAME")
+		return nil, fault.New(fault.Refused, "no validator was restarted: timed out waiting for %s", waitFor).Hint("find the cause with kubectl rollcall status; to restart the unavailable validator, run: kubectl rollcall roll NAME")
 	}
 	return batch, err
 }
@@ -202,7 +203,7 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 	batch := map[int]*v1alpha1.Transition{}
 	for _, v := range chosen {
 		if r.times[v.Ordinal] >= attempts {
-			return nil, fault.New(fault.Refused, "%s came back without the pod template %d times: another writer resets the StatefulSet's update strategy", c.Title(v.Ordinal), attempts).
+			return nil, fault.New(fault.Refused, "%s was recreated without the current pod template %d times: another writer resets the StatefulSet's update strategy", c.Title(v.Ordinal), attempts).
 				Hint("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}")
 		}
 		t, err := transition.PlanRestart(ctx, r.s, c, v, r.Fresh && r.Ordinals.Has(v.Ordinal), chain.Upgrade{})
@@ -220,7 +221,7 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 // refuseEnd returns why a roll that has restarted every validator is no success yet.
 func (r *roller) refuseEnd(c *census.Census) error {
 	if quiet := r.quiet(c); quiet != "" {
-		return fault.New(fault.TimedOut, "%s does not sign since others were restarted", quiet).Hint("check in its node's log whether it has peers")
+		return fault.New(fault.TimedOut, "%s stopped signing after other validators were restarted", quiet).Hint("check its node's log for peer connections")
 	}
 	return nil
 }

@@ -48,8 +48,8 @@ func (r *roller) noteSigning(c *census.Census) {
 func (r *roller) refuseJailed(c *census.Census) error {
 	for _, v := range c.Validators {
 		if r.signed.Has(v.Ordinal) && v.Record.Status == chain.Jailed {
-			return fault.New(fault.Refused, "the chain has jailed %s during the roll: nobody else is restarted", c.Title(v.Ordinal)).
-				Hint("look at its node's log: has it peers? Then unjail it, and run again")
+			return fault.New(fault.Refused, "the chain jailed %s during the roll, so no further validator is restarted", c.Title(v.Ordinal)).
+				Hint("check its node's log for peer connections, unjail the validator, then run: kubectl rollcall roll")
 		}
 	}
 	return nil

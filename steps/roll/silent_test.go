@@ -49,7 +49,7 @@ func TestARollThatCostsAValidatorIsNoSuccess(t *testing.T) {
 	r, c := bystander()
 	require.NoError(t, r.refuseJailed(c))
 	c.Validators[0].Member, c.Validators[0].Record.Status = nil, chain.Jailed
-	require.ErrorContains(t, r.refuseJailed(c), "the chain has jailed validator 4 during the roll")
+	require.ErrorContains(t, r.refuseJailed(c), "the chain jailed validator 4 during the roll")
 	require.Equal(t, fault.Refused, fault.CodeOf(r.refuseJailed(c)))
 	r.signed = nil
 	require.NoError(t, r.refuseJailed(c), "it was jailed before")

@@ -32,6 +32,6 @@ func (r *roller) refuseTemplate(ctx context.Context) error {
 			fields = append(fields, set.ManagedFields...)
 		}
 	}
-	return fault.New(fault.Refused, "the validators' template has changed during the roll, written last by %s: nobody else is restarted",
-		cmp.Or(fieldmanager.LastWithin(fields, "spec", "template"), "somebody")).Hint("if that template is wanted, run again")
+	return fault.New(fault.Refused, "the pod template was changed during the roll by %s, so no further validator is restarted",
+		cmp.Or(fieldmanager.LastWithin(fields, "spec", "template"), "an unknown field manager")).Hint("to deploy the changed template, run: kubectl rollcall roll")
 }

@@ -32,7 +32,7 @@ func deployUpgrade(ctx context.Context, s *step.Session, c Config, gate *transit
 	if err != nil {
 		return step.Result{}, err
 	}
-	msg := fmt.Sprintf("%d validators sign with the new program; longest gap between blocks %s", out.Signing, gate.Gap.Round(100*time.Millisecond))
+	msg := fmt.Sprintf("%d validators sign with the new binary; longest gap between blocks %s", out.Signing, gate.Gap.Round(100*time.Millisecond))
 	for _, o := range out.Behind {
 		msg += "; not upgraded yet: " + s.Order.Name(o)
 	}

@@ -1,13 +1,13 @@
-// Package rotate is the step that has the chain take a new consensus key for a validator.
+// Package rotate is the step that changes a validator's consensus key on the chain.
 //
-// It guarantees that the transaction is sent once, for the key that the validator's Secret
-// holds, and that the old key's last block is there before the step ends: the pod may get the
-// new key then. It restarts nobody; roll does, and proves that the new key signs. The
-// rotation is recorded in the roster before the transaction, so that any later run can finish it.
+// The step sends one transaction, for the key in the validator's Secret. It ends after the last
+// block of the old key, when the pod may get the new key. It restarts no pod: the roll step does
+// that, and verifies that the new key signs. The rotation is recorded in the roster before the
+// transaction is sent, so that any later run can finish it.
 //
-// Where a remote signer has the key, people swap the signers when this step says so, and it ends
-// when the new key signs: the chain counts no vote of the old one from then on, so it doesn't
-// guarantee that the old signer is stopped.
+// With a remote signer, the step prints when the user must swap the signers, and ends when the
+// new key signs. The chain ignores votes of the old key from then on. The step does not verify
+// that the old signer is stopped.
 package rotate
 
 import (
@@ -27,11 +27,11 @@ import (
 type Config struct {
 	step.Common
 	waitready.Patience
-	RotateTimeout step.Limit `split_words:"true" default:"10 blocks, at least 1m" desc:"how long the old key's last block may take"`
+	RotateTimeout step.Limit `split_words:"true" default:"10 blocks, at least 1m" desc:"timeout for the last block of the old key"`
 }
 
 // Step is rotate.
-var Step = step.New("rotate", "have the chain take a validator's new consensus key", rotate, step.UnderLock("no key is changed"))
+var Step = step.New("rotate", "change a validator's consensus key on the chain", rotate, step.UnderLock("no key is rotated"))
 
 func rotate(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	p, err := plan.Recorded(s.Network.Status.LastOperation)
@@ -39,7 +39,7 @@ func rotate(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 		return step.Result{}, err
 	}
 	if p.Key == "" {
-		return step.Result{Message: "no key is to be changed"}, nil
+		return step.Result{Message: "the plan has no key to rotate"}, nil
 	}
 	o, gate := p.Subject(s.Order), transition.NewGate(s, c.Patience)
 	t, err := intend(ctx, s, gate, o, p.Key)
@@ -51,7 +51,7 @@ func rotate(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 	}
 	msg, err := gate.RotateOnChain(ctx, o, c.RotateTimeout)
 	if err == nil && network.Transition(s.Network, o) == nil {
-		err = fault.New(fault.Refused, "the Secret of %s changed during the run, so its key was not rotated", s.Order.Title(o)).Hint("check the Secret, and run again")
+		err = fault.New(fault.Refused, "the Secret of %s changed during the run, so its key was not rotated", s.Order.Title(o)).Hint("check the Secret, then run: kubectl rollcall rotate %s", s.Order.Name(o))
 	}
 	return step.Result{Message: msg, Outputs: map[string]string{"key": p.Key}}, err
 }

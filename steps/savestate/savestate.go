@@ -1,9 +1,9 @@
-// Package savestate is the step that writes down what the network is now.
+// Package savestate is the step that records the observed state of the network in the
+// ValidatorNetwork's status, and marks the operation as succeeded.
 //
-// It guarantees that what it writes was read from the chain and the cluster in
-// this very step, that a writer with a newer token is never overwritten, and
-// that the operation is marked as succeeded only then. It never writes keys,
-// nor what the StatefulSet says by itself.
+// The step reads the chain and the cluster itself, and records only what it has read. It never
+// overwrites the status of a run with a newer fencing token. It does not record keys or the
+// fields of the StatefulSet.
 package savestate
 
 import (
@@ -21,7 +21,7 @@ import (
 type Config struct{ step.Common }
 
 // Step is save-state.
-var Step = step.New("save-state", "write down what the network is now and that the operation is done", save, step.UnderLock("nothing to save"))
+var Step = step.New("save-state", "record the observed state and mark the operation as succeeded", save, step.UnderLock("nothing to save"))
 
 func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})

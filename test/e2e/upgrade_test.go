@@ -44,7 +44,7 @@ func TestUpgrade(t *testing.T) {
 		out := d.upgradeDuringDrains(t, image)
 		t.Log(out)
 		require.Regexp(t, `try-image +`+image+` runs on Kubernetes node `, out)
-		require.Contains(t, out, "5 validators sign with the new program")
+		require.Contains(t, out, "5 validators sign with the new binary")
 
 		pods, err := d.kube.CoreV1().Pods(namespace).List(request(t), metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=validator"})
 		require.NoError(t, err)

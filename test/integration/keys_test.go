@@ -255,7 +255,7 @@ func TestRemoteSigners(t *testing.T) {
 		e.is(t, 5, "a remote signer has the key of validator 2")
 		handover["OLD_IS_STOPPED"] = "true"
 		e = w.run(t, "run", "untrue", handover)
-		e.is(t, 5, "though its old signer was gone")
+		e.is(t, 5, "although its previous signer was gone")
 
 		signer.Stop()
 		w.killAfter(t, "moved", handover, opening...)

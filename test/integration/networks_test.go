@@ -45,7 +45,7 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 		first.await(t, "handover of the key of validator-0")
 		first.kill(t)
 		e := east.must(t, "run", "runs", in)
-		require.Contains(t, e.log, "validator 0 runs without the key, and has caught up")
+		require.Contains(t, e.log, "validator 0 runs with a temporary key and is synced")
 		require.EqualValues(t, "Elsewhere", state(east, 0))
 
 		east.setEntry(t, 0, keyEntry, moving.PrivValidatorKey)
@@ -77,7 +77,7 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 		first.kill(t)
 		n.WaitSigned(census.Window, 0, 1, 3)
 		second := west.start(t, "run", "lets go", out)
-		second.await(t, "has let go of its key at height")
+		second.await(t, "released its key at height")
 		second.kill(t)
 		e = west.must(t, "run", "lets go", out)
 		floor = e.message.Outputs["floor"]
@@ -100,7 +100,7 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 		first.await(t, "restarting validator-0, which gets the key")
 		first.kill(t)
 		e = east.must(t, "run", "takes it", in)
-		require.Contains(t, e.log, "validator 0 signs here now")
+		require.Contains(t, e.log, "validator 0 now signs in this network")
 		record := east.network(t).Status
 		require.EqualValues(t, 1, record.Signing)
 		require.Equal(t, address, record.Roster[0].Address)

@@ -294,7 +294,7 @@ func TestRoll(t *testing.T) {
 		closed, err := budgets.Get(t.Context(), "validator", metav1.GetOptions{})
 		require.NoError(t, err)
 		require.Equal(t, "100%", closed.Spec.MinAvailable.StrVal)
-		require.Contains(t, closed.Annotations["rollcall.dev/held"], "a run is at work")
+		require.Contains(t, closed.Annotations["rollcall.dev/held"], "a run is in progress")
 
 		w.must(t, "release-lock", string(p.UID), run)
 		e := look(guard)

@@ -97,10 +97,10 @@ func rotateRemote(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	w.setEntry(t, 3, publicEntry, publicHalf(t, second))
 	rotate := map[string]string{"OPERATION": "rotate", "NAMES": "validator-3"}
 	killed := w.start(t, "run", "rotates a signer's", rotate)
-	killed.await(t, "stop its old signer for good, and start the one that has this key")
+	killed.await(t, "permanently stop its old signer, and start the signer with this key")
 	killed.kill(t)
 	p = w.start(t, "run", "rotates a signer's", rotate)
-	p.await(t, "stop its old signer for good, and start the one that has this key")
+	p.await(t, "permanently stop its old signer, and start the signer with this key")
 	signer.Stop()
 	n.StartSigner(t, 3, second, localnet.FreshState)
 	e = p.wait(t)

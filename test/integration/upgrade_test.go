@@ -74,7 +74,7 @@ func TestUpgrade(t *testing.T) {
 		before := w.pods(t, 4)
 		e := w.must(t, "run", "watch", map[string]string{"OPERATION": "upgrade"})
 		require.Contains(t, e.stdout, "Image: chain:both changes to the new program by itself; no pod is replaced")
-		require.Contains(t, e.log, "4 validators sign with the new program")
+		require.Contains(t, e.log, "4 validators sign with the new binary")
 		require.Greater(t, n.Height(0), height)
 		require.Zero(t, changed(before, w.pods(t, 4)))
 		w.requireUpgraded(t, "chain:both")

@@ -117,7 +117,7 @@ func (g *Gate) finish(ctx context.Context, c *census.Census, batch workload.Want
 	}
 	switch t.Kind {
 	case v1alpha1.TransitionRollback:
-		return g.rollBack(ctx, batch, errors.New("an earlier run found that it did not sign"))
+		return g.rollBack(ctx, batch, errors.New("an earlier run found that the new pod did not sign"))
 	case v1alpha1.TransitionRotate:
 		if _, err := g.RotateOnChain(ctx, first, lastBlockLimit); err != nil || g.pending(first) == nil {
 			return err

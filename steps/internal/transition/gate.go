@@ -190,7 +190,7 @@ var spareLimit = step.Limit{Blocks: 10, Floor: time.Minute}
 // the question is moot. A validator that does not sign takes no voting power away.
 func (g *Gate) awaitSpare(ctx context.Context, ordinal int, skip func(context.Context) bool) error {
 	var refusal error
-	err := g.s.WaitBlocks(ctx, "the chain to spare "+g.s.Order.Title(ordinal), spareLimit, g.patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
+	err := g.s.WaitBlocks(ctx, "a quorum without "+g.s.Order.Title(ordinal), spareLimit, g.patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
 		if skip(ctx) || control.Disabled("restart-quorum") {
 			return true, "", nil
 		}

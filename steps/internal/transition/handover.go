@@ -66,7 +66,7 @@ func (g *Gate) ReleaseKey(ctx context.Context, ordinal int, limit step.Limit, al
 
 // Released is the result of a handover in the source network.
 func Released(title string, height int64) string {
-	return fmt.Sprintf("%s has let go of its key at height %d: put the key into the new network's Secret, and run there: kubectl rollcall handover NAME --in --floor %d", title, height, height)
+	return fmt.Sprintf("%s released its key at height %d: put the key into the destination network's Secret, then run in that network: kubectl rollcall handover NAME --in --floor %d", title, height, height)
 }
 
 // awaitSilence waits until the previous pod is gone, the new one has no private key, and the key
@@ -75,7 +75,7 @@ func (g *Gate) awaitSilence(ctx context.Context, ordinal int, limit step.Limit) 
 	t, name := g.pending(ordinal), g.s.Order.Name(ordinal)
 	var q quiet
 	keyless := t.Pod == ""
-	err = g.s.WaitBlocks(ctx, "the old signer to let go", limit, time.Second, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
+	err = g.s.WaitBlocks(ctx, "the previous signer to stop", limit, time.Second, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
 		c, err := g.Census(ctx, ordinal)
 		if err != nil {
 			return false, "", err
@@ -94,7 +94,7 @@ func (g *Gate) awaitSilence(ctx context.Context, ordinal int, limit step.Limit) 
 			keyless = report == noKey
 		}
 		if q.broken() && !control.Disabled("handover-silence") {
-			return false, "", fault.New(fault.Refused, "the key of %s signed block %d, though its old signer was gone at block %d: starting another one would double-sign", title, q.voted, q.gone).
+			return false, "", fault.New(fault.Refused, "the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign", title, q.voted, q.gone).
 				Hint("do not start the new signer; stop the process that signs, then run: kubectl rollcall handover %s", name)
 		}
 		height = c.Height
@@ -130,12 +130,11 @@ func (g *Gate) keyReport(ctx context.Context, p *corev1.Pod) keyState {
 	}
 	for line := range strings.Lines(log) {
 		var report struct {
-			Message      string `json:"msg"`
-			RemoteSigner bool   `json:"remoteSigner"`
+			RemoteSigner *bool `json:"remoteSigner"`
 		}
 		switch {
-		case json.Unmarshal([]byte(line), &report) != nil || report.Message != "node prepared":
-		case report.RemoteSigner:
+		case json.Unmarshal([]byte(line), &report) != nil || report.RemoteSigner == nil:
+		case *report.RemoteSigner:
 			return noKey
 		default:
 			return hasKey
@@ -197,8 +196,8 @@ func (g *Gate) AwaitSigner(ctx context.Context, ordinal int) error {
 			}
 			v := c.Get(ordinal)
 			if replaced := v.Pod != nil && string(v.Pod.UID) != t.Pod; replaced && v.Node != nil && !v.Node.Runs(t.ToKey) {
-				return false, g.Stall(ctx, one, fault.New(fault.Refused, "the new signer of %s has another key: %s instead of %s", title, v.Node.Address, t.ToKey).
-					Hint("give it the key of this validator, then run: kubectl rollcall handover %s", g.s.Order.Name(ordinal)))
+				return false, g.Stall(ctx, one, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s", title, v.Node.Address, t.ToKey).
+					Hint("give the signer this validator's key, then run: kubectl rollcall handover %s", g.s.Order.Name(ordinal)))
 			}
 			synced, _ := c.Synced(v)
 			return c.SignedSince(t.ToKey, t.MinSigningHeight) > 0 || v.Member == nil && synced, nil

@@ -132,8 +132,8 @@ func CheckJailRisk(ctx context.Context, s *step.Session, c *census.Census, v cen
 		need, what = 2*plan.Outage, "a restart and its rollback take"
 	}
 	if signs && time.Duration(blocks)*c.Interval < need && !control.Disabled("restart-jail-risk") {
-		return fault.New(fault.Refused, "restarting %s could have it jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Interval), what, need).
-			Hint("run again when it has signed more blocks")
+		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Interval), what, need).
+			Hint("run the command again after the validator has signed more blocks")
 	}
 	t.JailHeight = c.Height + blocks
 	return nil

@@ -130,7 +130,7 @@ func (g *Gate) complete(ctx context.Context, ordinals workload.Wanted, clean boo
 		}
 	})
 	if err == nil && clean {
-		g.s.Event(ctx, network.Normal, "Restarted", g.names(ordinals)+" restarted, and signs again")
+		g.s.Event(ctx, network.Normal, "Restarted", g.names(ordinals)+" restarted and signing again")
 	}
 	return err
 }

@@ -27,8 +27,8 @@ func (g *Gate) RotateOnChain(ctx context.Context, ordinal int, limit step.Limit)
 			return "", err
 		}
 		if r.Sent {
-			message = fmt.Sprintf("%s signs with key %s from height %d on", title, t.ToKey, r.Effective)
-			g.s.Event(ctx, network.Normal, "KeyRotated", fmt.Sprintf("%s: the chain takes its key %s from height %d on (transaction %s)", title, t.ToKey, r.Effective, r.Hash))
+			message = fmt.Sprintf("%s signs with key %s from height %d", title, t.ToKey, r.Effective)
+			g.s.Event(ctx, network.Normal, "KeyRotated", fmt.Sprintf("%s: the chain uses consensus key %s from height %d (transaction %s)", title, t.ToKey, r.Effective, r.Hash))
 			if err := g.awaitHeight(ctx, "the old key's last block", r.Effective-1, limit); err != nil {
 				return "", err
 			}
@@ -119,8 +119,8 @@ func (g *Gate) awaitHeight(ctx context.Context, what string, height int64, limit
 // awaitSwap waits until a user has replaced the remote signer with the one that has the new key.
 func (g *Gate) awaitSwap(ctx context.Context, ordinal int) error {
 	key, title := g.pending(ordinal).ToKey, g.s.Order.Title(ordinal)
-	g.s.Event(ctx, network.Normal, "SwapSigners", fmt.Sprintf("%s: stop the signer with the old key for good, and start the one with key %s", title, key))
-	action := fmt.Sprintf("%s to sign with key %s: stop its old signer for good, and start the one that has this key", title, key)
+	g.s.Event(ctx, network.Normal, "SwapSigners", fmt.Sprintf("%s: permanently stop the signer with the old key, and start the signer with key %s", title, key))
+	action := fmt.Sprintf("%s to sign with key %s: permanently stop its old signer, and start the signer with this key", title, key)
 	return g.awaitUser(ctx, ordinal, action, func(ctx context.Context) (bool, error) {
 		c, err := g.Census(ctx, ordinal)
 		// The key of a jailed validator signs nothing; the restart shows which key the node has.

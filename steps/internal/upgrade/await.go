@@ -57,7 +57,7 @@ func (d *deployment) await(ctx context.Context) (action, error) {
 		if f != nil {
 			d.head = max(d.head, f.Head)
 		}
-		what, limit = "the upgrade's height", step.Limit{Blocks: max(0, d.record.Height-d.head) + census.Window, Floor: d.patience.ReadyTimeout}
+		what, limit = "the upgrade height", step.Limit{Blocks: max(0, d.record.Height-d.head) + census.Window, Floor: d.patience.ReadyTimeout}
 	}
 	err := d.s.WaitBlocks(ctx, what, limit, d.patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
 		done, waiting, err := w.poll(ctx)

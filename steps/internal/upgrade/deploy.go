@@ -206,7 +206,7 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 			continue // reverted again; the next poll sets it again
 		}
 		if d.replaced[o]++; d.replaced[o] > replacements {
-			return fault.New(fault.TimedOut, "%s came back with the wrong binary %d times: another writer reverts StatefulSet %s", u.Order.Title(o), replacements, u.Order.StatefulSet(o))
+			return fault.New(fault.TimedOut, "%s was recreated with the wrong binary %d times: another writer reverts StatefulSet %s", u.Order.Title(o), replacements, u.Order.StatefulSet(o))
 		}
 		pods = append(pods, workload.Replacement{Pod: before, Revision: revision})
 	}
@@ -289,7 +289,7 @@ func (d *deployment) finish(ctx context.Context, last action) (Outcome, error) {
 		_ = d.gate.Stall(ctx, d.stallable(last.unproven), errors.New("its node has not synced with the new binary; check its log"))
 		return out, nil
 	}
-	return out, d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but waited in vain for %s", d.record.Name, d.record.Height, fault.Several(last.missed)).
+	return out, d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but the run timed out waiting for %s", d.record.Name, d.record.Height, fault.Several(last.missed)).
 		Hint("fix that node; once it halts at the height, reconcile upgrades it, or run: kubectl rollcall upgrade"))
 }
 

@@ -43,8 +43,8 @@ type Facts struct {
 func Observe(ctx context.Context, s *step.Session) (*Facts, error) {
 	upgrader, ok := s.Adapter.(chain.Upgrader)
 	if !ok {
-		return nil, fault.New(fault.Config, "chains with adapter %s don't tell of upgrades", s.Network.Spec.Chain.Adapter).
-			Hint("if both versions can run side by side, change the template, then: kubectl rollcall roll")
+		return nil, fault.New(fault.Config, "adapter %s does not report upgrade plans", s.Network.Spec.Chain.Adapter).
+			Hint("if both versions can run side by side, change the pod template, then run: kubectl rollcall roll")
 	}
 	units, err := s.Workload.List(ctx)
 	if err != nil {
