@@ -60,7 +60,7 @@ func judgeHandover(ctx context.Context, s *step.Session, cfg Config) (step.Resul
 	known := network.Entry(s.Network, o)
 	old := plan.Old{Remote: known == nil || known.RemoteSigner, Stopped: cfg.OldIsStopped, MayMiss: transition.MayMiss(ctx, s, v)}
 	p, err := plan.MakeHandover(s.Network, c, m, old)
-	if err == nil && !old.Remote && pending == nil {
+	if err == nil && !old.Remote && (pending == nil || pending.Kind != v1alpha1.TransitionHandover) {
 		err = refuseKeyRestart(ctx, s, c, o)
 	}
 	if err == nil && !old.Remote && len(c.Observers(o)) == 0 {

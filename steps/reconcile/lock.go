@@ -2,8 +2,11 @@ package reconcile
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -13,12 +16,8 @@ func busy(who string) Outcome {
 	return Outcome{Ending: Busy, Message: "nothing done: a run is in progress: " + who}
 }
 
-// lockStanding looks at the lock as somebody who never holds it.
-func lockStanding(ctx context.Context, s *step.Session) (lock.Standing, error) {
-	n, err := s.Store.Get(ctx)
-	if err != nil {
-		return lock.Standing{}, err
-	}
+// lockStanding reads the network's lock without acquiring it.
+func lockStanding(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (lock.Standing, error) {
 	l, err := s.LockView(n)
 	if err != nil {
 		return lock.Standing{}, err
@@ -26,30 +25,42 @@ func lockStanding(ctx context.Context, s *step.Session) (lock.Standing, error) {
 	return l.Look(ctx)
 }
 
-// lateRenewal is how long beyond the TTL a holder's silence is watched.
+// lateRenewal is how long beyond the TTL reconcile waits for a holder to renew the lock.
 const lateRenewal = 5 * time.Second
 
-// releaseAbandoned frees a lock that nobody else would: the holding of a run that can't be
-// looked up, once it was silent for its TTL, or one that a repair of this very process
-// could not release.
-func releaseAbandoned(ctx context.Context, s *step.Session, is lock.Standing) (lock.Standing, error) {
-	n, err := s.Store.Get(ctx)
-	if err != nil {
-		return is, err
+// abandoned reports whether the lock may have a holder that no other run would replace. The repair
+// of an operation that is still recorded as running takes over the lock by itself.
+func abandoned(s *step.Session, n *v1alpha1.ValidatorNetwork, is lock.Standing) bool {
+	if is.Busy() {
+		// The holder cannot be looked up, or a repair in this process failed to release the lock.
+		return !is.Alive || is.Info.Holder.Run.UID == s.Common.RunUID
 	}
+	op := n.Status.LastOperation
+	return is.Info.Held && (op == nil || op.Phase != v1alpha1.OperationRunning) && !control.Disabled("release-ended-run")
+}
+
+// releaseAbandoned acquires and releases the lock, and returns its state afterwards. A holder that
+// cannot be looked up keeps the lock if it renews it within the TTL.
+func releaseAbandoned(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, is lock.Standing) (lock.Standing, error) {
 	l, err := s.Lock(n)
 	if err != nil {
 		return is, err
 	}
-	held, err := l.Acquire(ctx, is.Info.TTL+lateRenewal)
-	if fault.Is(err, fault.LockBusy) {
-		return is, nil // it lives
+	var wait time.Duration
+	if is.Busy() {
+		wait = is.Info.TTL + lateRenewal
 	}
-	if err != nil {
+	held, err := l.Acquire(ctx, wait)
+	if err == nil {
+		_, err = s.Store.UpdateStatus(ctx, held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+			named := n.Status.LockHolder != ""
+			n.Status.LockHolder = ""
+			return named
+		})
+		err = errors.Join(err, held.Release(context.WithoutCancel(ctx)))
+	}
+	if err != nil && !fault.Is(err, fault.LockBusy) {
 		return is, err
 	}
-	if err := held.Release(ctx); err != nil {
-		return is, err
-	}
-	return lockStanding(ctx, s)
+	return lockStanding(ctx, s, n)
 }

@@ -4,9 +4,9 @@
 // another run is in progress. The step starts at most one repair, based on facts that no other run
 // has changed since. It reports drift that it may not repair. The repair is a workflow in the
 // namespace. If no Argo controller runs the workflow, the same steps run in this process, with the
-// same rules. If no ValidatorNetwork exists yet, the step succeeds without an effect. It does not
-// guarantee that the network has the desired state afterwards: the CronJob and the watcher
-// reconcile again.
+// same rules. The step releases the lock of a run that has ended. If no ValidatorNetwork exists
+// yet, the step succeeds without an effect. It does not guarantee that the network has the desired
+// state afterwards: the CronJob and the watcher reconcile again.
 //
 // If the validators' PodDisruptionBudgets are configured, the step blocks node drains while a run
 // is in progress, and while the validator set cannot tolerate an eviction.
@@ -116,13 +116,19 @@ func Once(ctx context.Context, s *step.Session, c Options) (Outcome, error) {
 // look compares the network with what it should be, and tells the differences. Without an
 // ending there is something to repair.
 func look(ctx context.Context, s *step.Session, c Options) (o Outcome, err error) {
-	before, err := lockStanding(ctx, s)
+	n, err := s.Store.Get(ctx)
 	if err != nil {
 		return o, err
 	}
-	if before.Busy() && (!before.Alive || before.Info.Holder.Run.UID == s.Common.RunUID) {
-		o.guard(ctx, s, c.Guard, true) // whoever can't be looked up is watched for a while
-		if before, err = releaseAbandoned(ctx, s, before); err != nil {
+	before, err := lockStanding(ctx, s, n)
+	if err != nil {
+		return o, err
+	}
+	if abandoned(s, n, before) {
+		if before.Busy() { // the holder may be alive, and the wait lasts a TTL
+			o.guard(ctx, s, c.Guard, true)
+		}
+		if before, err = releaseAbandoned(ctx, s, n, before); err != nil {
 			return o, err
 		}
 	}
@@ -150,7 +156,7 @@ func look(ctx context.Context, s *step.Session, c Options) (o Outcome, err error
 		return o, err
 	}
 	// A run that worked meanwhile makes what was read a mixture of two states.
-	after, err := lockStanding(ctx, s)
+	after, err := lockStanding(ctx, s, s.Network)
 	if err != nil {
 		return o, err
 	}

@@ -4,14 +4,21 @@
 // The step reads the chain and the cluster itself, and records only what it has read. It never
 // overwrites the status of a run with a newer fencing token. It does not record keys or the
 // fields of the StatefulSet.
+//
+// A scale-up never unstakes. If an interrupted operation has left a surplus validator staked, the
+// step fails a scale-up that a user started, because the network does not have the requested count.
 package savestate
 
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -26,6 +33,9 @@ var Step = step.New("save-state", "record the observed state and mark the operat
 func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
 	if err != nil {
+		return step.Result{}, err
+	}
+	if err := refuseSurplus(s, c); err != nil {
 		return step.Result{}, err
 	}
 	var msg string
@@ -44,4 +54,23 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	s.Network = n
 	s.Event(ctx, network.Normal, "Succeeded", msg)
 	return step.Result{Message: msg}, nil
+}
+
+// refuseSurplus returns an error if a user's scale-up leaves more validators staked than it was
+// asked for. Reconcile follows its own scale-up with a scale-down.
+func refuseSurplus(s *step.Session, c *census.Census) error {
+	if s.Common.Operation != step.ScaleUp || s.Common.IsRepair() || control.Disabled("surplus-stake") {
+		return nil
+	}
+	var names []string
+	for _, v := range plan.Leaving(c, s.Wanted) {
+		if v.Record.Status != chain.Tombstoned { // that status is permanent, with or without a stake
+			names = append(names, s.Order.Name(v.Ordinal))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return fault.New(fault.Refused, "the %d desired validators are in consensus, but a scale-up does not unstake the surplus: %s", len(s.Wanted), fault.Several(names)).
+		Hint("wait for reconcile to unstake the surplus, or run: kubectl rollcall remove %s", strings.Join(names, " "))
 }

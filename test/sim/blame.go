@@ -209,9 +209,6 @@ func (w *world) jailed(r chainmodel.Validator) {
 	w.tracef("the chain jails %s", v.name)
 	switch {
 	case v.faulted, v.stranded, v.unattended > unattendedLimit:
-	// Rollcall stopped the validator before the chain planned the upgrade, and the height came before
-	// the validator was back. The simulator's votes give less notice than a handover or a rollback takes.
-	case v.byRollcall && v.deletedAt.Before(w.plannedAt) && v.disk.Executed < w.chain.Upgraded().Height:
 	// The validator had little left of its window, and Rollcall did not choose the time: a fault
 	// stopped it, or the upgrade did.
 	case v.missed < chainmodel.MaxMissed/2 && (!v.byRollcall || w.chain.Height() < w.chain.Upgraded().Height+chainmodel.MaxMissed/2):

@@ -120,7 +120,7 @@ func (w *world) unmet(j *job, a history.Action) string {
 	record := w.chain.Validator(v.operator)
 	key, _ := keyIn(w.cluster.Secret(secretName(v.index)))
 	switch staked, exact := w.staked(); {
-	case a.Kind == history.Scale && exact && staked-w.leaving() != a.N:
+	case a.Kind == history.Scale && exact && staked != a.N:
 		return fmt.Sprintf("%d validators are staked", staked)
 	case (a.Kind == history.Remove || a.Kind == history.Replace) && record.Power > 0 && v.elsewhere == nil:
 		return v.name + " is still staked"
@@ -139,17 +139,6 @@ func (w *world) unmet(j *job, a history.Action) string {
 // staked returns the number of staked validators. It is not exact once a key is in another network.
 func (w *world) staked() (n int, exact bool) {
 	return count(w.chain.Validators()), !slices.ContainsFunc(w.validators, func(v *validator) bool { return v.elsewhere != nil })
-}
-
-// leaving returns the number of retired validators that still have a stake. A scale-up leaves
-// them to reconcile, which finishes the interrupted removal; checkSettled requires that.
-func (w *world) leaving() (n int) {
-	for _, v := range w.validators {
-		if w.chain.Validator(v.operator).Power > 0 && slices.Contains(workload.Retired(w.network()), v.name) {
-			n++
-		}
-	}
-	return n
 }
 
 // count returns the number of records with a stake.

@@ -5,8 +5,11 @@ package sim
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/test/history"
 )
@@ -36,6 +39,10 @@ func (a action) during(effect int, delay time.Duration) action {
 
 // scenarios are histories that have shown a fault. One with the name of a guard needs that guard.
 var scenarios = map[string]history.History{
+	"release-ended-run":            scenario(history.Setup{}, on(history.RollOne, 2).killedAfter(11)),
+	"surplus-stake":                scenario(history.Setup{}, on(history.Remove, 2).killedAfter(8), action{Kind: history.Scale, N: 5}),
+	"keyless-trial":                scenario(history.Setup{Each: true}, on(history.RollTemplate, 0), on(history.PrepareHandover, 0).during(9, 0), on(history.Handover, 0)),
+	"keyless-restart":              scenario(history.Setup{}, on(history.RollOne, 2), on(history.PrepareHandover, 2).during(8, 0), on(history.Handover, 2)),
 	"cancelled-upgrade":            scenario(history.Setup{}, on(history.Upgrade, 0), on(history.CancelUpgrade, 0).during(1, 5*time.Second)),
 	"failed-revisions":             scenario(history.Setup{DriftRoll: true}, on(history.RollCrashing, 0), action{Kind: history.Scale, N: 5, Delay: 2 * time.Minute}),
 	"finish-transitions":           scenario(history.Setup{Watcher: true}, on(history.RollUnpullable, 0).killedAfter(13)),
@@ -79,4 +86,12 @@ func TestScenarios(t *testing.T) {
 		s.check(name, scenarios[name])
 	}
 	s.finish()
+}
+
+// A refusal violates no invariant, but these commands are the documented way out of a stall.
+func TestRemedies(t *testing.T) {
+	for _, name := range []string{"keyless-restart", "keyless-trial"} {
+		r := play(t, scenarios[name], false)
+		require.NoError(t, r.Commands[len(r.Commands)-1].Err, "%s:\n%s", name, strings.Join(r.Trace, "\n"))
+	}
 }

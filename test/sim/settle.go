@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -53,15 +54,19 @@ func (w *world) commandRuns() bool {
 	return slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && j != w.watcher })
 }
 
-// lockHolder returns the job that holds the lock; empty if there is none or it has ended. The next
-// run takes over the lock of a job that has ended.
-func (w *world) lockHolder() string {
+// storedHolder returns the job that the lock names; empty if the lock is free.
+func (w *world) storedHolder() string {
 	lock, _ := w.cluster.Get(cluster.Locks, networkName).(*unstructured.Unstructured)
 	uid, _, _ := unstructured.NestedString(lock.Object, "spec", "holder", "run", "uid")
-	if w.cluster.Get(cluster.Jobs, uid) == nil {
-		return ""
-	}
 	return uid
+}
+
+// lockHolder returns the job that holds the lock; empty if there is none or it has ended.
+func (w *world) lockHolder() string {
+	if uid := w.storedHolder(); w.cluster.Get(cluster.Jobs, uid) != nil {
+		return uid
+	}
+	return ""
 }
 
 // haltedFor is the time without a block after which nothing but Rollcall or the user can end a
@@ -99,7 +104,12 @@ func (w *world) checkSettled() {
 			w.violate(Finished, "validator %d has a pending %s transition, and Stalled is not set", e.Ordinal, e.Transition.Kind)
 		}
 	}
-	if op := n.Status.LastOperation; op != nil && op.Phase == v1alpha1.OperationRunning && !halted && !stalled && !w.condition(v1alpha1.ConditionDrifted) {
+	switch op := n.Status.LastOperation; {
+	case op == nil || op.Phase != v1alpha1.OperationRunning:
+		if holder := cmp.Or(w.storedHolder(), n.Status.LockHolder); holder != "" {
+			w.violate(Finished, "no operation is running, but the lock or the status names the holder %q", holder)
+		}
+	case !halted && !stalled && !w.condition(v1alpha1.ConditionDrifted):
 		w.violate(Finished, "%s is still recorded as running, and no condition reports it", op.Type)
 	}
 	if staked, exact := w.staked(); exact && n.Status.Wanted > 0 && staked != int(n.Status.Wanted) && !stalled && !w.condition(v1alpha1.ConditionDrifted) && !halted {

@@ -46,8 +46,6 @@ type user struct {
 	// editedOnDelete are the StatefulSets that have had OnDelete since the last edit of the template.
 	editedOnDelete map[string]bool
 	editedAt       time.Time
-	// plannedAt is when Rollcall can know of the upgrade.
-	plannedAt time.Time
 	// mayRoll is false while no roll can have been meant for the current template.
 	mayRoll bool
 	// triedEdit identifies the last template that a restart has brought to a pod.
@@ -191,7 +189,6 @@ func (w *world) setTemplate(t template) {
 
 func (w *world) planUpgrade(kind history.Kind) {
 	if w.chain.Plan().Height == 0 {
-		w.plannedAt = time.Now().Add(time.Second + visibleInAPI)
 		w.chain.Vote(chain.Upgrade{Name: upgradeName, Height: w.chain.Height() + upgradeNotice})
 	}
 	if kind != history.Upgrade {

@@ -174,6 +174,8 @@ func blocks(s *step.Session, c *census.Census, ordinal int, t *v1alpha1.Transiti
 		return c != nil && !c.Halted() && (t.Stalled != "" || t.Kind != v1alpha1.TransitionRestart)
 	case op == step.Roll && named(s, ordinal): // its restart supersedes the transition
 		return false
+	case op == step.Handover && named(s, ordinal) && restartsOnly(t) && t.Stalled != "": // the pod may lack only a signer
+		return false
 	}
 	return op != step.Roll || len(s.Common.Names) > 0 || plan.Finisher(t.Kind) != plan.Roll
 }

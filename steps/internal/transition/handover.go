@@ -115,12 +115,17 @@ const (
 	noKey // or it cannot report: then only the key's silence is evidence
 )
 
+// reportsKey reports whether a pod's node starts through rollcall-node.
+func reportsKey(p *corev1.Pod) bool {
+	return strings.Contains(strings.Join(workload.NodeContainer(p).Command, " "), "rollcall-node")
+}
+
 // keyReport reads from rollcall-node's log which key it has loaded.
 func (g *Gate) keyReport(ctx context.Context, p *corev1.Pod) keyState {
 	if p == nil {
 		return keyUnknown
 	}
-	if !strings.Contains(strings.Join(workload.NodeContainer(p).Command, " "), "rollcall-node") {
+	if !reportsKey(p) {
 		return noKey
 	}
 	log, err := workload.LogHead(ctx, g.s.Clients, p)

@@ -30,6 +30,12 @@ func revertible(t *v1alpha1.Transition) bool {
 	return t.Kind == v1alpha1.TransitionRestart && t.FromRevision != t.ToRevision && !t.NoRollback
 }
 
+// restartsOnly reports whether a transition is a restart or its rollback, and so changes neither
+// the key nor the chain's binary.
+func restartsOnly(t *v1alpha1.Transition) bool {
+	return t.Kind == v1alpha1.TransitionRestart || t.Kind == v1alpha1.TransitionRollback
+}
+
 // PlanRestart returns the transition that restarts a validator, with the pod template if fresh.
 // It refuses a restart whose revision or key is not the intended one.
 func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, fresh bool, planned chain.Upgrade) (*v1alpha1.Transition, error) {

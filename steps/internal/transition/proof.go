@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -112,6 +114,10 @@ var errSyncing = errors.New("its node has not synced yet")
 
 // errWrongRevision is the error of a rollback whose pod has another revision than the intended one.
 var errWrongRevision = errors.New("the pod has another revision")
+
+// errKeyless is in the error of a proof whose new pod cannot sign, because a user removed the
+// private key from its Secret during the restart.
+var errKeyless = errors.New("the Secret no longer holds the private key")
 
 // prover is one wait for the proof of a batch.
 type prover struct {
@@ -235,9 +241,27 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 				return err
 			}
 		}
+		if p.keyless(ctx, o, unit.Pod) {
+			p.failure = fault.New(fault.TimedOut, "the new pod of %s cannot sign: %w", u.Order.Title(o), errKeyless)
+			return nil
+		}
 	}
 	p.failure = p.Watch(ctx, u, p.left)
 	return nil
+}
+
+// keyless reports whether a restart's new pod lacks the private key that the restart intended.
+func (p *prover) keyless(ctx context.Context, ordinal int, pod *corev1.Pod) bool {
+	t := p.pending(ordinal)
+	if !restartsOnly(t) || t.ToKey == "" || t.RemoteSigner || workload.Ready(pod) {
+		return false
+	}
+	// Without a key report the pod may have started before the edit, and a rollback would take its key.
+	if revertible(t) && !reportsKey(pod) {
+		return false
+	}
+	_, remote, err := secretKey(ctx, p.s, ordinal)
+	return err == nil && remote && p.keyReport(ctx, pod) == noKey
 }
 
 // whileHalted ends the wait on a chain that produces no blocks, where no height is a deadline.

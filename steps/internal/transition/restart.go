@@ -3,6 +3,7 @@ package transition
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -87,9 +88,19 @@ func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted) error {
 	}
 	if stuck := left.Without(reverting); len(stuck) > 0 && ctx.Err() == nil {
 		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s did not sign after the restart, which cannot be undone: %w", g.names(stuck), cause).
-			Hint("fix the cause, then run: kubectl rollcall roll %s", strings.ReplaceAll(g.names(stuck), ",", "")))
+			Hint("%s", g.remedy(stuck, cause, "the cause")))
 	}
 	return cause
+}
+
+// remedy is the hint for restarts that stall with an error. broken is what a user must fix,
+// unless the error has a remedy of its own.
+func (g *Gate) remedy(ordinals workload.Wanted, err error, broken string) string {
+	names := strings.Join(g.s.Order.Names(ordinals), " ")
+	if errors.Is(err, errKeyless) {
+		return fmt.Sprintf("restore the private key and run kubectl rollcall roll %s, or move the key: kubectl rollcall handover %s", names, names)
+	}
+	return fmt.Sprintf("fix %s, then run: kubectl rollcall roll %s", broken, names)
 }
 
 // adoptBystanders gives a transition to the pods that have the failed revision without one, and are
@@ -196,7 +207,7 @@ func (g *Gate) rollBack(ctx context.Context, ordinals workload.Wanted, cause err
 			height = max(height, n.Height)
 		}
 		return g.Stall(ctx, ordinals, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w", all, remaining(g.pending(ordinals[0]), height), err, cause).
-			Hint("fix the pod template, then run: kubectl rollcall roll %s", strings.ReplaceAll(all, ",", "")))
+			Hint("%s", g.remedy(ordinals, err, "the pod template")))
 	}
 	if err := g.complete(ctx, ordinals, false); err != nil {
 		return err
