@@ -108,8 +108,14 @@ func (o Order) Pod(ordinal int) string {
 // Expand replaces {name}, {pod}, {ordinal}, {id} and {namespace} in a template; {id} is the
 // ordinal's place in three digits, 001 for ordinal 0, as Pocket's LocalNet counts.
 func (o Order) Expand(template string, ordinal int) string {
-	return strings.NewReplacer(NamePlaceholder, o.Name(ordinal), "{pod}", o.Pod(ordinal), "{ordinal}", strconv.Itoa(ordinal),
-		"{id}", fmt.Sprintf("%03d", ordinal+1), "{namespace}", o.namespace).Replace(template)
+	// Every poll expands each endpoint, and a strings.Replacer is slow to build.
+	for _, p := range [][2]string{
+		{NamePlaceholder, o.Name(ordinal)}, {"{pod}", o.Pod(ordinal)}, {"{ordinal}", strconv.Itoa(ordinal)},
+		{"{id}", fmt.Sprintf("%03d", ordinal+1)}, {"{namespace}", o.namespace},
+	} {
+		template = strings.ReplaceAll(template, p[0], p[1])
+	}
+	return template
 }
 
 // Unlisted reports whether a validator is in the roster, but not among the names any more.

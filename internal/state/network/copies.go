@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -243,10 +241,11 @@ const (
 // no network at all, gets everything; only a run that changes the spec, or finds
 // an older one, writes specs.
 func (s *Store) write(ctx context.Context, r *record, changed *v1alpha1.ValidatorNetwork, e extent) (*v1alpha1.ValidatorNetwork, error) {
-	want, err := apply(r, changed)
+	patch, err := difference(r.document, r.network, changed)
 	if err != nil {
 		return nil, err
 	}
+	want := merged(r.document, patch)
 	spec := func(c replica) any {
 		switch {
 		case e == specToo || c.network == nil || c.network.Spec.Token < r.network.Spec.Token:
@@ -329,25 +328,6 @@ func (r *replica) lag(newest *record) string {
 	return ""
 }
 
-// apply makes the whole document of a changed network, with the fields that
-// this version doesn't know.
-func apply(r *record, changed *v1alpha1.ValidatorNetwork) (document, error) {
-	patch, err := difference(r.document, r.network, changed)
-	if err != nil {
-		return nil, err
-	}
-	before, err := json.Marshal(r.document)
-	if err != nil {
-		return nil, fmt.Errorf("encode network: %w", err)
-	}
-	after, err := jsonpatch.MergePatch(before, patch)
-	if err != nil {
-		return nil, fmt.Errorf("change network: %w", err)
-	}
-	var want document
-	return want, json.Unmarshal(after, &want)
-}
-
 // put writes what differs in one cluster: the spec, and the status. Each write builds on
 // the version of the one before, so nothing gets between. read is the generation that a
 // status answers which was made from what was read: written, it answers the spec that it
@@ -368,7 +348,7 @@ func (s *Store) put(ctx context.Context, c *replica, want document, spec any, re
 	if err := s.patch(ctx, c, "spec", spec); err != nil {
 		return err
 	}
-	if status, _ := want["status"].(map[string]any); status["wanted"] == float64(c.network.Spec.Validators) {
+	if status, _ := want["status"].(map[string]any); status["wanted"] == int64(c.network.Spec.Validators) {
 		if err := s.leaveToManifests(ctx, c); err != nil {
 			return err
 		}
@@ -384,11 +364,11 @@ func answering(status any, before, now int64) any {
 	}
 	const field = "observedGeneration"
 	answer := func(o map[string]any) map[string]any {
-		if g, ok := o[field].(float64); !ok || int64(g) != before {
+		if g, ok := o[field].(int64); !ok || g != before {
 			return o
 		}
 		o = maps.Clone(o)
-		o[field] = float64(now)
+		o[field] = now
 		return o
 	}
 	st = maps.Clone(answer(st))
@@ -422,28 +402,14 @@ func (s *Store) leaveToManifests(ctx context.Context, c *replica) error {
 
 // patch brings one part of one cluster's object to target, if it isn't there.
 func (s *Store) patch(ctx context.Context, c *replica, part string, target any, sub ...string) error {
-	a, err := json.Marshal(document{part: c.stored[part]})
-	if err != nil {
-		return fmt.Errorf("encode network: %w", err)
-	}
-	b, err := json.Marshal(document{part: target})
-	if err != nil {
-		return fmt.Errorf("encode network: %w", err)
-	}
-	p, err := jsonpatch.CreateMergePatch(a, b)
-	if err != nil {
-		return fmt.Errorf("compare network: %w", err)
-	}
-	if strings.TrimSpace(string(p)) == "{}" {
+	patch := mergePatch(document{part: c.stored[part]}, document{part: target})
+	if len(patch) == 0 {
 		return nil
-	}
-	var patch document
-	if err := json.Unmarshal(p, &patch); err != nil {
-		return fmt.Errorf("compare network: %w", err)
 	}
 	// Only for the very version that it was made for.
 	patch["metadata"] = document{"resourceVersion": c.network.ResourceVersion, "uid": string(c.network.UID)}
-	if p, err = json.Marshal(patch); err != nil {
+	p, err := json.Marshal(patch)
+	if err != nil {
 		return fmt.Errorf("encode network: %w", err)
 	}
 	return s.send(ctx, c, p, sub...)

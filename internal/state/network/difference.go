@@ -1,39 +1,76 @@
 package network
 
 import (
-	"encoding/json"
 	"fmt"
+	"maps"
+	"reflect"
 
-	jsonpatch "gopkg.in/evanphx/json-patch.v4"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// difference makes a merge patch from old to changed. raw is the object that old was read from, with fields that this version
-// doesn't know. A merge patch leaves those of objects alone, but replaces a
-// list as a whole: entries that stay keep theirs here.
-func difference(raw map[string]any, old, changed *v1alpha1.ValidatorNetwork) ([]byte, error) {
-	a, err := json.Marshal(old)
-	if err != nil {
-		return nil, fmt.Errorf("encode network: %w", err)
+// difference returns a merge patch from the spec and status of old to those of changed. raw is the
+// object that old was decoded from, including fields that this version does not know. A merge
+// patch replaces a list as a whole, so the unknown fields of remaining entries are copied into it.
+func difference(raw document, old, changed *v1alpha1.ValidatorNetwork) (document, error) {
+	before, after := document{}, document{}
+	for name, part := range map[string][2]any{"spec": {&old.Spec, &changed.Spec}, "status": {&old.Status, &changed.Status}} {
+		if reflect.DeepEqual(part[0], part[1]) {
+			continue
+		}
+		for i, into := range []document{before, after} {
+			encoded, err := runtime.DefaultUnstructuredConverter.ToUnstructured(part[i])
+			if err != nil {
+				return nil, fmt.Errorf("encode network: %w", err)
+			}
+			into[name] = encoded
+		}
 	}
-	b, err := json.Marshal(changed)
-	if err != nil {
-		return nil, fmt.Errorf("encode network: %w", err)
+	patch := mergePatch(before, after)
+	keepInLists(patch, raw, before)
+	return patch, nil
+}
+
+// mergePatch returns the RFC 7386 patch between two objects. It shares values with after.
+func mergePatch(before, after document) document {
+	patch := document{}
+	for key, value := range after {
+		was, wasObject := before[key].(document)
+		is, isObject := value.(document)
+		if wasObject && isObject {
+			if inner := mergePatch(was, is); len(inner) > 0 {
+				patch[key] = inner
+			}
+		} else if !reflect.DeepEqual(before[key], value) {
+			patch[key] = value
+		}
 	}
-	p, err := jsonpatch.CreateMergePatch(a, b)
-	if err != nil {
-		return nil, fmt.Errorf("compare network: %w", err)
+	for key := range before {
+		if _, kept := after[key]; !kept {
+			patch[key] = nil
+		}
 	}
-	var patch, known map[string]any
-	if err := json.Unmarshal(p, &patch); err != nil {
-		return nil, fmt.Errorf("compare network: %w", err)
+	return patch
+}
+
+// merged returns an object with an RFC 7386 patch applied. It changes neither argument, and shares
+// values with both.
+func merged(object, patch document) document {
+	result := document{}
+	maps.Copy(result, object)
+	for key, value := range patch {
+		switch value := value.(type) {
+		case nil:
+			delete(result, key)
+		case document:
+			inner, _ := result[key].(document)
+			result[key] = merged(inner, value)
+		default:
+			result[key] = value
+		}
 	}
-	if err := json.Unmarshal(a, &known); err != nil {
-		return nil, fmt.Errorf("compare network: %w", err)
-	}
-	keepInLists(patch, raw, known)
-	return json.Marshal(patch)
+	return result
 }
 
 // keepInLists goes through the lists of a patch.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -37,28 +38,12 @@ func patched(t *testing.T, mutate func(*v1alpha1.ValidatorNetwork)) (patch, resu
 	require.NoError(t, runtime.DefaultUnstructuredConverter.FromUnstructured(raw, old))
 	changed := old.DeepCopy()
 	mutate(changed)
-	b, err := difference(raw, old, changed)
+	difference, err := difference(raw, old, changed)
+	require.NoError(t, err)
+	b, err := json.Marshal(difference)
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(b, &patch))
-	require.NoError(t, json.Unmarshal([]byte(fromTheFuture), &result))
-	merge(result, patch)
-	return patch, result
-}
-
-// merge is RFC 7386 for objects.
-func merge(to, patch map[string]any) {
-	for k, v := range patch {
-		sub, isObject := v.(map[string]any)
-		old, wasObject := to[k].(map[string]any)
-		switch {
-		case v == nil:
-			delete(to, k)
-		case isObject && wasObject:
-			merge(old, sub)
-		default:
-			to[k] = v
-		}
-	}
+	return patch, merged(raw, patch)
 }
 
 func TestDifferenceAppliesOnlyToItsVersion(t *testing.T) {
@@ -117,4 +102,30 @@ func TestDifferenceRemovesWhatWasCleared(t *testing.T) {
 	status := got["status"].(map[string]any)
 	require.NotContains(t, status, "lastOperation")
 	require.NotContains(t, status["roster"].([]any)[0], "address", "a cleared field isn't mistaken for an unknown one")
+}
+
+func TestMergePatchesAgreeWithTheAPIServersLibrary(t *testing.T) {
+	t.Parallel()
+	objects := []string{
+		`{}`, `{"a":1}`, `{"a":2,"b":[1]}`, `{"a":{}}`, `{"a":{"b":1,"c":{"d":[{"e":1}]}}}`, `{"a":{"c":{"d":[{"e":2}],"f":"g"}}}`, `{"a":[],"b":[1,2]}`,
+	}
+	decode := func(text string) (d document) {
+		require.NoError(t, json.Unmarshal([]byte(text), &d))
+		return d
+	}
+	for _, from := range objects {
+		for _, to := range objects {
+			before := decode(from)
+			patch := mergePatch(before, decode(to))
+			require.Equal(t, decode(to), merged(before, patch), "%s to %s", from, to)
+			require.Equal(t, decode(from), before, "the object is not changed")
+			require.Equal(t, from == to, len(patch) == 0, "%s to %s", from, to)
+
+			encoded, err := json.Marshal(patch)
+			require.NoError(t, err)
+			result, err := jsonpatch.MergePatch([]byte(from), encoded)
+			require.NoError(t, err)
+			require.JSONEq(t, to, string(result))
+		}
+	}
 }

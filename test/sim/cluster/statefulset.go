@@ -73,7 +73,8 @@ func (s *setController) queue(name string) {
 }
 
 func (s *setController) sync(name string) error {
-	set := s.c.StatefulSet(name)
+	set := new(*s.c.StatefulSet(name))
+	set.ManagedFields = nil // the controller ignores them, and encodes the object several times
 	pods := slices.DeleteFunc(s.c.AllPods(), func(p *corev1.Pod) bool { return !metav1.IsControlledBy(p, set) })
 	s.created, s.deleted = nil, nil
 	_, err := s.control.UpdateStatefulSet(context.Background(), set, pods, time.Now())
