@@ -177,6 +177,9 @@ func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted work
 	if err := listed(c); err != nil {
 		return nil, err
 	}
+	if err := RefuseCopy(n, c.Units, wanted); err != nil {
+		return nil, err
+	}
 	p.pods(c, wanted)
 	now, stay := c.Power, []int64(nil)
 	if op == ScaleUp || op == Replace {

@@ -65,7 +65,7 @@ func scale(ctx context.Context, s *step.Session, cfg Config) (step.Result, error
 	if c, err = untilMayStart(ctx, s, c, pods, cfg.SilenceTimeout); err != nil {
 		return step.Result{}, err
 	}
-	changed, err := s.Workload.Run(ctx, pods, s.Change())
+	changed, err := run(ctx, s, c, pods)
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -88,11 +88,23 @@ func Start(ctx context.Context, s *step.Session, limit step.Limit) error {
 		return err
 	}
 	pods := c.Units.After(s.Wanted).And(c.Units.Asked())
-	if _, err = untilMayStart(ctx, s, c, pods, limit); err != nil {
+	if c, err = untilMayStart(ctx, s, c, pods, limit); err != nil {
 		return err
 	}
-	_, err = s.Workload.Run(ctx, pods, s.Change())
+	_, err = run(ctx, s, c, pods)
 	return err
+}
+
+// run starts and stops pods. An upgrade may have been staged since the plan, so it checks that again.
+func run(ctx context.Context, s *step.Session, c *census.Census, pods workload.Wanted) (changed bool, err error) {
+	n, err := s.Store.Get(ctx)
+	if err != nil {
+		return false, err
+	}
+	if err := plan.RefuseCopy(n, c.Units, pods); err != nil {
+		return false, err
+	}
+	return s.Workload.Run(ctx, pods, s.Change())
 }
 
 // mayStop refuses to take away a pod that consensus still counts on.

@@ -35,6 +35,9 @@ func (w *each) List(ctx context.Context) (*Units, error) {
 		return nil, err
 	}
 	u := &Units{Order: w.order, Each: map[int]Unit{}, foreign: w.template == ""}
+	if source := sets[w.template]; source != nil {
+		u.CopyImage = templateNode(source).Image
+	}
 	owner := map[types.UID]int{}
 	for ordinal := range w.order.names {
 		name := w.order.StatefulSet(ordinal)

@@ -125,6 +125,8 @@ type Units struct {
 	// Set runs all of them; nil when each has a StatefulSet of its own.
 	Set  *appsv1.StatefulSet
 	Each map[int]Unit // by ordinal
+	// CopyImage is the node image in the StatefulSet that spec.workload.template names; empty without one.
+	CopyImage string
 	// foreign: others start and stop the pods.
 	foreign bool
 }

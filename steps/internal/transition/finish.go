@@ -101,6 +101,7 @@ func (g *Gate) finish(ctx context.Context, c *census.Census, batch workload.Want
 			if t.Stalled, t.JailHeight = "", 0; t.Kind == v1alpha1.TransitionRollback {
 				t.Kind, t.NoRollback = v1alpha1.TransitionRestart, true // a user has chosen what runs
 			}
+			t.NoRollback = t.NoRollback || changesKey(t)
 		})
 		if err != nil {
 			return err

@@ -38,6 +38,13 @@ func (g *Gate) ReleaseKey(ctx context.Context, ordinal int, limit step.Limit, al
 		}
 	}
 	height, err = g.awaitSilence(ctx, ordinal, limit)
+	if errors.Is(err, errStrayed) { // a pod without a key cannot try the template before the jailing is near
+		if err := g.restoreRevision(ctx, ordinal); err != nil {
+			return 0, err
+		}
+		t = g.pending(ordinal)
+		height, err = g.awaitSilence(ctx, ordinal, limit)
+	}
 	switch {
 	case fault.Is(err, fault.Refused) && t.Pod == "": // nothing has changed
 		return 0, errors.Join(err, g.drop(ctx, ordinal))
@@ -83,6 +90,9 @@ func (g *Gate) awaitSilence(ctx context.Context, ordinal int, limit step.Limit) 
 		v, title := c.Get(ordinal), c.Title(ordinal)
 		if v.Pod != nil && string(v.Pod.UID) == t.Pod && !control.Disabled("handover-silence") {
 			return false, "pod " + v.Pod.Name + " to be gone", nil
+		}
+		if t.Pod != "" && g.strayed(ordinal, c.Units.Each[ordinal]) {
+			return false, "", errStrayed
 		}
 		q.hear(c.Commits, v.Identity.Address, c.Height)
 		if !keyless {

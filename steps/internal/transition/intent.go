@@ -27,7 +27,7 @@ func Start(kind v1alpha1.TransitionKind, height int64, u workload.Unit) *v1alpha
 
 // revertible reports whether a restart brings a new revision that is rolled back if it fails.
 func revertible(t *v1alpha1.Transition) bool {
-	return t.Kind == v1alpha1.TransitionRestart && t.FromRevision != t.ToRevision && !t.NoRollback
+	return (t.Kind == v1alpha1.TransitionRestart || changesKey(t)) && t.FromRevision != t.ToRevision && !t.NoRollback
 }
 
 // restartsOnly reports whether a transition is a restart or its rollback, and so changes neither

@@ -65,6 +65,18 @@ func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted) error {
 		return g.Stall(ctx, left, fault.New(fault.TimedOut, "%s is jailed and keeps its new pod: %w", g.names(left), cause).
 			Hint("reconcile completes the restart once the node is synced; follow it with: kubectl rollcall status"))
 	}
+	if t := g.pending(left[0]); changesKey(t) && revertible(t) { // a key transition is concluded alone
+		u, err := g.Units(ctx)
+		if err != nil {
+			return err
+		}
+		if g.strayed(left[0], u.Each[left[0]]) {
+			if err := g.restoreRevision(ctx, left[0]); err != nil {
+				return err
+			}
+			return g.conclude(ctx, left)
+		}
+	}
 	var reverting, changed workload.Wanted
 	for _, o := range left {
 		t := g.pending(o)
@@ -228,15 +240,8 @@ func (g *Gate) revert(ctx context.Context, ordinals workload.Wanted) error {
 			return err
 		}
 		t, unit := g.pending(o), u.Each[o]
-		// Kubernetes forgets the previous revision once every pod of the StatefulSet is ready
-		// with the new one, and under OnDelete it only ever uses the template.
-		if unit.Next != t.ToRevision && (unit.Current != t.ToRevision || unit.Override != "") && !control.Disabled("restore-template") {
-			if t.ToRevision, err = g.s.Workload.RestoreTemplate(ctx, o, t.ToRevision, g.s.Change()); err != nil {
-				return err
-			}
-			if err := g.s.Workload.Pin(ctx, workload.Wanted{o}, g.s.Change()); err != nil {
-				return err
-			}
+		if t.ToRevision, err = g.makeReachable(ctx, o, unit, t.ToRevision); err != nil {
+			return err
 		}
 		if unit.Pod != nil && unit.Revision != t.ToRevision {
 			t.Pod = string(unit.Pod.UID)
@@ -251,4 +256,18 @@ func (g *Gate) revert(ctx context.Context, ordinals workload.Wanted) error {
 		}
 	}
 	return g.recreate(ctx, ordinals)
+}
+
+// makeReachable lets a validator's StatefulSet create pods of an earlier revision, and returns the
+// name that the revision has then. Kubernetes forgets the previous revision once every pod of the
+// StatefulSet is ready with the new one, and under OnDelete it only ever uses the template.
+func (g *Gate) makeReachable(ctx context.Context, ordinal int, unit workload.Unit, revision string) (string, error) {
+	if unit.Next == revision || unit.Current == revision && unit.Override == "" || control.Disabled("restore-template") {
+		return revision, nil
+	}
+	restored, err := g.s.Workload.RestoreTemplate(ctx, ordinal, revision, g.s.Change())
+	if err != nil {
+		return "", err
+	}
+	return restored, g.s.Workload.Pin(ctx, workload.Wanted{ordinal}, g.s.Change())
 }

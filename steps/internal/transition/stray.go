@@ -1,0 +1,63 @@
+package transition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// A rotation or handover keeps the pod's revision. Under OnDelete, however, a template that is
+// edited while the pod is replaced reaches the new pod without a trial.
+
+// errStrayed ends a wait whose pod got such a template.
+var errStrayed = errors.New("the new pod has an unintended revision")
+
+// strayed reports whether a key transition's pod got such a template, and may be rolled back.
+func (g *Gate) strayed(ordinal int, unit workload.Unit) bool {
+	t := g.pending(ordinal)
+	return changesKey(t) && !t.NoRollback && t.FromRevision != "" && unit.Pod != nil && unit.Revision != t.FromRevision && !unit.Old &&
+		plan.Predates(g.s.Network, t.FromRevision, "") == nil && !control.Disabled("stray-revision")
+}
+
+func changesKey(t *v1alpha1.Transition) bool {
+	return t.Kind == v1alpha1.TransitionRotate || t.Kind == v1alpha1.TransitionHandover
+}
+
+// restoreRevision replaces a strayed pod, which does not sign, with a pod of the revision from
+// before the transition. It does so once for each transition, which stays pending.
+func (g *Gate) restoreRevision(ctx context.Context, ordinal int) error {
+	err := g.awaitSpare(ctx, ordinal, func(ctx context.Context) bool {
+		u, err := g.s.Workload.List(ctx)
+		return err == nil && !workload.Ready(u.Each[ordinal].Pod)
+	})
+	if err != nil {
+		return err
+	}
+	u, err := g.Pause(ctx)
+	if err != nil {
+		return err
+	}
+	unit := u.Each[ordinal]
+	revision, err := g.makeReachable(ctx, ordinal, unit, g.pending(ordinal).FromRevision)
+	if err == nil && unit.Pod != nil {
+		err = g.Delete(ctx, []workload.Replacement{{Pod: unit.Pod, Revision: revision}})
+	}
+	if err != nil {
+		return err
+	}
+	g.s.Event(ctx, network.Warning, "PutBack", fmt.Sprintf("%s was rolled back: its new pod got a pod template that was edited during the %s; deploy that template with: kubectl rollcall roll",
+		g.s.Order.Name(ordinal), plan.Noun(g.pending(ordinal).Kind)))
+	return g.edit(ctx, workload.Wanted{ordinal}, func(t *v1alpha1.Transition) {
+		// No deadline remains: nothing else could be tried.
+		t.ToRevision, t.NoRollback, t.JailHeight = revision, true, 0
+		if unit.Pod != nil {
+			t.Pod = string(unit.Pod.UID)
+		}
+	})
+}
