@@ -40,6 +40,11 @@ func planUpgrade(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 			return step.Result{}, err
 		}
 	}
+	if entry := plan.UpgradeEntry(s.Network, p.Rolling.Upgrade.Name); entry != nil && plan.UpgradeRecord(s.Network, entry.Name) == nil {
+		if err := transition.NewGate(s, cfg.Patience).RevertFailedTrials(ctx, *entry); err != nil {
+			return step.Result{}, err
+		}
+	}
 	return accept(ctx, s, p)
 }
 

@@ -81,8 +81,11 @@ func Released(title string, height int64) string {
 func (g *Gate) awaitSilence(ctx context.Context, ordinal int, limit step.Limit) (height int64, err error) {
 	t, name := g.pending(ordinal), g.s.Order.Name(ordinal)
 	var q quiet
-	keyless := t.Pod == ""
-	err = g.s.WaitBlocks(ctx, "the previous signer to stop", limit, time.Second, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
+	keyless, yields := t.Pod == "", false
+	err = g.s.WaitBlocks(ctx, "the previous signer to stop", limit, time.Second, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+		if yields = g.upgradeWaits(ctx, pulse); yields {
+			return true, "", nil
+		}
 		c, err := g.Census(ctx, ordinal)
 		if err != nil {
 			return false, "", err
@@ -113,6 +116,10 @@ func (g *Gate) awaitSilence(ctx context.Context, ordinal int, limit step.Limit) 
 		}
 		return keyless, "the new pod of " + title + " to report that it has no private key", nil
 	})
+	if yields {
+		return 0, fault.New(fault.TimedOut, "the chain halted during the handover of %s, and an upgrade is pending", g.s.Order.Title(ordinal)).
+			Hint("do not start the new signer yet; the upgrade continues the handover: kubectl rollcall upgrade")
+	}
 	return height, err
 }
 

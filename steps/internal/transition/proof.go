@@ -170,7 +170,7 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 	if err := p.checkPods(ctx, u); err != nil || p.failure != nil {
 		return "", err
 	}
-	if p.failure = p.whileHalted(pulse); p.failure != nil || unheard != nil {
+	if p.failure = p.whileHalted(ctx, pulse); p.failure != nil || unheard != nil {
 		if t := p.troubles(); t != "" {
 			return t, nil
 		}
@@ -265,12 +265,12 @@ func (p *prover) keyless(ctx context.Context, ordinal int, pod *corev1.Pod) bool
 }
 
 // whileHalted ends the wait on a chain that produces no blocks, where no height is a deadline.
-func (p *prover) whileHalted(pulse *step.Pulse) error {
+func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
 	trouble := p.troubles()
 	switch {
 	case !p.blind || trouble == "":
 		p.stuck = time.Time{}
-		if p.inherited && pulse.Halted() && trouble == "" {
+		if trouble == "" && (p.inherited && pulse.Halted() || p.upgradeWaits(ctx, pulse)) {
 			return fault.New(fault.TimedOut, "%w: the chain is halted", errInconclusive).Hint("see which validators are down: kubectl rollcall status")
 		}
 	case p.stuck.IsZero():

@@ -19,11 +19,12 @@ import (
 
 // action is what a deployment does next.
 type action struct {
-	units  *workload.Units
-	halted workload.Wanted // their pods get the new binary
-	early  workload.Wanted // their pods get the previous binary again
-	passed workload.Wanted // their nodes are above the height
-	moved  bool            // the height has changed, and with it the limit of the wait
+	units   *workload.Units
+	halted  workload.Wanted // their pods get the new binary
+	early   workload.Wanted // their pods get the previous binary again
+	passed  workload.Wanted // their nodes are above the height
+	release workload.Wanted // their nodes need a handover to continue before they can sync
+	moved   bool            // the height has changed, and with it the limit of the wait
 
 	done     bool
 	signing  int
@@ -235,6 +236,10 @@ func (w *waiter) prove(ctx context.Context, f *Facts, behind workload.Wanted) (d
 			return false, fault.Several(troubles), nil //nolint:nilerr // the pods explain why no node responds
 		}
 		return false, fmt.Sprintf("a block above height %d", w.record.Height), err
+	}
+	w.next.release = slices.DeleteFunc(behind.Without(w.released), func(o int) bool { return !w.gate.AwaitsRelease(o, f.Units.Each[o]) })
+	if len(w.next.release) > 0 {
+		return true, "", nil
 	}
 	w.next.unproven, w.next.missed = behind, w.describe(f, slices.DeleteFunc(slices.Clone(behind), func(o int) bool { return w.late || !w.s.Wanted.Has(o) }))
 	all, hopeful := w.describe(f, behind), false

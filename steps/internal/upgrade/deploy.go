@@ -48,10 +48,14 @@ func Deploy(ctx context.Context, s *step.Session, gate *transition.Gate, u chain
 	}
 	for {
 		next, err := d.await(ctx)
-		if err == nil && next.done {
+		switch {
+		case err != nil:
+		case next.done:
 			return d.finish(ctx, next)
-		}
-		if err == nil && !next.moved {
+		case len(next.release) > 0:
+			d.released = d.released.And(next.release[:1])
+			err = d.gate.ResumeRelease(ctx, next.release[0])
+		case !next.moved:
 			err = d.apply(ctx, next)
 		}
 		if err != nil {
@@ -77,7 +81,8 @@ type deployment struct {
 	retry    bool
 	head     int64 // the highest block seen
 	deadline time.Time
-	replaced map[int]int // how often, by validator
+	replaced map[int]int     // how often, by validator
+	released workload.Wanted // whose handovers this run has continued
 }
 
 func (d *deployment) upgrade() chain.Upgrade {
