@@ -109,13 +109,31 @@ func (o Order) Pod(ordinal int) string {
 // ordinal's place in three digits, 001 for ordinal 0, as Pocket's LocalNet counts.
 func (o Order) Expand(template string, ordinal int) string {
 	// Every poll expands each endpoint, and a strings.Replacer is slow to build.
-	for _, p := range [][2]string{
-		{NamePlaceholder, o.Name(ordinal)}, {"{pod}", o.Pod(ordinal)}, {"{ordinal}", strconv.Itoa(ordinal)},
-		{"{id}", fmt.Sprintf("%03d", ordinal+1)}, {"{namespace}", o.namespace},
-	} {
-		template = strings.ReplaceAll(template, p[0], p[1])
+	parts := strings.Split(template, "{")
+	for i, part := range parts[1:] {
+		parts[i+1] = "{" + part
+		if name, rest, closed := strings.Cut(part, "}"); closed {
+			parts[i+1] = o.placeholder("{"+name+"}", ordinal) + rest
+		}
 	}
-	return template
+	return strings.Join(parts, "")
+}
+
+// placeholder returns the value of a placeholder; an unknown one stands for itself.
+func (o Order) placeholder(p string, ordinal int) string {
+	switch p {
+	case NamePlaceholder:
+		return o.Name(ordinal)
+	case "{pod}":
+		return o.Pod(ordinal)
+	case "{ordinal}":
+		return strconv.Itoa(ordinal)
+	case "{id}":
+		return fmt.Sprintf("%03d", ordinal+1)
+	case "{namespace}":
+		return o.namespace
+	}
+	return p
 }
 
 // Unlisted reports whether a validator is in the roster, but not among the names any more.

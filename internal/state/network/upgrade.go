@@ -25,7 +25,8 @@ var Upgrades = []Upgrade{followNames}
 // the roster, and is left out once it has neither a stake nor a pending transition.
 func followNames(object map[string]any) (changed bool) {
 	names, _, _ := unstructured.NestedStringSlice(object, "spec", "workload", "names")
-	roster, ok, _ := unstructured.NestedSlice(object, "status", "roster")
+	field, _, _ := unstructured.NestedFieldNoCopy(object, "status", "roster")
+	roster, ok := field.([]any)
 	if len(names) == 0 || !ok {
 		return false
 	}

@@ -42,7 +42,7 @@ func (g *Gate) RevertFailedTrials(ctx context.Context, upgrade v1alpha1.UpgradeS
 		t, unit := g.pending(o), u.Each[o]
 		switch {
 		case t.Stalled != "" || workload.Ready(unit.Pod) || control.Disabled("rollback-before-upgrade"):
-		case upgrade.Image == "" && unit.Current == "": // a rollback would overwrite the staged template
+		case upgrade.Image == "" && (unit.Current == "" || unit.Override != ""): // a rollback would overwrite the staged template
 		case t.Kind == v1alpha1.TransitionRollback:
 			failed = append(failed, o)
 		case t.Kind == v1alpha1.TransitionRestart && revertible(t) && unit.Revision == t.ToRevision && workload.Trouble(unit.Pod) != "":
@@ -52,7 +52,7 @@ func (g *Gate) RevertFailedTrials(ctx context.Context, upgrade v1alpha1.UpgradeS
 	if len(failed) == 0 {
 		return nil
 	}
-	g.s.Log.Warn("rolling back " + g.names(failed) + " before the upgrade")
+	g.s.Event(ctx, network.Warning, "PutBack", g.names(failed)+" is rolled back before the upgrade, because its new pod cannot start")
 	if err = g.noteFailure(ctx, trials, trials); err == nil {
 		err = g.revert(ctx, failed)
 	}
