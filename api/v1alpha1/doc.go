@@ -1,13 +1,14 @@
-// Package v1alpha1 holds Rollcall's custom resources: ValidatorNetwork, the
-// deployment's recorded state, and DeploymentLock, the fenced lock on it.
+// Package v1alpha1 defines Rollcall's custom resources: ValidatorNetwork, which holds the
+// desired and observed state of a validator set, and DeploymentLock, which serializes operations
+// on it.
 //
-// What enters a ValidatorNetwork: decisions (spec) and critical facts that
-// can't be derived from the StatefulSet or the manifests (status). What never
-// does: log levels, user preferences, secrets, anything derivable.
+// A ValidatorNetwork stores decisions (spec) and essential facts that cannot be derived from the
+// StatefulSet or the manifests (status). It never stores log levels, user preferences or
+// secrets.
 //
-// The types and their CEL rules are the guarantee that the API server gives:
-// a token never goes down, and a writer with an older token is refused. They
-// don't guarantee that the status is fresh; facts come from the chain.
+// The CEL rules guarantee that a fencing token never decreases and that the API server rejects a
+// write with a stale token. They do not guarantee that the status is current: the chain is the
+// source of truth.
 //
 // +kubebuilder:object:generate=true
 // +groupName=rollcall.dev

@@ -192,7 +192,7 @@ func TestNetworkIsForOneChain(t *testing.T) {
 	_, err := a.networks().Create(t.Context(), network("demo"), metav1.CreateOptions{})
 	require.NoError(t, err)
 	err = a.patch(t, "demo", map[string]any{"spec": map[string]any{"chain": map[string]any{"chainID": "other-1"}}})
-	require.ErrorContains(t, err, "chainID is immutable: another chain is another ValidatorNetwork")
+	require.ErrorContains(t, err, "chainID is immutable: create a new ValidatorNetwork for a different chain")
 	require.NoError(t, a.patch(t, "demo", map[string]any{"spec": map[string]any{"chain": map[string]any{"rpc": "http://elsewhere"}}}))
 }
 
@@ -204,9 +204,9 @@ func TestMemberClustersChangeOnlyWithTheirGeneration(t *testing.T) {
 	change := func(clusters map[string]any) error {
 		return a.patch(t, "demo", map[string]any{"spec": map[string]any{"clusters": clusters}})
 	}
-	require.ErrorContains(t, change(map[string]any{"names": []string{"a", "b"}}), "another list of clusters needs a higher generation")
+	require.ErrorContains(t, change(map[string]any{"names": []string{"a", "b"}}), "changing the list of clusters requires a higher generation")
 	require.NoError(t, change(map[string]any{"names": []string{"a", "b"}, "generation": 2}))
-	require.ErrorContains(t, change(map[string]any{"names": []string{"a"}, "generation": 1}), "another list of clusters needs a higher generation")
+	require.ErrorContains(t, change(map[string]any{"names": []string{"a"}, "generation": 1}), "changing the list of clusters requires a higher generation")
 }
 
 func TestOlderTokensAreFenced(t *testing.T) {
@@ -310,12 +310,12 @@ func TestLockTokenNeverGoesDown(t *testing.T) {
 		return err
 	}
 	require.NoError(t, update(map[string]any{"renewals": 1}), "a renewal")
-	require.ErrorContains(t, update(map[string]any{"token": 6}), "token must never go down")
-	require.ErrorContains(t, update(map[string]any{"token": 0, "holder": nil}), "token must never go down")
-	require.ErrorContains(t, update(map[string]any{"holder": holder("b")}), "a new holder needs a token above the last one")
+	require.ErrorContains(t, update(map[string]any{"token": 6}), "token must not decrease")
+	require.ErrorContains(t, update(map[string]any{"token": 0, "holder": nil}), "token must not decrease")
+	require.ErrorContains(t, update(map[string]any{"holder": holder("b")}), "a new holder requires a token greater than the previous token")
 	require.NoError(t, update(map[string]any{"holder": nil}), "a release")
-	require.ErrorContains(t, update(map[string]any{"holder": holder("b")}), "a new holder needs a token above the last one")
-	require.ErrorContains(t, update(map[string]any{"holder": holder("a")}), "a new holder needs a token above the last one", "the old holder is new too")
+	require.ErrorContains(t, update(map[string]any{"holder": holder("b")}), "a new holder requires a token greater than the previous token")
+	require.ErrorContains(t, update(map[string]any{"holder": holder("a")}), "a new holder requires a token greater than the previous token", "the old holder is new too")
 	require.NoError(t, update(map[string]any{"holder": holder("b"), "token": 8}))
 	require.NoError(t, update(map[string]any{"holder": holder("c"), "token": 12}), "gaps are fine")
 }
@@ -329,7 +329,7 @@ func TestLockMembersChangeOnlyWithTheirGeneration(t *testing.T) {
 		_, err := a.locks().Patch(t.Context(), "demo", types.MergePatchType, mustJSON(t, map[string]any{"spec": spec}), metav1.PatchOptions{})
 		return err
 	}
-	require.ErrorContains(t, update(map[string]any{"members": []string{"a"}}), "changing the member clusters needs a higher generation")
+	require.ErrorContains(t, update(map[string]any{"members": []string{"a"}}), "changing the member clusters requires a higher generation")
 	require.NoError(t, update(map[string]any{"members": []string{"a"}, "generation": 2}))
 }
 

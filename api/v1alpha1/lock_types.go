@@ -2,14 +2,14 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// RunReference names the Kubernetes object that a run belongs to. When that
-// object is gone or finished, so is the run.
+// RunReference identifies the Kubernetes object of a run. The run has ended when that object is
+// deleted or finished.
 type RunReference struct {
 	// APIVersion of the object, for example argoproj.io/v1alpha1, batch/v1 or v1.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	APIVersion string `json:"apiVersion,omitempty"`
-	// Kind of the object: Workflow, Job or Pod. Empty for a run outside of a cluster.
+	// Kind of the object: Workflow, Job or Pod. Empty for a run outside a cluster.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	Kind string `json:"kind,omitempty"`
@@ -17,23 +17,22 @@ type RunReference struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Name string `json:"name,omitempty"`
-	// Namespace of the object; the lock's own when empty.
+	// Namespace of the object. Defaults to the namespace of the lock.
 	// +kubebuilder:validation:MaxLength=63
 	// +optional
 	Namespace string `json:"namespace,omitempty"`
-	// Cluster is the member cluster the object lives in; empty for the lock's own
-	// cluster when that is the only one. Without it nobody can look the run up in
-	// a lock over several clusters.
+	// Cluster is the member cluster that contains the object. It is empty for a single cluster. A
+	// lock that spans several clusters needs it to check whether the run still exists.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Cluster string `json:"cluster,omitempty"`
-	// UID of the run: the Workflow's, Job's or Pod's UID, or a random one.
+	// UID of the Workflow, Job or Pod, or a random UID for a run without such an object.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=128
 	UID string `json:"uid"`
 }
 
-// Holder is who works on a deployment.
+// Holder describes the run that holds a lock.
 type Holder struct {
 	// Run that holds the lock. A lock is re-entrant for the same run UID.
 	Run RunReference `json:"run"`
@@ -41,15 +40,15 @@ type Holder struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	User string `json:"user,omitempty"`
-	// Host (node or workstation) the run was last seen on.
+	// Host is the Kubernetes node or workstation on which the run was last seen.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Host string `json:"host,omitempty"`
-	// Pod the run was last seen in.
+	// Pod in which the run was last seen.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Pod string `json:"pod,omitempty"`
-	// Operation, for example scale-up.
+	// Operation that the run performs, for example scale-up.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	Operation string `json:"operation,omitempty"`
@@ -57,54 +56,54 @@ type Holder struct {
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	Step string `json:"step,omitempty"`
-	// Reason the user gave.
+	// Reason that the user specified for the run.
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	Reason string `json:"reason,omitempty"`
 }
 
-// DeploymentLockSpec is the lock itself. It is only written by compare-and-swap
-// on resourceVersion.
+// DeploymentLockSpec is the state of the lock. Every write is a compare-and-swap on
+// resourceVersion.
 //
-// +kubebuilder:validation:XValidation:rule="self.token >= oldSelf.token",message="token must never go down: it is the fencing token of every run so far"
-// +kubebuilder:validation:XValidation:rule="!has(self.holder) || (has(oldSelf.holder) && oldSelf.holder.run.uid == self.holder.run.uid) || self.token > oldSelf.token",message="a new holder needs a token above the last one"
-// +kubebuilder:validation:XValidation:rule="!has(self.members) || !has(oldSelf.members) || self.members == oldSelf.members || (has(self.generation) && has(oldSelf.generation) && self.generation > oldSelf.generation)",message="changing the member clusters needs a higher generation"
+// +kubebuilder:validation:XValidation:rule="self.token >= oldSelf.token",message="token must not decrease: it is the fencing token"
+// +kubebuilder:validation:XValidation:rule="!has(self.holder) || (has(oldSelf.holder) && oldSelf.holder.run.uid == self.holder.run.uid) || self.token > oldSelf.token",message="a new holder requires a token greater than the previous token"
+// +kubebuilder:validation:XValidation:rule="!has(self.members) || !has(oldSelf.members) || self.members == oldSelf.members || (has(self.generation) && has(oldSelf.generation) && self.generation > oldSelf.generation)",message="changing the member clusters requires a higher generation"
 type DeploymentLockSpec struct {
-	// Holder is absent while the lock is free.
+	// Holder is the run that holds the lock. It is absent while the lock is free.
 	// +optional
 	Holder *Holder `json:"holder,omitempty"`
-	// Token is the lock's version and the fencing token: one more at every
-	// acquisition, never reset.
+	// Token is the fencing token. It increases with every acquisition and is never reset.
 	// +kubebuilder:validation:Minimum=0
 	Token int64 `json:"token"`
-	// TTLSeconds is how long a holder may stay silent before others may take over.
-	// Others judge it by the stillness that they see themselves, never by comparing clocks.
+	// TTLSeconds is how long the holder may go without renewing before another run can take over the
+	// lock. Each waiting run measures this time itself; clocks are never compared.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=3600
 	// +kubebuilder:default=180
 	TTLSeconds int32 `json:"ttlSeconds,omitempty"`
-	// Renewals of this holding so far. It makes every renewal a change that others
-	// see, even when the holder's clock stands still.
+	// Renewals counts the renewals by the current holder. It makes every renewal visible to other
+	// runs, even if the holder's clock does not advance.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	Renewals int64 `json:"renewals,omitempty"`
-	// AcquiredAt is the holder's clock at acquisition; for people only.
+	// AcquiredAt is the time of acquisition according to the holder's clock. It is informational.
 	// +optional
 	AcquiredAt *metav1.MicroTime `json:"acquiredAt,omitempty"`
-	// RenewedAt is the holder's clock at the last renewal; for people only.
+	// RenewedAt is the time of the last renewal according to the holder's clock. It is
+	// informational.
 	// +optional
 	RenewedAt *metav1.MicroTime `json:"renewedAt,omitempty"`
-	// Generation of the member list; a lock counts only in its own generation.
+	// Generation of the list of member clusters. A lock is valid only within its generation.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	Generation int64 `json:"generation,omitempty"`
-	// FoundingGeneration is the generation of a newer member list whose first
-	// acquisition has begun and is not known to be complete. Runs with an older list
-	// are refused; the new one is not in force yet.
+	// FoundingGeneration is the generation of a newer member list whose first acquisition has
+	// started but is not known to be complete. Runs with an older list are refused, and the new list
+	// is not yet in effect.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	FoundingGeneration int64 `json:"foundingGeneration,omitempty"`
-	// Members are the names of the member clusters, sorted; empty for a single cluster.
+	// Members are the sorted names of the member clusters. Empty for a single cluster.
 	// +kubebuilder:validation:MaxItems=15
 	// +kubebuilder:validation:items:MaxLength=253
 	// +listType=atomic
@@ -112,21 +111,22 @@ type DeploymentLockSpec struct {
 	Members []string `json:"members,omitempty"`
 }
 
-// PreviousHolder is an ended holding, for people to read.
+// PreviousHolder is an entry in the audit trail of a lock.
 type PreviousHolder struct {
 	Holder `json:",inline"`
-	// Token of that holding.
+	// Token with which the run held the lock.
 	Token int64 `json:"token"`
-	// AcquiredAt by that holder's clock.
+	// AcquiredAt is the time of acquisition according to that holder's clock.
 	// +optional
 	AcquiredAt *metav1.MicroTime `json:"acquiredAt,omitempty"`
-	// EndedAt by the clock of the writer of this entry.
+	// EndedAt is the time at which the run stopped holding the lock, according to the clock of the
+	// process that wrote this entry.
 	// +optional
 	EndedAt *metav1.MicroTime `json:"endedAt,omitempty"`
-	// Ending tells how it ended.
+	// Ending is how the run stopped holding the lock.
 	// +kubebuilder:validation:Enum=Released;Expired;RunGone;Forced
 	Ending string `json:"ending"`
-	// By is who ended the holding, when that wasn't its own run, and why.
+	// By identifies the user or run that took over or force-unlocked the lock, and the reason.
 	// +kubebuilder:validation:MaxLength=1400
 	// +optional
 	By string `json:"by,omitempty"`
@@ -134,19 +134,18 @@ type PreviousHolder struct {
 
 // DeploymentLockStatus is the audit trail of the lock.
 type DeploymentLockStatus struct {
-	// Previous holders, newest first, bounded.
+	// Previous lists the most recent holders, newest first.
 	// +kubebuilder:validation:MaxItems=20
 	// +listType=atomic
 	// +optional
 	Previous []PreviousHolder `json:"previous,omitempty"`
 }
 
-// DeploymentLock serialises the work on one deployment. It is never deleted;
-// its token is its version.
+// DeploymentLock serializes the operations on one ValidatorNetwork. Rollcall never deletes it,
+// because it stores the fencing token.
 //
-// It has no status subresource on purpose: a holding and the record of how the
-// one before it ended are written by the same compare-and-swap, so that no
-// takeover and no forced unlock is ever without its trace.
+// It deliberately has no status subresource. One compare-and-swap writes both the new holder and
+// the audit entry of the previous holder, so every takeover and forced unlock is recorded.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:shortName=dlock
@@ -166,7 +165,7 @@ type DeploymentLock struct {
 	Status DeploymentLockStatus `json:"status,omitempty"`
 }
 
-// DeploymentLockList is a list of locks.
+// DeploymentLockList is a list of DeploymentLocks.
 //
 // +kubebuilder:object:root=true
 type DeploymentLockList struct {

@@ -4,195 +4,202 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ChainSpec says which chain the validators belong to and how to speak to it.
+// ChainSpec identifies the chain and specifies how to connect to it.
 type ChainSpec struct {
-	// Adapter that speaks the chain's language.
+	// Adapter selects the implementation that queries the chain and submits transactions.
 	// +kubebuilder:validation:Enum=cosmos;cometbft;pocket;exec
 	// +kubebuilder:default=cosmos
 	Adapter string `json:"adapter,omitempty"`
-	// ChainID that every node must report; an answer from another chain is refused.
+	// ChainID that every chain node must report. Responses from another chain are rejected.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	ChainID string `json:"chainID"`
-	// RPC is the URL of a validator's RPC; {name}, {pod}, {ordinal} and {namespace} stand
-	// for the validator's own, for example http://{pod}.validator:26657.
+	// RPC is the URL template of a validator's RPC endpoint, for example
+	// http://{pod}.validator:26657. The placeholders {name}, {pod}, {ordinal} and {namespace} are
+	// replaced for each validator.
 	// +kubebuilder:validation:Pattern=`^https?://[^\s]+$`
 	// +kubebuilder:validation:MaxLength=512
 	RPC string `json:"rpc"`
-	// Options of the adapter, for example bech32Prefix, denom, gasPrice (documented
-	// with each adapter). Never secrets.
+	// Options configure the adapter, for example bech32Prefix, denom and gasPrice. Each adapter
+	// documents its options. Do not put secrets here.
 	// +kubebuilder:validation:MaxProperties=64
 	// +optional
 	Options map[string]string `json:"options,omitempty"`
 }
 
-// WorkloadSpec names the objects that run the validators.
+// WorkloadSpec identifies the objects that run the validators.
 //
-// +kubebuilder:validation:XValidation:rule="(has(self.statefulSet) && self.statefulSet.contains('{name}')) == (has(self.names) && size(self.names) > 0)",message="names and {name} in statefulSet belong together: each validator then has a StatefulSet of its own"
-// +kubebuilder:validation:XValidation:rule="!has(self.template) || has(self.statefulSet) && self.statefulSet.contains('{name}')",message="a template needs {name} in statefulSet"
+// +kubebuilder:validation:XValidation:rule="(has(self.statefulSet) && self.statefulSet.contains('{name}')) == (has(self.names) && size(self.names) > 0)",message="names must be set if and only if statefulSet contains {name}"
+// +kubebuilder:validation:XValidation:rule="!has(self.template) || has(self.statefulSet) && self.statefulSet.contains('{name}')",message="template requires {name} in statefulSet"
 type WorkloadSpec struct {
-	// StatefulSet whose pod <name>-<ordinal> runs validator <ordinal>. With {name} in it, each
-	// validator has a StatefulSet of its own, with one pod.
+	// StatefulSet is the name of the StatefulSet whose pod <name>-<ordinal> runs validator
+	// <ordinal>. If the name contains {name}, each validator has its own StatefulSet with one pod.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:default=validator
 	StatefulSet string `json:"statefulSet,omitempty"`
-	// Names of the validators, those to come included, in the order in which they join; only
-	// with {name} in statefulSet.
+	// Names lists the current and future validators in the order in which they join. It requires
+	// {name} in statefulSet.
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=63
 	// +kubebuilder:validation:items:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	// +listType=set
 	// +optional
 	Names []string `json:"names,omitempty"`
-	// Template is a StatefulSet that Rollcall copies for a validator without one, and by which
-	// it starts and stops them. Without it others do that, such as Helm or an operator.
+	// Template is the name of a StatefulSet that Rollcall copies for each validator that has none.
+	// If it is set, Rollcall starts and stops the validators' pods. Otherwise another tool does,
+	// such as Helm or an operator.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Template string `json:"template,omitempty"`
 }
 
-// KeysSpec says where each validator's keys are. Keys themselves never enter
-// this object.
+// KeysSpec specifies where each validator's keys are stored. The ValidatorNetwork never contains
+// key material.
 type KeysSpec struct {
-	// Secret name per validator; {name}, {pod}, {ordinal} and {id} (001 for ordinal 0) stand
-	// for the validator's own.
+	// Secret is the name template of a validator's Secret. The placeholders {name}, {pod}, {ordinal}
+	// and {id} (001 for ordinal 0) are replaced for each validator.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:default="{pod}-keys"
 	Secret string `json:"secret,omitempty"`
-	// ConsensusEntry of the Secret holds the consensus key: a
-	// priv_validator_key.json, or 128 hex digits (Pocket). {pod}, {ordinal} and {id}
-	// stand for the validator's own.
+	// ConsensusEntry is the Secret entry that holds the consensus key, as a priv_validator_key.json
+	// or as 128 hex digits (Pocket). It may contain {pod}, {ordinal} and {id}.
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:default="priv_validator_key.json"
 	ConsensusEntry string `json:"consensusEntry,omitempty"`
-	// PublicEntry of the Secret holds only the public half of the consensus key, as JSON,
-	// where a remote signer has the key. It is read when there is no consensusEntry. {pod},
-	// {ordinal} and {id} stand for the validator's own.
+	// PublicEntry is the Secret entry that holds the public consensus key, as JSON, for a validator
+	// with a remote signer. It is read only if the Secret has no consensusEntry. It may contain
+	// {pod}, {ordinal} and {id}.
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:default="pub_validator_key.json"
 	PublicEntry string `json:"publicEntry,omitempty"`
-	// OperatorEntry of the Secret holds the operator key (mnemonic or hex); the
-	// cometbft adapter needs none. {pod}, {ordinal} and {id} stand for the
-	// validator's own.
+	// OperatorEntry is the Secret entry that holds the operator key, as a mnemonic or in hex. The
+	// cometbft adapter does not need it. It may contain {pod}, {ordinal} and {id}.
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:default="operator.mnemonic"
 	OperatorEntry string `json:"operatorEntry,omitempty"`
 }
 
-// StakeSpec says what each new validator stakes.
+// StakeSpec specifies the self-delegation of each new validator.
 type StakeSpec struct {
-	// Amount with its denomination, for example 100000000stake.
+	// Amount to stake, with its denomination, for example 100000000stake.
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,38}[a-zA-Z][a-zA-Z0-9/:._-]{1,127}$`
 	// +kubebuilder:validation:MaxLength=168
 	Amount string `json:"amount"`
 }
 
-// SafetySpec bounds what Rollcall may do to the network.
+// SafetySpec limits the changes that Rollcall may make to the network.
 type SafetySpec struct {
-	// MinValidators is the floor of every scale-down; 4 survives one fault, fewer survive none.
+	// MinValidators is the minimum validator count. Four validators tolerate one failure; fewer
+	// tolerate none.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:default=4
 	MinValidators int32 `json:"minValidators,omitempty"`
-	// MaxValidators is the ceiling of every scale-up.
+	// MaxValidators is the maximum validator count.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=1000
 	// +kubebuilder:default=16
 	MaxValidators int32 `json:"maxValidators,omitempty"`
-	// FaultBudget is how many of the strongest remaining validators may fail right after a removal.
+	// FaultBudget is the number of validator failures that the chain must tolerate immediately after
+	// a removal, assuming that the validators with the most voting power fail.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=100
 	// +kubebuilder:default=1
 	FaultBudget *int32 `json:"faultBudget,omitempty"`
-	// SignedBlocks is the number of consecutive commits that prove joining or leaving.
+	// SignedBlocks is the number of consecutive commits required to verify that a validator has
+	// joined or left the consensus set.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=100
 	// +kubebuilder:default=5
 	SignedBlocks int32 `json:"signedBlocks,omitempty"`
-	// Unjail allows scale-up and reconcile to bring a jailed validator of the roster back.
+	// Unjail allows scale-up and reconcile to unjail a validator of the roster.
 	// +optional
 	Unjail bool `json:"unjail,omitempty"`
 }
 
-// DriftPolicy is what reconcile does about a difference.
+// DriftPolicy specifies how reconcile responds to drift.
 // +kubebuilder:validation:Enum=adopt;restore;report
 type DriftPolicy string
 
 // Drift policies.
 const (
-	// DriftAdopt takes the deployment as the truth: what runs is staked, what left is unstaked.
+	// DriftAdopt accepts a manual change of the StatefulSet: added pods are staked, and removed pods
+	// are unstaked.
 	DriftAdopt DriftPolicy = "adopt"
-	// DriftRestore takes the recorded state as the truth.
+	// DriftRestore reverts a manual change to the desired state.
 	DriftRestore DriftPolicy = "restore"
-	// DriftReport changes nothing.
+	// DriftReport reports drift without repairing it.
 	DriftReport DriftPolicy = "report"
 )
 
 // DriftSpec configures reconcile.
 type DriftSpec struct {
+	// Policy specifies how reconcile responds to drift. adopt accepts a manual change of the
+	// StatefulSet's replicas, restore reverts it, and report only reports drift.
 	// +kubebuilder:default=adopt
 	Policy DriftPolicy `json:"policy,omitempty"`
-	// Roll has reconcile bring a new template to the validators by itself, one after another,
-	// each with proof. While the chain has an upgrade planned, the template waits.
+	// Roll makes reconcile roll out a changed pod template, one validator at a time, and verify that
+	// each resumes signing. The rollout is deferred while the chain has an upgrade planned.
 	// +optional
 	Roll bool `json:"roll,omitempty"`
 }
 
-// ClustersSpec is the fixed membership of a deployment over several clusters.
-// A majority of them decides, so that a minority may fail.
+// ClustersSpec lists the member clusters of a network that spans several clusters. Decisions
+// require a majority of them, so a minority may fail.
 type ClustersSpec struct {
-	// Names of the member clusters, this one included: contexts of the kubeconfig
-	// that the steps are given (ROLLCALL_CLUSTERS_KUBECONFIG).
+	// Names of the member clusters, including this cluster. Each name is a context in the kubeconfig
+	// that ROLLCALL_CLUSTERS_KUBECONFIG specifies.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=15
 	// +kubebuilder:validation:items:MaxLength=253
 	// +listType=set
 	Names []string `json:"names"`
-	// Generation of the list: two lists can't both have a majority, since a lock
-	// counts only in its own generation.
+	// Generation of the list. Increase it whenever the list changes. A lock is valid only within its
+	// generation, so two lists cannot both have a majority.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:default=1
 	Generation int64 `json:"generation,omitempty"`
 }
 
-// LockSpec configures the deployment's lock.
+// LockSpec configures the network's DeploymentLock.
 type LockSpec struct {
-	// Name of the DeploymentLock; the network's name when empty.
+	// Name of the DeploymentLock. Defaults to the name of the ValidatorNetwork.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Name string `json:"name,omitempty"`
-	// TTLSeconds, see DeploymentLock.
+	// TTLSeconds is how long the holder may go without renewing before another run can take over the
+	// lock.
 	// +kubebuilder:validation:Minimum=5
 	// +kubebuilder:validation:Maximum=3600
 	// +kubebuilder:default=180
 	TTLSeconds int32 `json:"ttlSeconds,omitempty"`
 }
 
-// ValidatorNetworkSpec holds decisions only.
+// ValidatorNetworkSpec is the desired state of a network.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.validators) || self.validators <= self.safety.maxValidators",message="validators must not be above safety.maxValidators"
 // +kubebuilder:validation:XValidation:rule="!has(self.validators) || self.validators >= self.safety.minValidators",message="validators must not be below safety.minValidators"
-// +kubebuilder:validation:XValidation:rule="!has(self.wanted) || (has(oldSelf.wanted) && oldSelf.wanted == self.wanted) || self.wanted <= self.safety.maxValidators",message="the wanted validators must not be above safety.maxValidators"
-// +kubebuilder:validation:XValidation:rule="!has(self.wanted) || (has(oldSelf.wanted) && oldSelf.wanted == self.wanted) || self.wanted >= self.safety.minValidators",message="the wanted validators must not be below safety.minValidators"
-// +kubebuilder:validation:XValidation:rule="!has(oldSelf.token) || !has(self.token) || self.token >= oldSelf.token",message="fenced: a run with a higher token has changed this network since; start a new run"
+// +kubebuilder:validation:XValidation:rule="!has(self.wanted) || (has(oldSelf.wanted) && oldSelf.wanted == self.wanted) || self.wanted <= self.safety.maxValidators",message="the desired count (spec.wanted) must not be above safety.maxValidators"
+// +kubebuilder:validation:XValidation:rule="!has(self.wanted) || (has(oldSelf.wanted) && oldSelf.wanted == self.wanted) || self.wanted >= self.safety.minValidators",message="the desired count (spec.wanted) must not be below safety.minValidators"
+// +kubebuilder:validation:XValidation:rule="!has(oldSelf.token) || !has(self.token) || self.token >= oldSelf.token",message="fenced: a run with a higher token has changed this network; start a new run"
 type ValidatorNetworkSpec struct {
-	// Validators that a manifest asks for. It counts when the manifest changes it, not when
-	// an unchanged one is applied again; a run writes its number here, too. A manifest may
-	// leave it out.
+	// Validators is the validator count for use in manifests. It takes effect when a manifest
+	// changes the value, not when an unchanged manifest is applied again. Runs also write their
+	// count here. A manifest may omit it.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=1000
 	// +optional
 	Validators int32 `json:"validators,omitempty"`
-	// Wanted number of validators: what counts. kubectl scale, autoscalers and runs set it;
-	// manifests leave it out.
+	// Wanted is the desired validator count that is in effect. kubectl scale, autoscalers and runs
+	// set it. Omit it from manifests.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=1000
 	// +optional
 	Wanted int32 `json:"wanted,omitempty"`
-	// Retired are validators that are out on purpose, by name; that of a pod where one
-	// StatefulSet runs them all. Runs of remove and replace write them here; manifests leave
-	// the list out.
+	// Retired lists the validators that were removed on purpose, by name. With one shared
+	// StatefulSet, these are pod names. The remove and replace operations write this list. Omit it
+	// from manifests.
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=63
 	// +listType=set
@@ -205,7 +212,7 @@ type ValidatorNetworkSpec struct {
 	// +listMapKey=name
 	// +optional
 	Upgrades []UpgradeSpec `json:"upgrades,omitempty"`
-	// +kubebuilder:validation:XValidation:rule="self.chainID == oldSelf.chainID",message="chainID is immutable: another chain is another ValidatorNetwork"
+	// +kubebuilder:validation:XValidation:rule="self.chainID == oldSelf.chainID",message="chainID is immutable: create a new ValidatorNetwork for a different chain"
 	Chain ChainSpec `json:"chain"`
 	// +kubebuilder:default={}
 	Workload WorkloadSpec `json:"workload,omitempty"`
@@ -218,60 +225,62 @@ type ValidatorNetworkSpec struct {
 	Drift DriftSpec `json:"drift,omitempty"`
 	// +kubebuilder:default={}
 	Lock LockSpec `json:"lock,omitempty"`
-	// Clusters that the lock must be held in; absent for one cluster.
-	// +kubebuilder:validation:XValidation:rule="self.names == oldSelf.names || self.generation > oldSelf.generation",message="another list of clusters needs a higher generation"
+	// Clusters lists the member clusters in which the lock is held. Omit it for a single cluster.
+	// +kubebuilder:validation:XValidation:rule="self.names == oldSelf.names || self.generation > oldSelf.generation",message="changing the list of clusters requires a higher generation"
 	// +optional
 	Clusters *ClustersSpec `json:"clusters,omitempty"`
-	// Token of the run that last changed the spec. Written by runs only; people leave it alone.
+	// Token is the fencing token of the run that last changed the spec. Only runs write it; do not
+	// edit it.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	Token int64 `json:"token,omitempty"`
 }
 
-// BondState is a validator's place on the chain, as last proven. Elsewhere is that of one whose
-// consensus key another network has: nothing here stakes, unstakes or unjails it.
+// BondState is the last verified state of a validator on the chain. Elsewhere means that its
+// consensus key was handed over to another network, so this network never stakes, unstakes or
+// unjails it.
 // +kubebuilder:validation:Enum=Unstaked;Waiting;Bonded;Unstaking;Jailed;Tombstoned;Unknown;Elsewhere
 type BondState string
 
-// RosterEntry is one validator of this deployment.
+// RosterEntry is the observed state of one managed validator.
 type RosterEntry struct {
 	// Ordinal of the validator's pod.
 	// +kubebuilder:validation:Minimum=0
 	Ordinal int32 `json:"ordinal"`
-	// Name of the validator where each has a workload of its own; its place in the list of
-	// names is the ordinal then.
+	// Name of the validator, if each validator has its own workload. The ordinal is then its index
+	// in spec.workload.names.
 	// +kubebuilder:validation:MaxLength=63
 	// +optional
 	Name string `json:"name,omitempty"`
-	// Address in consensus, uppercase hex.
+	// Address is the consensus address in uppercase hex.
 	// +kubebuilder:validation:MaxLength=128
 	// +optional
 	Address string `json:"address,omitempty"`
-	// Operator address on the chain.
+	// Operator is the operator address on the chain.
 	// +kubebuilder:validation:MaxLength=128
 	// +optional
 	Operator string `json:"operator,omitempty"`
-	// State on the chain.
+	// State of the validator on the chain.
 	// +optional
 	State BondState `json:"state,omitempty"`
-	// Signing is true when the validator signed the last commits that were looked at.
+	// Signing is true if the validator signed the most recently checked commits.
 	// +optional
 	Signing bool `json:"signing,omitempty"`
-	// Power in consensus at the recorded height.
+	// Power is the voting power at status.height.
 	// +optional
 	Power int64 `json:"power,omitempty"`
-	// JoinedHeight is the first height the validator is known to be in the set.
+	// JoinedHeight is the first height at which the validator is known to be in the consensus set.
 	// +optional
 	JoinedHeight int64 `json:"joinedHeight,omitempty"`
-	// LeftHeight is the first height the validator is known to be out of the set.
+	// LeftHeight is the first height at which the validator is known to have left the consensus set.
 	// +optional
 	LeftHeight int64 `json:"leftHeight,omitempty"`
-	// RemoteSigner is true when the validator's Secret holds only the public half of its
-	// consensus key: a remote signer has the key.
+	// RemoteSigner is true if a remote signer holds the consensus key and the validator's Secret
+	// holds only the public key.
 	// +optional
 	RemoteSigner bool `json:"remoteSigner,omitempty"`
-	// Tx is the hash of the last transaction that Rollcall sent for the validator,
-	// until its effect is proven; events tell the story afterwards.
+	// Tx is the hash of the last transaction that Rollcall submitted for the validator. It is
+	// cleared once its effect is verified, and remains in the Events.
 	// +kubebuilder:validation:MaxLength=128
 	// +optional
 	Tx string `json:"tx,omitempty"`
@@ -280,7 +289,7 @@ type RosterEntry struct {
 	Transition *Transition `json:"transition,omitempty"`
 }
 
-// OperationPhase is where an operation stands.
+// OperationPhase is the lifecycle phase of an operation.
 // +kubebuilder:validation:Enum=Running;Succeeded;Failed
 type OperationPhase string
 
@@ -293,72 +302,76 @@ const (
 
 // Operation is one run of Rollcall on the network.
 type Operation struct {
-	// Type, for example scale-up.
+	// Type of the operation, for example scale-up.
 	// +kubebuilder:validation:MaxLength=64
 	Type string `json:"type"`
-	// Validators wanted by the operation.
+	// Validators is the operation's target validator count.
 	Validators int32 `json:"validators"`
+	// Phase of the operation.
 	// +optional
 	Phase OperationPhase `json:"phase,omitempty"`
-	// Step reached.
+	// Step is the last step that the run reached.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
-	Step string       `json:"step,omitempty"`
-	Run  RunReference `json:"run"`
+	Step string `json:"step,omitempty"`
+	// Run identifies the Workflow, Job or Pod that performs the operation.
+	Run RunReference `json:"run"`
+	// User who started the run.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	User string `json:"user,omitempty"`
-	// Token the run worked with.
+	// Token is the fencing token of the run.
 	Token int64 `json:"token"`
+	// StartedAt is the time at which the operation started.
 	// +optional
 	StartedAt *metav1.Time `json:"startedAt,omitempty"`
+	// FinishedAt is the time at which the operation ended.
 	// +optional
 	FinishedAt *metav1.Time `json:"finishedAt,omitempty"`
-	// Plan is what the operation is to do, as JSON (the plan step's output); kept
-	// for the last operation only.
+	// Plan is the JSON output of the plan step. It is kept only for the last operation.
 	// +kubebuilder:validation:MaxLength=8192
 	// +optional
 	Plan string `json:"plan,omitempty"`
-	// Message tells the outcome in one line.
+	// Message is a one-line summary of the result.
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	Message string `json:"message,omitempty"`
 }
 
-// ManifestNumbers is what one writer of manifests has last said.
+// ManifestNumbers is the validator count that a manifest tool last applied.
 type ManifestNumbers struct {
-	// By is the writer: its field manager, or the annotation of kubectl apply.
+	// By identifies the tool: its field manager, or the last-applied annotation of kubectl apply.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512
 	By string `json:"by"`
-	// Quiet writers leave no trace when they say the number that is there already.
+	// Quiet is true if the tool leaves no trace in managedFields when it applies an unchanged value.
 	// +optional
 	Quiet bool `json:"quiet,omitempty"`
-	// Validators is its number for spec.validators.
+	// Validators is the value that the tool applied to spec.validators.
 	Validators int32 `json:"validators"`
 }
 
-// ValidatorNetworkStatus holds critical facts only.
+// ValidatorNetworkStatus is the observed state of a network.
 type ValidatorNetworkStatus struct {
-	// ObservedGeneration of the spec that the status answers.
+	// ObservedGeneration is the generation of the spec that this status reflects.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// Token of the last writer; a writer with an older one is refused.
+	// Token is the fencing token of the last writer. Writes with a lower token are rejected.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	Token int64 `json:"token,omitempty"`
-	// Revision of the status within its token: one more at every write. Of several
-	// clusters' copies the one with the highest token and revision is the newest.
+	// Revision increases with every write of the status. Among the copies in several clusters, the
+	// copy with the highest token, and then the highest revision, is the newest.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	Revision int64 `json:"revision,omitempty"`
-	// Height of the chain at which the facts were read.
+	// Height of the chain at which the status was observed.
 	// +optional
 	Height int64 `json:"height,omitempty"`
-	// Wanted number of validators that was accepted last, by a run's plan.
+	// Wanted is the desired validator count of the last accepted plan.
 	// +optional
 	Wanted int32 `json:"wanted,omitempty"`
-	// Retired validators that were accepted last, by a run's plan.
+	// Retired lists the retired validators of the last accepted plan.
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=63
 	// +listType=atomic
@@ -383,48 +396,50 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	Upgrades []UpgradeStatus `json:"upgrades,omitempty"`
-	// Manifests and the numbers that they have said, the newest first: a number that a
-	// manifest only repeats is no new wish. Rollcall's own numbers are among them, since a
-	// manifest may have come to say the same.
+	// Manifests lists the counts that manifest tools have applied, newest first. A count that a
+	// manifest only repeats does not change the desired count. The list includes the counts that
+	// Rollcall wrote, because a manifest may since have been updated to match.
 	// +kubebuilder:validation:MaxItems=64
 	// +listType=atomic
 	// +optional
 	Manifests []ManifestNumbers `json:"manifests,omitempty"`
-	// Validators that run (pods of the StatefulSet in the roster).
+	// Validators is the number of validators in the roster that have a pod.
 	// +optional
 	Validators int32 `json:"validators"`
-	// Bonded validators of the roster in the consensus set.
+	// Bonded is the number of validators in the roster that are in the consensus set.
 	// +optional
 	Bonded int32 `json:"bonded"`
-	// Signing validators of the roster.
+	// Signing is the number of validators in the roster that are signing blocks.
 	// +optional
 	Signing int32 `json:"signing"`
-	// Jailed validators of the roster, tombstoned ones included.
+	// Jailed is the number of validators in the roster that are jailed or tombstoned.
 	// +optional
 	Jailed int32 `json:"jailed"`
-	// Selector of the validator pods, for the scale subresource.
+	// Selector is the label selector of the validator pods, for the scale subresource.
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	Selector string `json:"selector,omitempty"`
-	// LockHolder is "user operation" of the run at work, empty when nobody is.
+	// LockHolder is the user and operation of the run in progress. It is empty if no run is in
+	// progress.
 	// +kubebuilder:validation:MaxLength=512
 	// +optional
 	LockHolder string `json:"lockHolder,omitempty"`
-	// Roster of this deployment's own validators, by ordinal. It is written as a
-	// whole: who wrote which field of which entry would take half of its size again.
+	// Roster lists the managed validators by ordinal. The list is atomic, because tracking the
+	// manager of each field would increase its size by half.
 	// +kubebuilder:validation:MaxItems=1000
 	// +listType=atomic
 	// +optional
 	Roster []RosterEntry `json:"roster,omitempty"`
-	// LastOperation is the running or the last ended operation.
+	// LastOperation is the operation in progress, or the most recent operation.
 	// +optional
 	LastOperation *Operation `json:"lastOperation,omitempty"`
-	// History of ended operations, newest first, bounded.
+	// History lists the most recent earlier operations, newest first.
 	// +kubebuilder:validation:MaxItems=20
 	// +listType=atomic
 	// +optional
 	History []Operation `json:"history,omitempty"`
-	// Conditions: Ready, Reconciling, Stalled, Drifted, Overridden, UpgradeUnprepared.
+	// Conditions of the network: Ready, Reconciling, Stalled, Drifted, Overridden and
+	// UpgradeUnprepared.
 	// +kubebuilder:validation:MaxItems=16
 	// +listType=map
 	// +listMapKey=type
@@ -432,20 +447,21 @@ type ValidatorNetworkStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// Condition types of a ValidatorNetwork, in the manner of kstatus.
+// Condition types of a ValidatorNetwork. They follow the kstatus conventions.
 const (
 	ConditionReady       = "Ready"
 	ConditionReconciling = "Reconciling"
 	ConditionStalled     = "Stalled"
 	ConditionDrifted     = "Drifted"
-	// ConditionOverridden is true while a manifest says another number than the wanted one.
+	// ConditionOverridden is true while a manifest specifies a count other than the desired count.
 	ConditionOverridden = "Overridden"
 	// ConditionUpgradeUnprepared is true while the chain plans an upgrade that Rollcall cannot
 	// carry out, for example because spec.upgrades has no entry for it.
 	ConditionUpgradeUnprepared = "UpgradeUnprepared"
 )
 
-// ValidatorNetwork is a deployment of validators and what was done to it.
+// ValidatorNetwork is a set of validators that Rollcall manages, with its desired state,
+// observed state and operation history.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -461,7 +477,7 @@ const (
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name="Retired",type=string,priority=1,JSONPath=`.spec.retired`
 // +kubebuilder:printcolumn:name="Manifest",type=integer,priority=1,JSONPath=`.spec.validators`
-// +kubebuilder:validation:XValidation:rule="!has(oldSelf.status) || !has(oldSelf.status.token) || (has(self.status) && has(self.status.token) && self.status.token >= oldSelf.status.token)",message="fenced: a run with a higher token has written this network since; start a new run"
+// +kubebuilder:validation:XValidation:rule="!has(oldSelf.status) || !has(oldSelf.status.token) || (has(self.status) && has(self.status.token) && self.status.token >= oldSelf.status.token)",message="fenced: a run with a higher token has written this network; start a new run"
 type ValidatorNetwork struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
@@ -471,7 +487,7 @@ type ValidatorNetwork struct {
 	Status ValidatorNetworkStatus `json:"status,omitempty"`
 }
 
-// ValidatorNetworkList is a list of networks.
+// ValidatorNetworkList is a list of ValidatorNetworks.
 //
 // +kubebuilder:object:root=true
 type ValidatorNetworkList struct {

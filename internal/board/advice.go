@@ -27,7 +27,7 @@ func advise(f *Facts, r *roll, s state) (all []Advice) {
 	case stale:
 		all = append(all, f.reconnect())
 	case empty:
-		return append(all, Advice{"Start with the number you want", "Rollcall starts, stakes and records the validators, and proves that they sign.",
+		return append(all, Advice{"Set the validator count", "Rollcall starts, stakes and records the validators, and verifies that they sign.",
 			fmt.Sprintf("%s scale %d", f.Plugin, max(f.Network.Spec.Safety.MinValidators, f.Network.Spec.Validators))})
 	case unheard:
 		all = append(all, f.ask())
@@ -36,17 +36,17 @@ func advise(f *Facts, r *roll, s state) (all []Advice) {
 	case blocksCome:
 		all = append(all, r.awaken(f)...)
 		if vital := len(r.vital()); vital > 0 && vital < len(r.live) && len(r.newcomers()) == 0 {
-			all = append(all, Advice{"Share the voting power more evenly", "Whoever has a third of it can stop the chain alone. Stake more with the others.", ""})
+			all = append(all, Advice{"Distribute the voting power more evenly", "A validator with a third of the voting power can halt the chain alone. Delegate more stake to the other validators.", ""})
 		}
 	}
 	if s == blocksCome || s == unheard || s == unasked {
 		all = append(all, f.resume()...)
 	}
 	if apierrors.IsForbidden(f.LockErr) {
-		all = append(all, f.right("Who works on the network isn’t shown", "get", "deploymentlocks.rollcall.dev"))
+		all = append(all, f.right("The lock holder cannot be shown", "get", "deploymentlocks.rollcall.dev"))
 	}
 	if apierrors.IsForbidden(f.PodsErr) && (s == standsStill || r.missed()) {
-		all = append(all, f.right("Why somebody is missing isn’t shown", "list", "pods"))
+		all = append(all, f.right("Pod status cannot be shown", "list", "pods"))
 	}
 	return all
 }
@@ -57,42 +57,42 @@ func (f *Facts) right(what, verb, resource string) Advice {
 	if sub != "" {
 		sub = " --subresource=" + sub
 	}
-	return Advice{what, fmt.Sprintf("For that the board needs the right to %s %s in namespace %s.", verb, resource, f.Network.Namespace),
+	return Advice{what, fmt.Sprintf("The board needs permission to %s %s in namespace %s.", verb, resource, f.Network.Namespace),
 		fmt.Sprintf("%s auth can-i %s %s%s", f.Kubectl, verb, kind, sub)}
 }
 
 // reconnect is for a board that can't read any more.
 func (f *Facts) reconnect() Advice {
-	const again = " The page goes on by itself."
+	const again = " The page recovers automatically."
 	switch err := f.NetworkErr; {
 	case f.silence(f.NetworkAt) < old:
 		return f.ask()
 	case errors.Is(err, network.ErrNotFound):
-		return Advice{"Look where the network is", fmt.Sprintf("ValidatorNetwork %s was deleted.%s", f.Network.Name, again), "kubectl get validatornetworks --all-namespaces"}
+		return Advice{"Find the network", fmt.Sprintf("ValidatorNetwork %s was deleted.%s", f.Network.Name, again), "kubectl get validatornetworks --all-namespaces"}
 	case apierrors.IsForbidden(err):
-		return f.right("The record can’t be read", "get", "validatornetworks.rollcall.dev")
+		return f.right("The ValidatorNetwork cannot be read", "get", "validatornetworks.rollcall.dev")
 	case err != nil:
-		return Advice{"Look at your connection to the cluster", text(err) + again, f.Kubectl + " get --raw /readyz"}
+		return Advice{"Check your connection to the cluster", text(err) + again, f.Kubectl + " get --raw /readyz"}
 	}
-	return Advice{"Look at your connection to the cluster", "It gives no answer." + again, f.Kubectl + " get --raw /readyz"}
+	return Advice{"Check your connection to the cluster", "The API server is not responding." + again, f.Kubectl + " get --raw /readyz"}
 }
 
 // ask is for nodes that give no sound answer.
 func (f *Facts) ask() Advice {
 	errs := f.Chain.Errs
 	if len(errs) == 0 {
-		return Advice{"Look at the nodes", "They give no answer.", f.Plugin + " doctor"}
+		return Advice{"Check the chain nodes", "The nodes are not responding.", f.Plugin + " doctor"}
 	}
 	if slices.ContainsFunc(errs, apierrors.IsForbidden) {
-		return f.right("The nodes can’t be asked who signs", "create", "pods/proxy")
+		return f.right("The chain nodes cannot be queried", "create", "pods/proxy")
 	}
 	why := text(errs[0])
 	if len(errs) > 1 {
-		why += fmt.Sprintf(" The other %d don’t do better.", len(errs)-1)
+		why += fmt.Sprintf(" Queries to the other nodes (%d) also failed.", len(errs)-1)
 	}
-	what := "Look at the nodes"
+	what := "Check the chain nodes"
 	if errors.Is(errs[0], comet.ErrGarbage) || fault.Is(errs[0], fault.Config) {
-		what = "Correct spec.chain.rpc of the network"
+		what = "Fix spec.chain.rpc of the ValidatorNetwork"
 	}
 	return Advice{what, why, f.Plugin + " doctor"}
 }
@@ -106,7 +106,7 @@ func (r *roll) bringBack(f *Facts) Advice {
 		}
 	}
 	if f.Pods == nil || r.power.OK() || len(missing) == 0 {
-		return Advice{"Look at the nodes’ logs", "Until blocks come again, nobody can be staked or unstaked.", f.Plugin + " doctor"}
+		return Advice{"Check the logs of the chain nodes", "No validator can be staked or unstaked until the chain resumes.", f.Plugin + " doctor"}
 	}
 	slices.SortStableFunc(missing, func(a, b member) int { return cmp.Compare(a.power, b.power) })
 	need, with := 0, r.power
@@ -115,15 +115,15 @@ func (r *roll) bringBack(f *Facts) Advice {
 	}
 	slices.SortFunc(missing, func(a, b member) int { return a.ordinal - b.ordinal })
 	names := namesOf(missing)
-	what := "Bring back " + list(names, "and")
+	what := "Recover " + list(names, "and")
 	switch {
 	case need == 1 && len(missing) > 1:
-		what = "Bring back " + list(names, "or") + ": one is enough"
+		what = "Recover " + list(names, "or") + ": one is enough"
 	case need < len(missing):
-		what = fmt.Sprintf("Bring back %d of %s", need, list(names, "and"))
+		what = fmt.Sprintf("Recover %d of %s", need, list(names, "and"))
 	}
 	trouble := f.trouble(missing)
-	return Advice{what, trouble + " Until blocks come again, nobody can be staked or unstaked.", f.inspect(missing)}
+	return Advice{what, trouble + " No validator can be staked or unstaked until the chain resumes.", f.inspect(missing)}
 }
 
 // awaken is about those who are missing while blocks come, by what their pods tell.
@@ -147,10 +147,10 @@ func (r *roll) awaken(f *Facts) (all []Advice) {
 			is = "are"
 		}
 		if ms[0].place == out {
-			all = append(all, Advice{list(namesOf(ms), "and") + " " + is + " not in the set", why, f.Plugin + " verify"})
+			all = append(all, Advice{list(namesOf(ms), "and") + " " + is + " not in the consensus set", why, f.Plugin + " verify"})
 			continue
 		}
-		all = append(all, Advice{list(namesOf(ms), "and") + " " + is + " silent", why, f.inspect(ms)})
+		all = append(all, Advice{list(namesOf(ms), "and") + " " + is + " not signing", why, f.inspect(ms)})
 	}
 	const most = 4 // more wouldn't be read
 	return all[:min(len(all), most)]
@@ -161,13 +161,13 @@ func (f *Facts) why(m member) string {
 	if m.place == out {
 		switch chain.Status(m.entry.State) {
 		case chain.Jailed:
-			return "It missed too many blocks and is jailed. Find out why before it is unjailed."
+			return "The validator was jailed for missing too many blocks. Find the cause before you unjail it."
 		case chain.Tombstoned:
-			return "Its key signed twice, and can never be used again."
+			return "The validator is tombstoned: its key double-signed and can never be used again."
 		case chain.Moved:
-			return "Its key was handed over: another network has it."
+			return "The validator’s key was handed over to another network."
 		}
-		return "Its stake was withdrawn, it was jailed, or a run ended before it was staked."
+		return "The validator was unstaked or jailed, or a run ended before staking it."
 	}
 	return f.trouble([]member{m})
 }
@@ -195,11 +195,11 @@ func (f *Facts) worst(ms []member) (member, census.Reason, string) {
 func (f *Facts) trouble(ms []member) string {
 	switch _, reason, message := f.worst(ms); {
 	case f.Pods == nil:
-		return "Pods and the nodes’ logs tell why."
+		return "Check the pods and their logs for the cause."
 	case reason == "":
-		return "The pod is ready, so the node’s log must tell."
+		return "The pod is ready. Check its log for the cause."
 	case reason == census.ReasonPodMissing:
-		return "There is no pod, and Kubernetes has not started one."
+		return "The pod does not exist, and Kubernetes has not recreated it."
 	case reason == census.ReasonPodNotReady, reason == census.ReasonPodTerminating:
 		return "The pod is not ready."
 	default:
@@ -230,10 +230,10 @@ func (f *Facts) resume() []Advice {
 	if op == nil || op.Phase != v1alpha1.OperationFailed || stalled == nil || stalled.Status != metav1.ConditionTrue || f.Lock != nil && f.Lock.Busy() {
 		return nil
 	}
-	a := Advice{"The " + plan.Title(op) + " has failed", sentence(op.Message), f.Plugin + " history"}
+	a := Advice{"The " + plan.Title(op) + " failed", sentence(op.Message), f.Plugin + " history"}
 	// The condition's reason is the name of the exit code: after these, running again helps.
 	if slices.Contains([]string{fault.TimedOut.String(), fault.Transient.String(), fault.Unexpected.String()}, stalled.Reason) {
-		a.Why += " Run it again: it goes on from there."
+		a.Why += " Run it again to resume."
 		if args := plan.RetryArgs(op, workload.OrderOf(f.Network)); args != "" {
 			a.Run = f.Plugin + " " + args
 		}

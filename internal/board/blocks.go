@@ -165,7 +165,7 @@ func (b *blocks) node(ctx context.Context, at int) (n chain.Node, err error) {
 	case err != nil:
 		return n, err
 	case n.ChainID != b.chainID:
-		return n, fault.New(fault.Config, "%s is a node of chain %q, but the network's chain is %q", e, n.ChainID, b.chainID)
+		return n, fault.New(fault.Config, "%s is a node of chain %q, but spec.chain.chainID is %q", e, n.ChainID, b.chainID)
 	case n.CatchingUp || n.Height == 0:
 		return n, fault.New(fault.Transient, "%s is still catching up (height %d)", e, n.Height)
 	}

@@ -1,11 +1,10 @@
-// Package board makes one page that answers four questions about a network: who signs, who
-// is silent, how much may still fail before blocks stop, and what is being changed.
+// Package board serves a read-only web dashboard for a network. It shows which validators are
+// signing, how many more failures the chain tolerates, and which operation is in progress.
 //
-// It guarantees that looking changes nothing; that any number of people who look cost the
-// cluster and the nodes what one does, and nothing once nobody looks; that a picture which
-// can't be brought up to date says so after ten seconds; and that names, reasons and the
-// answers of nodes reach the browser as text. It doesn't ask who looks: whoever reaches the
-// port sees the page.
+// The load on the cluster and the chain nodes does not depend on the number of viewers, and is
+// zero without viewers. Data that cannot be refreshed is marked as stale after ten seconds.
+// Names, reasons and node responses reach the browser as text, never as markup. The board has no
+// authentication: any client that can reach the port can view it.
 package board
 
 import (
@@ -85,7 +84,7 @@ func (b *Board) Look(ctx context.Context) Picture {
 	return Say(b.now())
 }
 
-var errSlow = fault.New(fault.Transient, "no node has told in time who signs")
+var errSlow = fault.New(fault.Transient, "timed out waiting for a chain node to report signatures")
 
 func (b *Board) loop(ctx context.Context, read func(context.Context) time.Duration) {
 	for b.viewers.wait(ctx) {

@@ -181,8 +181,8 @@ func TestHowOftenIsAsked(t *testing.T) {
 		w.watch(t, func(b *Board, leave func()) {
 			time.Sleep(10 * time.Second)
 			p := Say(b.now())
-			require.Equal(t, "All 5 validators sign", p.Headline)
-			require.Equal(t, "Who signed the last 60 blocks", p.Register, "the older blocks came, too")
+			require.Equal(t, "All 5 validators are signing", p.Headline)
+			require.Equal(t, "Signatures in the last 60 blocks", p.Register, "the older blocks came, too")
 			require.Empty(t, p.Advice)
 
 			w.taken()
@@ -202,9 +202,9 @@ func TestHowOftenIsAsked(t *testing.T) {
 			require.Empty(t, w.taken(), "nobody looks")
 
 			b.viewers.note()
-			require.Equal(t, "Calling the roll", Say(b.now()).Headline, "an hour ago is not now")
+			require.Equal(t, "Loading", Say(b.now()).Headline, "an hour ago is not now")
 			time.Sleep(time.Second)
-			require.Equal(t, "All 5 validators sign", Say(b.now()).Headline)
+			require.Equal(t, "All 5 validators are signing", Say(b.now()).Headline)
 		})
 	})
 }
@@ -220,8 +220,8 @@ func TestAHaltIsSeen(t *testing.T) {
 			require.Equal(t, Fine, Say(b.now()).Mood, "a pause is no halt")
 			time.Sleep(6 * time.Second)
 			p := Say(b.now())
-			require.Equal(t, "The chain stands still", p.Headline)
-			require.Equal(t, "Bring back 2 of validator-2, validator-3 and validator-4", p.Advice[0].What)
+			require.Equal(t, "The chain is halted", p.Headline)
+			require.Equal(t, "Recover 2 of validator-2, validator-3 and validator-4", p.Advice[0].What)
 			w.taken()
 			time.Sleep(time.Minute)
 			asked := w.taken()
@@ -231,7 +231,7 @@ func TestAHaltIsSeen(t *testing.T) {
 		time.Sleep(time.Minute)
 		ctx, stop := context.WithTimeout(t.Context(), 2*time.Second)
 		defer stop()
-		require.Equal(t, "The chain stands still", New(w.source(), w.network, Options{}).Look(ctx).Headline)
+		require.Equal(t, "The chain is halted", New(w.source(), w.network, Options{}).Look(ctx).Headline)
 	})
 }
 
@@ -241,15 +241,15 @@ func TestNodesThatTellNothing(t *testing.T) {
 		change   func(w *world)
 		headline string
 	}{
-		"the first one is away":    {func(w *world) { w.away[endpoint(0)] = errors.New("refused") }, "All 5 validators sign"},
-		"the first one is cut off": {func(w *world) { w.cut[endpoint(0)] = 1001 }, "All 5 validators sign"},
+		"the first one is away":    {func(w *world) { w.away[endpoint(0)] = errors.New("refused") }, "All 5 validators are signing"},
+		"the first one is cut off": {func(w *world) { w.cut[endpoint(0)] = 1001 }, "All 5 validators are signing"},
 		"all are away": {func(w *world) {
 			for o := range 5 {
 				w.away[endpoint(o)] = errors.New("refused")
 			}
-		}, "Nobody tells who signs"},
-		"they have only the newest blocks": {func(w *world) { w.pruned = 995 }, "All 5 validators sign"},
-		"they have just been synced":       {func(w *world) { w.pruned = 1003 }, "All 5 validators sign"},
+		}, "Signing status unknown"},
+		"they have only the newest blocks": {func(w *world) { w.pruned = 995 }, "All 5 validators are signing"},
+		"they have just been synced":       {func(w *world) { w.pruned = 1003 }, "All 5 validators are signing"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -260,7 +260,7 @@ func TestNodesThatTellNothing(t *testing.T) {
 					time.Sleep(20 * time.Second)
 					p := Say(b.now())
 					require.Equal(t, c.headline, p.Headline)
-					if c.headline != "Nobody tells who signs" {
+					if c.headline != "Signing status unknown" {
 						require.GreaterOrEqual(t, p.Last, w.height()-2, "the head of the chain")
 					}
 				})
@@ -277,10 +277,10 @@ func TestAClusterThatGoesAndComesBack(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			w.change(func() { w.broken = fault.New(fault.Config, "get: it %w", network.ErrNotFound) })
 			time.Sleep(15 * time.Second)
-			require.Regexp(t, `^This picture is 1\d s old$`, Say(b.now()).Headline)
+			require.Regexp(t, `^This data is 1\d s old$`, Say(b.now()).Headline)
 			w.change(func() { w.broken = nil })
 			time.Sleep(3 * time.Second)
-			require.Equal(t, "All 5 validators sign", Say(b.now()).Headline)
+			require.Equal(t, "All 5 validators are signing", Say(b.now()).Headline)
 		})
 	})
 }
@@ -308,7 +308,7 @@ func TestAnotherKindOfChain(t *testing.T) {
 		w.watch(t, func(b *Board, _ func()) {
 			time.Sleep(30*time.Second + time.Second/2) // between two looks: those of this instant would count or not
 			p := Say(b.now())
-			require.Equal(t, "All 5 validators sign", p.Headline)
+			require.Equal(t, "All 5 validators are signing", p.Headline)
 			require.EqualValues(t, 59, p.Last-p.First)
 			w.taken()
 			time.Sleep(time.Minute)
@@ -327,7 +327,7 @@ func TestANetworkWhoseRecordIsForgotten(t *testing.T) {
 			for _, c := range []struct {
 				network  *v1alpha1.ValidatorNetwork
 				headline string
-			}{{whole, "All 5 validators sign"}, {none, "No validator is recorded yet"}, {whole, "All 5 validators sign"}} {
+			}{{whole, "All 5 validators are signing"}, {none, "No validators recorded yet"}, {whole, "All 5 validators are signing"}} {
 				w.change(func() { w.network = c.network })
 				time.Sleep(5 * time.Second)
 				require.Equal(t, c.headline, Say(b.now()).Headline)
@@ -343,15 +343,15 @@ func TestOneLookEnds(t *testing.T) {
 		ctx, stop := context.WithTimeout(t.Context(), 3*time.Second)
 		defer stop()
 		b := New(w.source(), w.network, Options{})
-		require.Equal(t, "All 5 validators sign", b.Look(ctx).Headline)
+		require.Equal(t, "All 5 validators are signing", b.Look(ctx).Headline)
 		require.LessOrEqual(t, w.taken()["node"], 12, "a status, ten commits and the set")
-		require.Equal(t, "All 5 validators sign", b.Look(ctx).Headline)
+		require.Equal(t, "All 5 validators are signing", b.Look(ctx).Headline)
 		require.LessOrEqual(t, w.taken()["node"], 12, "of the same board")
 
 		w.change(func() { w.hang = true })
 		p := New(w.source(), w.network, Options{}).Look(ctx)
-		require.Equal(t, "Nobody tells who signs", p.Headline)
-		require.Equal(t, "no node has told in time who signs.", p.Advice[0].Why)
+		require.Equal(t, "Signing status unknown", p.Headline)
+		require.Equal(t, "timed out waiting for a chain node to report signatures.", p.Advice[0].Why)
 	})
 }
 

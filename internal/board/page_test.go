@@ -54,7 +54,7 @@ func (f *Facts) lived() *Facts {
 		done("scale-down", "ben", 4, 3*time.Hour, 19*time.Second, "", "scale-down to 4 validators done at height 98: 4 bonded, 4 signing"),
 		done("scale-down", "ben", 3, 200*time.Minute, 2*time.Second, "plan", "3 validators are below the safety minimum of 4; ask for at least 4"),
 	}
-	meta.SetStatusCondition(&s.Conditions, metav1.Condition{Type: v1alpha1.ConditionReady, Status: "True", Reason: "AllSigning", Message: "all 5 validators are in consensus and sign"})
+	meta.SetStatusCondition(&s.Conditions, metav1.Condition{Type: v1alpha1.ConditionReady, Status: "True", Reason: "AllSigning", Message: "all 5 validators are in the consensus set and signing"})
 	return f
 }
 

@@ -11,9 +11,9 @@ import (
 // register writes the row of each validator.
 func register(p *Picture, f *Facts, r *roll, s state) {
 	blocks := len(f.Chain.Commits)
-	p.Register = "Who signed, as recorded"
+	p.Register = "Last recorded signing status"
 	if blocks > 0 {
-		p.Register = fmt.Sprintf("Who signed the last %d blocks", blocks)
+		p.Register = fmt.Sprintf("Signatures in the last %d blocks", blocks)
 		p.First, p.Last = f.Chain.Commits[0].Height, f.Chain.Commits[blocks-1].Height
 	}
 	for _, m := range r.members {
@@ -22,9 +22,9 @@ func register(p *Picture, f *Facts, r *roll, s state) {
 			v.Told = told(m.votes, p.First)
 			v.Note, v.Wrong = r.note(f, m, s)
 		} else {
-			v.Note = "did not sign then"
+			v.Note = "was not signing"
 			if m.entry.Signing {
-				v.Note = "signed then"
+				v.Note = "was signing"
 			}
 		}
 		p.Validators = append(p.Validators, v)
@@ -37,9 +37,9 @@ func register(p *Picture, f *Facts, r *roll, s state) {
 	}
 	switch rest := len(p.Validators) - news; {
 	case news == 0 && rest > 0:
-		p.More = fmt.Sprintf("Show all %d, who signed every block", rest)
+		p.More = fmt.Sprintf("Show all %d validators, which signed every block", rest)
 	case rest > 0:
-		p.More = fmt.Sprintf("Show the %d others, who signed every block", rest)
+		p.More = fmt.Sprintf("Show %d more, which signed every block", rest)
 	}
 	if r.others > 0 && len(r.members) > 0 {
 		p.Others = r.strangers()
@@ -50,13 +50,13 @@ func register(p *Picture, f *Facts, r *roll, s state) {
 func (r *roll) strangers() string {
 	switch {
 	case r.others == 1 && r.heard == 1:
-		return "1 other is in the set, and signs."
+		return "1 external validator is in the set and is signing."
 	case r.others == 1:
-		return "1 other is in the set, and doesn’t sign."
+		return "1 external validator is in the set and is not signing."
 	case r.others == r.heard:
-		return fmt.Sprintf("%d others are in the set, and all sign.", r.others)
+		return fmt.Sprintf("%d external validators are in the set, and all are signing.", r.others)
 	}
-	return fmt.Sprintf("%d others are in the set, of whom %d sign.", r.others, r.heard)
+	return fmt.Sprintf("%d external validators are in the set; %d of them are signing.", r.others, r.heard)
 }
 
 // note is the news of a validator; of one that signs every block there is none.
@@ -72,25 +72,25 @@ func (r *roll) note(f *Facts, m member, s state) (note string, wrong bool) {
 	quiet := len(m.votes) - len(strings.TrimRight(m.votes, "AN"))
 	switch {
 	case m.place == joins && m.power == 0:
-		return "joins: on its way", false
+		return "joining", false
 	case m.place == left:
 		return fmt.Sprintf("left after block %d", f.Chain.Commits[0].Height+int64(strings.LastIndexAny(m.votes, "SAN"))), false
 	case m.place == out:
 		return "not in the set", true
 	case m.place == signs && r.run.takes(m.ordinal):
-		return "is to leave", false
+		return "leaving", false
 	case m.place == joins:
-		return fmt.Sprintf("joins: %d of %d signed", r.census.Streak(m.address), r.proof), false
+		return fmt.Sprintf("joining: %d of %d signed", r.census.Streak(m.address), r.proof), false
 	case m.place == silent && quiet == len(m.votes):
-		return fmt.Sprintf("%d+ blocks silent", quiet), true
+		return fmt.Sprintf("missed last %d+ blocks", quiet), true
 	case m.place == silent && quiet == 1:
 		return "missed the last block", true
 	case m.place == silent && quiet > 0:
-		return fmt.Sprintf("%d blocks silent", quiet), true
+		return fmt.Sprintf("missed last %d blocks", quiet), true
 	case missed > 0:
 		return fmt.Sprintf("missed %d of %d", missed, blocks), m.place == silent
 	case blocks < len(m.votes):
-		return fmt.Sprintf("signs since block %d", f.Chain.Commits[0].Height+int64(strings.LastIndex(m.votes, "-"))+1), false
+		return fmt.Sprintf("signing since block %d", f.Chain.Commits[0].Height+int64(strings.LastIndex(m.votes, "-"))+1), false
 	}
 	return "", false
 }
@@ -108,7 +108,7 @@ func told(votes string, first int64) string {
 	const few = 5
 	switch {
 	case len(missed) > few:
-		said += ", missed " + strings.Join(missed[len(missed)-few:], ", ") + " and earlier ones"
+		said += ", missed " + strings.Join(missed[len(missed)-few:], ", ") + " and earlier blocks"
 	case len(missed) > 0:
 		said += ", missed " + strings.Join(missed, ", ")
 	}

@@ -65,7 +65,7 @@ func Beside(ctx context.Context, s *step.Session, address string) error {
 	}
 	go func() {
 		if err := New(Inside(s), n, Options{}).Serve(ctx, l); err != nil {
-			s.Log.Error("no board", "error", err)
+			s.Log.Error("board server failed", "error", err)
 		}
 	}()
 	return nil
@@ -96,11 +96,11 @@ func (b *Board) Handler(local bool) http.Handler {
 		h.Set("Referrer-Policy", "no-referrer")
 		switch {
 		case local && !localName(r.Host):
-			http.Error(w, "this address answers to localhost only", http.StatusForbidden)
+			http.Error(w, "the board accepts only requests for localhost", http.StatusForbidden)
 			return
 		case r.Method != http.MethodGet && r.Method != http.MethodHead:
 			h.Set("Allow", "GET, HEAD")
-			http.Error(w, "this page only looks", http.StatusMethodNotAllowed)
+			http.Error(w, "the board is read-only", http.StatusMethodNotAllowed)
 			return
 		}
 		body, ok := files[r.URL.Path]
@@ -108,7 +108,7 @@ func (b *Board) Handler(local bool) http.Handler {
 			b.viewers.note()
 			var err error
 			if body, err = json.Marshal(Say(b.now())); err != nil {
-				http.Error(w, "the picture can't be written", http.StatusInternalServerError)
+				http.Error(w, "failed to encode the board data", http.StatusInternalServerError)
 				return
 			}
 			ok = true

@@ -48,7 +48,7 @@ func Outside(s *step.Session) Source {
 	all := from(s)
 	all.Nodes = func(n *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
 		if kind := n.Spec.Chain.Adapter; !adapters.OnCometBFT(kind) {
-			return nil, nil, "The nodes of a chain with adapter " + kind + " are asked inside of the cluster only.", nil
+			return nil, nil, "With adapter " + kind + ", the chain nodes can be queried only from inside the cluster.", nil
 		}
 		t, err := ThroughAPIServer(s.Clients, n, ordinals)
 		if err != nil {

@@ -19,14 +19,14 @@ import (
 func work(f *Facts, r *roll) Work {
 	switch {
 	case f.Lock == nil && f.LockErr == nil:
-		return Work{Said: "Not known yet.", At: -1}
+		return Work{Said: "Loading.", At: -1}
 	case f.Lock == nil:
-		return Work{Said: "Who holds the lock can’t be read.", At: -1}
+		return Work{Said: "The lock cannot be read.", At: -1}
 	case !f.Lock.Info.Held:
-		return Work{Said: "Nobody is changing the network.", At: -1}
+		return Work{Said: "No operation is in progress.", At: -1}
 	}
 	i, h, run := f.Lock.Info, f.Lock.Info.Holder, r.run
-	w := Work{Who: cmp.Or(plain(h.User), "Somebody"), Why: plain(h.Reason), Does: "works on the network", Said: held(f, i), At: -1}
+	w := Work{Who: cmp.Or(plain(h.User), "An unknown user"), Why: plain(h.Reason), Does: "holds the lock", Said: held(f, i), At: -1}
 	if run.Operation == nil || run.Run.UID != h.Run.UID {
 		return w
 	}
@@ -56,11 +56,11 @@ func (r *roll) does() string {
 	case r.run.Type == plan.Replace && len(goes) > 0:
 		return "replaces " + list(goes, "and")
 	case r.run.Type == plan.Remove && len(goes) > 0:
-		return "takes " + list(goes, "and") + " out"
+		return "removes " + list(goes, "and")
 	case from > 0 && from != to:
-		return fmt.Sprintf("takes the network from %d to %d validators", from, to)
+		return fmt.Sprintf("scales the network from %d to %d validators", from, to)
 	}
-	return fmt.Sprintf("brings the network to %d validators", to)
+	return fmt.Sprintf("scales the network to %d validators", to)
 }
 
 // departed reports whether somebody whom the operation takes out has left the set.
@@ -75,24 +75,24 @@ func (r *roll) departed() bool {
 
 // held says since when a lock is held, and by what.
 func held(f *Facts, i lock.Info) string {
-	by, since := "a process outside of the cluster", "By "
+	by, since := "a process outside the cluster", "Held by "
 	if r := i.Holder.Run; r.Kind != "" && r.Name != "" {
 		by = strings.ToLower(r.Kind) + " " + r.Name
 	}
 	if i.AcquiredAt != nil {
-		since = "For " + age(f.Now.Sub(i.AcquiredAt.Time)) + ", by "
+		since = "Held for " + age(f.Now.Sub(i.AcquiredAt.Time)) + " by "
 	}
 	if f.Lock.Over != "" {
-		return since + by + ", which has ended. The next run takes lock " + i.ID + " over."
+		return since + by + ", which has ended. The next run takes over lock " + i.ID + "."
 	}
-	return since + by + ". Others wait for lock " + i.ID + "."
+	return since + by + ". Other runs wait for lock " + i.ID + "."
 }
 
 // conditions are those of the record that say something now.
 func conditions(n *v1alpha1.ValidatorNetwork) (all []Condition) {
 	for _, c := range []struct{ kind, yes, no string }{
 		{v1alpha1.ConditionReady, "Ready", "Not ready"},
-		{v1alpha1.ConditionReconciling, "At work", ""},
+		{v1alpha1.ConditionReconciling, "Reconciling", ""},
 		{v1alpha1.ConditionStalled, "Stalled", ""},
 		{v1alpha1.ConditionDrifted, "Drifted", ""},
 		{v1alpha1.ConditionOverridden, "Overridden", ""},

@@ -24,14 +24,14 @@ func TestTheNewsOfAValidator(t *testing.T) {
 	}{
 		"signs every block":                {line: all, told: "signed 20 of 20 blocks"},
 		"missed one":                       {line: "SSSSSSSSSSSSSSSSSASS", note: "missed 1 of 20", told: "signed 19 of 20 blocks, missed 184"},
-		"silent":                           {line: gone, note: "12 blocks silent", told: "signed 8 of 20 blocks, missed 182, 183, 184, 185, 186 and earlier ones", wrong: true},
-		"silent for as long as is known":   {line: strings.Repeat("A", 20), note: "20+ blocks silent", told: "signed 0 of 20 blocks, missed 182, 183, 184, 185, 186 and earlier ones", wrong: true},
-		"votes for no block":               {line: "SSSSSSSSSSSSSSSSSNNN", note: "3 blocks silent", told: "signed 17 of 20 blocks, missed 184, 185, 186", wrong: true},
-		"signs now and then":               {line: "SSASASASASASASASASAS", note: "missed 9 of 20", told: "signed 11 of 20 blocks, missed 177, 179, 181, 183, 185 and earlier ones", wrong: true},
-		"is in the set and not proven yet": {line: newer, run: true, note: "joins: 2 of 5 signed", told: "signed 2 of 3 blocks, missed 184, was not in the set for 17"},
-		"is proven":                        {line: "---------------SSSSS", run: true, note: "signs since block 182", told: "signed 5 of 5 blocks, was not in the set for 15"},
-		"is new":                           {line: "--SSSSSSSSSSSSSSSSSS", note: "signs since block 169", told: "signed 18 of 18 blocks, was not in the set for 2"},
-		"is on its way":                    {line: ahead, run: true, note: "joins: on its way", told: "signed 0 of 0 blocks, was not in the set for 20"},
+		"silent":                           {line: gone, note: "missed last 12 blocks", told: "signed 8 of 20 blocks, missed 182, 183, 184, 185, 186 and earlier blocks", wrong: true},
+		"silent for as long as is known":   {line: strings.Repeat("A", 20), note: "missed last 20+ blocks", told: "signed 0 of 20 blocks, missed 182, 183, 184, 185, 186 and earlier blocks", wrong: true},
+		"votes for no block":               {line: "SSSSSSSSSSSSSSSSSNNN", note: "missed last 3 blocks", told: "signed 17 of 20 blocks, missed 184, 185, 186", wrong: true},
+		"signs now and then":               {line: "SSASASASASASASASASAS", note: "missed 9 of 20", told: "signed 11 of 20 blocks, missed 177, 179, 181, 183, 185 and earlier blocks", wrong: true},
+		"is in the set and not proven yet": {line: newer, run: true, note: "joining: 2 of 5 signed", told: "signed 2 of 3 blocks, missed 184, was not in the set for 17"},
+		"is proven":                        {line: "---------------SSSSS", run: true, note: "signing since block 182", told: "signed 5 of 5 blocks, was not in the set for 15"},
+		"is new":                           {line: "--SSSSSSSSSSSSSSSSSS", note: "signing since block 169", told: "signed 18 of 18 blocks, was not in the set for 2"},
+		"is on its way":                    {line: ahead, run: true, note: "joining", told: "signed 0 of 0 blocks, was not in the set for 20"},
 		"isn't in the set any more":        {line: "SSSSSSSSSSSSSSSSSS--", note: "not in the set", told: "signed 18 of 18 blocks, was not in the set for 2", wrong: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -51,7 +51,7 @@ func TestWhoLeftIsForgotten(t *testing.T) {
 	f := facts(many(6, "SSSSSSSSSSSSSS------", ahead))
 	f.Network.Status.Roster[4].LeftHeight = 181
 	p := Say(f)
-	require.Equal(t, "All 4 validators sign", p.Headline)
+	require.Equal(t, "All 4 validators are signing", p.Headline)
 	require.Len(t, p.Validators, 5, "the one that left longer ago isn't shown")
 	require.Equal(t, "left after block 180", p.Validators[4].Note)
 	require.Empty(t, p.Advice)
@@ -64,17 +64,17 @@ func TestWhatToDoAboutSilence(t *testing.T) {
 		change func(*Facts)
 		want   Advice
 	}{
-		"nobody has looked yet": {want: Advice{"validator-4 is silent", "Pods and the nodes’ logs tell why.", "kubectl -n ns describe pod validator-4"}},
+		"nobody has looked yet": {want: Advice{"validator-4 is not signing", "Check the pods and their logs for the cause.", "kubectl -n ns describe pod validator-4"}},
 		"its pod crashes": {pods: map[int]*corev1.Pod{4: pod(4, false, "CrashLoopBackOff")},
-			want: Advice{"validator-4 is silent", "Pod validator-4, container node: CrashLoopBackOff: back-off.", "kubectl -n ns logs validator-4 --previous"}},
+			want: Advice{"validator-4 is not signing", "Pod validator-4, container node: CrashLoopBackOff: back-off.", "kubectl -n ns logs validator-4 --previous"}},
 		"its pod has no image": {pods: map[int]*corev1.Pod{4: pod(4, false, "ErrImagePull")},
-			want: Advice{"validator-4 is silent", "Pod validator-4, container node: ErrImagePull: back-off.", "kubectl -n ns describe pod validator-4"}},
-		"it has no pod":    {pods: map[int]*corev1.Pod{}, want: Advice{"validator-4 is silent", "There is no pod, and Kubernetes has not started one.", "kubectl -n ns describe statefulset validator"}},
-		"its pod is ready": {pods: map[int]*corev1.Pod{4: pod(4, true, "")}, want: Advice{"validator-4 is silent", "The pod is ready, so the node’s log must tell.", "kubectl -n ns logs validator-4"}},
+			want: Advice{"validator-4 is not signing", "Pod validator-4, container node: ErrImagePull: back-off.", "kubectl -n ns describe pod validator-4"}},
+		"it has no pod":    {pods: map[int]*corev1.Pod{}, want: Advice{"validator-4 is not signing", "The pod does not exist, and Kubernetes has not recreated it.", "kubectl -n ns describe statefulset validator"}},
+		"its pod is ready": {pods: map[int]*corev1.Pod{4: pod(4, true, "")}, want: Advice{"validator-4 is not signing", "The pod is ready. Check its log for the cause.", "kubectl -n ns logs validator-4"}},
 		"it was jailed": {change: func(f *Facts) {
 			f.Chain.Set.Members = f.Chain.Set.Members[:4]
 			f.Network.Status.Roster[4].State = "Jailed"
-		}, want: Advice{"validator-4 is not in the set", "It missed too many blocks and is jailed. Find out why before it is unjailed.", "kubectl rollcall -n ns verify"}},
+		}, want: Advice{"validator-4 is not in the consensus set", "The validator was jailed for missing too many blocks. Find the cause before you unjail it.", "kubectl rollcall -n ns verify"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -87,7 +87,7 @@ func TestWhatToDoAboutSilence(t *testing.T) {
 		})
 	}
 	p := Say(facts(many(150, gone, gone, gone, gone, gone, gone)))
-	require.Equal(t, "validator-144, validator-145, validator-146 and 3 more are silent", p.Advice[0].What)
+	require.Equal(t, "validator-144, validator-145, validator-146 and 3 more are not signing", p.Advice[0].What)
 }
 
 func TestWhatToDoAboutAHalt(t *testing.T) {
@@ -96,11 +96,11 @@ func TestWhatToDoAboutAHalt(t *testing.T) {
 		facts *Facts
 		want  string
 	}{
-		"one is enough":        {facts(many(5)).halted(0, 1, 2), "Bring back validator-3 or validator-4: one is enough"},
-		"both are needed":      {facts(many(3)).halted(0), "Bring back validator-1 and validator-2"},
-		"two of three":         {facts(many(5)).halted(0, 1), "Bring back 2 of validator-2, validator-3 and validator-4"},
-		"the strong one alone": {facts(many(4), 60, 20, 10, 10).halted(1, 2, 3), "Bring back validator-0"},
-		"nobody is missing":    {facts(many(4)).halted(0, 1, 2, 3), "Look at the nodes’ logs"},
+		"one is enough":        {facts(many(5)).halted(0, 1, 2), "Recover validator-3 or validator-4: one is enough"},
+		"both are needed":      {facts(many(3)).halted(0), "Recover validator-1 and validator-2"},
+		"two of three":         {facts(many(5)).halted(0, 1), "Recover 2 of validator-2, validator-3 and validator-4"},
+		"the strong one alone": {facts(many(4), 60, 20, 10, 10).halted(1, 2, 3), "Recover validator-0"},
+		"nobody is missing":    {facts(many(4)).halted(0, 1, 2, 3), "Check the logs of the chain nodes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -112,7 +112,7 @@ func TestWhatToDoAboutAHalt(t *testing.T) {
 func TestWorkAndHistory(t *testing.T) {
 	t.Parallel()
 	f := facts(many(5))
-	require.Equal(t, "Nobody is changing the network.", Say(f).Work.Said)
+	require.Equal(t, "No operation is in progress.", Say(f).Work.Said)
 	begun, ended := metav1.NewTime(noon.Add(-150*time.Second)), metav1.NewTime(noon.Add(-2*time.Minute))
 	f.Network.Status.LastOperation = &v1alpha1.Operation{Type: "scale-up", Validators: 5, Phase: v1alpha1.OperationFailed, Step: "wait-ready", User: "b\u202een", StartedAt: &begun, FinishedAt: &ended, Message: "not after 10m"}
 	f.Network.Status.History = []v1alpha1.Operation{{Type: "scale-up", Validators: 4, Phase: v1alpha1.OperationSucceeded, User: "ana", StartedAt: &begun, FinishedAt: &ended, Message: "scale-up to 4 validators done at height 98: 4 bonded, 4 signing"}}
@@ -122,18 +122,18 @@ func TestWorkAndHistory(t *testing.T) {
 		{What: "scale-up to 5", Who: "ben", When: "2 min ago", Said: "Failed in step wait-ready: not after 10m.", Failed: true},
 		{What: "scale-up to 4", Who: "ana", When: "2 min ago", Said: "Took 30 s. Done at height 98: 4 bonded, 4 signing."},
 	}, p.History)
-	require.Equal(t, []Advice{{"The scale-up to 5 has failed", "not after 10m. Run it again: it goes on from there.", "kubectl rollcall -n ns scale 5"}}, p.Advice)
+	require.Equal(t, []Advice{{"The scale-up to 5 failed", "not after 10m. Run it again to resume.", "kubectl rollcall -n ns scale 5"}}, p.Advice)
 	require.Equal(t, []Condition{{"Stalled", "not after 10m."}}, p.Conditions)
 
 	w := Say(f.at("stake", "scale-up", 4, 5)).Work
 	require.Equal(t, "ana", w.Who)
-	require.Equal(t, "takes the network from 4 to 5 validators", w.Does)
-	require.Equal(t, "For 21 s, by workflow up-1. Others wait for lock demo-5.", w.Said)
-	require.Equal(t, "is to leave", Say(facts(many(5)).at("unstake", "scale-down", 5, 4)).Validators[4].Note)
+	require.Equal(t, "scales the network from 4 to 5 validators", w.Does)
+	require.Equal(t, "Held for 21 s by workflow up-1. Other runs wait for lock demo-5.", w.Said)
+	require.Equal(t, "leaving", Say(facts(many(5)).at("unstake", "scale-down", 5, 4)).Validators[4].Note)
 	require.Equal(t, "stake", w.Steps[w.At])
 	require.NotEmpty(t, w.Now)
 	f.Lock.Over = "Workflow up-1 is gone"
-	require.Contains(t, Say(f).Work.Said, "which has ended. The next run takes lock demo-5 over.")
+	require.Contains(t, Say(f).Work.Said, "which has ended. The next run takes over lock demo-5.")
 }
 
 func TestAReplacementHasSomeStepsTwice(t *testing.T) {

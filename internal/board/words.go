@@ -26,21 +26,21 @@ func Say(f *Facts) Picture {
 	}
 	switch s {
 	case beginning:
-		p.Headline, p.Detail = "Calling the roll", "The nodes are being asked who signs."
+		p.Headline, p.Detail = "Loading", "Querying the chain nodes for signatures."
 	case empty:
-		p.Headline, p.Detail = "No validator is recorded yet", "Rollcall has not worked on this network so far."
+		p.Headline, p.Detail = "No validators recorded yet", "Rollcall has not run on this network yet."
 	case unasked:
-		p.Headline, p.Detail = "Nobody tells who signs", f.Chain.Unasked+" Below is what was recorded."
+		p.Headline, p.Detail = "Signing status unknown", f.Chain.Unasked+" The last recorded status is shown below."
 	case unheard:
-		p.Headline, p.Detail = "Nobody tells who signs", "No validator’s node gives a sound answer. Below is what was recorded."
+		p.Headline, p.Detail = "Signing status unknown", "No chain node returned a valid response. The last recorded status is shown below."
 		if slices.ContainsFunc(f.Chain.Errs, apierrors.IsForbidden) {
-			p.Detail = "The right to ask the nodes is missing. Below is what was recorded."
+			p.Detail = "The board lacks permission to query the chain nodes. The last recorded status is shown below."
 		}
 	case stale:
-		p.Headline, p.Detail = "This picture is "+age(f.Now.Sub(f.readAt()))+" old", f.lost(r)
-		p.Aloud = "This picture is old"
+		p.Headline, p.Detail = "This data is "+age(f.Now.Sub(f.readAt()))+" old", f.lost(r)
+		p.Aloud = "This data is stale"
 	case standsStill:
-		p.Mood, p.Headline, p.Detail = Bad, "The chain stands still", r.halt(f)
+		p.Mood, p.Headline, p.Detail = Bad, "The chain is halted", r.halt(f)
 	case blocksCome:
 		p.Mood, p.Headline, p.Detail = r.margin()
 	}
@@ -75,7 +75,7 @@ func block(f *Facts, s state) string {
 	case s == standsStill || s == stale:
 		return at + ", " + age(f.Now.Sub(c.GrewAt)) + " ago"
 	case c.Idle:
-		return at + ", the next one comes with a transaction"
+		return at + ", waiting for a transaction"
 	case c.Interval > 0:
 		return at + ", one every " + pace(c.Interval)
 	}
@@ -86,8 +86,8 @@ func block(f *Facts, s state) string {
 type tense struct{ many, one, was string }
 
 var (
-	present = tense{"sign", "signs", "is silent"}
-	past    = tense{"signed", "signed", "was silent"}
+	present = tense{"are signing", "is signing", "is not signing"}
+	past    = tense{"were signing", "was signing", "was not signing"}
 )
 
 // signing says how many of our validators sign; joining ones aren't counted yet.
@@ -95,7 +95,7 @@ func (r *roll) signing(v tense) string {
 	k, n := r.are(signs), r.are(signs, silent, out)
 	only, all, of := "The only validator", fmt.Sprintf("All %d validators", n), fmt.Sprintf("%d validators", n)
 	if r.others > 0 {
-		only, all, of = "Our only validator", fmt.Sprintf("All %d of our validators", n), fmt.Sprintf("our %d validators", n)
+		only, all, of = "The only managed validator", fmt.Sprintf("All %d managed validators", n), fmt.Sprintf("%d managed validators", n)
 	}
 	switch {
 	case n == 0:
@@ -107,7 +107,7 @@ func (r *roll) signing(v tense) string {
 	case k == n:
 		return all + " " + v.many
 	case k == 0:
-		return "None of " + of + " " + v.one
+		return "None of the " + of + " " + v.one
 	case k == 1:
 		return "1 of " + of + " " + v.one
 	}
@@ -120,9 +120,9 @@ func (r *roll) margin() (Mood, string, string) {
 	newcomers := r.are(joins)
 	switch {
 	case newcomers == 1:
-		headline += ", one joins"
+		headline += ", 1 is joining"
 	case newcomers > 1:
-		headline += fmt.Sprintf(", %d join", newcomers)
+		headline += fmt.Sprintf(", %d are joining", newcomers)
 	case faults > 0 || len(r.live) < 2:
 	case vital == 1:
 		headline += ", but one must not fail"
@@ -134,7 +134,7 @@ func (r *roll) margin() (Mood, string, string) {
 		headline += ", and none may fail"
 	}
 	if faults > 0 {
-		return Fine, headline, r.spare(faults) + " can fail, and blocks still come."
+		return Fine, headline, r.spare(faults) + " can fail without halting the chain."
 	}
 	return Thin, headline, r.danger(vital)
 }
@@ -164,19 +164,19 @@ func (r *roll) spare(faults int) string {
 func (r *roll) danger(vital int) string {
 	switch names := r.newcomers(); {
 	case len(names) == 1:
-		return "Until " + names[0] + " has proven that it signs, no other may fail."
+		return "Until " + names[0] + " is verified to be signing, no other validator may fail."
 	case len(names) > 1:
-		return "Until " + list(names, "and") + " have proven that they sign, no other may fail."
+		return "Until " + list(names, "and") + " are verified to be signing, no other validator may fail."
 	}
 	switch {
 	case len(r.live) == 1:
-		return "If it fails, the chain stands still."
+		return "If it fails, the chain halts."
 	case vital == len(r.live) && len(r.silent) > 0:
-		return "If one more fails, the chain stands still."
+		return "If one more validator fails, the chain halts."
 	case vital == len(r.live):
-		return "If one fails, the chain stands still."
+		return "If any validator fails, the chain halts."
 	}
-	return r.strong() + " Any one of the others can fail, and blocks still come."
+	return r.strong() + " Any one of the others can fail without halting the chain."
 }
 
 // newcomers are those whose power is all that the margin lacks.
@@ -205,9 +205,9 @@ func (r *roll) strong() string {
 			}
 		}
 	}
-	theirs := fmt.Sprintf("%d validators of others", len(vital)-len(names))
+	theirs := fmt.Sprintf("%d external validators", len(vital)-len(names))
 	if len(vital)-len(names) == 1 {
-		theirs = "A validator of others"
+		theirs = "An external validator"
 	}
 	if len(vital) > len(names) {
 		names = append(names, theirs)
@@ -215,7 +215,7 @@ func (r *roll) strong() string {
 	if len(vital) == 1 {
 		return names[0] + " has " + share(vital[0].Power, r.power.Total) + " of the voting power."
 	}
-	return "Each of these can stop the chain alone: " + strings.Join(names[:min(len(names), 3)], ", ") + "."
+	return "Each of these can halt the chain alone: " + strings.Join(names[:min(len(names), 3)], ", ") + "."
 }
 
 // halt says why no block comes, as far as the pods tell.
@@ -223,29 +223,29 @@ func (r *roll) halt(f *Facts) string {
 	said := "No new block for " + age(f.Now.Sub(f.Chain.GrewAt)) + "."
 	switch {
 	case f.Pods == nil:
-		return said + " More than a third of the voting power is missing, or the nodes don’t reach each other."
+		return said + " More than a third of the voting power is offline, or the nodes cannot reach each other."
 	case r.power.OK():
-		return said + " Pods with enough voting power are ready, so the nodes don’t reach each other, or the chain itself has stopped."
+		return said + " The ready pods have enough voting power, so either the nodes cannot reach each other or the chain’s application has stopped."
 	case r.power.Live == 0:
-		return said + " No validator’s pod is ready."
+		return said + " No validator pod is ready."
 	}
-	return said + " Only pods with " + share(r.power.Live, r.power.Total) + " of the voting power are ready."
+	return said + " The ready pods have only " + share(r.power.Live, r.power.Total) + " of the voting power."
 }
 
 // lost says what can't be read any more, and how it was before.
 func (f *Facts) lost(r *roll) string {
-	said := "The nodes don’t answer."
+	said := "The chain nodes are not responding."
 	if f.silence(f.NetworkAt) >= old {
-		said = "The cluster doesn’t answer."
+		said = "The API server is not responding."
 		if fault.Is(f.NetworkErr, fault.Config) {
-			said = "The record can’t be read any more."
+			said = "The ValidatorNetwork can no longer be read."
 		}
 	}
 	if len(f.Chain.Commits) == 0 {
 		return said
 	}
 	signing := r.signing(past)
-	return said + " Before, " + strings.ToLower(signing[:1]) + signing[1:] + "."
+	return said + " At the last update, " + strings.ToLower(signing[:1]) + signing[1:] + "."
 }
 
 // bar is the voting power, if it is known who has it.

@@ -142,34 +142,34 @@ func TestHeadlines(t *testing.T) {
 		mood             Mood
 		headline, detail string
 	}{
-		"one":                 {facts(many(1)), Thin, "The only validator signs", "If it fails, the chain stands still."},
-		"three":               {facts(many(3)), Thin, "All 3 validators sign, and none may fail", "If one fails, the chain stands still."},
-		"four":                {facts(many(4)), Fine, "All 4 validators sign", "Any one of them can fail, and blocks still come."},
-		"five":                {facts(many(5)), Fine, "All 5 validators sign", "Any one of them can fail, and blocks still come."},
-		"150":                 {facts(many(150)), Fine, "All 150 validators sign", "Any 49 of them can fail, and blocks still come."},
-		"150 without two":     {facts(many(150, gone, gone)), Fine, "148 of 150 validators sign", "Any 47 more can fail, and blocks still come."},
-		"seven without one":   {facts(many(7, gone)), Fine, "6 of 7 validators sign", "One more can fail, and blocks still come."},
-		"five without one":    {facts(many(5, gone)), Thin, "4 of 5 validators sign, and no other may fail", "If one more fails, the chain stands still."},
-		"one missed block":    {facts(many(4, "SSSSSSSSSSSSSSSSSASS")), Fine, "All 4 validators sign", "Any one of them can fail, and blocks still come."},
-		"one too strong":      {facts(many(4), 40, 25, 20, 15), Thin, "All 4 validators sign, but one must not fail", "validator-0 has 40 % of the voting power. Any one of the others can fail, and blocks still come."},
-		"two too strong":      {facts(many(4), 40, 40, 10, 10), Thin, "All 4 validators sign, but 2 must not fail", "Each of these can stop the chain alone: validator-0, validator-1. Any one of the others can fail, and blocks still come."},
-		"one joins":           {facts(many(5, newer)).at("verify-consensus", "scale-up", 4, 5), Thin, "All 4 validators sign, one joins", "Until validator-4 has proven that it signs, no other may fail."},
-		"one has just begun":  {facts(many(5, "-----------------SSS")).at("verify-consensus", "scale-up", 4, 5), Thin, "All 4 validators sign, one joins", "Until validator-4 has proven that it signs, no other may fail."},
-		"one will join":       {facts(many(5, ahead)).at("wait-ready", "scale-up", 4, 5), Fine, "All 4 validators sign, one joins", "Any one of them can fail, and blocks still come."},
-		"two join":            {facts(many(6, newer, newer)).at("verify-consensus", "scale-up", 4, 6), Thin, "All 4 validators sign, 2 join", "Until validator-4 and validator-5 have proven that they sign, no other may fail."},
-		"one never came":      {facts(many(5, ahead)), Fine, "All 4 validators sign", "Any one of them can fail, and blocks still come."},
-		"one leaves":          {facts(many(5)).at("unstake", "scale-down", 5, 4), Fine, "All 5 validators sign", "Any one of them can fail, and blocks still come."},
-		"one has left":        {facts(many(5, "SSSSSSSSSSSSSSSSSS--")).at("scale", "scale-down", 5, 4), Fine, "All 4 validators sign", "Any one of them can fail, and blocks still come."},
-		"one is missing":      {facts(many(5, "SSSSSSSSSSSSSSSSSS--")), Fine, "4 of 5 validators sign", "Any one of them can fail, and blocks still come."},
-		"our three":           {facts(many(3)).others(147, all), Fine, "All 3 of our validators sign", "Any 49 of the 150 in the set can fail, and blocks still come."},
-		"two of our three":    {facts(many(3, gone)).others(147, all), Fine, "2 of our 3 validators sign", "Any 48 more of the 150 in the set can fail, and blocks still come."},
-		"none of ours":        {facts([]string{gone, gone}).others(20, all), Fine, "None of our 2 validators signs", "Any 5 more of the 22 in the set can fail, and blocks still come."},
-		"our only one":        {facts(many(1)).others(9, all), Fine, "Our only validator signs", "Any 3 of the 10 in the set can fail, and blocks still come."},
-		"our only one silent": {facts([]string{gone}).others(9, all), Fine, "Our only validator is silent", "Any 2 more of the 10 in the set can fail, and blocks still come."},
-		"a strong stranger":   {facts(many(3), 10, 10, 10).others(1, all), Thin, "All 3 of our validators sign, but one must not fail", "A validator of others has 77 % of the voting power. Any one of the others can fail, and blocks still come."},
-		"halted":              {facts(many(5)).halted(0, 1, 2), Bad, "The chain stands still", "No new block for 4 min. Only pods with 60 % of the voting power are ready."},
-		"halted, none ready":  {facts(many(5)).halted(), Bad, "The chain stands still", "No new block for 4 min. No validator’s pod is ready."},
-		"halted, all ready":   {facts(many(5)).halted(0, 1, 2, 3, 4), Bad, "The chain stands still", "No new block for 4 min. Pods with enough voting power are ready, so the nodes don’t reach each other, or the chain itself has stopped."},
+		"one":                 {facts(many(1)), Thin, "The only validator is signing", "If it fails, the chain halts."},
+		"three":               {facts(many(3)), Thin, "All 3 validators are signing, and none may fail", "If any validator fails, the chain halts."},
+		"four":                {facts(many(4)), Fine, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
+		"five":                {facts(many(5)), Fine, "All 5 validators are signing", "Any one of them can fail without halting the chain."},
+		"150":                 {facts(many(150)), Fine, "All 150 validators are signing", "Any 49 of them can fail without halting the chain."},
+		"150 without two":     {facts(many(150, gone, gone)), Fine, "148 of 150 validators are signing", "Any 47 more can fail without halting the chain."},
+		"seven without one":   {facts(many(7, gone)), Fine, "6 of 7 validators are signing", "One more can fail without halting the chain."},
+		"five without one":    {facts(many(5, gone)), Thin, "4 of 5 validators are signing, and no other may fail", "If one more validator fails, the chain halts."},
+		"one missed block":    {facts(many(4, "SSSSSSSSSSSSSSSSSASS")), Fine, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
+		"one too strong":      {facts(many(4), 40, 25, 20, 15), Thin, "All 4 validators are signing, but one must not fail", "validator-0 has 40 % of the voting power. Any one of the others can fail without halting the chain."},
+		"two too strong":      {facts(many(4), 40, 40, 10, 10), Thin, "All 4 validators are signing, but 2 must not fail", "Each of these can halt the chain alone: validator-0, validator-1. Any one of the others can fail without halting the chain."},
+		"one joins":           {facts(many(5, newer)).at("verify-consensus", "scale-up", 4, 5), Thin, "All 4 validators are signing, 1 is joining", "Until validator-4 is verified to be signing, no other validator may fail."},
+		"one has just begun":  {facts(many(5, "-----------------SSS")).at("verify-consensus", "scale-up", 4, 5), Thin, "All 4 validators are signing, 1 is joining", "Until validator-4 is verified to be signing, no other validator may fail."},
+		"one will join":       {facts(many(5, ahead)).at("wait-ready", "scale-up", 4, 5), Fine, "All 4 validators are signing, 1 is joining", "Any one of them can fail without halting the chain."},
+		"two join":            {facts(many(6, newer, newer)).at("verify-consensus", "scale-up", 4, 6), Thin, "All 4 validators are signing, 2 are joining", "Until validator-4 and validator-5 are verified to be signing, no other validator may fail."},
+		"one never came":      {facts(many(5, ahead)), Fine, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
+		"one leaves":          {facts(many(5)).at("unstake", "scale-down", 5, 4), Fine, "All 5 validators are signing", "Any one of them can fail without halting the chain."},
+		"one has left":        {facts(many(5, "SSSSSSSSSSSSSSSSSS--")).at("scale", "scale-down", 5, 4), Fine, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
+		"one is missing":      {facts(many(5, "SSSSSSSSSSSSSSSSSS--")), Fine, "4 of 5 validators are signing", "Any one of them can fail without halting the chain."},
+		"our three":           {facts(many(3)).others(147, all), Fine, "All 3 managed validators are signing", "Any 49 of the 150 in the set can fail without halting the chain."},
+		"two of our three":    {facts(many(3, gone)).others(147, all), Fine, "2 of 3 managed validators are signing", "Any 48 more of the 150 in the set can fail without halting the chain."},
+		"none of ours":        {facts([]string{gone, gone}).others(20, all), Fine, "None of the 2 managed validators is signing", "Any 5 more of the 22 in the set can fail without halting the chain."},
+		"our only one":        {facts(many(1)).others(9, all), Fine, "The only managed validator is signing", "Any 3 of the 10 in the set can fail without halting the chain."},
+		"our only one silent": {facts([]string{gone}).others(9, all), Fine, "The only managed validator is not signing", "Any 2 more of the 10 in the set can fail without halting the chain."},
+		"a strong stranger":   {facts(many(3), 10, 10, 10).others(1, all), Thin, "All 3 managed validators are signing, but one must not fail", "An external validator has 77 % of the voting power. Any one of the others can fail without halting the chain."},
+		"halted":              {facts(many(5)).halted(0, 1, 2), Bad, "The chain is halted", "No new block for 4 min. The ready pods have only 60 % of the voting power."},
+		"halted, none ready":  {facts(many(5)).halted(), Bad, "The chain is halted", "No new block for 4 min. No validator pod is ready."},
+		"halted, all ready":   {facts(many(5)).halted(0, 1, 2, 3, 4), Bad, "The chain is halted", "No new block for 4 min. The ready pods have enough voting power, so either the nodes cannot reach each other or the chain’s application has stopped."},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -195,51 +195,51 @@ func TestWhatCanNotBeTold(t *testing.T) {
 		headline, detail, do  string // of the first advice
 		why, run, block, last string // last: of the last advice
 	}{
-		"the first moment": {change: func(f *Facts) { quiet(f) }, headline: "Calling the roll", detail: "The nodes are being asked who signs.", block: "recorded at block 180"},
-		"no roster": {change: func(f *Facts) { f.Network.Status.Roster = nil; quiet(f); f.Network.Status.Height = 0 }, headline: "No validator is recorded yet",
-			detail: "Rollcall has not worked on this network so far.", do: "Start with the number you want", why: "Rollcall starts, stakes and records the validators, and proves that they sign.", run: "kubectl rollcall -n ns scale 4"},
-		"another kind of chain": {change: func(f *Facts) { quiet(f).Chain.Unasked = "They are elsewhere." }, headline: "Nobody tells who signs",
-			detail: "They are elsewhere. Below is what was recorded.", block: "recorded at block 180"},
+		"the first moment": {change: func(f *Facts) { quiet(f) }, headline: "Loading", detail: "Querying the chain nodes for signatures.", block: "recorded at block 180"},
+		"no roster": {change: func(f *Facts) { f.Network.Status.Roster = nil; quiet(f); f.Network.Status.Height = 0 }, headline: "No validators recorded yet",
+			detail: "Rollcall has not run on this network yet.", do: "Set the validator count", why: "Rollcall starts, stakes and records the validators, and verifies that they sign.", run: "kubectl rollcall -n ns scale 4"},
+		"another kind of chain": {change: func(f *Facts) { quiet(f).Chain.Unasked = "They are elsewhere." }, headline: "Signing status unknown",
+			detail: "They are elsewhere. The last recorded status is shown below.", block: "recorded at block 180"},
 		"HTML": {change: func(f *Facts) {
 			quiet(f).Chain.Errs = []error{fault.New(fault.Chain, "http://validator-0:8080 %w", comet.ErrGarbage), errors.New("x"), errors.New("x")}
-		}, headline: "Nobody tells who signs", detail: "No validator’s node gives a sound answer. Below is what was recorded.",
-			do: "Correct spec.chain.rpc of the network", why: "http://validator-0:8080 returned an invalid response to a CometBFT RPC request. The other 2 don’t do better.", run: "kubectl rollcall -n ns doctor", block: "recorded at block 180"},
+		}, headline: "Signing status unknown", detail: "No chain node returned a valid response. The last recorded status is shown below.",
+			do: "Fix spec.chain.rpc of the ValidatorNetwork", why: "http://validator-0:8080 returned an invalid response to a CometBFT RPC request. Queries to the other nodes (2) also failed.", run: "kubectl rollcall -n ns doctor", block: "recorded at block 180"},
 		"another chain": {change: func(f *Facts) {
 			quiet(f).Chain.Errs = []error{fault.New(fault.Config, "it is a node of chain \"x\"")}
-		}, headline: "Nobody tells who signs", detail: "No validator’s node gives a sound answer. Below is what was recorded.",
-			do: "Correct spec.chain.rpc of the network", why: "it is a node of chain \"x\".", run: "kubectl rollcall -n ns doctor", block: "recorded at block 180"},
+		}, headline: "Signing status unknown", detail: "No chain node returned a valid response. The last recorded status is shown below.",
+			do: "Fix spec.chain.rpc of the ValidatorNetwork", why: "it is a node of chain \"x\".", run: "kubectl rollcall -n ns doctor", block: "recorded at block 180"},
 		"no right to the nodes": {change: func(f *Facts) {
 			quiet(f).Chain.Errs = []error{fault.New(fault.Transient, "ask: %w", forbidden("pods/proxy", "http:validator-0:26657"))}
-		}, headline: "Nobody tells who signs", detail: "The right to ask the nodes is missing. Below is what was recorded.",
-			do: "The nodes can’t be asked who signs", why: "For that the board needs the right to create pods/proxy in namespace ns.",
+		}, headline: "Signing status unknown", detail: "The board lacks permission to query the chain nodes. The last recorded status is shown below.",
+			do: "The chain nodes cannot be queried", why: "The board needs permission to create pods/proxy in namespace ns.",
 			run: "kubectl -n ns auth can-i create pods --subresource=proxy", block: "recorded at block 180"},
 		"the cluster is away": {change: func(f *Facts) {
 			f.NetworkAt, f.Chain.HeardAt, f.Chain.GrewAt = noon.Add(-40*time.Second), noon.Add(-39*time.Second), noon.Add(-39*time.Second)
 			f.NetworkErr = fault.New(fault.Transient, "get network: no route")
-		}, headline: "This picture is 40 s old", detail: "The cluster doesn’t answer. Before, all 5 validators signed.",
-			do: "Look at your connection to the cluster", why: "get network: no route. The page goes on by itself.", run: "kubectl -n ns get --raw /readyz", block: "block 187, 39 s ago"},
+		}, headline: "This data is 40 s old", detail: "The API server is not responding. At the last update, all 5 validators were signing.",
+			do: "Check your connection to the cluster", why: "get network: no route. The page recovers automatically.", run: "kubectl -n ns get --raw /readyz", block: "block 187, 39 s ago"},
 		"the network was deleted": {change: func(f *Facts) {
 			f.NetworkAt, f.NetworkErr = noon.Add(-40*time.Second), fault.New(fault.Config, "get: it %w", network.ErrNotFound)
-		}, headline: "This picture is 40 s old", detail: "The record can’t be read any more. Before, all 5 validators signed.",
-			do: "Look where the network is", why: "ValidatorNetwork demo was deleted. The page goes on by itself.", run: "kubectl get validatornetworks --all-namespaces", block: "block 187, 0 s ago"},
+		}, headline: "This data is 40 s old", detail: "The ValidatorNetwork can no longer be read. At the last update, all 5 validators were signing.",
+			do: "Find the network", why: "ValidatorNetwork demo was deleted. The page recovers automatically.", run: "kubectl get validatornetworks --all-namespaces", block: "block 187, 0 s ago"},
 		"the right to it was withdrawn": {change: func(f *Facts) {
 			f.NetworkAt, f.NetworkErr = noon.Add(-40*time.Second), fault.New(fault.Config, "get: %w", forbidden("validatornetworks", "demo"))
-		}, headline: "This picture is 40 s old", detail: "The record can’t be read any more. Before, all 5 validators signed.",
-			do: "The record can’t be read", why: "For that the board needs the right to get validatornetworks.rollcall.dev in namespace ns.",
+		}, headline: "This data is 40 s old", detail: "The ValidatorNetwork can no longer be read. At the last update, all 5 validators were signing.",
+			do: "The ValidatorNetwork cannot be read", why: "The board needs permission to get validatornetworks.rollcall.dev in namespace ns.",
 			run: "kubectl -n ns auth can-i get validatornetworks.rollcall.dev", block: "block 187, 0 s ago"},
 		"all nodes are down": {change: func(f *Facts) {
 			f.Chain.HeardAt, f.Chain.GrewAt, f.Chain.Errs = noon.Add(-20*time.Second), noon.Add(-20*time.Second), []error{errors.New("refused")}
-		}, headline: "This picture is 20 s old", detail: "The nodes don’t answer. Before, all 5 validators signed.",
-			do: "Look at the nodes", why: "refused.", run: "kubectl rollcall -n ns doctor", block: "block 187, 20 s ago"},
+		}, headline: "This data is 20 s old", detail: "The chain nodes are not responding. At the last update, all 5 validators were signing.",
+			do: "Check the chain nodes", why: "refused.", run: "kubectl rollcall -n ns doctor", block: "block 187, 20 s ago"},
 		"somebody has only just come back": {change: func(f *Facts) {
 			f.Since, f.NetworkAt, f.Chain.HeardAt = noon.Add(-time.Second), noon, noon.Add(-time.Hour)
-		}, headline: "Calling the roll", detail: "The nodes are being asked who signs.", block: "block 187, one every 1.2 s"},
+		}, headline: "Loading", detail: "Querying the chain nodes for signatures.", block: "block 187, one every 1.2 s"},
 		"no right to the lock": {change: func(f *Facts) {
 			f.Lock, f.LockErr = nil, fault.New(fault.Config, "get: %w", forbidden("deploymentlocks", "demo"))
-		}, headline: "All 5 validators sign", detail: "Any one of them can fail, and blocks still come.", do: "Who works on the network isn’t shown",
-			why: "For that the board needs the right to get deploymentlocks.rollcall.dev in namespace ns.", run: "kubectl -n ns auth can-i get deploymentlocks.rollcall.dev", block: "block 187, one every 1.2 s"},
+		}, headline: "All 5 validators are signing", detail: "Any one of them can fail without halting the chain.", do: "The lock holder cannot be shown",
+			why: "The board needs permission to get deploymentlocks.rollcall.dev in namespace ns.", run: "kubectl -n ns auth can-i get deploymentlocks.rollcall.dev", block: "block 187, one every 1.2 s"},
 		"a chain that waits for transactions": {change: func(f *Facts) { f.Chain.Stands, f.Chain.Idle = true, true },
-			headline: "All 5 validators sign", detail: "Any one of them can fail, and blocks still come.", block: "block 187, the next one comes with a transaction"},
+			headline: "All 5 validators are signing", detail: "Any one of them can fail without halting the chain.", block: "block 187, waiting for a transaction"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -1,10 +1,11 @@
-// Package census gathers the facts about a network at one height: who runs,
-// who is in the consensus set, who really signs, what the stake records say.
+// Package census collects the observed state of a network at one height: the pods, the consensus
+// set, the signatures and the staking records. It also evaluates the health of each validator
+// and of the chain.
 //
-// It guarantees that consensus facts come from one height of one chain, read
-// from the most advanced reachable node and cross-checked with a second one
-// where there is one. It doesn't guarantee that they still hold afterwards:
-// whoever acts on them holds the lock and takes a new census after each change.
+// All consensus data comes from one height of one chain. It is read from the most advanced
+// reachable node and cross-checked with a second node if there is one. A census can become
+// outdated at any time, so a caller that acts on it must hold the lock and take a new census
+// after each change.
 package census
 
 import (
@@ -222,7 +223,7 @@ func (t *Taker) Take(ctx context.Context, o Options) (*Census, error) {
 }
 
 // ErrNoWitness is in the error of a census for which the nodes gave no usable view of consensus.
-var ErrNoWitness = errors.New("no node reports the state of consensus")
+var ErrNoWitness = errors.New("no chain node reports the consensus state")
 
 // noWitnessError marks an error as ErrNoWitness, and keeps its text, hint and exit code.
 type noWitnessError struct{ error }
@@ -279,7 +280,7 @@ func (t *Taker) records(ctx context.Context, c *Census) error {
 	}
 	records, errs := askEach(slices.Sorted(maps.Keys(here)), func(o int) (r chain.Record, err error) {
 		if r, err = t.Adapter.Record(ctx, here[o]); err != nil {
-			err = fmt.Errorf("read stake record of %s: %w", c.Title(o), err)
+			err = fmt.Errorf("read the staking record of %s: %w", c.Title(o), err)
 		}
 		return r, err
 	})

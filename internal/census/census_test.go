@@ -115,7 +115,7 @@ func TestSynced(t *testing.T) {
 		"two blocks behind":       {func(v *census.Validator) { v.Node.Height = 98 }, ""},
 		"three blocks behind":     {func(v *census.Validator) { v.Node.Height = 97 }, "is 3 blocks behind, at height 97 of 100"},
 		"no pod":                  {func(v *census.Validator) { v.Pod = nil }, "has no pod"},
-		"silent":                  {func(v *census.Validator) { v.Node, v.NodeErr = nil, errors.New("refused") }, "RPC doesn't answer: refused"},
+		"silent":                  {func(v *census.Validator) { v.Node, v.NodeErr = nil, errors.New("refused") }, "does not respond to RPC requests: refused"},
 		"catching up":             {func(v *census.Validator) { v.Node.CatchingUp, v.Node.Height = true, 40 }, "is catching up, at height 40 of 100"},
 		"catching up at the head": {func(v *census.Validator) { v.Node.CatchingUp = true }, "is catching up, at height 100 of 100"},
 		"alone":                   {func(v *census.Validator) { v.Node.Peers = 0 }, "has no peers"},

@@ -89,7 +89,7 @@ func (c *Census) Health(v Validator) Verdict {
 	case c.Halted():
 		return Verdict{Down, ReasonHalted, "the chain is halted"}
 	case c.Joined(v.Identity.Address):
-		return Verdict{Degraded, ReasonJoining, "it has just joined the consensus set"}
+		return Verdict{Degraded, ReasonJoining, "the validator has just joined the consensus set"}
 	}
 	reason, message = c.silence(v)
 	return Verdict{Down, reason, message}
@@ -99,30 +99,30 @@ func (c *Census) Health(v Validator) Verdict {
 func standing(v Validator) (Reason, string) {
 	switch s := v.Record.Status; {
 	case s == chain.Moved:
-		return ReasonElsewhere, "another network has its key"
+		return ReasonElsewhere, "the validator's key was handed over to another network"
 	case s == chain.Tombstoned:
-		return ReasonTombstoned, "its key double-signed and can never be used again"
+		return ReasonTombstoned, "the validator's key double-signed and can never be used again"
 	case v.Member != nil: // the set follows the stake record two blocks later
 		return "", ""
 	case s == chain.Jailed:
-		return ReasonJailed, "it is jailed"
+		return ReasonJailed, "the validator is jailed"
 	case s == chain.Waiting, s == chain.Bonded:
-		return ReasonOutsideActiveSet, "it is staked, but not in the active set"
+		return ReasonOutsideActiveSet, "the validator is staked but not in the active set"
 	}
-	return ReasonNotStaked, "it has no stake"
+	return ReasonNotStaked, "the validator has no stake"
 }
 
 // silence is why a member with a ready pod does not sign, as far as its node shows.
 func (c *Census) silence(v Validator) (Reason, string) {
 	switch synced, why := c.Synced(&v); {
 	case v.NodeErr != nil:
-		return ReasonNodeUnreachable, "its pod is ready, but its RPC does not respond"
+		return ReasonNodeUnreachable, "the pod is ready, but its RPC endpoint does not respond"
 	case v.Node == nil || synced:
-		return ReasonSilent, "its pod is ready"
+		return ReasonSilent, "the pod is ready"
 	case !v.Node.Runs(v.Identity.Address):
-		return ReasonWrongKey, "its node " + why
+		return ReasonWrongKey, "the node " + why
 	}
-	return ReasonNotSynced, "its pod is ready, but its node does not follow the chain"
+	return ReasonNotSynced, "the pod is ready, but the node is not synced"
 }
 
 // deletionSlack is how long a kubelet may take to remove a pod after its grace period.
@@ -131,7 +131,7 @@ const deletionSlack = 30 * time.Second
 // PodProblem is what is wrong with a validator's pod at a time; no reason for a ready pod.
 func PodProblem(p *corev1.Pod, now time.Time) (Reason, string) {
 	if p == nil {
-		return ReasonPodMissing, "it has no pod"
+		return ReasonPodMissing, "the validator has no pod"
 	}
 	where := ""
 	if p.Spec.NodeName != "" {
@@ -160,9 +160,9 @@ func (c *Census) ChainHealth() Verdict {
 	case c.Power.Live < c.Power.Total:
 		return Verdict{Degraded, ReasonMembersSilent, c.Power.String()}
 	case c.Progress == AwaitingTx:
-		return Verdict{Healthy, ReasonIdle, "the chain produces its next block when it receives a transaction"}
+		return Verdict{Healthy, ReasonIdle, "the chain is idle until it receives a transaction"}
 	}
-	return Verdict{Healthy, ReasonProducing, "the chain produces blocks"}
+	return Verdict{Healthy, ReasonProducing, "the chain is producing blocks"}
 }
 
 // Unproven reports whether a member is new in the set and has signed fewer than proof blocks in

@@ -49,8 +49,8 @@ func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
 	name, ns := SecretName(t.Network, ordinal), t.Clients.Namespace
 	s, err := t.Clients.Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return keys.Validator{}, fault.New(fault.Config, "load keys of %s: Secret %s/%s doesn't exist", t.Order.Title(ordinal), ns, name).
-			Hint("create it with the entries %s", entries(t.Network, ordinal))
+		return keys.Validator{}, fault.New(fault.Config, "load keys of %s: Secret %s/%s does not exist", t.Order.Title(ordinal), ns, name).
+			Hint("create the Secret with the entries %s", entries(t.Network, ordinal))
 	}
 	if err != nil {
 		return keys.Validator{}, kube.Explain(err, "get", "secrets", ns, name)

@@ -71,7 +71,7 @@ func unreachable(c *Census) error {
 		}
 	}
 	if len(errs) == 0 {
-		return fault.New(fault.Transient, "no validator's pod runs, so there is nobody to ask").Hint("check the StatefulSet")
+		return fault.New(fault.Transient, "cannot query the chain: no validator pod is running").Hint("check the workloads: kubectl get statefulsets,pods")
 	}
 	// Garbage from every one of them: not the nodes' trouble, and no retry helps.
 	code := fault.Chain
@@ -84,8 +84,8 @@ func unreachable(c *Census) error {
 	for _, o := range slices.Sorted(maps.Keys(errs)) {
 		lines = append(lines, fmt.Sprintf("%s: %v", c.Title(o), errs[o]))
 	}
-	return fault.New(code, "no validator's RPC answered: %s", fault.Several(lines)).
-		Hint("check the pods and spec.chain.rpc of the ValidatorNetwork")
+	return fault.New(code, "no validator's RPC endpoint responded: %s", fault.Several(lines)).
+		Hint("check the pods and spec.chain.rpc of the ValidatorNetwork: kubectl rollcall doctor")
 }
 
 // Lone reports whether a validator's node is that of the chain's only member, and
@@ -105,9 +105,9 @@ func (c *Census) Synced(v *Validator) (bool, string) {
 	case v == nil || v.Pod == nil:
 		return false, "has no pod"
 	case v.NodeErr != nil:
-		return false, fmt.Sprintf("RPC doesn't answer: %v", v.NodeErr)
+		return false, fmt.Sprintf("does not respond to RPC requests: %v", v.NodeErr)
 	case v.Node == nil:
-		return false, "wasn't asked"
+		return false, "was not queried"
 	case !v.Node.Runs(v.Identity.Address):
 		return false, fmt.Sprintf("runs with consensus key %s, but its Secret holds %s", v.Node.Address, v.Identity.Address)
 	case v.Node.Height == 0:

@@ -193,8 +193,8 @@ func (t *Taker) sameChain(c *Census) error {
 
 // BeganAnew is the error for a chain at a height that the network's record is far above.
 func BeganAnew(n *v1alpha1.ValidatorNetwork, height int64) error {
-	return fault.New(fault.Refused, "chain %s is at height %d, but the network's record knows block %d: it began anew under its old id, or was set back", n.Spec.Chain.ChainID, height, n.Status.Height).
-		Hint(`if that is meant, have the record forget the old chain, and run again: kubectl -n %s patch validatornetwork %s --subresource=status --type=merge -p '{"status":{"height":null,"roster":null}}'`, n.Namespace, n.Name)
+	return fault.New(fault.Refused, "chain %s is at height %d, but the ValidatorNetwork's status records height %d: the chain was restarted with the same chain ID, or rolled back", n.Spec.Chain.ChainID, height, n.Status.Height).
+		Hint(`if this is intended, clear the recorded height and roster, then run the command again: kubectl -n %s patch validatornetwork %s --subresource=status --type=merge -p '{"status":{"height":null,"roster":null}}'`, n.Namespace, n.Name)
 }
 
 // confirm checks that a second node tells the same about the newest canonical
@@ -213,8 +213,8 @@ func (t *Taker) confirm(ctx context.Context, c *Census, second *Validator) error
 		return err
 	}
 	if len(got) != 1 || !maps.Equal(got[0].Votes, c.Commits[i].Votes) {
-		return fault.New(fault.Refused, "validators' nodes disagree about who signed block %d (%s against another)", h, c.Title(second.Ordinal)).
-			Hint("look for a fork: compare the app hashes of the nodes")
+		return fault.New(fault.Refused, "chain nodes disagree about the signatures of block %d: the node of %s differs from another node", h, c.Title(second.Ordinal)).
+			Hint("check for a fork by comparing the nodes' app hashes")
 	}
 	return nil
 }

@@ -110,7 +110,7 @@ func TestAChainThatBeganAnewIsTold(t *testing.T) {
 		require.Equal(t, ok, err == nil, "%d: %v", height, err)
 		require.True(t, ok || fault.Is(err, fault.Refused))
 	}
-	require.ErrorContains(t, k.sameChain(found), "began anew")
+	require.ErrorContains(t, k.sameChain(found), "restarted with the same chain ID")
 	found.Validators[1].Node.CatchingUp = true
 	require.NoError(t, k.sameChain(found), "nodes that catch up tell no heights")
 }

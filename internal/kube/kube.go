@@ -1,9 +1,9 @@
-// Package kube makes the Kubernetes clients that every step uses, and turns
-// API errors into errors a person understands.
+// Package kube creates the Kubernetes clients of all steps, and converts API errors into errors
+// with an exit code and a hint.
 //
-// It guarantees that every request has a deadline (RequestTimeout), that a missing
-// right is named with verb, resource and namespace, and that a refusal by a rule or a
-// quota isn't taken for one. It doesn't retry: callers know whether a retry is safe.
+// Every request has a deadline (RequestTimeout). A missing RBAC permission is reported with its
+// verb, resource and namespace, and is distinguished from a rejection by admission control or a
+// quota. The package does not retry, because only the caller knows whether a retry is safe.
 package kube
 
 import (
@@ -58,7 +58,7 @@ func Config(namespace string) (*rest.Config, string, error) {
 		}
 	}
 	if c, err = loader.ClientConfig(); err != nil {
-		return nil, "", fault.New(fault.Config, "find a cluster: %w", err).Hint("run inside of a cluster or set KUBECONFIG")
+		return nil, "", fault.New(fault.Config, "load the cluster configuration: %w", err).Hint("run inside a cluster or set KUBECONFIG")
 	}
 	return c, namespace, nil
 }
@@ -67,7 +67,7 @@ func Config(namespace string) (*rest.Config, string, error) {
 func Contexts(path, namespace string) (map[string]*Clients, error) {
 	raw, err := clientcmd.LoadFromFile(path)
 	if err != nil {
-		return nil, fault.New(fault.Config, "read the member clusters' kubeconfig: %w", err).Hint("mount it from its Secret, or set ROLLCALL_CLUSTERS_KUBECONFIG")
+		return nil, fault.New(fault.Config, "read the member clusters' kubeconfig: %w", err).Hint("mount the kubeconfig from its Secret, or set ROLLCALL_CLUSTERS_KUBECONFIG")
 	}
 	all := map[string]*Clients{}
 	for name := range raw.Contexts {
@@ -77,8 +77,8 @@ func Contexts(path, namespace string) (map[string]*Clients, error) {
 		}
 		if p := c.ExecProvider; p != nil {
 			if _, err := exec.LookPath(p.Command); err != nil {
-				return nil, fault.New(fault.Config, "cluster %s of %s logs in by the program %s, which isn't here", name, path, p.Command).
-					Hint("give that cluster a service account's token (docs/install.md, \"Member clusters on EKS, GKE and AKS\")")
+				return nil, fault.New(fault.Config, "cluster %s of %s uses the credential plugin %s, which is not installed", name, path, p.Command).
+					Hint("use a service account token for that cluster (docs/install.md, \"Member clusters on EKS, GKE and AKS\")")
 			}
 		}
 		if all[name], err = New(c, namespace); err != nil {
@@ -99,7 +99,7 @@ func New(c *rest.Config, namespace string) (*Clients, error) {
 	c.Wrap(func(next http.RoundTripper) http.RoundTripper { return &accessLog{next: next} })
 	h, err := rest.HTTPClientFor(c)
 	if err != nil {
-		return nil, fault.New(fault.Config, "configure the cluster's client: %w", err)
+		return nil, fault.New(fault.Config, "create the Kubernetes client: %w", err)
 	}
 	return newFor(c, h, namespace)
 }
@@ -107,11 +107,11 @@ func New(c *rest.Config, namespace string) (*Clients, error) {
 func newFor(c *rest.Config, h *http.Client, namespace string) (*Clients, error) {
 	k, err := kubernetes.NewForConfigAndClient(c, h)
 	if err != nil {
-		return nil, fault.New(fault.Config, "configure the cluster's client: %w", err)
+		return nil, fault.New(fault.Config, "create the Kubernetes client: %w", err)
 	}
 	d, err := dynamic.NewForConfigAndClient(c, h)
 	if err != nil {
-		return nil, fault.New(fault.Config, "configure the cluster's client: %w", err)
+		return nil, fault.New(fault.Config, "create the Kubernetes client: %w", err)
 	}
 	return &Clients{Kube: k, Dynamic: d, Namespace: namespace}, nil
 }
@@ -119,15 +119,15 @@ func newFor(c *rest.Config, h *http.Client, namespace string) (*Clients, error) 
 // refusals are what a cluster says with the status of a missing right, though no
 // right is missing: part of its words, and what to do.
 var refusals = []struct{ says, do string }{
-	{"because it is being terminated", "the namespace is being deleted: wait until it is gone, and create it again"},
-	{"failed quota: ", "the namespace has a quota that wants limits of every container: give it a LimitRange with defaults (docs/install.md, \"Quotas and limit ranges\")"},
-	{"exceeded quota: ", "raise that ResourceQuota, or free some of it"},
-	{"usage per Container", "that is a LimitRange of the namespace: change it, or Rollcall's resources (docs/install.md, \"Quotas and limit ranges\")"},
-	{"usage per Pod", "that is a LimitRange of the namespace: change it, or Rollcall's resources (docs/install.md, \"Quotas and limit ranges\")"},
-	{"unable to validate against any security context constraint", "on OpenShift use the component manifests/components/openshift, or grant the accounts nonroot-v2 (docs/install.md, \"OpenShift\")"},
-	{"violates PodSecurity", "the namespace's Pod Security level refuses that pod: lower the level, or correct what it names"},
-	{"denied the request", "that is a rule of this cluster (an admission webhook): do what it says, or ask its owner"},
-	{"denied request", "that is a rule of this cluster (an admission policy): do what it says, or ask its owner"},
+	{"because it is being terminated", "the namespace is being deleted: wait for the deletion to finish, then recreate it"},
+	{"failed quota: ", "a ResourceQuota in the namespace requires limits on every container: add a LimitRange with defaults (docs/install.md, \"Quotas and limit ranges\")"},
+	{"exceeded quota: ", "raise the ResourceQuota or free resources in the namespace: kubectl describe resourcequota"},
+	{"usage per Container", "a LimitRange in the namespace rejects the pod: change the LimitRange or Rollcall's resources (docs/install.md, \"Quotas and limit ranges\")"},
+	{"usage per Pod", "a LimitRange in the namespace rejects the pod: change the LimitRange or Rollcall's resources (docs/install.md, \"Quotas and limit ranges\")"},
+	{"unable to validate against any security context constraint", "on OpenShift, use the component manifests/components/openshift, or grant the nonroot-v2 SCC to the service accounts (docs/install.md, \"OpenShift\")"},
+	{"violates PodSecurity", "the namespace's Pod Security level rejects the pod: fix the listed violations or lower the level"},
+	{"denied the request", "an admission webhook rejected the request: follow its message or contact the cluster administrator"},
+	{"denied request", "an admission policy rejected the request: follow its message or contact the cluster administrator"},
 }
 
 // Refusal returns what to do about a refusal that isn't for want of a right, by its
@@ -141,7 +141,7 @@ func Refusal(text string) string {
 	}
 	// The authorizer's own words are: User "..." cannot get resource ...
 	if strings.Contains(text, "is forbidden: ") && !(strings.Contains(text, `User "`) && strings.Contains(text, " cannot ")) {
-		return "no right is missing: a rule of this cluster refuses it; do what it says, or ask its owner"
+		return "admission control rejected the request, not RBAC: follow its message or contact the cluster administrator"
 	}
 	return ""
 }
@@ -158,9 +158,9 @@ func Explain(err error, verb, resource, namespace, name string) error {
 		if advice := Refusal(err.Error()); advice != "" {
 			return f.Hint("%s", advice)
 		}
-		return f.Hint("grant the right to %s %s in namespace %s to this service account (manifests/base/rbac.yaml)", verb, resource, namespace)
+		return f.Hint("grant this service account permission to %s %s in namespace %s (manifests/base/rbac.yaml)", verb, resource, namespace)
 	case apierrors.IsUnauthorized(err):
-		return fault.New(fault.Config, "%s: %w", what, err).Hint("the credentials are not accepted by the cluster")
+		return fault.New(fault.Config, "%s: %w", what, err).Hint("the cluster rejected the credentials: renew them and run the command again")
 	case apierrors.IsNotFound(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
 		return fault.New(fault.Config, "%s: %w", what, err)
 	default:

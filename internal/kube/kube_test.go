@@ -25,20 +25,20 @@ func TestExplain(t *testing.T) {
 	}{
 		"a missing right is named with verb, resource and namespace": {
 			apierrors.NewForbidden(secrets, "k", errors.New(`User "system:serviceaccount:net:rollcall" cannot get resource "secrets" in API group "" in the namespace "net"`)), fault.Config,
-			[]string{"get secrets net/k", "grant the right to get secrets in namespace net to this service account"},
+			[]string{"get secrets net/k", "grant this service account permission to get secrets in namespace net"},
 		},
 		"a policy that refuses is no missing right": {
 			apierrors.NewForbidden(secrets, "k", errors.New("ValidatingAdmissionPolicy 'names' with binding 'names' denied request: names begin with team-")), fault.Config,
-			[]string{"names begin with team-; that is a rule of this cluster"},
+			[]string{"names begin with team-; an admission policy rejected"},
 		},
 		"nor is a quota": {
 			apierrors.NewForbidden(secrets, "k", errors.New("exceeded quota: q, requested: pods=1, used: pods=5, limited: pods=5")), fault.Config,
-			[]string{"limited: pods=5; raise that ResourceQuota"},
+			[]string{"limited: pods=5; raise the ResourceQuota"},
 		},
 		"nor is a rule that nobody here knows": {
-			apierrors.NewForbidden(secrets, "k", errors.New("not on Sundays")), fault.Config, []string{"not on Sundays; no right is missing"},
+			apierrors.NewForbidden(secrets, "k", errors.New("not on Sundays")), fault.Config, []string{"not on Sundays; admission control rejected the request, not RBAC"},
 		},
-		"credentials nobody knows":        {apierrors.NewUnauthorized("who?"), fault.Config, []string{"credentials are not accepted"}},
+		"credentials nobody knows":        {apierrors.NewUnauthorized("who?"), fault.Config, []string{"rejected the credentials"}},
 		"something that isn't there":      {apierrors.NewNotFound(secrets, "k"), fault.Config, []string{"not found"}},
 		"something that makes no sense":   {apierrors.NewBadRequest("what?"), fault.Config, []string{"what?"}},
 		"something the server won't have": {apierrors.NewInvalid(schema.GroupKind{Kind: "Secret"}, "k", nil), fault.Config, []string{"invalid"}},
@@ -84,7 +84,7 @@ func TestConfigSaysWhatToDoWithoutACluster(t *testing.T) {
 	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "missing"))
 	_, _, err := kube.Config("net")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
-	require.ErrorContains(t, err, "run inside of a cluster or set KUBECONFIG")
+	require.ErrorContains(t, err, "run inside a cluster or set KUBECONFIG")
 
 	path := filepath.Join(t.TempDir(), "config")
 	require.NoError(t, os.WriteFile(path, []byte("{nonsense"), 0o600))
@@ -99,7 +99,7 @@ func TestRefusalsAreToldByTheirWords(t *testing.T) {
 	t.Parallel()
 	for words, advice := range map[string]string{
 		`pods "a" is forbidden: failed quota: q: must specify limits.cpu for: run`:                                                      "LimitRange with defaults",
-		`pods "a" is forbidden: minimum memory usage per Container is 64Mi, but request is 24Mi`:                                        "that is a LimitRange",
+		`pods "a" is forbidden: minimum memory usage per Container is 64Mi, but request is 24Mi`:                                        "a LimitRange in the namespace rejects",
 		`pods "a" is forbidden: violates PodSecurity "restricted:latest": runAsNonRoot != true`:                                         "Pod Security level",
 		`pods "a" is forbidden: unable to validate against any security context constraint: [provider "restricted-v2": Forbidden: ...]`: "components/openshift",
 		`admission webhook "validate.example" denied the request: no label team`:                                                        "admission webhook",
@@ -120,7 +120,7 @@ func TestMemberClusterThatLogsInByAProgramIsToldApart(t *testing.T) {
 		"contexts":[{"name":"east","context":{"cluster":"c","user":"u"}}]}`), 0o600))
 	_, err := kube.Contexts(path, "net")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
-	require.ErrorContains(t, err, "cluster east of "+path+" logs in by the program no-such-login, which isn't here; give that cluster a service account's token")
+	require.ErrorContains(t, err, "cluster east of "+path+" uses the credential plugin no-such-login, which is not installed; use a service account token for that cluster")
 }
 
 func TestNewBoundsEveryRequestAndLeavesTheConfigurationAlone(t *testing.T) {

@@ -24,7 +24,7 @@ type ToPods struct{ Clients *Clients }
 func (t ToPods) RoundTrip(r *http.Request) (*http.Response, error) {
 	client, ok := t.Clients.Kube.CoreV1().RESTClient().(*rest.RESTClient)
 	if !ok || client.Client == nil {
-		return nil, errors.New("these clients have no way to the API server")
+		return nil, errors.New("the Kubernetes client has no HTTP transport for pod proxy requests")
 	}
 	u := client.Verb(r.Method).Namespace(t.Clients.Namespace).Resource("pods").SubResource("proxy").
 		Name(utilnet.JoinSchemeNamePort(r.URL.Scheme, r.URL.Hostname(), r.URL.Port())).Suffix(r.URL.Path).URL()

@@ -42,12 +42,11 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          DeploymentLock serialises the work on one deployment. It is never deleted;
-          its token is its version.
+          DeploymentLock serializes the operations on one ValidatorNetwork. Rollcall never deletes it,
+          because it stores the fencing token.
 
-          It has no status subresource on purpose: a holding and the record of how the
-          one before it ended are written by the same compare-and-swap, so that no
-          takeover and no forced unlock is ever without its trace.
+          It deliberately has no status subresource. One compare-and-swap writes both the new holder and
+          the audit entry of the previous holder, so every takeover and forced unlock is recorded.
         properties:
           apiVersion:
             description: |-
@@ -68,46 +67,47 @@ spec:
             type: object
           spec:
             description: |-
-              DeploymentLockSpec is the lock itself. It is only written by compare-and-swap
-              on resourceVersion.
+              DeploymentLockSpec is the state of the lock. Every write is a compare-and-swap on
+              resourceVersion.
             properties:
               acquiredAt:
-                description: AcquiredAt is the holder's clock at acquisition; for
-                  people only.
+                description: AcquiredAt is the time of acquisition according to the
+                  holder's clock. It is informational.
                 format: date-time
                 type: string
               foundingGeneration:
                 description: |-
-                  FoundingGeneration is the generation of a newer member list whose first
-                  acquisition has begun and is not known to be complete. Runs with an older list
-                  are refused; the new one is not in force yet.
+                  FoundingGeneration is the generation of a newer member list whose first acquisition has
+                  started but is not known to be complete. Runs with an older list are refused, and the new list
+                  is not yet in effect.
                 format: int64
                 minimum: 0
                 type: integer
               generation:
-                description: Generation of the member list; a lock counts only in
-                  its own generation.
+                description: Generation of the list of member clusters. A lock is
+                  valid only within its generation.
                 format: int64
                 minimum: 0
                 type: integer
               holder:
-                description: Holder is absent while the lock is free.
+                description: Holder is the run that holds the lock. It is absent while
+                  the lock is free.
                 properties:
                   host:
-                    description: Host (node or workstation) the run was last seen
-                      on.
+                    description: Host is the Kubernetes node or workstation on which
+                      the run was last seen.
                     maxLength: 253
                     type: string
                   operation:
-                    description: Operation, for example scale-up.
+                    description: Operation that the run performs, for example scale-up.
                     maxLength: 64
                     type: string
                   pod:
-                    description: Pod the run was last seen in.
+                    description: Pod in which the run was last seen.
                     maxLength: 253
                     type: string
                   reason:
-                    description: Reason the user gave.
+                    description: Reason that the user specified for the run.
                     maxLength: 1024
                     type: string
                   run:
@@ -121,14 +121,13 @@ spec:
                         type: string
                       cluster:
                         description: |-
-                          Cluster is the member cluster the object lives in; empty for the lock's own
-                          cluster when that is the only one. Without it nobody can look the run up in
-                          a lock over several clusters.
+                          Cluster is the member cluster that contains the object. It is empty for a single cluster. A
+                          lock that spans several clusters needs it to check whether the run still exists.
                         maxLength: 253
                         type: string
                       kind:
                         description: 'Kind of the object: Workflow, Job or Pod. Empty
-                          for a run outside of a cluster.'
+                          for a run outside a cluster.'
                         maxLength: 64
                         type: string
                       name:
@@ -136,13 +135,13 @@ spec:
                         maxLength: 253
                         type: string
                       namespace:
-                        description: Namespace of the object; the lock's own when
-                          empty.
+                        description: Namespace of the object. Defaults to the namespace
+                          of the lock.
                         maxLength: 63
                         type: string
                       uid:
-                        description: 'UID of the run: the Workflow''s, Job''s or Pod''s
-                          UID, or a random one.'
+                        description: UID of the Workflow, Job or Pod, or a random
+                          UID for a run without such an object.
                         maxLength: 128
                         minLength: 1
                         type: string
@@ -161,8 +160,8 @@ spec:
                 - run
                 type: object
               members:
-                description: Members are the names of the member clusters, sorted;
-                  empty for a single cluster.
+                description: Members are the sorted names of the member clusters.
+                  Empty for a single cluster.
                 items:
                   maxLength: 253
                   type: string
@@ -171,28 +170,28 @@ spec:
                 x-kubernetes-list-type: atomic
               renewals:
                 description: |-
-                  Renewals of this holding so far. It makes every renewal a change that others
-                  see, even when the holder's clock stands still.
+                  Renewals counts the renewals by the current holder. It makes every renewal visible to other
+                  runs, even if the holder's clock does not advance.
                 format: int64
                 minimum: 0
                 type: integer
               renewedAt:
-                description: RenewedAt is the holder's clock at the last renewal;
-                  for people only.
+                description: |-
+                  RenewedAt is the time of the last renewal according to the holder's clock. It is
+                  informational.
                 format: date-time
                 type: string
               token:
-                description: |-
-                  Token is the lock's version and the fencing token: one more at every
-                  acquisition, never reset.
+                description: Token is the fencing token. It increases with every acquisition
+                  and is never reset.
                 format: int64
                 minimum: 0
                 type: integer
               ttlSeconds:
                 default: 180
                 description: |-
-                  TTLSeconds is how long a holder may stay silent before others may take over.
-                  Others judge it by the stillness that they see themselves, never by comparing clocks.
+                  TTLSeconds is how long the holder may go without renewing before another run can take over the
+                  lock. Each waiting run measures this time itself; clocks are never compared.
                 format: int32
                 maximum: 3600
                 minimum: 1
@@ -201,13 +200,12 @@ spec:
             - token
             type: object
             x-kubernetes-validations:
-            - message: 'token must never go down: it is the fencing token of every
-                run so far'
+            - message: 'token must not decrease: it is the fencing token'
               rule: self.token >= oldSelf.token
-            - message: a new holder needs a token above the last one
+            - message: a new holder requires a token greater than the previous token
               rule: '!has(self.holder) || (has(oldSelf.holder) && oldSelf.holder.run.uid
                 == self.holder.run.uid) || self.token > oldSelf.token'
-            - message: changing the member clusters needs a higher generation
+            - message: changing the member clusters requires a higher generation
               rule: '!has(self.members) || !has(oldSelf.members) || self.members ==
                 oldSelf.members || (has(self.generation) && has(oldSelf.generation)
                 && self.generation > oldSelf.generation)'
@@ -215,25 +213,29 @@ spec:
             description: DeploymentLockStatus is the audit trail of the lock.
             properties:
               previous:
-                description: Previous holders, newest first, bounded.
+                description: Previous lists the most recent holders, newest first.
                 items:
-                  description: PreviousHolder is an ended holding, for people to read.
+                  description: PreviousHolder is an entry in the audit trail of a
+                    lock.
                   properties:
                     acquiredAt:
-                      description: AcquiredAt by that holder's clock.
+                      description: AcquiredAt is the time of acquisition according
+                        to that holder's clock.
                       format: date-time
                       type: string
                     by:
-                      description: By is who ended the holding, when that wasn't its
-                        own run, and why.
+                      description: By identifies the user or run that took over or
+                        force-unlocked the lock, and the reason.
                       maxLength: 1400
                       type: string
                     endedAt:
-                      description: EndedAt by the clock of the writer of this entry.
+                      description: |-
+                        EndedAt is the time at which the run stopped holding the lock, according to the clock of the
+                        process that wrote this entry.
                       format: date-time
                       type: string
                     ending:
-                      description: Ending tells how it ended.
+                      description: Ending is how the run stopped holding the lock.
                       enum:
                       - Released
                       - Expired
@@ -241,20 +243,20 @@ spec:
                       - Forced
                       type: string
                     host:
-                      description: Host (node or workstation) the run was last seen
-                        on.
+                      description: Host is the Kubernetes node or workstation on which
+                        the run was last seen.
                       maxLength: 253
                       type: string
                     operation:
-                      description: Operation, for example scale-up.
+                      description: Operation that the run performs, for example scale-up.
                       maxLength: 64
                       type: string
                     pod:
-                      description: Pod the run was last seen in.
+                      description: Pod in which the run was last seen.
                       maxLength: 253
                       type: string
                     reason:
-                      description: Reason the user gave.
+                      description: Reason that the user specified for the run.
                       maxLength: 1024
                       type: string
                     run:
@@ -268,14 +270,13 @@ spec:
                           type: string
                         cluster:
                           description: |-
-                            Cluster is the member cluster the object lives in; empty for the lock's own
-                            cluster when that is the only one. Without it nobody can look the run up in
-                            a lock over several clusters.
+                            Cluster is the member cluster that contains the object. It is empty for a single cluster. A
+                            lock that spans several clusters needs it to check whether the run still exists.
                           maxLength: 253
                           type: string
                         kind:
                           description: 'Kind of the object: Workflow, Job or Pod.
-                            Empty for a run outside of a cluster.'
+                            Empty for a run outside a cluster.'
                           maxLength: 64
                           type: string
                         name:
@@ -283,13 +284,13 @@ spec:
                           maxLength: 253
                           type: string
                         namespace:
-                          description: Namespace of the object; the lock's own when
-                            empty.
+                          description: Namespace of the object. Defaults to the namespace
+                            of the lock.
                           maxLength: 63
                           type: string
                         uid:
-                          description: 'UID of the run: the Workflow''s, Job''s or
-                            Pod''s UID, or a random one.'
+                          description: UID of the Workflow, Job or Pod, or a random
+                            UID for a run without such an object.
                           maxLength: 128
                           minLength: 1
                           type: string
@@ -301,7 +302,7 @@ spec:
                       maxLength: 64
                       type: string
                     token:
-                      description: Token of that holding.
+                      description: Token with which the run held the lock.
                       format: int64
                       type: integer
                     user:

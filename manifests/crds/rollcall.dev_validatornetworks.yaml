@@ -52,8 +52,9 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: ValidatorNetwork is a deployment of validators and what was done
-          to it.
+        description: |-
+          ValidatorNetwork is a set of validators that Rollcall manages, with its desired state,
+          observed state and operation history.
         properties:
           apiVersion:
             description: |-
@@ -73,15 +74,16 @@ spec:
           metadata:
             type: object
           spec:
-            description: ValidatorNetworkSpec holds decisions only.
+            description: ValidatorNetworkSpec is the desired state of a network.
             properties:
               chain:
-                description: ChainSpec says which chain the validators belong to and
-                  how to speak to it.
+                description: ChainSpec identifies the chain and specifies how to connect
+                  to it.
                 properties:
                   adapter:
                     default: cosmos
-                    description: Adapter that speaks the chain's language.
+                    description: Adapter selects the implementation that queries the
+                      chain and submits transactions.
                     enum:
                     - cosmos
                     - cometbft
@@ -89,8 +91,8 @@ spec:
                     - exec
                     type: string
                   chainID:
-                    description: ChainID that every node must report; an answer from
-                      another chain is refused.
+                    description: ChainID that every chain node must report. Responses
+                      from another chain are rejected.
                     maxLength: 64
                     minLength: 1
                     type: string
@@ -98,14 +100,15 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      Options of the adapter, for example bech32Prefix, denom, gasPrice (documented
-                      with each adapter). Never secrets.
+                      Options configure the adapter, for example bech32Prefix, denom and gasPrice. Each adapter
+                      documents its options. Do not put secrets here.
                     maxProperties: 64
                     type: object
                   rpc:
                     description: |-
-                      RPC is the URL of a validator's RPC; {name}, {pod}, {ordinal} and {namespace} stand
-                      for the validator's own, for example http://{pod}.validator:26657.
+                      RPC is the URL template of a validator's RPC endpoint, for example
+                      http://{pod}.validator:26657. The placeholders {name}, {pod}, {ordinal} and {namespace} are
+                      replaced for each validator.
                     maxLength: 512
                     pattern: ^https?://[^\s]+$
                     type: string
@@ -114,24 +117,25 @@ spec:
                 - rpc
                 type: object
                 x-kubernetes-validations:
-                - message: 'chainID is immutable: another chain is another ValidatorNetwork'
+                - message: 'chainID is immutable: create a new ValidatorNetwork for
+                    a different chain'
                   rule: self.chainID == oldSelf.chainID
               clusters:
-                description: Clusters that the lock must be held in; absent for one
-                  cluster.
+                description: Clusters lists the member clusters in which the lock
+                  is held. Omit it for a single cluster.
                 properties:
                   generation:
                     default: 1
                     description: |-
-                      Generation of the list: two lists can't both have a majority, since a lock
-                      counts only in its own generation.
+                      Generation of the list. Increase it whenever the list changes. A lock is valid only within its
+                      generation, so two lists cannot both have a majority.
                     format: int64
                     minimum: 1
                     type: integer
                   names:
                     description: |-
-                      Names of the member clusters, this one included: contexts of the kubeconfig
-                      that the steps are given (ROLLCALL_CLUSTERS_KUBECONFIG).
+                      Names of the member clusters, including this cluster. Each name is a context in the kubeconfig
+                      that ROLLCALL_CLUSTERS_KUBECONFIG specifies.
                     items:
                       maxLength: 253
                       type: string
@@ -143,7 +147,7 @@ spec:
                 - names
                 type: object
                 x-kubernetes-validations:
-                - message: another list of clusters needs a higher generation
+                - message: changing the list of clusters requires a higher generation
                   rule: self.names == oldSelf.names || self.generation > oldSelf.generation
               drift:
                 default: {}
@@ -151,7 +155,9 @@ spec:
                 properties:
                   policy:
                     default: adopt
-                    description: DriftPolicy is what reconcile does about a difference.
+                    description: |-
+                      Policy specifies how reconcile responds to drift. adopt accepts a manual change of the
+                      StatefulSet's replicas, restore reverts it, and report only reports drift.
                     enum:
                     - adopt
                     - restore
@@ -159,61 +165,61 @@ spec:
                     type: string
                   roll:
                     description: |-
-                      Roll has reconcile bring a new template to the validators by itself, one after another,
-                      each with proof. While the chain has an upgrade planned, the template waits.
+                      Roll makes reconcile roll out a changed pod template, one validator at a time, and verify that
+                      each resumes signing. The rollout is deferred while the chain has an upgrade planned.
                     type: boolean
                 type: object
               keys:
                 default: {}
                 description: |-
-                  KeysSpec says where each validator's keys are. Keys themselves never enter
-                  this object.
+                  KeysSpec specifies where each validator's keys are stored. The ValidatorNetwork never contains
+                  key material.
                 properties:
                   consensusEntry:
                     default: priv_validator_key.json
                     description: |-
-                      ConsensusEntry of the Secret holds the consensus key: a
-                      priv_validator_key.json, or 128 hex digits (Pocket). {pod}, {ordinal} and {id}
-                      stand for the validator's own.
+                      ConsensusEntry is the Secret entry that holds the consensus key, as a priv_validator_key.json
+                      or as 128 hex digits (Pocket). It may contain {pod}, {ordinal} and {id}.
                     maxLength: 253
                     type: string
                   operatorEntry:
                     default: operator.mnemonic
                     description: |-
-                      OperatorEntry of the Secret holds the operator key (mnemonic or hex); the
-                      cometbft adapter needs none. {pod}, {ordinal} and {id} stand for the
-                      validator's own.
+                      OperatorEntry is the Secret entry that holds the operator key, as a mnemonic or in hex. The
+                      cometbft adapter does not need it. It may contain {pod}, {ordinal} and {id}.
                     maxLength: 253
                     type: string
                   publicEntry:
                     default: pub_validator_key.json
                     description: |-
-                      PublicEntry of the Secret holds only the public half of the consensus key, as JSON,
-                      where a remote signer has the key. It is read when there is no consensusEntry. {pod},
-                      {ordinal} and {id} stand for the validator's own.
+                      PublicEntry is the Secret entry that holds the public consensus key, as JSON, for a validator
+                      with a remote signer. It is read only if the Secret has no consensusEntry. It may contain
+                      {pod}, {ordinal} and {id}.
                     maxLength: 253
                     type: string
                   secret:
                     default: '{pod}-keys'
                     description: |-
-                      Secret name per validator; {name}, {pod}, {ordinal} and {id} (001 for ordinal 0) stand
-                      for the validator's own.
+                      Secret is the name template of a validator's Secret. The placeholders {name}, {pod}, {ordinal}
+                      and {id} (001 for ordinal 0) are replaced for each validator.
                     maxLength: 253
                     minLength: 1
                     type: string
                 type: object
               lock:
                 default: {}
-                description: LockSpec configures the deployment's lock.
+                description: LockSpec configures the network's DeploymentLock.
                 properties:
                   name:
-                    description: Name of the DeploymentLock; the network's name when
-                      empty.
+                    description: Name of the DeploymentLock. Defaults to the name
+                      of the ValidatorNetwork.
                     maxLength: 253
                     type: string
                   ttlSeconds:
                     default: 180
-                    description: TTLSeconds, see DeploymentLock.
+                    description: |-
+                      TTLSeconds is how long the holder may go without renewing before another run can take over the
+                      lock.
                     format: int32
                     maximum: 3600
                     minimum: 5
@@ -221,9 +227,9 @@ spec:
                 type: object
               retired:
                 description: |-
-                  Retired are validators that are out on purpose, by name; that of a pod where one
-                  StatefulSet runs them all. Runs of remove and replace write them here; manifests leave
-                  the list out.
+                  Retired lists the validators that were removed on purpose, by name. With one shared
+                  StatefulSet, these are pod names. The remove and replace operations write this list. Omit it
+                  from manifests.
                 items:
                   maxLength: 63
                   type: string
@@ -232,48 +238,53 @@ spec:
                 x-kubernetes-list-type: set
               safety:
                 default: {}
-                description: SafetySpec bounds what Rollcall may do to the network.
+                description: SafetySpec limits the changes that Rollcall may make
+                  to the network.
                 properties:
                   faultBudget:
                     default: 1
-                    description: FaultBudget is how many of the strongest remaining
-                      validators may fail right after a removal.
+                    description: |-
+                      FaultBudget is the number of validator failures that the chain must tolerate immediately after
+                      a removal, assuming that the validators with the most voting power fail.
                     format: int32
                     maximum: 100
                     minimum: 0
                     type: integer
                   maxValidators:
                     default: 16
-                    description: MaxValidators is the ceiling of every scale-up.
+                    description: MaxValidators is the maximum validator count.
                     format: int32
                     maximum: 1000
                     minimum: 1
                     type: integer
                   minValidators:
                     default: 4
-                    description: MinValidators is the floor of every scale-down; 4
-                      survives one fault, fewer survive none.
+                    description: |-
+                      MinValidators is the minimum validator count. Four validators tolerate one failure; fewer
+                      tolerate none.
                     format: int32
                     minimum: 1
                     type: integer
                   signedBlocks:
                     default: 5
-                    description: SignedBlocks is the number of consecutive commits
-                      that prove joining or leaving.
+                    description: |-
+                      SignedBlocks is the number of consecutive commits required to verify that a validator has
+                      joined or left the consensus set.
                     format: int32
                     maximum: 100
                     minimum: 1
                     type: integer
                   unjail:
-                    description: Unjail allows scale-up and reconcile to bring a jailed
-                      validator of the roster back.
+                    description: Unjail allows scale-up and reconcile to unjail a
+                      validator of the roster.
                     type: boolean
                 type: object
               stake:
-                description: StakeSpec says what each new validator stakes.
+                description: StakeSpec specifies the self-delegation of each new validator.
                 properties:
                   amount:
-                    description: Amount with its denomination, for example 100000000stake.
+                    description: Amount to stake, with its denomination, for example
+                      100000000stake.
                     maxLength: 168
                     pattern: ^[1-9][0-9]{0,38}[a-zA-Z][a-zA-Z0-9/:._-]{1,127}$
                     type: string
@@ -281,8 +292,9 @@ spec:
                 - amount
                 type: object
               token:
-                description: Token of the run that last changed the spec. Written
-                  by runs only; people leave it alone.
+                description: |-
+                  Token is the fencing token of the run that last changed the spec. Only runs write it; do not
+                  edit it.
                 format: int64
                 minimum: 0
                 type: integer
@@ -316,29 +328,29 @@ spec:
                 x-kubernetes-list-type: map
               validators:
                 description: |-
-                  Validators that a manifest asks for. It counts when the manifest changes it, not when
-                  an unchanged one is applied again; a run writes its number here, too. A manifest may
-                  leave it out.
+                  Validators is the validator count for use in manifests. It takes effect when a manifest
+                  changes the value, not when an unchanged manifest is applied again. Runs also write their
+                  count here. A manifest may omit it.
                 format: int32
                 maximum: 1000
                 minimum: 1
                 type: integer
               wanted:
                 description: |-
-                  Wanted number of validators: what counts. kubectl scale, autoscalers and runs set it;
-                  manifests leave it out.
+                  Wanted is the desired validator count that is in effect. kubectl scale, autoscalers and runs
+                  set it. Omit it from manifests.
                 format: int32
                 maximum: 1000
                 minimum: 1
                 type: integer
               workload:
                 default: {}
-                description: WorkloadSpec names the objects that run the validators.
+                description: WorkloadSpec identifies the objects that run the validators.
                 properties:
                   names:
                     description: |-
-                      Names of the validators, those to come included, in the order in which they join; only
-                      with {name} in statefulSet.
+                      Names lists the current and future validators in the order in which they join. It requires
+                      {name} in statefulSet.
                     items:
                       maxLength: 63
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -349,24 +361,24 @@ spec:
                   statefulSet:
                     default: validator
                     description: |-
-                      StatefulSet whose pod <name>-<ordinal> runs validator <ordinal>. With {name} in it, each
-                      validator has a StatefulSet of its own, with one pod.
+                      StatefulSet is the name of the StatefulSet whose pod <name>-<ordinal> runs validator
+                      <ordinal>. If the name contains {name}, each validator has its own StatefulSet with one pod.
                     maxLength: 253
                     minLength: 1
                     type: string
                   template:
                     description: |-
-                      Template is a StatefulSet that Rollcall copies for a validator without one, and by which
-                      it starts and stops them. Without it others do that, such as Helm or an operator.
+                      Template is the name of a StatefulSet that Rollcall copies for each validator that has none.
+                      If it is set, Rollcall starts and stops the validators' pods. Otherwise another tool does,
+                      such as Helm or an operator.
                     maxLength: 253
                     type: string
                 type: object
                 x-kubernetes-validations:
-                - message: 'names and {name} in statefulSet belong together: each
-                    validator then has a StatefulSet of its own'
+                - message: names must be set if and only if statefulSet contains {name}
                   rule: (has(self.statefulSet) && self.statefulSet.contains('{name}'))
                     == (has(self.names) && size(self.names) > 0)
-                - message: a template needs {name} in statefulSet
+                - message: template requires {name} in statefulSet
                   rule: '!has(self.template) || has(self.statefulSet) && self.statefulSet.contains(''{name}'')'
             required:
             - chain
@@ -377,25 +389,27 @@ spec:
               rule: '!has(self.validators) || self.validators <= self.safety.maxValidators'
             - message: validators must not be below safety.minValidators
               rule: '!has(self.validators) || self.validators >= self.safety.minValidators'
-            - message: the wanted validators must not be above safety.maxValidators
+            - message: the desired count (spec.wanted) must not be above safety.maxValidators
               rule: '!has(self.wanted) || (has(oldSelf.wanted) && oldSelf.wanted ==
                 self.wanted) || self.wanted <= self.safety.maxValidators'
-            - message: the wanted validators must not be below safety.minValidators
+            - message: the desired count (spec.wanted) must not be below safety.minValidators
               rule: '!has(self.wanted) || (has(oldSelf.wanted) && oldSelf.wanted ==
                 self.wanted) || self.wanted >= self.safety.minValidators'
-            - message: 'fenced: a run with a higher token has changed this network
-                since; start a new run'
+            - message: 'fenced: a run with a higher token has changed this network;
+                start a new run'
               rule: '!has(oldSelf.token) || !has(self.token) || self.token >= oldSelf.token'
           status:
-            description: ValidatorNetworkStatus holds critical facts only.
+            description: ValidatorNetworkStatus is the observed state of a network.
             properties:
               bonded:
-                description: Bonded validators of the roster in the consensus set.
+                description: Bonded is the number of validators in the roster that
+                  are in the consensus set.
                 format: int32
                 type: integer
               conditions:
-                description: 'Conditions: Ready, Reconciling, Stalled, Drifted, Overridden,
-                  UpgradeUnprepared.'
+                description: |-
+                  Conditions of the network: Ready, Reconciling, Stalled, Drifted, Overridden and
+                  UpgradeUnprepared.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -466,38 +480,38 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               height:
-                description: Height of the chain at which the facts were read.
+                description: Height of the chain at which the status was observed.
                 format: int64
                 type: integer
               history:
-                description: History of ended operations, newest first, bounded.
+                description: History lists the most recent earlier operations, newest
+                  first.
                 items:
                   description: Operation is one run of Rollcall on the network.
                   properties:
                     finishedAt:
+                      description: FinishedAt is the time at which the operation ended.
                       format: date-time
                       type: string
                     message:
-                      description: Message tells the outcome in one line.
+                      description: Message is a one-line summary of the result.
                       maxLength: 1024
                       type: string
                     phase:
-                      description: OperationPhase is where an operation stands.
+                      description: Phase of the operation.
                       enum:
                       - Running
                       - Succeeded
                       - Failed
                       type: string
                     plan:
-                      description: |-
-                        Plan is what the operation is to do, as JSON (the plan step's output); kept
-                        for the last operation only.
+                      description: Plan is the JSON output of the plan step. It is
+                        kept only for the last operation.
                       maxLength: 8192
                       type: string
                     run:
-                      description: |-
-                        RunReference names the Kubernetes object that a run belongs to. When that
-                        object is gone or finished, so is the run.
+                      description: Run identifies the Workflow, Job or Pod that performs
+                        the operation.
                       properties:
                         apiVersion:
                           description: APIVersion of the object, for example argoproj.io/v1alpha1,
@@ -506,14 +520,13 @@ spec:
                           type: string
                         cluster:
                           description: |-
-                            Cluster is the member cluster the object lives in; empty for the lock's own
-                            cluster when that is the only one. Without it nobody can look the run up in
-                            a lock over several clusters.
+                            Cluster is the member cluster that contains the object. It is empty for a single cluster. A
+                            lock that spans several clusters needs it to check whether the run still exists.
                           maxLength: 253
                           type: string
                         kind:
                           description: 'Kind of the object: Workflow, Job or Pod.
-                            Empty for a run outside of a cluster.'
+                            Empty for a run outside a cluster.'
                           maxLength: 64
                           type: string
                         name:
@@ -521,13 +534,13 @@ spec:
                           maxLength: 253
                           type: string
                         namespace:
-                          description: Namespace of the object; the lock's own when
-                            empty.
+                          description: Namespace of the object. Defaults to the namespace
+                            of the lock.
                           maxLength: 63
                           type: string
                         uid:
-                          description: 'UID of the run: the Workflow''s, Job''s or
-                            Pod''s UID, or a random one.'
+                          description: UID of the Workflow, Job or Pod, or a random
+                            UID for a run without such an object.
                           maxLength: 128
                           minLength: 1
                           type: string
@@ -535,25 +548,28 @@ spec:
                       - uid
                       type: object
                     startedAt:
+                      description: StartedAt is the time at which the operation started.
                       format: date-time
                       type: string
                     step:
-                      description: Step reached.
+                      description: Step is the last step that the run reached.
                       maxLength: 64
                       type: string
                     token:
-                      description: Token the run worked with.
+                      description: Token is the fencing token of the run.
                       format: int64
                       type: integer
                     type:
-                      description: Type, for example scale-up.
+                      description: Type of the operation, for example scale-up.
                       maxLength: 64
                       type: string
                     user:
+                      description: User who started the run.
                       maxLength: 253
                       type: string
                     validators:
-                      description: Validators wanted by the operation.
+                      description: Validators is the operation's target validator
+                        count.
                       format: int32
                       type: integer
                   required:
@@ -566,36 +582,37 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               jailed:
-                description: Jailed validators of the roster, tombstoned ones included.
+                description: Jailed is the number of validators in the roster that
+                  are jailed or tombstoned.
                 format: int32
                 type: integer
               lastOperation:
-                description: LastOperation is the running or the last ended operation.
+                description: LastOperation is the operation in progress, or the most
+                  recent operation.
                 properties:
                   finishedAt:
+                    description: FinishedAt is the time at which the operation ended.
                     format: date-time
                     type: string
                   message:
-                    description: Message tells the outcome in one line.
+                    description: Message is a one-line summary of the result.
                     maxLength: 1024
                     type: string
                   phase:
-                    description: OperationPhase is where an operation stands.
+                    description: Phase of the operation.
                     enum:
                     - Running
                     - Succeeded
                     - Failed
                     type: string
                   plan:
-                    description: |-
-                      Plan is what the operation is to do, as JSON (the plan step's output); kept
-                      for the last operation only.
+                    description: Plan is the JSON output of the plan step. It is kept
+                      only for the last operation.
                     maxLength: 8192
                     type: string
                   run:
-                    description: |-
-                      RunReference names the Kubernetes object that a run belongs to. When that
-                      object is gone or finished, so is the run.
+                    description: Run identifies the Workflow, Job or Pod that performs
+                      the operation.
                     properties:
                       apiVersion:
                         description: APIVersion of the object, for example argoproj.io/v1alpha1,
@@ -604,14 +621,13 @@ spec:
                         type: string
                       cluster:
                         description: |-
-                          Cluster is the member cluster the object lives in; empty for the lock's own
-                          cluster when that is the only one. Without it nobody can look the run up in
-                          a lock over several clusters.
+                          Cluster is the member cluster that contains the object. It is empty for a single cluster. A
+                          lock that spans several clusters needs it to check whether the run still exists.
                         maxLength: 253
                         type: string
                       kind:
                         description: 'Kind of the object: Workflow, Job or Pod. Empty
-                          for a run outside of a cluster.'
+                          for a run outside a cluster.'
                         maxLength: 64
                         type: string
                       name:
@@ -619,13 +635,13 @@ spec:
                         maxLength: 253
                         type: string
                       namespace:
-                        description: Namespace of the object; the lock's own when
-                          empty.
+                        description: Namespace of the object. Defaults to the namespace
+                          of the lock.
                         maxLength: 63
                         type: string
                       uid:
-                        description: 'UID of the run: the Workflow''s, Job''s or Pod''s
-                          UID, or a random one.'
+                        description: UID of the Workflow, Job or Pod, or a random
+                          UID for a run without such an object.
                         maxLength: 128
                         minLength: 1
                         type: string
@@ -633,25 +649,27 @@ spec:
                     - uid
                     type: object
                   startedAt:
+                    description: StartedAt is the time at which the operation started.
                     format: date-time
                     type: string
                   step:
-                    description: Step reached.
+                    description: Step is the last step that the run reached.
                     maxLength: 64
                     type: string
                   token:
-                    description: Token the run worked with.
+                    description: Token is the fencing token of the run.
                     format: int64
                     type: integer
                   type:
-                    description: Type, for example scale-up.
+                    description: Type of the operation, for example scale-up.
                     maxLength: 64
                     type: string
                   user:
+                    description: User who started the run.
                     maxLength: 253
                     type: string
                   validators:
-                    description: Validators wanted by the operation.
+                    description: Validators is the operation's target validator count.
                     format: int32
                     type: integer
                 required:
@@ -661,31 +679,33 @@ spec:
                 - validators
                 type: object
               lockHolder:
-                description: LockHolder is "user operation" of the run at work, empty
-                  when nobody is.
+                description: |-
+                  LockHolder is the user and operation of the run in progress. It is empty if no run is in
+                  progress.
                 maxLength: 512
                 type: string
               manifests:
                 description: |-
-                  Manifests and the numbers that they have said, the newest first: a number that a
-                  manifest only repeats is no new wish. Rollcall's own numbers are among them, since a
-                  manifest may have come to say the same.
+                  Manifests lists the counts that manifest tools have applied, newest first. A count that a
+                  manifest only repeats does not change the desired count. The list includes the counts that
+                  Rollcall wrote, because a manifest may since have been updated to match.
                 items:
-                  description: ManifestNumbers is what one writer of manifests has
-                    last said.
+                  description: ManifestNumbers is the validator count that a manifest
+                    tool last applied.
                   properties:
                     by:
-                      description: 'By is the writer: its field manager, or the annotation
-                        of kubectl apply.'
+                      description: 'By identifies the tool: its field manager, or
+                        the last-applied annotation of kubectl apply.'
                       maxLength: 512
                       minLength: 1
                       type: string
                     quiet:
-                      description: Quiet writers leave no trace when they say the
-                        number that is there already.
+                      description: Quiet is true if the tool leaves no trace in managedFields
+                        when it applies an unchanged value.
                       type: boolean
                     validators:
-                      description: Validators is its number for spec.validators.
+                      description: Validators is the value that the tool applied to
+                        spec.validators.
                       format: int32
                       type: integer
                   required:
@@ -706,11 +726,12 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               observedGeneration:
-                description: ObservedGeneration of the spec that the status answers.
+                description: ObservedGeneration is the generation of the spec that
+                  this status reflects.
                 format: int64
                 type: integer
               retired:
-                description: Retired validators that were accepted last, by a run's
+                description: Retired lists the retired validators of the last accepted
                   plan.
                 items:
                   maxLength: 63
@@ -720,40 +741,40 @@ spec:
                 x-kubernetes-list-type: atomic
               revision:
                 description: |-
-                  Revision of the status within its token: one more at every write. Of several
-                  clusters' copies the one with the highest token and revision is the newest.
+                  Revision increases with every write of the status. Among the copies in several clusters, the
+                  copy with the highest token, and then the highest revision, is the newest.
                 format: int64
                 minimum: 0
                 type: integer
               roster:
                 description: |-
-                  Roster of this deployment's own validators, by ordinal. It is written as a
-                  whole: who wrote which field of which entry would take half of its size again.
+                  Roster lists the managed validators by ordinal. The list is atomic, because tracking the
+                  manager of each field would increase its size by half.
                 items:
-                  description: RosterEntry is one validator of this deployment.
+                  description: RosterEntry is the observed state of one managed validator.
                   properties:
                     address:
-                      description: Address in consensus, uppercase hex.
+                      description: Address is the consensus address in uppercase hex.
                       maxLength: 128
                       type: string
                     joinedHeight:
-                      description: JoinedHeight is the first height the validator
-                        is known to be in the set.
+                      description: JoinedHeight is the first height at which the validator
+                        is known to be in the consensus set.
                       format: int64
                       type: integer
                     leftHeight:
-                      description: LeftHeight is the first height the validator is
-                        known to be out of the set.
+                      description: LeftHeight is the first height at which the validator
+                        is known to have left the consensus set.
                       format: int64
                       type: integer
                     name:
                       description: |-
-                        Name of the validator where each has a workload of its own; its place in the list of
-                        names is the ordinal then.
+                        Name of the validator, if each validator has its own workload. The ordinal is then its index
+                        in spec.workload.names.
                       maxLength: 63
                       type: string
                     operator:
-                      description: Operator address on the chain.
+                      description: Operator is the operator address on the chain.
                       maxLength: 128
                       type: string
                     ordinal:
@@ -762,20 +783,20 @@ spec:
                       minimum: 0
                       type: integer
                     power:
-                      description: Power in consensus at the recorded height.
+                      description: Power is the voting power at status.height.
                       format: int64
                       type: integer
                     remoteSigner:
                       description: |-
-                        RemoteSigner is true when the validator's Secret holds only the public half of its
-                        consensus key: a remote signer has the key.
+                        RemoteSigner is true if a remote signer holds the consensus key and the validator's Secret
+                        holds only the public key.
                       type: boolean
                     signing:
-                      description: Signing is true when the validator signed the last
-                        commits that were looked at.
+                      description: Signing is true if the validator signed the most
+                        recently checked commits.
                       type: boolean
                     state:
-                      description: State on the chain.
+                      description: State of the validator on the chain.
                       enum:
                       - Unstaked
                       - Waiting
@@ -863,8 +884,8 @@ spec:
                       type: object
                     tx:
                       description: |-
-                        Tx is the hash of the last transaction that Rollcall sent for the validator,
-                        until its effect is proven; events tell the story afterwards.
+                        Tx is the hash of the last transaction that Rollcall submitted for the validator. It is
+                        cleared once its effect is verified, and remains in the Events.
                       maxLength: 128
                       type: string
                   required:
@@ -874,16 +895,18 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               selector:
-                description: Selector of the validator pods, for the scale subresource.
+                description: Selector is the label selector of the validator pods,
+                  for the scale subresource.
                 maxLength: 1024
                 type: string
               signing:
-                description: Signing validators of the roster.
+                description: Signing is the number of validators in the roster that
+                  are signing blocks.
                 format: int32
                 type: integer
               token:
-                description: Token of the last writer; a writer with an older one
-                  is refused.
+                description: Token is the fencing token of the last writer. Writes
+                  with a lower token are rejected.
                 format: int64
                 minimum: 0
                 type: integer
@@ -937,12 +960,13 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               validators:
-                description: Validators that run (pods of the StatefulSet in the roster).
+                description: Validators is the number of validators in the roster
+                  that have a pod.
                 format: int32
                 type: integer
               wanted:
-                description: Wanted number of validators that was accepted last, by
-                  a run's plan.
+                description: Wanted is the desired validator count of the last accepted
+                  plan.
                 format: int32
                 type: integer
             type: object
@@ -950,8 +974,8 @@ spec:
         - spec
         type: object
         x-kubernetes-validations:
-        - message: 'fenced: a run with a higher token has written this network since;
-            start a new run'
+        - message: 'fenced: a run with a higher token has written this network; start
+            a new run'
           rule: '!has(oldSelf.status) || !has(oldSelf.status.token) || (has(self.status)
             && has(self.status.token) && self.status.token >= oldSelf.status.token)'
     served: true

@@ -1,12 +1,12 @@
-// Package acquirelock is the step that makes a run the only one at work on a
-// network.
+// Package acquirelock acquires the network's lock, so that only one run changes the network at a
+// time.
 //
-// It guarantees that nothing is changed, and no lock taken, with parameters
-// that can't be right, or for StatefulSets that belong to another ValidatorNetwork;
-// that afterwards the lock is held by this run (also when
-// the step is repeated); and that the network's record says who works on it.
-// It doesn't renew the lock afterwards: every later step does while it works,
-// and the lock's TTL bridges the gaps between steps.
+// The step takes no lock and changes nothing if its parameters are invalid or the StatefulSets
+// belong to another ValidatorNetwork. On success, this run holds the lock and the
+// ValidatorNetwork's status records the operation and its user. The step is idempotent.
+//
+// It does not renew the lock. Each later step renews the lock while it runs, and the TTL covers
+// the gaps between steps.
 package acquirelock
 
 import (
@@ -30,13 +30,13 @@ import (
 type Config struct {
 	step.Common
 	awaitheight.Target
-	NoRollback bool          `split_words:"true" desc:"of a roll: true keeps a new pod template on a validator that does not sign with it, for releases that migrate data"`
-	LockWait   time.Duration `split_words:"true" default:"0s" desc:"how long to wait for a busy lock; 0s: one try"`
-	AfterToken int64         `split_words:"true" desc:"token of the last run that this one was decided upon; refused (3) if another run had the lock since"`
+	NoRollback bool          `split_words:"true" desc:"for a roll: keep the new pod template on a validator that does not resume signing; use it for releases that migrate data"`
+	LockWait   time.Duration `split_words:"true" default:"0s" desc:"how long to wait if another run holds the lock; 0s tries once"`
+	AfterToken int64         `split_words:"true" desc:"fencing token on which this run was planned; the step exits with code 3 if another run has held the lock since"`
 }
 
 // Step is acquire-lock.
-var Step = step.New("acquire-lock", "make this run the only one at work on the network", acquire, step.Looking)
+var Step = step.New("acquire-lock", "acquire the network's lock for this run", acquire, step.Looking)
 
 func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	units, err := s.Workload.List(ctx) // what can't be worked with is refused before anything changes
@@ -47,7 +47,7 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 		return step.Result{}, err
 	}
 	if c.DryRun {
-		return step.Result{Message: "dry run: the lock is not taken"}, nil
+		return step.Result{Message: "dry run: the lock is not acquired"}, nil
 	}
 	l, err := s.Lock(s.Network)
 	if err != nil {
@@ -58,8 +58,8 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 		return step.Result{}, err
 	}
 	if c.AfterToken > 0 && held.Token() != c.AfterToken+1 && !again(s.Network.Status.LastOperation, c.RunUID, held.Token()) {
-		err := fault.New(fault.LockBusy, "another run had the lock since this one was decided upon: its token was to be %d and is %d", c.AfterToken+1, held.Token()).
-			Hint("decide again from the facts of today")
+		err := fault.New(fault.LockBusy, "another run has held the lock since this run was planned: expected token %d, got %d", c.AfterToken+1, held.Token()).
+			Hint("check the current state with kubectl rollcall status before you retry")
 		return step.Result{}, errors.Join(err, held.Release(context.WithoutCancel(ctx)))
 	}
 	// A network that was deleted and made anew has forgotten its number; the lock tells.

@@ -1,9 +1,8 @@
-// Package backupstate is the step that writes the network's state down as one
-// document.
+// Package backupstate writes the network's state to a backup document.
 //
-// It guarantees that it changes nothing but the document's place, that a file
-// or ConfigMap holds a whole document or the one from before, and that keys are
-// in it only for the public keys that the user named.
+// The step changes nothing except the destination. A file or ConfigMap is replaced atomically,
+// so it holds either the complete new backup or the previous one. Keys are included only if
+// recipients are specified, and are encrypted for those recipients.
 package backupstate
 
 import (
@@ -18,12 +17,12 @@ import (
 // Config of the step.
 type Config struct {
 	step.Common
-	To         backup.Place `envconfig:"BACKUP_TO" default:"-" desc:"where the document goes: - for standard output, a file's path, or configmap/NAME"`
-	Recipients string       `envconfig:"BACKUP_RECIPIENTS" desc:"age public keys, apart by commas; with them the validators' keys are in the document, encrypted"`
+	To         backup.Place `envconfig:"BACKUP_TO" default:"-" desc:"destination of the backup: - for standard output, a file path, or configmap/NAME"`
+	Recipients string       `envconfig:"BACKUP_RECIPIENTS" desc:"comma-separated age public keys; if set, the backup includes the validators' keys, encrypted for these recipients"`
 }
 
 // Step is backup-state.
-var Step = step.New("backup-state", "write the network's state down as one document", write)
+var Step = step.New("backup-state", "write the network's state to a backup document", write)
 
 func write(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	n, err := s.Store.Get(ctx)
@@ -54,7 +53,7 @@ func write(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	if doc.Keys != nil {
 		keys = fmt.Sprintf("the keys of %d validators, encrypted", len(doc.Keys.Secrets))
 		if without := doc.Keys.Remote; without != nil {
-			keys += fmt.Sprintf(", without the consensus keys of %s, which remote signers have: back those up there", strings.Join(without, " and "))
+			keys += fmt.Sprintf(", without the consensus keys of %s, which must be backed up at their remote signers", strings.Join(without, " and "))
 		}
 	}
 	return step.Result{Message: fmt.Sprintf("backup of network %s: %d validators, %s, %d bytes", n.Name, len(n.Status.Roster), keys, len(b))}, nil

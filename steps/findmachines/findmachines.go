@@ -1,12 +1,12 @@
-// Package findmachines is the step that tells on which machines a new program has to run, so
-// that each can fetch its image before the chain stops for it.
+// Package findmachines lists the Kubernetes nodes that must run an upgrade's image, so that each
+// node can pull it before the chain halts.
 //
-// It guarantees that an upgrade which plan would refuse is refused here, before any pod is
-// started; and that no machine is named once the chain has stopped, since whoever can go on
-// mustn't wait for one that can't. It changes nothing.
+// The step changes nothing. It refuses every upgrade that the plan step would refuse, before any
+// trial pod starts. Once the chain has halted it lists no nodes, so that an unavailable node
+// cannot delay the others.
 //
-// It does not guarantee that each node fetches the image. A trial tolerates a cordon, but when
-// its node is full, newly tainted or gone, the trial runs on a fallback node.
+// It does not guarantee that every node pulls the image. A trial pod tolerates a cordon, but
+// runs on a fallback node if its node is full, newly tainted or gone.
 package findmachines
 
 import (
@@ -35,17 +35,17 @@ type Config struct {
 }
 
 // Step is find-machines.
-var Step = step.New("find-machines", "tell on which machines an upgrade's image has to run", find, step.Looking)
+var Step = step.New("find-machines", "list the Kubernetes nodes that must run an upgrade's image", find, step.Looking)
 
 func find(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	p, err := awaitheight.Planned(ctx, s, c.Target)
 	if err != nil {
 		return step.Result{}, err
 	}
-	all, msg := trials{Machines: []machine{}}, "the chain has stopped: the image isn't tried before"
+	all, msg := trials{Machines: []machine{}}, "the chain has halted, so the image trial is skipped"
 	switch {
 	case s.Common.DryRun:
-		msg = "dry run: no image is tried"
+		msg = "dry run: the image trial is skipped"
 	case p.Takes != "": // there are blocks left until the height
 		pods, err := specifications(ctx, s)
 		if err != nil {
@@ -54,15 +54,15 @@ func find(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 		if all, err = trialsOf(ctx, s.Workload, pods, c.Image, s.Common.Host); err != nil {
 			return step.Result{}, err
 		}
-		msg = "the image has to run on " + plan.Count(len(all.Machines), "machine")
+		msg = "the image must run on " + plan.Count(len(all.Machines), "Kubernetes node")
 	}
 	machines, err := json.Marshal(all.Machines)
 	if err != nil {
-		return step.Result{}, fmt.Errorf("write machines: %w", err)
+		return step.Result{}, fmt.Errorf("encode the Kubernetes nodes: %w", err)
 	}
 	pod, err := json.Marshal(all.Pod)
 	if err != nil {
-		return step.Result{}, fmt.Errorf("write pod: %w", err)
+		return step.Result{}, fmt.Errorf("encode the pod output: %w", err)
 	}
 	return step.Result{Message: msg, Outputs: map[string]string{"machines": string(machines), "pod": string(pod)}}, nil
 }

@@ -1,10 +1,11 @@
-// Package forceunlock is the step that breaks the lock of a run that can't go on.
+// Package forceunlock forcibly releases the lock of a stuck run.
 //
-// It guarantees that only the holding with the given id is ended, that the old
-// holder is fenced (its next effect is refused), and that who did it and why is
-// kept in the lock and in an Event. It doesn't find out whether the old run is
-// really stuck: that is for the person who gives the reason. A run that is gone
-// needs no force: its lock is taken over by the next one.
+// The step releases the lock only if the specified lock ID is current. The previous holder is
+// fenced, so its next change is rejected. The user and the reason are recorded in the
+// DeploymentLock and in an Event.
+//
+// It does not check whether the run is stuck; the user must verify that. A run that no longer
+// exists needs no forced unlock, because the next run takes over its lock.
 package forceunlock
 
 import (
@@ -19,18 +20,18 @@ import (
 // Config of the step.
 type Config struct {
 	step.Common
-	LockID string `split_words:"true" required:"true" desc:"id of the holding to end, as every refusal prints it, for example demo-7"`
+	LockID string `split_words:"true" required:"true" desc:"ID of the lock to release, as printed when a run finds the lock busy, for example demo-7"`
 }
 
 // Step is force-unlock.
-var Step = step.New("force-unlock", "break the lock of a run that can't go on", forceUnlock)
+var Step = step.New("force-unlock", "forcibly release the lock of a stuck run", forceUnlock)
 
 func forceUnlock(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	if c.Reason == "" {
-		return step.Result{}, fault.New(fault.Config, "bad configuration: %s_REASON: is required: why the lock is broken", step.Prefix)
+		return step.Result{}, fault.New(fault.Config, "bad configuration: %s_REASON: is required: specify the reason for the forced unlock", step.Prefix)
 	}
 	if c.DryRun {
-		return step.Result{Message: "dry run: the lock stays as it is"}, nil
+		return step.Result{Message: "dry run: the lock is not released"}, nil
 	}
 	if s.Common.RunUID == "" { // a person's, outside of any run
 		s.Common.RunUID = string(uuid.NewUUID())
@@ -46,5 +47,5 @@ func forceUnlock(ctx context.Context, s *step.Session, c Config) (step.Result, e
 	if err := l.ForceUnlock(ctx, c.LockID, c.Reason); err != nil {
 		return step.Result{}, err
 	}
-	return step.Result{Message: "lock " + c.LockID + " is broken; its run is fenced"}, nil
+	return step.Result{Message: "lock " + c.LockID + " was force-unlocked; its run is fenced"}, nil
 }

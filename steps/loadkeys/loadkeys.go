@@ -1,15 +1,14 @@
-// Package loadkeys is the step that makes sure, before anything changes, that
-// every validator's keys are there and sound.
+// Package loadkeys validates the validators' keys before anything changes.
 //
-// It guarantees that the Secrets of all validators concerned hold a consensus
-// key, or its public half where a remote signer has it, and an operator key that parse, that no two validators share one of them,
-// that a staked validator's consensus key is the one that the chain knows or the target
-// of its pending rotation or handover, and
-// that the public identities are in the network's roster, so that later steps
-// that only look need no right to Secrets. If the chain answers, it also guarantees
-// that the chain's options fit it, before anything has changed. Key material never
-// leaves this process: validators mount their own Secret, and stake and unstake
-// read it again.
+// On success, the Secret of every affected validator holds a valid operator key and a valid
+// consensus key, or only the public consensus key for a remote signer. No two validators share a
+// key. A staked validator's consensus key is the key registered on the chain, or the target of
+// its pending rotation or handover. If the chain responds, the step also checks
+// spec.chain.options against it.
+//
+// The step records the public identities in the roster, so that later read-only steps need no
+// permission to read Secrets. Key material never leaves the process: validators mount their own
+// Secrets, and the stake and unstake steps read the Secrets again.
 package loadkeys
 
 import (
@@ -36,7 +35,7 @@ import (
 type Config struct{ step.Common }
 
 // Step is load-keys.
-var Step = step.New("load-keys", "check that every validator's keys are there and sound", enroll, step.UnderLockOrDry)
+var Step = step.New("load-keys", "check that every validator's keys exist and are valid", enroll, step.UnderLockOrDry)
 
 func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	anew, err := others(ctx, s)
@@ -72,7 +71,7 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 		return step.Result{}, err
 	}
 	for _, o := range rotated {
-		note := fmt.Sprintf("%s has the consensus key %s now, as the chain knows", s.Order.Title(o), ids[o].Address)
+		note := fmt.Sprintf("%s now has consensus key %s, as registered on the chain", s.Order.Title(o), ids[o].Address)
 		s.Log.Info(note)
 		if s.Held != nil {
 			s.Event(ctx, network.Normal, "KeyRotated", note)
@@ -135,20 +134,20 @@ func check(ctx context.Context, s *step.Session, ids map[int]chain.Identity) err
 		return err
 	}
 	if err != nil {
-		s.Log.Warn("the chain's options couldn't be compared with the chain", "error", step.Line(err))
+		s.Log.Warn("failed to check spec.chain.options against the chain", "error", step.Line(err))
 	}
 	return nil
 }
 
 func result(ks map[int]keys.Validator) step.Result {
-	msg, signers := fmt.Sprintf("keys of %d validators are sound", len(ks)), 0
+	msg, signers := fmt.Sprintf("keys of %d validators are valid", len(ks)), 0
 	for _, k := range ks {
 		if k.Remote {
 			signers++
 		}
 	}
 	if signers > 0 {
-		msg += fmt.Sprintf("; remote signers have %d of them", signers)
+		msg += fmt.Sprintf("; remote signers hold %d of them", signers)
 	}
 	return step.Result{Message: msg, Outputs: map[string]string{"validators": strconv.Itoa(len(ks))}}
 }
@@ -168,8 +167,8 @@ func others(ctx context.Context, s *step.Session) (anew workload.Wanted, err err
 		switch e := network.Entry(s.Network, o); {
 		case inTransition(e, id) && e.Transition.Side == string(step.In):
 		case e.RemoteSigner && !ks[o].Remote && id.Address == e.Address:
-			return nil, fault.New(fault.Refused, "%s holds the consensus key %s again, which another network has: the next pod of %s would sign beside it", ks[o].Source, id.Address, s.Order.Title(o)).
-				Hint("take it out; to have the validator back: kubectl rollcall handover %s --in", s.Order.Name(o))
+			return nil, fault.New(fault.Refused, "%s holds consensus key %s again, which was handed over to another network: the next pod of %s would double-sign", ks[o].Source, id.Address, s.Order.Title(o)).
+				Hint("remove the private key from the Secret; to move the validator back: kubectl rollcall handover %s --in", s.Order.Name(o))
 		case id.Operator != e.Operator && s.Wanted.Has(o):
 			anew = append(anew, o)
 		}
@@ -276,12 +275,12 @@ func identify(a chain.Adapter, order workload.Order, ks map[int]keys.Validator) 
 			return nil, err
 		}
 		if other, ok := signers[id.Address]; ok {
-			return nil, fault.New(fault.Refused, "%s and %s have the same consensus key %s: two processes with one key double-sign and are slashed", order.Title(other), order.Title(o), id.Address).
-				Hint("give one of them its own key")
+			return nil, fault.New(fault.Refused, "%s and %s have the same consensus key %s: they would double-sign and be slashed", order.Title(other), order.Title(o), id.Address).
+				Hint("give each validator its own consensus key")
 		}
 		if other, ok := operators[id.Operator]; ok {
-			return nil, fault.New(fault.Refused, "%s and %s have the same operator key, that of %s: a chain has one validator for each operator", order.Title(other), order.Title(o), id.Operator).
-				Hint("give one of them its own operator key")
+			return nil, fault.New(fault.Refused, "%s and %s have the same operator key, for %s: a chain allows one validator per operator", order.Title(other), order.Title(o), id.Operator).
+				Hint("give each validator its own operator key")
 		}
 		signers[id.Address], operators[id.Operator], ids[o] = o, o, id
 	}
@@ -307,10 +306,10 @@ func isRotated(ctx context.Context, s *step.Session, ordinal int, e *v1alpha1.Ro
 	if err == nil && r.Address != "" {
 		staked = r.Address
 	}
-	refusal := fault.New(fault.Refused, "the Secret of %s holds another consensus key than the one that is staked (%s): %s instead of %s", s.Order.Title(ordinal), e.State, id.Address, staked).
-		Hint("put that key back, or have the chain take the new one: kubectl rollcall rotate %s; the stake of a forgotten key is lost", s.Order.Name(ordinal))
+	refusal := fault.New(fault.Refused, "the consensus key in the Secret of %s differs from the staked key (%s): %s instead of %s", s.Order.Title(ordinal), e.State, id.Address, staked).
+		Hint("restore the staked key, or register the new key with: kubectl rollcall rotate %s; losing the staked key loses its stake", s.Order.Name(ordinal))
 	if err != nil {
-		refusal.Err = fmt.Errorf("%w; the chain doesn't say whether it was rotated: %w", refusal.Err, err)
+		refusal.Err = fmt.Errorf("%w; failed to query the chain for a key rotation: %w", refusal.Err, err)
 	}
 	return false, refusal
 }

@@ -59,14 +59,14 @@ func TestAnotherConsensusKeyThanInTheRoster(t *testing.T) {
 		refusal  string
 	}{
 		"the chain has rotated it":              {chain: registry{record: staked("NEW")}, rotated: true},
-		"the old one is staked":                 {chain: registry{record: staked("OLD")}, refusal: "NEW instead of OLD; put that key back"},
-		"a third one is":                        {chain: registry{record: staked("X")}, refusal: "NEW instead of X; put that key back"},
-		"the chain doesn't tell which":          {chain: registry{record: staked("")}, refusal: "put that key back"},
-		"another operator's record":             {chain: registry{record: staked("NEW")}, operator: "other", refusal: "put that key back"},
+		"the old one is staked":                 {chain: registry{record: staked("OLD")}, refusal: "NEW instead of OLD; restore the staked key"},
+		"a third one is":                        {chain: registry{record: staked("X")}, refusal: "NEW instead of X; restore the staked key"},
+		"the chain doesn't tell which":          {chain: registry{record: staked("")}, refusal: "restore the staked key"},
+		"another operator's record":             {chain: registry{record: staked("NEW")}, operator: "other", refusal: "restore the staked key"},
 		"nothing is staked any more":            {chain: registry{record: chain.Record{Status: chain.Unstaked, Height: 1000}}},
 		"the old one can never be used again":   {chain: registry{record: chain.Record{Status: chain.Tombstoned, Height: 1000}}},
-		"nobody answers":                        {chain: registry{err: errors.New("no answer")}, refusal: "no answer; put that key back"},
-		"the chain began anew, with other keys": {chain: registry{record: chain.Record{Status: chain.Unstaked, Height: 40}}, refusal: "began anew under its old id"},
+		"nobody answers":                        {chain: registry{err: errors.New("no answer")}, refusal: "no answer; restore the staked key"},
+		"the chain began anew, with other keys": {chain: registry{record: chain.Record{Status: chain.Unstaked, Height: 40}}, refusal: "restarted with the same chain ID"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -1,13 +1,14 @@
-// Package restorestate is the step that brings a network's state back from a
-// document of backup-state, into an empty namespace or over what is there.
+// Package restorestate restores a network's state from a backup document, into an empty
+// namespace or over an existing network.
 //
-// It guarantees that a document of another network, an edited or a newer one
-// changes nothing; that the difference is printed before anything is written;
-// that a running operation is never overwritten; that no key is overwritten;
-// and that it can be repeated after a kill at any point. It creates no private
-// consensus key that the live roster or the backup marks as remote, handed over or
-// rotated, or that a reachable chain has replaced. It cannot know of a handover
-// after the backup if the live ValidatorNetwork is lost too.
+// The step changes nothing if the document belongs to another network, was edited, or was
+// written by a newer version. It prints a diff before it writes. It never overwrites an
+// operation in progress or an existing key, and it can be repeated after an interruption at any
+// point.
+//
+// It does not recreate a private consensus key that the live roster or the backup marks as
+// remote, handed over or rotated, or that a reachable chain has replaced. It cannot detect a
+// handover that happened after the backup if the live ValidatorNetwork is also lost.
 package restorestate
 
 import (
@@ -31,13 +32,13 @@ import (
 // Config of the step.
 type Config struct {
 	step.Common
-	From         backup.Place  `envconfig:"BACKUP_FROM" default:"-" desc:"where the document is: - for standard input, a file's path, or configmap/NAME"`
-	IdentityFile string        `split_words:"true" desc:"age key file; with it the validators' keys are restored too, where they are missing"`
-	LockWait     time.Duration `split_words:"true" default:"0s" desc:"how long to wait for a busy lock; 0s: one try"`
+	From         backup.Place  `envconfig:"BACKUP_FROM" default:"-" desc:"source of the backup: - for standard input, a file path, or configmap/NAME"`
+	IdentityFile string        `split_words:"true" desc:"age identity file; if set, missing validator keys are also restored"`
+	LockWait     time.Duration `split_words:"true" default:"0s" desc:"how long to wait if another run holds the lock; 0s tries once"`
 }
 
 // Step is restore-state.
-var Step = step.New("restore-state", "bring the network's state back from a backup", restore, step.OnCluster)
+var Step = step.New("restore-state", "restore the network's state from a backup", restore, step.OnCluster)
 
 func restore(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	return Restore(ctx, s, c, os.Stdout, func() (bool, error) { return true, nil })
@@ -60,7 +61,7 @@ func Restore(ctx context.Context, s *step.Session, c Config, out io.Writer, conf
 	name := doc.Network.Name
 	if c.Network != "" && c.Network != name {
 		return step.Result{}, fault.New(fault.Config, "restore network %s: the backup is of network %s", c.Network, name).
-			Hint("leave the name out, or give another backup")
+			Hint("omit the network name, or specify another backup")
 	}
 	s.WorkOn(network.Open(s.Clients, name))
 	s.Common.Operation = operation
@@ -82,7 +83,7 @@ func Restore(ctx context.Context, s *step.Session, c Config, out io.Writer, conf
 		now.Replaced = replacedKeys(ctx, s, target)
 	}
 	if c.IdentityFile == "" && doc.Keys != nil {
-		s.Log.Info("the backup's keys are not restored: no identity file is given")
+		s.Log.Info("the backup's keys are not restored, because no identity file was specified")
 	}
 	keys, err := openKeys(ctx, c, s, doc, now)
 	if err != nil {
@@ -99,7 +100,7 @@ func Restore(ctx context.Context, s *step.Session, c Config, out io.Writer, conf
 	}
 	switch {
 	case diff == "" && keys.Len() == 0:
-		return step.Result{Message: fmt.Sprintf("nothing to restore: network %s is as in the backup of %s", name, doc.CreatedAt.Format(time.RFC3339))}, nil
+		return step.Result{Message: fmt.Sprintf("nothing to restore: network %s matches the backup of %s", name, doc.CreatedAt.Format(time.RFC3339))}, nil
 	case c.DryRun:
 		return step.Result{Message: "dry run: nothing is restored"}, nil
 	}
@@ -164,7 +165,7 @@ func openKeys(ctx context.Context, c Config, s *step.Session, doc *backup.Docume
 		return nil, nil
 	}
 	if doc.Keys == nil {
-		return nil, fault.New(fault.Config, "restore keys: the backup has none").Hint("leave the identity file out")
+		return nil, fault.New(fault.Config, "restore keys: the backup contains no keys").Hint("omit the identity file")
 	}
 	b, err := os.ReadFile(c.IdentityFile)
 	if err != nil {
@@ -205,7 +206,7 @@ func write(ctx context.Context, c Config, s *step.Session, doc *backup.Document,
 		return res, err
 	}
 	wanted := network.Target(target, network.Facts{})
-	res.Message = fmt.Sprintf("network %s restored from the backup of %s: %d validators wanted, %d in the roster, %d Secrets created",
+	res.Message = fmt.Sprintf("network %s restored from the backup of %s: %d validators desired, %d in the roster, %d Secrets created",
 		target.Name, doc.CreatedAt.Format(time.RFC3339), wanted, len(target.Status.Roster), keys.Len())
 	op := s.Operation(wanted, held.Token())
 	var refused error

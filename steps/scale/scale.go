@@ -1,12 +1,12 @@
-// Package scale is the step that sets the number of the StatefulSet's replicas.
+// Package scale sets the number of validator pods.
 //
-// It guarantees that no pod is taken away whose key is still in the consensus
-// set or staked, and that no pod is started whose key signed one of the last
-// 20 commits: two processes with one key double-sign. The key's silence is waited
-// for; a key that signs on although its pod is gone is refused. Only a halted
-// chain gets its validators back at once. The change carries the run's fencing
-// token and is refused after a newer run's. It doesn't wait for the pods:
-// wait-ready does.
+// The step never stops a pod whose validator is still staked or in the consensus set. To prevent
+// double signing, it never starts a pod whose key signed any of the last 20 commits, and waits
+// until that many blocks have passed. It refuses a key that keeps signing although its pod is
+// gone. On a halted chain it starts the validators' pods immediately. The change carries the
+// run's fencing token, and is refused after a change by a newer run.
+//
+// It does not wait for the pods to become ready; wait-ready does.
 package scale
 
 import (
@@ -29,11 +29,11 @@ import (
 // Config of the step.
 type Config struct {
 	step.Common
-	SilenceTimeout step.Limit `split_words:"true" default:"30 blocks, at least 2m" desc:"how long to wait for the old pod and the last signatures of a validator that has just left"`
+	SilenceTimeout step.Limit `split_words:"true" default:"30 blocks, at least 2m" desc:"how long to wait, before restarting a recently removed validator, for its old pod to terminate and its key to stop signing"`
 }
 
 // Step is scale.
-var Step = step.New("scale", "set the number of validator pods, when that is safe", scale, step.UnderLock("nothing is scaled"))
+var Step = step.New("scale", "set the number of validator pods, if that is safe", scale, step.UnderLock("nothing is scaled"))
 
 func scale(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
@@ -45,7 +45,7 @@ func scale(ctx context.Context, s *step.Session, cfg Config) (step.Result, error
 		return step.Result{}, err
 	}
 	if c.Units.Foreign() {
-		return step.Result{Message: "others start and stop the validators' pods"}, nil
+		return step.Result{Message: "the validators' pods are managed by another tool"}, nil
 	}
 	pods := c.Units.After(s.Wanted)
 	if s.Part() == step.ScaleUp { // who leaves, leaves later
@@ -70,11 +70,11 @@ func scale(ctx context.Context, s *step.Session, cfg Config) (step.Result, error
 		return step.Result{}, err
 	}
 	if !changed {
-		return step.Result{Message: fmt.Sprintf("%d pods are asked for already", len(pods))}, nil
+		return step.Result{Message: fmt.Sprintf("already scaled to %d pods", len(pods))}, nil
 	}
 	msg := fmt.Sprintf("StatefulSet %s scaled from %d to %d at height %d", s.Network.Spec.Workload.StatefulSet, from, len(s.Wanted), c.Height)
 	if s.Order.Named() {
-		msg = fmt.Sprintf("%d validators' pods run from height %d on, before it were %d", len(pods), c.Height, from)
+		msg = fmt.Sprintf("scaled to %d validator pods at height %d, from %d", len(pods), c.Height, from)
 	}
 	s.Event(ctx, network.Normal, "Scaled", msg)
 	return step.Result{Message: msg}, nil
@@ -124,19 +124,19 @@ func mayStop(c *census.Census, pods workload.Wanted) error {
 	if len(in) == 0 && len(staked) == 0 {
 		return nil
 	}
-	why := "the consensus set still has " + strings.Join(in, ", ")
+	why := "they are still in the consensus set: " + strings.Join(in, ", ")
 	if len(in) == 0 {
-		why = "a stake is still held by " + strings.Join(staked, ", ")
+		why = "they are still staked: " + strings.Join(staked, ", ")
 	}
-	return fault.New(fault.Refused, "at height %d %s of the pods to be stopped; %s", c.Height, why, c.Power).
-		Hint("unstake them first: run scale-down")
+	return fault.New(fault.Refused, "cannot stop validator pods at height %d, because %s; %s", c.Height, why, c.Power).
+		Hint("unstake them first with a scale-down: kubectl rollcall scale N")
 }
 
 // untilMayStart waits until the new pods may start and returns the census that
 // shows it. A validator that has just left needs 20 blocks for that.
 func untilMayStart(ctx context.Context, s *step.Session, c *census.Census, pods workload.Wanted, limit step.Limit) (*census.Census, error) {
 	seen, first := sightings{gone: map[int]int64{}}, c.Height
-	err := s.WaitBlocks(ctx, "new pods may start", limit, time.Second, func(ctx context.Context, pulse *step.Pulse) (_ bool, waiting string, err error) {
+	err := s.WaitBlocks(ctx, "the double-sign check of new pods", limit, time.Second, func(ctx context.Context, pulse *step.Pulse) (_ bool, waiting string, err error) {
 		if c == nil {
 			if c, err = s.Take(ctx, census.Options{Wanted: s.Wanted}); err != nil {
 				return false, "", err
@@ -193,7 +193,7 @@ func mayStart(ctx context.Context, s *step.Session, c *census.Census, pods workl
 		}
 		if pods.Has(v.Ordinal) && !c.Units.Each[v.Ordinal].Asked {
 			if v.Pod != nil {
-				return fmt.Sprintf("the old pod of %s to be gone: a second one with its key must not start", c.Title(v.Ordinal)), nil
+				return fmt.Sprintf("the old pod of %s to terminate, so that no second process starts with its key", c.Title(v.Ordinal)), nil
 			}
 			if seen.gone[v.Ordinal] == 0 {
 				seen.gone[v.Ordinal] = c.Height
@@ -205,7 +205,7 @@ func mayStart(ctx context.Context, s *step.Session, c *census.Census, pods workl
 		return "", nil
 	}
 	if len(c.Commits) == 0 {
-		return "", fault.New(fault.Transient, "the chain has no commit yet that shows which keys sign").Hint("run again when it has a few blocks")
+		return "", fault.New(fault.Transient, "the chain has no commit yet to check for signatures").Hint("run the command again after the chain has produced a few blocks")
 	}
 	to := c.Commits[len(c.Commits)-1].Height
 	commits, err := lastCommits(ctx, s, c, to)
@@ -213,7 +213,7 @@ func mayStart(ctx context.Context, s *step.Session, c *census.Census, pods workl
 		return "", err
 	}
 	if n := int64(len(commits)); n < min(plan.Silence, to) && !seen.halted {
-		return fmt.Sprintf("%d blocks that show which keys sign: the nodes have %d, from %d on%s", plan.Silence, n, to-n+1, c.Takes(int(plan.Silence-n))), nil
+		return fmt.Sprintf("%d blocks to check for signatures: the nodes have %d, starting at height %d%s", plan.Silence, n, to-n+1, c.Takes(int(plan.Silence-n))), nil
 	}
 	for _, v := range fresh {
 		title := c.Title(v.Ordinal)
@@ -223,16 +223,16 @@ func mayStart(ctx context.Context, s *step.Session, c *census.Census, pods workl
 			}
 			switch gone := seen.gone[v.Ordinal]; {
 			case v.Member == nil: // it signed while it was in the set, and can't any more
-				return fmt.Sprintf("the key of %s to be silent for %d blocks: it signed block %d of %d%s", title, plan.Silence, k.Height, to, c.Takes(toSilence(k.Height, to))), nil
+				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d%s", title, plan.Silence, k.Height, to, c.Takes(toSilence(k.Height, to))), nil
 			case seen.halted:
 			case !seen.grew:
-				return fmt.Sprintf("a block after height %d; if none comes, the chain is halted and may have %s back", c.Height, title), nil
+				return fmt.Sprintf("a block after height %d; without one, the chain is halted and %s may start", c.Height, title), nil
 			case k.Height <= gone+plan.MaxLate: // while its own pod still ran
-				return fmt.Sprintf("the key of %s to be silent for %d blocks: it signed block %d of %d; its pod is gone since block %d%s", title, plan.Silence, k.Height, to, gone, c.Takes(toSilence(k.Height, to))), nil
+				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d; its pod has been gone since block %d%s", title, plan.Silence, k.Height, to, gone, c.Takes(toSilence(k.Height, to))), nil
 			default:
-				return "", fault.New(fault.Refused, "the key %s of %s signed block %d, though %s doesn't run here: starting it would double-sign",
+				return "", fault.New(fault.Refused, "the key %s of %s signed block %d, although %s is not running here: starting it would double-sign",
 					v.Identity.Address, title, k.Height, title).
-					Hint("stop the other process that uses the key, wait %d blocks, and run again", plan.Silence)
+					Hint("stop the other process that uses the key, wait %d blocks, and run the command again", plan.Silence)
 			}
 		}
 	}

@@ -1,12 +1,13 @@
-// Package stake is the step that makes running full nodes validators.
+// Package stake turns running full nodes into validators.
 //
-// It guarantees that only validators of this deployment below the wanted number
-// are staked, only when their node has caught up, only in batches that the live
-// power can carry alone, each batch proven to sign before the next; that a
-// validator with a stake gets no second transaction; and that a validator that
-// can't be staked doesn't keep the others from being finished and recorded.
-// Nodes that are still starting are waited for while the ones before them join,
-// as wait-ready waits. It doesn't prove the last batch: verify-consensus does.
+// The step stakes only the desired validators of this network, and only after their nodes have
+// synced. It stakes in batches small enough that the voting power already signing keeps a
+// quorum, and verifies that each batch signs before it starts the next. A staked validator gets
+// no second transaction. If one validator cannot be staked, the others are still completed and
+// recorded. While earlier validators join, the step waits for nodes that are still starting, as
+// wait-ready does.
+//
+// It does not verify the last batch; verify-consensus does.
 package stake
 
 import (
@@ -31,12 +32,12 @@ import (
 type Config struct {
 	step.Common
 	waitready.Patience
-	JoinTimeout   step.Limit `split_words:"true" default:"20 blocks, at least 2m" desc:"how long a staked batch may take to be proven in consensus before the next"`
-	SettleTimeout step.Limit `split_words:"true" default:"5 blocks, at least 30s" desc:"how long to wait for enough live power before a stake is refused"`
+	JoinTimeout   step.Limit `split_words:"true" default:"20 blocks, at least 2m" desc:"how long to wait for a staked batch to join the consensus set and sign before the next batch"`
+	SettleTimeout step.Limit `split_words:"true" default:"5 blocks, at least 30s" desc:"how long to wait for enough signing voting power before refusing to stake"`
 }
 
 // Step is stake.
-var Step = step.New("stake", "make running full nodes validators", stake, step.UnderLock("nothing is staked"))
+var Step = step.New("stake", "stake running full nodes as validators", stake, step.UnderLock("nothing is staked"))
 
 func stake(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	power, err := s.Adapter.Power(s.Network.Spec.Stake.Amount)
@@ -70,7 +71,7 @@ func stake(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 func result(staked, sent int) step.Result {
 	msg := fmt.Sprintf("%s staked with %s", plan.Count(staked, "validator"), plan.Count(sent, "transaction"))
 	if staked == 0 {
-		msg = "every validator has its stake already; no transaction sent"
+		msg = "every validator is already staked; no transaction sent"
 	}
 	return step.Result{Message: msg, Outputs: map[string]string{"transactions": strconv.Itoa(sent)}}
 }
@@ -121,7 +122,7 @@ func (q *queue) send(ctx context.Context, s *step.Session, batch []census.Valida
 	sent, failed, err := s.SendBatch(ctx, batch, m)
 	for o, why := range failed {
 		if q.skip(o, why) {
-			s.Log.Warn("going on without a validator", "validator", s.ID(o), "error", step.Line(why))
+			s.Log.Warn("skipping a validator that cannot be staked", "validator", s.ID(o), "error", step.Line(why))
 			delete(failed, o)
 		}
 	}
@@ -151,11 +152,11 @@ func (q *queue) pick(c *census.Census) (step.Pick, error) {
 			ready = append(ready, v)
 		case slices.Contains(q.here, v.Ordinal):
 			behind = append(behind, v)
-			waits = append(waits, fmt.Sprintf("%s to catch up: it %s", c.Title(v.Ordinal), why))
+			waits = append(waits, fmt.Sprintf("%s to catch up: the node %s", c.Title(v.Ordinal), why))
 		default:
 			starting = append(starting, v)
 			q.starting = append(q.starting, v.Ordinal)
-			late = append(late, fmt.Sprintf("%s to be staked with the others: it %s", c.Title(v.Ordinal), why))
+			late = append(late, fmt.Sprintf("%s to be staked with the others: the node %s", c.Title(v.Ordinal), why))
 		}
 	}
 	left := slices.Concat(ready, behind)

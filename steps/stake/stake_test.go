@@ -61,7 +61,7 @@ func TestNodesThatStartDontKeepTheOthersWaiting(t *testing.T) {
 
 	q.arrived([]int{4, 6})
 	_, waits = picked(t, q, look(50, false, false, false))
-	require.Equal(t, "validator 5 to catch up: it is catching up, at height 50 of 50", waits, "who was there already")
+	require.Equal(t, "validator 5 to catch up: the node is catching up, at height 50 of 50", waits, "who was there already")
 	require.Equal(t, []int{4, 6}, q.starting)
 }
 
@@ -71,7 +71,7 @@ func TestABatchWaitsForNodesNoLongerThanAnotherBatchTakes(t *testing.T) {
 	for _, height := range []int64{50, 51, 53} {
 		now, waits := picked(t, q, look(height, true, true, false))
 		require.Empty(t, now)
-		require.Contains(t, waits, "validator 6 to be staked with the others: it is catching up")
+		require.Contains(t, waits, "validator 6 to be staked with the others: the node is catching up")
 	}
 	now, _ := picked(t, q, look(54, true, true, false))
 	require.Equal(t, []int{4, 5}, now)

@@ -1,11 +1,11 @@
-// Package unstake is the step that takes validators out of consensus while
-// their pods still run.
+// Package unstake removes validators from the consensus set while their pods are still running.
 //
-// It guarantees that only validators of this deployment from the wanted number
-// up are unstaked, in batches after which the rest still has a quorum with a
-// fault to spare; that each batch has left the consensus set before the next;
-// and that a validator without a stake gets no transaction. It doesn't stop
-// pods, and it doesn't prove the last batch: verify-consensus does.
+// The step unstakes only validators of this network that are no longer desired. It unstakes in
+// batches after which the remaining validators keep a quorum with the fault budget to spare, and
+// verifies that each batch has left the consensus set before it starts the next. A validator
+// without a stake gets no transaction.
+//
+// It does not stop pods. It does not verify the last batch; verify-consensus does.
 package unstake
 
 import (
@@ -28,12 +28,12 @@ import (
 // Config of the step.
 type Config struct {
 	step.Common
-	LeaveTimeout  step.Limit `split_words:"true" default:"20 blocks, at least 2m" desc:"how long an unstaked batch may take to leave the consensus set"`
-	SettleTimeout step.Limit `split_words:"true" default:"5 blocks, at least 30s" desc:"how long to wait for enough live power before an unstake is refused"`
+	LeaveTimeout  step.Limit `split_words:"true" default:"20 blocks, at least 2m" desc:"how long to wait for an unstaked batch to leave the consensus set"`
+	SettleTimeout step.Limit `split_words:"true" default:"5 blocks, at least 30s" desc:"how long to wait for enough signing voting power before refusing to unstake"`
 }
 
 // Step is unstake.
-var Step = step.New("unstake", "take validators out of consensus while their pods still run", unstake, step.UnderLock("nothing is unstaked"))
+var Step = step.New("unstake", "remove validators from the consensus set while their pods are still running", unstake, step.UnderLock("nothing is unstaked"))
 
 func unstake(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	withdrawn := map[int]int64{}
@@ -69,7 +69,7 @@ func unstake(ctx context.Context, s *step.Session, c Config) (step.Result, error
 	}
 	msg := fmt.Sprintf("%s unstaked with %s", plan.Count(left, "validator"), plan.Count(sent, "transaction"))
 	if left == 0 {
-		msg = "no validator to leave has a stake; no transaction sent"
+		msg = "no departing validator has a stake; no transaction sent"
 	}
 	return step.Result{Message: msg, Outputs: map[string]string{"transactions": strconv.Itoa(sent)}}, nil
 }
@@ -90,8 +90,8 @@ func pick(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted workload.Wanted
 		case c.Height < at+told:
 			return step.Pick{Left: leaving, WaitFor: fmt.Sprintf("the chain to show that %s has left", c.Title(v.Ordinal))}, nil
 		default:
-			return step.Pick{}, fault.New(fault.Refused, "%s is still %s, with power %d, %d blocks after its own stake was withdrawn", c.Title(v.Ordinal), v.Record.Status, v.Power(), c.Height-at).
-				Hint("others' stake may keep it in the set: have them withdraw it; or the chain changes its set later: run scale-down again then. Its pod must run until it has left")
+			return step.Pick{}, fault.New(fault.Refused, "%s is still %s, with voting power %d, %d blocks after its self-delegation was withdrawn", c.Title(v.Ordinal), v.Record.Status, v.Power(), c.Height-at).
+				Hint("if other delegations keep the validator in the set, ask the delegators to undelegate; if the chain updates its set later, run scale-down again then; keep the pod running until the validator has left")
 		}
 	}
 	if len(leaving) == 0 {
@@ -99,7 +99,7 @@ func pick(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted workload.Wanted
 	}
 	stay, budget := plan.Remaining(c, leaving), plan.Budget(n.Spec.Safety)
 	if len(stay) == 0 {
-		return step.Pick{}, fault.New(fault.Refused, "the last validator may not leave consensus: the chain would halt for good")
+		return step.Pick{}, fault.New(fault.Refused, "cannot unstake the last validator: the chain would halt permanently")
 	}
 	p := step.Pick{Left: leaving, May: c.Power.UnstakeBatch(plan.Powers(c, leaving), stay, budget), WaitFor: fault.Several(step.Moving(c))}
 	if p.May == 0 {

@@ -55,5 +55,5 @@ func TestAWithdrawalThatPutsNobodyOutIsNoLoop(t *testing.T) {
 	c.Height = 53
 	_, err = pick(&v1alpha1.ValidatorNetwork{}, c, workload.Wanted{0, 1, 2, 3}, withdrawn)
 	require.True(t, fault.Is(err, fault.Refused), "%v", err)
-	require.ErrorContains(t, err, "validator 4 is still Bonded, with power 100, 3 blocks after its own stake was withdrawn")
+	require.ErrorContains(t, err, "validator 4 is still Bonded, with voting power 100, 3 blocks after its self-delegation was withdrawn")
 }

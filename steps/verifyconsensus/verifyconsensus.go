@@ -1,14 +1,15 @@
-// Package verifyconsensus is the step that calls the roll: it proves from block
-// signatures that validators joined consensus, or left it.
+// Package verifyconsensus verifies from block signatures that validators have joined or left the
+// consensus set.
 //
-// It guarantees, when it succeeds, that every wanted validator was in the
-// consensus set and signed the last SignedBlocks canonical commits in a row, and
-// that every other validator of this deployment was in none of the sets that
-// had to sign them, as told by a node that isn't the subject and confirmed by a
-// second one, while the height grew. After a scale-down, wanted validators that
-// were silent anyway are only named: they keep nobody from leaving. "Bonded" or
-// an included transaction alone prove nothing: a change is effective two blocks
-// later. It changes nothing and works with or without the lock.
+// On success, every desired validator was in the consensus set and signed the last
+// spec.safety.signedBlocks canonical commits. Every other validator of this network was absent
+// from the sets of those commits. The evidence comes from a node other than the one being
+// verified, a second node confirms it, and the chain's height increased during the check. After
+// a scale-down, desired validators that are not signing at all are reported but do not fail the
+// step.
+//
+// The status Bonded or an included transaction is not sufficient, because a change takes effect
+// two blocks later. The step changes nothing, and runs with or without the lock.
 package verifyconsensus
 
 import (
@@ -31,12 +32,12 @@ import (
 // Config of the step.
 type Config struct {
 	step.Common
-	VerifyTimeout step.Limit    `split_words:"true" default:"20 blocks, at least 3m" desc:"how long joining or leaving may take to be proven"`
-	VerifyPoll    time.Duration `split_words:"true" default:"2s" desc:"how often the last commits are read when no new block is seen"`
+	VerifyTimeout step.Limit    `split_words:"true" default:"20 blocks, at least 3m" desc:"how long to wait for proof that validators have joined or left"`
+	VerifyPoll    time.Duration `split_words:"true" default:"2s" desc:"how often to read the latest commits when no new block is observed"`
 }
 
 // Step is verify-consensus.
-var Step = step.New("verify-consensus", "prove from block signatures who is in consensus and who is not", verify,
+var Step = step.New("verify-consensus", "verify the consensus set from block signatures", verify,
 	step.UnderLock("nothing to verify"), step.ByHand)
 
 func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
@@ -52,7 +53,7 @@ func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 	unsigned := false            // an idle chain has no block yet that newcomers could sign
 	stakeless := map[int]int64{} // since which height
 	var hopeless error           // its code would be waited out
-	err := s.WaitBlocks(ctx, "consensus to be proven", c.VerifyTimeout, c.VerifyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+	err := s.WaitBlocks(ctx, "consensus to be verified", c.VerifyTimeout, c.VerifyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		if complete {
 			return pulse.Idle() || grown(ctx, s, found), fmt.Sprintf("a block after %d%s", found.Height, found.Takes(1)), nil
 		}
@@ -107,12 +108,12 @@ func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 		s.Log.Info("verification report", "verification", reportOf(found))
 	}
 	here := len(wanted.Without(census.Elsewhere(s.Network)))
-	msg := fmt.Sprintf("proven at height %d: %d validators signed %d blocks in a row; %s", found.Height, here-len(silent), n, found.Power)
+	msg := fmt.Sprintf("verified at height %d: %d validators signed %d blocks in a row; %s", found.Height, here-len(silent), n, found.Power)
 	if unsigned {
-		msg = fmt.Sprintf("the chain makes blocks only for transactions: the set that decides the next one, after height %d, has the %d validators; their signatures show with it", found.Height, here)
+		msg = fmt.Sprintf("the chain produces blocks only for transactions: the set for the block after height %d contains the %d validators, and their signatures will appear in that block", found.Height, here)
 	}
 	if len(silent) > 0 {
-		msg += "; silent: " + strings.Join(silent, ", ")
+		msg += "; not signing: " + strings.Join(silent, ", ")
 	}
 	if s.Held != nil {
 		s.Event(ctx, network.Normal, "Verified", msg)
@@ -175,11 +176,11 @@ func cantJoin(since map[int]int64, c *census.Census, v *census.Validator, wanted
 	if c.Height-since[v.Ordinal] < effective {
 		return nil
 	}
-	err := fault.New(fault.TimedOut, "%s is %s for %d blocks, so it doesn't join the consensus set", c.Title(v.Ordinal), v.Record.Status, c.Height-since[v.Ordinal])
+	err := fault.New(fault.TimedOut, "%s has been %s for %d blocks and cannot join the consensus set", c.Title(v.Ordinal), v.Record.Status, c.Height-since[v.Ordinal])
 	if v.Record.Status == chain.Tombstoned {
 		return err.Hint("its key double-signed and can never be used again: stop the other signer, then run kubectl rollcall replace %s", c.Units.Order.Name(v.Ordinal))
 	}
-	return err.Hint("find out who did that, and run scale-up again: it stakes or, if that is allowed, unjails it")
+	return err.Hint("find the cause, then run scale-up again to stake the validator, or to unjail it if spec.safety.unjail is set")
 }
 
 // missing says what a validator's proof lacks, and how many blocks that takes at best;

@@ -23,9 +23,15 @@ type stuckError struct {
 func (e *stuckError) Error() string { return e.err.Error() }
 func (e *stuckError) Unwrap() error { return e.err }
 
-func (t *troubles) stuck(ordinal int, why string) *stuckError {
-	return &stuckError{ordinal, fault.New(fault.TimedOut, "%s doesn't start: %s", t.order.Title(ordinal), why).
-		Hint("mend it (kubectl describe pod) and run again")}
+// stuck returns the error for a pod that failed to start, with the command that shows the details.
+func (t *troubles) stuck(ordinal int, cause string) *stuckError {
+	p := t.pods[ordinal]
+	details := fmt.Sprintf("kubectl -n %s describe pod %s", p.namespace, p.name)
+	if p.Crashing != "" {
+		details = fmt.Sprintf("kubectl -n %s logs %s -c %s --previous", p.namespace, p.name, p.Crashing)
+	}
+	return &stuckError{ordinal, fault.New(fault.TimedOut, "%s failed to start", t.order.Title(ordinal)).Because("%s", cause).
+		Hint("fix the pod and run the command again; for details: %s", details)}
 }
 
 // preparing is how long a pod's volumes and sandbox may take before its events are
@@ -46,7 +52,7 @@ type troubles struct {
 }
 
 type trouble struct {
-	uid string // of the pod
+	uid, namespace, name string // of the pod
 	workload.Diagnosis
 	lasting time.Time // since when it is known to last; zero when it may pass
 	seen    time.Time // last
@@ -67,7 +73,7 @@ func (t *troubles) see(ctx context.Context, pods map[int]*corev1.Pod, wanted wor
 		}
 		last := t.pods[o]
 		if last == nil || last.uid != string(p.UID) {
-			last = &trouble{uid: string(p.UID), asked: now}
+			last = &trouble{uid: string(p.UID), namespace: p.Namespace, name: p.Name, asked: now}
 			t.pods[o] = last
 		}
 		last.see(t.diagnose(ctx, p, last, now), restarts(p), now)
@@ -158,7 +164,7 @@ func (t *troubles) hopeless(now time.Time) *stuckError {
 func (t *troubles) overdue(limit time.Duration) *stuckError {
 	for _, o := range slices.Sorted(maps.Keys(t.pods)) {
 		if p := t.pods[o]; p.Text != "" {
-			return t.stuck(o, fmt.Sprintf("not after %s: %s", limit, p.Text))
+			return t.stuck(o, fmt.Sprintf("still failing after %s: %s", limit, p.Text))
 		}
 	}
 	return nil

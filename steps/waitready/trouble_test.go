@@ -48,7 +48,7 @@ func TestOnlyWhatWaitingCantEndIsTakenBackSoon(t *testing.T) {
 		hopeless string // in its words; empty when it is still waited for
 		overdue  string // the same at the end of the time
 	}{
-		"a machine that comes late":                    {looks: []corev1.PodStatus{unscheduled(), unscheduled(), unscheduled(), unscheduled()}, overdue: "not after 10m0s: pod validator-4 can't be scheduled: 0/3 nodes"},
+		"a machine that comes late":                    {looks: []corev1.PodStatus{unscheduled(), unscheduled(), unscheduled(), unscheduled()}, overdue: "still failing after 10m0s: pod validator-4 cannot be scheduled: 0/3 nodes"},
 		"a machine that came":                          {looks: []corev1.PodStatus{unscheduled(), unscheduled(), runs(0)}},
 		"an image that is missing":                     {looks: []corev1.PodStatus{gone, backOff, gone, backOff}, hopeless: "x: not found", overdue: "x: not found"},
 		"an image that came within the time":           {looks: []corev1.PodStatus{gone, backOff, runs(0)}},
@@ -73,12 +73,25 @@ func TestOnlyWhatWaitingCantEndIsTakenBackSoon(t *testing.T) {
 				}
 				require.NotNil(t, got)
 				require.Equal(t, 4, got.ordinal)
-				require.ErrorContains(t, got, "validator 4 doesn't start: ")
+				require.ErrorContains(t, got, "validator 4 failed to start: ")
 				require.ErrorContains(t, got, want)
 			}
 			require.Equal(t, c.hopeless != "", k.hopeless(now) != nil, "given up soon")
 			require.Equal(t, c.overdue != "", k.overdue(limit) != nil, "taken back at the end")
 		})
+	}
+}
+
+func TestTheHintIsTheCommandThatShowsTheCause(t *testing.T) {
+	t.Parallel()
+	for command, status := range map[string]corev1.PodStatus{
+		"kubectl -n net describe pod validator-4":            unscheduled(),
+		"kubectl -n net logs validator-4 -c node --previous": waits("CrashLoopBackOff", "back-off 10s", 1),
+	} {
+		k := newTroubles(time.Minute, workload.Order{}, nil)
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "net", Name: "validator-4"}, Status: status}
+		k.see(t.Context(), map[int]*corev1.Pod{4: pod}, workload.Wanted{4}, time.Unix(0, 0))
+		require.ErrorContains(t, k.overdue(time.Minute), command)
 	}
 }
 

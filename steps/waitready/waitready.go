@@ -1,19 +1,17 @@
-// Package waitready is the step that waits until the pods are as wanted: new
-// ones ready and their nodes caught up with the chain, removed ones gone.
+// Package waitready waits until new pods are ready and synced, and removed pods are gone.
 //
-// It guarantees, when a scale-up succeeds, that every validator below the wanted
-// number has a ready pod whose node runs with the validator's own key, on the right
-// chain, with peers, within two blocks of the head; and when a scale-down does, that
-// no pod from the wanted number up exists and that the chain has made a block without
-// them; if it stands still, the pods are brought back.
+// After a scale-up, every desired validator has a ready pod. Its node runs with the validator's
+// key on the correct chain, has peers, and is within two blocks of the latest height. Of the
+// validators that the plan will stake, only one must be ready: the stake step waits for the
+// others while the first ones join.
 //
-// Of the validators that the plan wants to stake, one is enough: stake waits for the
-// others while the first ones join. What keeps a pod from starting is told in
-// Kubernetes' own words. A machine or a volume that comes late, and a container that
-// fails a few times first, are waited for as long as everything else; what needs
-// somebody's help, such as an image that is missing, is not. A pod that didn't start
-// in its time, was new and never staked is taken away again, so that nothing is left
-// half-done.
+// After a scale-down, the removed pods no longer exist and the chain has produced a block
+// without them. If the chain halts instead, the step restores the pods.
+//
+// Startup errors are reported with the message from Kubernetes. The step waits for the full
+// timeout if an error can resolve itself, such as a late Kubernetes node or volume, or a
+// container that crashes a few times. It fails early if an error needs intervention, such as a
+// missing image. A new pod that fails to start and was never staked is removed again.
 package waitready
 
 import (
@@ -44,13 +42,13 @@ type Config struct {
 
 // Patience says how long nodes may take.
 type Patience struct {
-	ReadyTimeout time.Duration `split_words:"true" default:"10m" desc:"how long pods may take to become ready and synced, or to go"`
-	ReadyPoll    time.Duration `split_words:"true" default:"1s" desc:"how often nodes are asked for their height; about the chain's block time. Changes of pods are seen at once"`
-	TroubleAfter time.Duration `split_words:"true" default:"45s" desc:"how long a new pod may be in trouble that waiting can't end (image, command or Secret missing) before the step gives up; for machines and volumes that come late, ROLLCALL_READY_TIMEOUT counts"`
+	ReadyTimeout time.Duration `split_words:"true" default:"10m" desc:"how long to wait for pods to become ready and synced, or to terminate"`
+	ReadyPoll    time.Duration `split_words:"true" default:"1s" desc:"how often to poll the chain nodes for their height, ideally about the block time; pod changes are detected immediately"`
+	TroubleAfter time.Duration `split_words:"true" default:"45s" desc:"how long to tolerate a startup error that needs intervention (missing image, command or Secret) before failing; ROLLCALL_READY_TIMEOUT applies to late Kubernetes nodes and volumes"`
 }
 
 // Step is wait-ready.
-var Step = step.New("wait-ready", "wait until new validators have caught up and removed ones are gone", wait, step.UnderLock("nothing to wait for"))
+var Step = step.New("wait-ready", "wait until new validators are synced and removed pods are gone", wait, step.UnderLock("nothing to wait for"))
 
 func wait(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	s.Follow(ctx)
@@ -95,7 +93,7 @@ func goneOn(ctx context.Context, s *step.Session, c Patience, p plan.Plan) (step
 	var first int64
 	halted := false
 	limit := step.Limit{Blocks: 1, Floor: c.ReadyTimeout} // a chain that stands still ends the wait sooner
-	err = s.WaitBlocks(ctx, "the chain to go on", limit, c.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+	err = s.WaitBlocks(ctx, "the chain to produce a block", limit, c.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		height := highest(ctx, s)
 		if first == 0 {
 			first = height
@@ -109,7 +107,7 @@ func goneOn(ctx context.Context, s *step.Session, c Patience, p plan.Plan) (step
 	case halted:
 		return step.Result{}, bringBack(ctx, s, p)
 	}
-	return step.Result{Message: fmt.Sprintf("%d validators are left, and the chain goes on", len(s.Wanted))}, nil
+	return step.Result{Message: fmt.Sprintf("%d validators remain, and the chain is producing blocks", len(s.Wanted))}, nil
 }
 
 // Await waits until the pods are as wanted and their nodes have caught up. Of the
@@ -178,15 +176,15 @@ func list(ctx context.Context, s *step.Session) (*workload.Units, error) {
 	}
 	if u.Set != nil {
 		if is := u.Order.Count(workload.Replicas(u.Set)); is != len(s.Wanted) {
-			return nil, fault.New(fault.Refused, "StatefulSet %s is scaled to %d, though this run brings it to %d: somebody else scaled it meanwhile", u.Set.Name, is, len(s.Wanted)).
-				Hint("find out who, and run again with the number that is right")
+			return nil, fault.New(fault.Refused, "StatefulSet %s was scaled to %d by another client while this run was scaling it to %d", u.Set.Name, is, len(s.Wanted)).
+				Hint("find out which client scaled it, then run the command again with the intended count")
 		}
 		return u, nil
 	}
 	for _, o := range s.Wanted {
 		if lacks := u.Each[o].Lacks; lacks != "" {
-			return nil, fault.New(fault.Refused, "%s, though this run has started it: somebody else did that meanwhile", lacks).
-				Hint("find out who, and run again")
+			return nil, fault.New(fault.Refused, "%s, although this run started it: another client has changed it", lacks).
+				Hint("find out which client changed it, then run the command again")
 		}
 	}
 	return u, nil
@@ -216,7 +214,7 @@ func toGo(u *workload.Units) map[int]string {
 	there := map[int]string{}
 	for o, unit := range u.Each {
 		if unit.Pod != nil && !unit.Asked {
-			there[o] = fmt.Sprintf("pod %s to go", unit.Pod.Name)
+			there[o] = fmt.Sprintf("pod %s to terminate", unit.Pod.Name)
 		}
 	}
 	return there
@@ -263,9 +261,9 @@ func nodesMissing(ctx context.Context, s *step.Session, missing map[int]string) 
 		if v.Node != nil && !v.Node.Runs(v.Identity.Address) {
 			refusal := fault.New(fault.Refused, "%s runs with consensus key %s, but its Secret holds %s", s.Order.Title(o), v.Node.Address, v.Identity.Address)
 			if e := network.Entry(s.Network, o); e != nil && e.RemoteSigner {
-				return refusal.Hint("its Secret holds only a public key: give its signer the key that belongs to that one, or the Secret the signer's public key")
+				return refusal.Hint("the Secret holds only a public key: load the matching private key into the remote signer, or put the signer's public key into the Secret")
 			}
-			return refusal.Hint("find out where that key comes from before you go on")
+			return refusal.Hint("find out where the node got that key before you continue")
 		}
 		if ok, why := c.Synced(&v); !ok {
 			missing[o] = s.Order.Title(o) + " " + why
@@ -280,13 +278,13 @@ func bringBack(ctx context.Context, s *step.Session, p plan.Plan) error {
 	if len(p.Removed) > 0 { // a long plan is recorded without them
 		gone = fault.Several(p.Removed)
 	}
-	halt := fault.New(fault.Refused, "the chain makes no blocks since %s went", gone)
+	halt := fault.New(fault.Refused, "the chain halted after the removal of %s", gone)
 	retired := s.Order.RetiredNames()
 	dropped := slices.DeleteFunc(slices.Clone(p.Removed), func(name string) bool { return slices.Contains(retired, name) })
 	order := s.Order.Returning(slices.Concat(s.Common.Names, dropped))
 	before, err := order.First(max(p.Replicas, len(order.Members())))
 	if err != nil || p.Replicas <= len(s.Wanted) {
-		return errors.Join(halt.Hint("look who is silent: kubectl rollcall status"), err)
+		return errors.Join(halt.Hint("check which validators are not signing: kubectl rollcall status"), err)
 	}
 	if _, err := s.Workload.Run(ctx, before, s.Change()); err != nil {
 		return errors.Join(halt, err)
@@ -294,8 +292,8 @@ func bringBack(ctx context.Context, s *step.Session, p plan.Plan) error {
 	if _, err := s.Store.SetWanted(ctx, s.Held.Token(), network.MembershipOf(order, before)); err != nil {
 		return errors.Join(halt, err)
 	}
-	s.Event(ctx, network.Warning, "BroughtBack", fmt.Sprintf("the chain stood still: scaled back to %d", len(before)))
-	return halt.Hint("they are brought back, %d in all; find out who is silent before you run again", len(before))
+	s.Event(ctx, network.Warning, "BroughtBack", fmt.Sprintf("the chain halted: scaled back to %d", len(before)))
+	return halt.Hint("the pods were restored, %d in total; before you retry, check which validators are not signing: kubectl rollcall status", len(before))
 }
 
 func address(s *step.Session, ordinal int) string {
@@ -336,7 +334,7 @@ func rollBack(ctx context.Context, s *step.Session, ordinal int) error {
 	}
 	msg := fmt.Sprintf("scaled back to %d: the new pods never started, and nothing was staked for them", left)
 	if wish := s.Network.Status.Wanted; network.Says(s.Network, wish) {
-		msg += fmt.Sprintf("; a manifest says %d, which stays wanted", wish)
+		msg += fmt.Sprintf("; the desired count remains %d, because a manifest specifies it", wish)
 	} else if _, err := s.Store.SetWanted(ctx, s.Held.Token(), network.MembershipOf(s.Order, members)); err != nil {
 		return err
 	}

@@ -35,11 +35,11 @@ func (w *watcher) inform(ctx context.Context) error {
 	config.Timeout = 0
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
-		return fault.New(fault.Config, "configure the cluster's client: %w", err)
+		return fault.New(fault.Config, "create the Kubernetes client: %w", err)
 	}
 	objects, err := dynamic.NewForConfig(config)
 	if err != nil {
-		return fault.New(fault.Config, "configure the cluster's client: %w", err)
+		return fault.New(fault.Config, "create the Kubernetes client: %w", err)
 	}
 	ns := w.s.Clients.Namespace
 	only := func(name string) func(*metav1.ListOptions) {

@@ -1,16 +1,14 @@
-// Package watch is the step that reacts to Kubernetes events: whenever the
-// StatefulSet, a validator's pod or the ValidatorNetwork changes, it does what
-// reconcile does, within a second.
+// Package watch runs reconcile within a second of any change to the StatefulSet, a validator pod
+// or the ValidatorNetwork.
 //
-// It guarantees that any number of events while a repair runs become one look
-// afterwards; that it repairs upon what is, never upon what an event said, so that a
-// restart or a list made anew does nothing by itself; that of several replicas one
-// works (leader election); and that it rides out an API server that is away. A
-// repair that failed is tried again after a pause that grows, or as soon as
-// something else has drifted; an upgrade or a pending transition waits ten seconds at most.
-// Installed before there is a network, it waits for
-// one. What no event tells, such as a validator that was jailed, it finds by looking
-// every so often. The CronJob guarantees the repair; the watcher makes it fast.
+// Events that arrive during a repair are coalesced into one reconciliation. The watcher is
+// level-triggered, so a restart or a relist causes no action by itself. It uses leader election
+// and tolerates API server outages. A failed repair is retried with exponential backoff, or
+// immediately if new drift appears. An upgrade or a pending transition is retried within ten
+// seconds. If no network exists yet, the watcher waits for one.
+//
+// A periodic resync detects changes that produce no event, such as jailing. The CronJob
+// guarantees that drift is repaired; the watcher reduces the delay.
 package watch
 
 import (
@@ -47,19 +45,19 @@ import (
 type Config struct {
 	step.Common
 	reconcile.Settings
-	Debounce time.Duration `default:"200ms" desc:"how long to wait after an event for those that come with it"`
-	Resync   time.Duration `default:"20s" desc:"how often to look when there was no event"`
-	Listen   string        `default:":8080" desc:"address of /metrics, /healthz and /readyz"`
-	Board    string        `desc:"address of the board, a page that shows who signs, such as 127.0.0.1:8081; none when empty"`
-	Lease    string        `desc:"Lease of the leader election; rollcall-watch-NETWORK when empty"`
+	Debounce time.Duration `default:"200ms" desc:"how long to wait after an event to coalesce related events"`
+	Resync   time.Duration `default:"20s" desc:"how often to reconcile when no event arrives"`
+	Listen   string        `default:":8080" desc:"listen address for /metrics, /healthz and /readyz"`
+	Board    string        `desc:"listen address for the board, a web dashboard, for example 127.0.0.1:8081; disabled if empty"`
+	Lease    string        `desc:"name of the Lease for leader election; defaults to rollcall-watch-NETWORK"`
 }
 
 // Step is watch.
-var Step = step.New("watch", "repair drift within seconds of the Kubernetes event that shows it; runs until it is stopped", watch, step.OnCluster)
+var Step = step.New("watch", "watch Kubernetes events and repair drift within seconds; runs until stopped", watch, step.OnCluster)
 
 func watch(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	if c.Debounce <= 0 || c.Resync <= 0 {
-		return step.Result{}, fault.New(fault.Config, "bad configuration: ROLLCALL_DEBOUNCE and ROLLCALL_RESYNC must be above 0s")
+		return step.Result{}, fault.New(fault.Config, "bad configuration: ROLLCALL_DEBOUNCE and ROLLCALL_RESYNC must be greater than 0s")
 	}
 	w := newWatcher(s, c, func(ctx context.Context, o reconcile.Options) (reconcile.Outcome, error) {
 		return reconcile.Once(ctx, s, o)
@@ -156,7 +154,7 @@ func (w *watcher) lead(ctx context.Context) error {
 	config.Timeout = renewDeadline / 2
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
-		return fault.New(fault.Config, "configure the cluster's client: %w", err)
+		return fault.New(fault.Config, "create the Kubernetes client: %w", err)
 	}
 	name := cmp.Or(w.c.Lease, "rollcall-watch-"+w.s.Store.Name())
 	id := cmp.Or(w.c.Pod, fmt.Sprintf("%s-%s", w.c.Host, w.c.RunUID))
@@ -195,7 +193,7 @@ func (w *watcher) term(ctx context.Context, client coordinationv1.LeasesGetter, 
 			OnNewLeader: func(other string) {
 				if other != id {
 					w.ready.Store(true)
-					w.s.Log.Info("waiting: to be the leader", "for", "the lease "+name+" of "+other)
+					w.s.Log.Info("waiting: to be the leader", "for", "the lease "+name+" held by "+other)
 				}
 			},
 		},
@@ -298,7 +296,7 @@ func (w *watcher) done(ctx context.Context, again *retrying, r result, next time
 	case r.err != nil:
 		// No node may answer because the chain has halted for an upgrade.
 		next = again.fail("", urgentPause, time.Now())
-		log.Warn("could not look", "error", step.Line(r.err), "again", next.String())
+		log.Warn("reconciliation failed", "error", step.Line(r.err), "again", next.String())
 	case r.Ending == reconcile.Failed:
 		limit := maxPause
 		if urgent(r.Report.Repair) {
@@ -339,7 +337,7 @@ func (w *watcher) unguarded(err error) {
 		now = step.Line(err)
 	}
 	if now != "" && now != w.lacks {
-		w.s.Log.Warn("node drains aren't guarded", "error", now)
+		w.s.Log.Warn("node drains are not guarded", "error", now)
 	}
 	w.lacks = now
 }
@@ -386,7 +384,7 @@ func (w *watcher) serve(ctx context.Context) (stop func(), err error) {
 	mux.HandleFunc("GET /healthz", func(rw http.ResponseWriter, _ *http.Request) { fmt.Fprintln(rw, "ok") })
 	mux.HandleFunc("GET /readyz", func(rw http.ResponseWriter, _ *http.Request) {
 		if !w.ready.Load() {
-			http.Error(rw, "the leader isn't known, or not in sync with the cluster yet", http.StatusServiceUnavailable)
+			http.Error(rw, "no leader is elected, or the caches have not synced yet", http.StatusServiceUnavailable)
 			return
 		}
 		fmt.Fprintln(rw, "ok")
@@ -398,7 +396,7 @@ func (w *watcher) serve(ctx context.Context) (stop func(), err error) {
 	s := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second}
 	go func() {
 		if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			w.s.Log.Error("no metrics", "error", err)
+			w.s.Log.Error("metrics server failed", "error", err)
 		}
 	}()
 	return func() {

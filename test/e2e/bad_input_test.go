@@ -145,8 +145,8 @@ func (d *demo) otherNetworks(t *testing.T, all []asked) {
 		if *whole {
 			all = append(all, []asked{
 				{name: "a network that isn't there", validators: "7", parameters: []string{"network=nope"}, network: "nope", code: 2,
-					says: []string{`ValidatorNetwork rollcall-demo/nope doesn't exist`, `kubectl get vnet`}},
-				{name: "a StatefulSet that isn't there", validators: "7", network: "no-pods", code: 2, says: []string{`StatefulSet rollcall-demo/nope doesn't exist`, `spec.workload.statefulSet`}},
+					says: []string{`ValidatorNetwork rollcall-demo/nope does not exist`, `kubectl get vnet`}},
+				{name: "a StatefulSet that isn't there", validators: "7", network: "no-pods", code: 2, says: []string{`StatefulSet rollcall-demo/nope does not exist`, `spec.workload.statefulSet`}},
 			}...)
 		}
 		for i := range all {
@@ -164,7 +164,7 @@ func (d *demo) otherNetworks(t *testing.T, all []asked) {
 		defer assign(networkName)
 		for _, a := range []asked{
 			{name: "nodes of another chain", network: "other-chain", code: 2, says: []string{`is a node of chain "rollcall-demo-1", but the network's chain is "other-1"`, `correct the chain ID`}},
-			{name: "RPC down", network: "rpc-down", code: 75, says: []string{`no validator's RPC answered`, `:26699`, `connection refused`, `check .*spec.chain.rpc`}},
+			{name: "RPC down", network: "rpc-down", code: 75, says: []string{`no validator's RPC endpoint responded`, `:26699`, `connection refused`, `check .*spec.chain.rpc`}},
 			{name: "RPC returns garbage", network: "rpc-garbage", code: 7, says: []string{`:26660`, `check .*RPC`}},
 		} {
 			a.validators, a.parameters = "7", []string{"network=" + a.network}
@@ -204,7 +204,7 @@ func (d *demo) badKeys(t *testing.T) {
 		if *whole {
 			put(t, nil)
 			d.refused(t, "a missing Secret", []asked{{name: "a Secret that isn't there", validators: next, code: 2,
-				says: []string{fmt.Sprintf(`validator %d: Secret rollcall-demo/%s doesn't exist`, base, name), `create it with the entries`}}})
+				says: []string{fmt.Sprintf(`validator %d: Secret rollcall-demo/%s does not exist`, base, name), `create the Secret with the entries`}}})
 		}
 
 		bad := map[string][]byte{"node_key.json": good.Data["node_key.json"], "priv_validator_key.json": []byte(`{"priv_key": "` + planted + `"}`)}
@@ -252,7 +252,7 @@ func (d *demo) missingRights(t *testing.T) {
 			put(t, rules)
 			d.allowed(t, c.verb, c.group, c.resource, c.name, false)
 			d.refused(t, c.verb+" "+c.resource, []asked{{name: fmt.Sprintf("no right to %s %s", c.verb, c.resource), validators: fmt.Sprint(base + 1), code: 2,
-				says: []string{fmt.Sprintf(`grant the right to %s %s\S* in namespace rollcall-demo`, c.verb, c.resource)}}})
+				says: []string{fmt.Sprintf(`grant this service account permission to %s %s\S* in namespace rollcall-demo`, c.verb, c.resource)}}})
 		})
 	}
 }
@@ -293,7 +293,7 @@ func (d *demo) missingImage(t *testing.T) {
 		})
 		image(map[string]any{"type": "OnDelete"}, "local.test/nothing:none")
 		o := d.run(t, "scale-up", base+1, "lockWait=0s")
-		seen := d.requireRefused(t, o, asked{code: 6, says: []string{fmt.Sprintf(`validator %d doesn't start: pod %s-%d`, base, statefulSet, base), `local.test/nothing:none`, `run again`}})
+		seen := d.requireRefused(t, o, asked{code: 6, says: []string{fmt.Sprintf(`validator %d failed to start: pod %s-%d`, base, statefulSet, base), `local.test/nothing:none`, `run the command again`}})
 		after := d.facts(t)
 		require.Equal(t, before.Replicas, after.Replicas)
 		require.Equal(t, before.Network.Validators, after.Network.Validators)

@@ -40,7 +40,7 @@ func theBoard(t *testing.T, d *demo) string {
 	_, address, _ := strings.Cut(line, " is at ")
 	address, _, _ = strings.Cut(address, " ")
 	awaits := func(headline, advice string) { awaitBoard(t, address, headline, advice) }
-	awaits("Nobody tells who signs", "the right to create pods/proxy in namespace "+namespace)
+	awaits("Signing status unknown", "permission to create pods/proxy in namespace "+namespace)
 
 	var ports []any
 	for o := range n.Spec.Validators {
@@ -48,7 +48,7 @@ func theBoard(t *testing.T, d *demo) string {
 	}
 	narrow := m{"apiGroups": []any{""}, "resources": []any{"pods/proxy"}, "verbs": []any{"create"}, "resourceNames": ports}
 	d.write(t, "replace", role(look, narrow))
-	headline := fmt.Sprintf("All %d validators sign", n.Spec.Validators)
+	headline := fmt.Sprintf("All %d validators are signing", n.Spec.Validators)
 	awaits(headline, "")
 	status, code := d.rollcall(t, "status", "--as", who)
 	require.Zero(t, code, status)
@@ -95,7 +95,7 @@ func watchersBoard(t *testing.T, d *demo) string {
 	_, address, found := strings.Cut(line, " from ")
 	require.True(t, found, line)
 	address, _, _ = strings.Cut(address, " ")
-	headline := fmt.Sprintf("All %d validators sign", d.network(t, networkName).Spec.Validators)
+	headline := fmt.Sprintf("All %d validators are signing", d.network(t, networkName).Spec.Validators)
 	awaitBoard(t, "http://"+address, headline, "")
 	require.NoError(t, c.Process.Kill())
 	_ = c.Wait() // killed

@@ -189,7 +189,7 @@ var breakages = []breakage{
 		m{"spec": m{"jobTemplate": m{"spec": m{"template": m{"spec": m{"containers": []any{m{"name": "run", "image": "local.test/rollcall:dev"}}}}}}}})},
 	{"the RPC is elsewhere", `nodes' RPC +WRONG +validator-0 does not respond on port 26000`, patched("vnet/"+networkName,
 		m{"spec": m{"chain": m{"rpc": "http://{pod}.validator.{namespace}:26000"}}}, m{"spec": m{"chain": m{"rpc": "http://{pod}.validator.{namespace}:26657"}}}, "--type=merge")},
-	{"the StatefulSet has another name", `validators' pods +WRONG +.*nobody doesn't exist`, patched("vnet/"+networkName,
+	{"the StatefulSet has another name", `validators' pods +WRONG +.*nobody does not exist`, patched("vnet/"+networkName,
 		m{"spec": m{"workload": m{"statefulSet": "nobody"}}}, m{"spec": m{"workload": m{"statefulSet": statefulSet}}}, "--type=merge")},
 	{"a hand has scaled", `validators' pods +WRONG +StatefulSet validator is scaled to 7, but the desired count is 6`, func(t *testing.T, d *demo) func() {
 		d.scaleSet(t, 7)
@@ -204,7 +204,7 @@ var breakages = []breakage{
 			require.Equal(t, "Succeeded", w.wait(t).phase)
 		}
 	}},
-	{"a dead run holds the lock", `lock +WRONG +.*is gone`, func(t *testing.T, d *demo) func() {
+	{"a dead run holds the lock", `lock +WRONG +.*no longer exists`, func(t *testing.T, d *demo) func() {
 		w := d.submit(t, "scale-up", 7, "network="+networkName, "lockWait=0s")
 		d.untilHeld(t, w, nil)
 		d.killWorkflow(t, w)

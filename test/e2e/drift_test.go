@@ -169,7 +169,7 @@ func (d *demo) drift(t *testing.T, k driftKind, kinds *table) string {
 	return fmt.Sprintf("%s; %s; %d transactions; %s", seen, done, txs, signing)
 }
 
-// awaitConverged waits until n validators are as wanted.
+// awaitConverged waits until n validators are in the desired state.
 func (d *demo) awaitConverged(t *testing.T, limit time.Duration, n int) {
 	t.Helper()
 	eventually(t, limit, "convergence", func(ctx context.Context) (bool, string) {
@@ -178,7 +178,7 @@ func (d *demo) awaitConverged(t *testing.T, limit time.Duration, n int) {
 	})
 }
 
-// notConverged says what is missing until n validators are as wanted.
+// notConverged says what is missing until n validators are in the desired state.
 func (d *demo) notConverged(ctx context.Context, t *testing.T, n int) string {
 	net, err := d.networkNamed(ctx, networkName)
 	if err != nil {

@@ -50,7 +50,7 @@ func lateVolume(t *testing.T, d *demo) string {
 		return time.Since(p.CreationTimestamp.Time) > late, "it is waited for"
 	})
 	log := d.log(t, namespace, d.podOf(t, w), "wait-ready")
-	require.Contains(t, log, fmt.Sprintf("pod %s-5 can't be scheduled", statefulSet), "the scheduler's own reason")
+	require.Contains(t, log, fmt.Sprintf("pod %s-5 cannot be scheduled", statefulSet), "the scheduler's own reason")
 	come()
 	o := w.wait(t).succeeded(t)
 	return fmt.Sprintf("%s after %s", d.requireSigning(t, 6), o.took.Round(time.Second))
@@ -146,7 +146,7 @@ func missingImage(t *testing.T, d *demo) string {
 	f := o.failure(t)
 	require.Equal(t, "wait-ready", f.Step, f.Message)
 	require.Equal(t, 6, f.ExitCode, f.Message)
-	require.Regexp(t, `validator 5 doesn't start: pod \S+, container node: \S*Image\S*: .*nowhere`, f.Message)
+	require.Regexp(t, `validator 5 failed to start: pod \S+, container node: \S*Image\S*: .*nowhere`, f.Message)
 	after := d.facts(t)
 	require.EqualValues(t, 5, after.Replicas)
 	require.EqualValues(t, 5, after.Network.Validators)

@@ -47,7 +47,7 @@ func locks(t *testing.T, d *demo) {
 			"Holder": "^ada$", "Host": ".+", "Pod": regexp.QuoteMeta(first.name), "Run": regexp.QuoteMeta("Workflow " + first.name + " (uid " + first.uid + ")"),
 			"Operation": "^scale-up$", "Step": "^[a-z-]+$", "Reason": "^more validators for the load test$",
 			"Since": `^\d{4}-\d\d-\d\dT`, "Renewed": `^\d{4}-\d\d-\d\dT`, "Expires in": `^(\d+m)?[\d.]+s unless renewed \(TTL 3m0s`,
-			"To look": "kubectl -n rollcall-demo get deploymentlock " + networkName, "To wait": "lockWait=10m", "To break": "force-unlock .*--reason",
+			"To inspect": "kubectl -n rollcall-demo get deploymentlock " + networkName, "To wait": "lockWait=10m", "To unlock": "force-unlock .*--reason",
 		} {
 			require.Regexp(t, want, row(t, text, name), name)
 		}

@@ -40,7 +40,7 @@ func TestManifests(t *testing.T) {
 		require.Zero(t, d.chain().txs(t, height), "no transaction")
 		head := d.chain().heightNow(t)
 		require.Len(t, d.chain().signers(t, head-1), 5)
-		require.Contains(t, d.ok(t, "kubectl", "rollcall", "-n", namespace, "status"), "kubectl says 4, 5 are wanted")
+		require.Contains(t, d.ok(t, "kubectl", "rollcall", "-n", namespace, "status"), "kubectl specifies 4 validators, but the desired count is 5")
 		return fmt.Sprintf("all five sign block %d, %s later", head-1, stands)
 	})
 

@@ -133,7 +133,7 @@ func (d *demo) neverStarts(t *testing.T) {
 		f := o.failure(t)
 		require.Equal(t, "stake", f.Step, f.Message)
 		require.Equal(t, 6, f.ExitCode, f.Message)
-		require.Contains(t, f.Message, fmt.Sprintf("validator 8 doesn't start: not after 1m30s: pod %s-8 can't be scheduled", statefulSet))
+		require.Contains(t, f.Message, fmt.Sprintf("validator 8 failed to start: still failing after 1m30s: pod %s-8 cannot be scheduled", statefulSet))
 		sent := d.sent(t, height, 1)
 		after := d.facts(t)
 		require.EqualValues(t, 8, after.Replicas)

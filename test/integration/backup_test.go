@@ -129,7 +129,7 @@ func TestABackupGoesOverWhatIsThereButNotOverARunningOperation(t *testing.T) {
 	_, err = v.Admin().CoreV1().ConfigMaps(v.NS).Patch(t.Context(), "demo-backup", types.MergePatchType, []byte(`{"metadata":{"labels":null}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 	e = v.run(t, "backup-state", "backup", map[string]string{"BACKUP_TO": from})
-	e.is(t, 2, "exists and is no backup; choose another name")
+	e.is(t, 2, "exists and is not a backup; choose another name")
 }
 
 func TestKeysComeBackOnlyWhereTheyAreMissing(t *testing.T) {
@@ -161,7 +161,7 @@ func TestKeysComeBackOnlyWhereTheyAreMissing(t *testing.T) {
 	_, err = api.Update(t.Context(), back, metav1.UpdateOptions{})
 	require.NoError(t, err)
 	e = v.restore(t, file, "other", map[string]string{"IDENTITY_FILE": identity})
-	e.is(t, 5, "validator-1-keys in namespace "+v.NS+" differ from the backup's; a key is never overwritten")
+	e.is(t, 5, "validator-1-keys in namespace "+v.NS+" differ from the backup, and keys are never overwritten")
 	now, err := api.Get(t.Context(), "validator-1-keys", metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Equal(t, back.Data, now.Data)
@@ -178,9 +178,9 @@ func TestABackupThatDoesntFitChangesNothing(t *testing.T) {
 		code int
 		want string
 	}{
-		"edited":          {strings.Replace(text, "validators: 4", "validators: 7", 1), nil, 2, "was changed or cut short"},
+		"edited":          {strings.Replace(text, "validators: 4", "validators: 7", 1), nil, 2, "was modified or truncated"},
 		"another network": {text, map[string]string{"NETWORK": "other"}, 2, "the backup is of network demo"},
-		"no keys in it":   {text, map[string]string{"IDENTITY_FILE": "/nowhere"}, 2, "the backup has none"},
+		"no keys in it":   {text, map[string]string{"IDENTITY_FILE": "/nowhere"}, 2, "the backup contains no keys"},
 	} {
 		e := v.restore(t, save(t, c.text), "restore", c.env)
 		require.Equal(t, c.code, e.code, "%s:\n%s", name, e.log)
@@ -190,7 +190,7 @@ func TestABackupThatDoesntFitChangesNothing(t *testing.T) {
 	other.grant(t, "components/backup")
 	o := &vault{world: other, restorer: other.login(t, "rollcall-restore")}
 	e := o.restore(t, save(t, text), "restore", nil)
-	e.is(t, 5, `the backup is of chain "test-1", the network here is of chain "other-1"`)
+	e.is(t, 5, `the backup is of chain "test-1", but the existing network is of chain "other-1"`)
 	require.Equal(t, before, v.network(t).ResourceVersion)
 	_, held := v.lockHolder(t)
 	require.True(t, held)
@@ -261,7 +261,7 @@ func TestARestoreDoesNotRecreateAKeyThatWasHandedOver(t *testing.T) {
 	require.NoError(t, api.Delete(t.Context(), old.Name, metav1.DeleteOptions{}))
 	e := v.restore(t, file, "deleted", withKeys)
 	e.is(t, 0)
-	require.Contains(t, e.stdout, "Secret validator-2-keys is created without the private consensus key of validator-2: another network has it")
+	require.Contains(t, e.stdout, "Secret validator-2-keys is created without the private consensus key of validator-2: the key was handed over to another network")
 	restored, err := api.Get(t.Context(), old.Name, metav1.GetOptions{})
 	require.NoError(t, err)
 	require.NotContains(t, restored.Data, keyEntry)

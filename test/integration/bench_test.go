@@ -182,7 +182,7 @@ func benchThousand(t *testing.T) {
 	env := map[string]string{"VALIDATORS": fmt.Sprint(thousand)}
 	for _, s := range []struct{ step, says string }{
 		{"reconcile", "no drift"}, {"acquire-lock", "started by"},
-		{"plan", "nothing to do"}, {"verify-consensus", "proven at height"}, {"save-state", "1000 bonded, 1000 signing"},
+		{"plan", "nothing to do"}, {"verify-consensus", "verified at height"}, {"save-state", "1000 bonded, 1000 signing"},
 	} {
 		p := w.start(t, s.step, "large", env)
 		memory := p.peak()

@@ -30,7 +30,7 @@ func benchBoard(t *testing.T) {
 	for _, path := range []string{"/", "/board.css", "/board.js", "/icon.svg", "/data.json"} {
 		size += len(get(t, address+path))
 	}
-	awaitHeadline(t, address, "All 5 validators sign")
+	awaitHeadline(t, address, "All 5 validators are signing")
 	size += len(get(t, address+"/data.json")) // the first one had no blocks yet
 	bench.Report(t, bench.AtMost("board: page and data of 5 validators", bench.Size, float64(size)/1024, 16, "KiB", "compressed, in 5 requests"))
 
@@ -51,7 +51,7 @@ func benchBoard(t *testing.T) {
 	bench.Report(t, bench.AtMost("board: requests to nodes for a block, three people look", bench.Count, blocks, 3, "", "a block a second"))
 	bench.Report(t, bench.AtMost("board: other requests to the API server a minute, all is well", bench.Count, minute, 60, "", ""))
 	c.silent.Store(1)
-	awaitHeadline(t, address, "4 of 5 validators sign, and no other may fail")
+	awaitHeadline(t, address, "4 of 5 validators are signing, and no other may fail")
 	_, minute = measure(30, 3)
 	bench.Report(t, bench.AtMost("board: other requests to the API server a minute, somebody is silent", bench.Count, minute, 150, "", ""))
 	measure(40, 0) // until nobody counts as looking
@@ -119,7 +119,7 @@ func boardMemory(t *testing.T, n int) float64 {
 	for p.Last-p.First < 59 { // all the blocks that the page shows
 		p = b.Look(t.Context())
 	}
-	require.Equal(t, fmt.Sprintf("All %d validators sign", n), p.Headline)
+	require.Equal(t, fmt.Sprintf("All %d validators are signing", n), p.Headline)
 	runtime.GC()
 	runtime.ReadMemStats(&after)
 	runtime.KeepAlive(b)

@@ -48,7 +48,7 @@ func (v *visit) photograph(name string) {
 	for _, width := range []int{360, 1600} {
 		for _, dark := range []bool{false, true} {
 			v.Open(v.address, width, dark)
-			v.Until(20, `!document.getElementById("main").hidden && `+headline+` !== "Calling the roll"`)
+			v.Until(20, `!document.getElementById("main").hidden && `+headline+` !== "Loading"`)
 			var wide int
 			v.Read("document.documentElement.scrollWidth", &wide)
 			require.LessOrEqual(v.t, wide, width, "%s scrolls sideways", name)
@@ -66,26 +66,26 @@ func TestBoard(t *testing.T) {
 	v := &visit{viewer.Start(t), t, address}
 
 	v.Open(address, 1600, false)
-	v.awaits(20, "No validator is recorded yet")
+	v.awaits(20, "No validators recorded yet")
 	w.must(t, "run", "first", map[string]string{"VALIDATORS": "4"})
-	v.awaits(20, "All 4 validators sign")
+	v.awaits(20, "All 4 validators are signing")
 	v.photograph("all sign")
 
 	// A reason and a name that want to be more than text.
 	who, why := strings.Repeat("x", 200), "<img src=x onerror=document.title='bad'>"
 	p := w.start(t, "run", "up", map[string]string{"VALIDATORS": "5", "USER": who, "REASON": why})
 	p.awaitPod(t, 4, true)
-	v.Until(20, `[...document.querySelectorAll("#rows tr")].some(r => r.textContent.includes("validator-4") && r.textContent.includes("on its way"))`)
-	v.awaits(20, "All 4 validators sign, one joins")
+	v.Until(20, `[...document.querySelectorAll("#rows tr")].some(r => r.textContent.includes("validator-4") && r.textContent.includes("joining"))`)
+	v.awaits(20, "All 4 validators are signing, 1 is joining")
 	v.Until(20, fmt.Sprintf(`document.getElementById("work").textContent.includes(%q) && document.getElementById("work").textContent.includes(%q)`, who, why))
 	var images int
 	v.Read("document.images.length", &images)
 	require.Zero(t, images, "a reason is text")
-	v.photograph("one joins")
+	v.photograph("1 is joining")
 	n.StartNode(4)
 	w.declareReady(t, 4)
 	require.Zero(t, p.wait(t).code)
-	v.awaits(20, "All 5 validators sign")
+	v.awaits(20, "All 5 validators are signing")
 
 	// One is killed: its row says so.
 	before := n.Height(0)
@@ -98,26 +98,26 @@ func TestBoard(t *testing.T) {
 		missed++
 	}
 	bench.Report(t, bench.AtMost("the board shows a missed block", bench.Time, float64(seen-missed), 3, "blocks later", ""))
-	v.awaits(20, "4 of 5 validators sign, and no other may fail")
+	v.awaits(20, "4 of 5 validators are signing, and no other may fail")
 	v.Until(20, `document.getElementById("advice").textContent.includes("CrashLoopBackOff")`)
 	v.photograph("one is killed")
 
 	n.StopNode(2, syscall.SIGKILL)
 	w.declareUnready(t, 2)
-	v.awaits(40, "The chain stands still")
-	v.Until(20, `document.getElementById("advice").textContent.includes("Bring back validator-2 or validator-3: one is enough")`)
+	v.awaits(40, "The chain is halted")
+	v.Until(20, `document.getElementById("advice").textContent.includes("Recover validator-2 or validator-3: one is enough")`)
 	v.photograph("the chain stands still")
 
 	n.StartNode(2)
 	w.declareReady(t, 2)
-	v.awaits(60, "4 of 5 validators sign, and no other may fail")
+	v.awaits(60, "4 of 5 validators are signing, and no other may fail")
 	require.Empty(t, v.Console(), "nothing on the console")
 
 	// The board ends, and comes back at the same address: the tab goes on.
 	end()
-	v.awaits(20, "The board has stopped")
+	v.awaits(20, "The board is disconnected")
 	v.Picture(filepath.Join(root, "out", "board", "chain: the board has stopped 1600 dark.png"))
 	_, end = w.serveBoard(t, program, account, address[strings.LastIndex(address, ":")+1:])
-	v.awaits(20, "4 of 5 validators sign, and no other may fail")
+	v.awaits(20, "4 of 5 validators are signing, and no other may fail")
 	end()
 }

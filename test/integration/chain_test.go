@@ -147,7 +147,7 @@ func TestStepsOnARealChain(t *testing.T) {
 		env := map[string]string{"OPERATION": "scale-down", "VALIDATORS": "3"}
 		w.must(t, "acquire-lock", "guard", env)
 		e := w.run(t, "scale", "guard", env)
-		e.is(t, 5, "the consensus set still has validator 3 (power 100) of the pods to be stopped; 400 of 400 voting power is signing")
+		e.is(t, 5, "they are still in the consensus set: validator 3 (power 100); 400 of 400 voting power is signing")
 		require.Equal(t, 4, w.replicas(t))
 		last := w.network(t).Status.LastOperation
 		require.Equal(t, v1alpha1.OperationFailed, last.Phase)
@@ -222,7 +222,7 @@ func TestStepsOnARealChain(t *testing.T) {
 		}
 		w.holdPod(t, 4, false)
 		e := p.wait(t)
-		e.is(t, int(fault.Refused), "the chain makes no blocks since validator-4 went")
+		e.is(t, int(fault.Refused), "the chain halted after the removal of validator-4")
 		require.Equal(t, 5, w.replicas(t))
 		require.EqualValues(t, 5, w.network(t).Spec.Validators)
 		w.requireFreeLock(t)
@@ -251,7 +251,7 @@ func TestStepsOnARealChain(t *testing.T) {
 		require.Contains(t, []v1alpha1.BondState{"Unstaking", "Unstaked"}, entry.State)
 		require.Contains(t, n.Power(t, entry.LeftHeight-1), n.Node(4).ConsensusAddress)
 		require.NotContains(t, n.Power(t, entry.LeftHeight), n.Node(4).ConsensusAddress, "it left when the record says")
-		require.Contains(t, e.log, "silent: validator 2 (Bonded)")
+		require.Contains(t, e.log, "not signing: validator 2 (Bonded)")
 		n.StartNode(2)
 		n.WaitSynced(2)
 	})
@@ -275,12 +275,12 @@ func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 
 	n.WaitHeight(0, n.Height(0)+12) // a node that was away has signed a full window again
 	require.EqualValues(t, 3, w.network(t).Status.Signing, "the last run saw a silent validator")
-	reconcile("signs-again").is(t, 0, "no drift: 4 validators are as wanted")
+	reconcile("signs-again").is(t, 0, "no drift: 4 validators are in the desired state")
 	require.EqualValues(t, 4, w.network(t).Status.Signing, "a change of health is recorded")
 
 	since, sent := time.Now(), g.sent.Load()
 	e := reconcile("as-wanted")
-	e.is(t, 0, "no drift: 4 validators are as wanted")
+	e.is(t, 0, "no drift: 4 validators are in the desired state")
 	require.Empty(t, written(since), "nothing to do, nothing written")
 
 	// Another run at work is no failure, and no reason to write.
@@ -324,7 +324,7 @@ func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	require.EqualValues(t, 5, net.Status.Signing)
 	require.True(t, meta.IsStatusConditionTrue(net.Status.Conditions, v1alpha1.ConditionDrifted), "until somebody has looked")
 	e = reconcile("adopted")
-	require.Contains(t, e.message.Message, "no drift: 5 validators are as wanted")
+	require.Contains(t, e.message.Message, "no drift: 5 validators are in the desired state")
 	require.True(t, meta.IsStatusConditionFalse(w.network(t).Status.Conditions, v1alpha1.ConditionDrifted))
 
 	// Scaled down by hand: the pod goes first, and its key unstakes.
@@ -360,7 +360,7 @@ func haltedChain(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 		n.StartNode(o)
 	}
 	e := p.succeeds(t)
-	require.Contains(t, e.log, "if none comes, the chain is halted and may have validator")
+	require.Contains(t, e.log, "without one, the chain is halted and validator")
 	require.Equal(t, sent, g.sent.Load(), "a halted chain gets no transaction")
 }
 

@@ -96,13 +96,13 @@ func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
 		w.loseNode(t, n, 3, "validator-3")
 		n.WaitHeight(0, n.Height(0)+5)
 		out := status(t)
-		require.True(t, strings.HasPrefix(out, "3 of 4 validators sign"), out)
+		require.True(t, strings.HasPrefix(out, "3 of 4 validators are signing"), out)
 		require.Contains(t, out, "4 in consensus, 3 signing")
 		require.Regexp(t, `validator-3 +Bonded +no`, out)
 		require.Contains(t, out, "still has Ready=True")
 
 		w.reconcileUntil(t, "NotAllSigning")
-		require.Contains(t, w.condition(t, v1alpha1.ConditionDrifted).Message, "Silent: validator-3 is in consensus, but doesn't sign: pod validator-3 is not ready")
+		require.Contains(t, w.condition(t, v1alpha1.ConditionDrifted).Message, "Silent: validator-3 is in the consensus set, but is not signing: pod validator-3 is not ready")
 	})
 
 	t.Run("a halted chain", func(t *testing.T) {
@@ -114,7 +114,7 @@ func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
 		w.must(t, "reconcile", "reconcile", nil)
 		require.Equal(t, version, w.network(t).ResourceVersion, "the halt is recorded once")
 
-		require.Regexp(t, `(?s)^The chain stands still.*Ready +False: the chain is halted at height`, status(t))
+		require.Regexp(t, `(?s)^The chain is halted.*Ready +False: the chain is halted at height`, status(t))
 		out, err := rollcall(t, "doctor")
 		require.Error(t, err)
 		require.Regexp(t, `consensus +WRONG +the chain is halted`, out)
@@ -125,6 +125,6 @@ func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
 		w.loseNode(t, n, 0, "validator-0")
 		w.loseNode(t, n, 1, "validator-1")
 		w.reconcileUntil(t, "ChainUnreachable")
-		require.Regexp(t, `as recorded at height \d+, at least .* ago\n +Not live +no validator's RPC answered`, status(t))
+		require.Regexp(t, `as recorded at height \d+, at least .* ago\n +Not live +no validator's RPC endpoint responded`, status(t))
 	})
 }

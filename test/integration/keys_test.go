@@ -204,7 +204,7 @@ func TestRemoteSigners(t *testing.T) {
 		wrong := n.StartSigner(t, 4, newKeys(t)[keyEntry], localnet.FreshState)
 		defer wrong.Stop()
 		e := w.run(t, "run", "wrong", up)
-		e.is(t, 5, "validator 4 runs with consensus key ", "its Secret holds only a public key: give its signer the key that belongs to that one")
+		e.is(t, 5, "validator 4 runs with consensus key ", "the Secret holds only a public key: load the matching private key into the remote signer")
 		require.Zero(t, g.sent.Load())
 	})
 
@@ -214,7 +214,7 @@ func TestRemoteSigners(t *testing.T) {
 		w.killAfter(t, "up", up, opening...)
 		w.killAfter(t, "up", up, "scale", "wait-ready", "stake", "verify-consensus", "save-state")
 		e := w.must(t, "run", "up", up)
-		require.Contains(t, e.log, "remote signers have 1 of them")
+		require.Contains(t, e.log, "remote signers hold 1 of them")
 		require.EqualValues(t, 5, w.network(t).Status.Signing)
 		require.True(t, w.network(t).Status.Roster[4].RemoteSigner)
 	})

@@ -87,8 +87,8 @@ func TestValidatorsByName(t *testing.T) {
 			code int
 			says string
 		}{
-			{map[string]string{"OPERATION": "remove", "NAMES": "Bob_1"}, 2, `no validator \"Bob_1\", there are alice, bob, carol`},
-			{map[string]string{"VALIDATORS": "7"}, 2, "7 validators are wanted, but only 6 of 6 names aren't retired"},
+			{map[string]string{"OPERATION": "remove", "NAMES": "Bob_1"}, 2, `unknown validator \"Bob_1\": valid names are alice, bob, carol`},
+			{map[string]string{"VALIDATORS": "7"}, 2, "the desired count is 7, but only 6 of the 6 listed validators are not retired"},
 			{map[string]string{"OPERATION": "remove", "NAMES": "alice,bob"}, 2, "2 validators are below the safety minimum of 3"},
 		} {
 			e := w.run(t, "run", "refused", c.env)
@@ -97,14 +97,14 @@ func TestValidatorsByName(t *testing.T) {
 		}
 		w.scaleNode(t, "dave", 2)
 		e := w.run(t, "run", "two", map[string]string{"VALIDATORS": "4"})
-		e.is(t, 5, "StatefulSet "+w.NS+"/dave-node has 2 replicas: two processes with one key double-sign; scale dave-node to 1")
+		e.is(t, 5, "StatefulSet "+w.NS+"/dave-node has 2 replicas: two processes with the same consensus key would double-sign; kubectl -n "+w.NS+" scale statefulset dave-node --replicas=1")
 		w.scaleNode(t, "dave", 1)
 		require.Zero(t, g.sent.Load())
 	})
 
 	t.Run("a workload that comes late is waited for", func(t *testing.T) {
 		p := w.start(t, "run", "late", map[string]string{"VALIDATORS": "5"})
-		p.await(t, "StatefulSet erin-node doesn't exist: install it")
+		p.await(t, "StatefulSet erin-node does not exist and must be installed")
 		w.createNode(t, "erin")
 		n.StartNode(4)
 		w.podReady(t, "erin-node-0")
@@ -119,7 +119,7 @@ func TestValidatorsByName(t *testing.T) {
 
 	t.Run("one that never comes ends the run, with what to do", func(t *testing.T) {
 		e := w.run(t, "run", "never", map[string]string{"VALIDATORS": "6", "READY_TIMEOUT": "3s"})
-		e.is(t, 6, "StatefulSet frank-node doesn't exist: install it")
+		e.is(t, 6, "StatefulSet frank-node does not exist and must be installed")
 		w.must(t, "run", "back", map[string]string{"VALIDATORS": "5", "OPERATION": "scale-down"})
 	})
 
@@ -144,7 +144,7 @@ func TestValidatorsByName(t *testing.T) {
 		n.Eventually("no drift", func(context.Context) error {
 			e := look(nil).is(t, 0)
 			require.NotEqual(t, "repaired", e.message.Outputs["outcome"], e.log)
-			if !strings.Contains(e.message.Message, "no drift: 4 validators are as wanted") {
+			if !strings.Contains(e.message.Message, "no drift: 4 validators are in the desired state") {
 				return errors.New(e.stdout)
 			}
 			return nil

@@ -117,12 +117,12 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 
 		west.setEntry(t, 2, keyEntry, moving.PrivValidatorKey)
 		e = west.run(t, "run", "back", map[string]string{"VALIDATORS": "4"})
-		e.is(t, 5, "again, which another network has: the next pod of validator 2 would sign beside it")
+		e.is(t, 5, "again, which was handed over to another network: the next pod of validator 2 would double-sign")
 		west.setEntry(t, 2, keyEntry, nil)
 
 		west.must(t, "run", "up", map[string]string{"VALIDATORS": "4"})
 		e = west.reconciler(t)(nil)
-		e.is(t, 0, "no drift: 4 validators are as wanted")
+		e.is(t, 0, "no drift: 4 validators are in the desired state")
 		west.must(t, "run", "removed", map[string]string{"OPERATION": "remove", "NAMES": "validator-2"})
 		require.EqualValues(t, "Elsewhere", state(west, 2))
 		require.Zero(t, g.sent.Load(), "nobody was staked, unstaked or unjailed")

@@ -37,7 +37,7 @@ func TestPace(t *testing.T) {
 	require.LessOrEqual(t, blocks, 2*bestProof)
 }
 
-var provenAt = regexp.MustCompile(`proven at height ([0-9]+)`)
+var provenAt = regexp.MustCompile(`verified at height ([0-9]+)`)
 
 // proveOne scales a new chain of that pace from 4 to 5 validators, without a setting
 // that tells of the pace, and returns in how many blocks after the stake it was proven.
@@ -86,7 +86,7 @@ func TestIdleChain(t *testing.T) {
 		w.declareReady(t, o)
 	}
 	e := w.scaleUp(t, n)
-	require.Contains(t, e.log, "the chain makes blocks only for transactions")
+	require.Contains(t, e.log, "the chain produces blocks only for transactions")
 	down := w.start(t, "run", "down", map[string]string{"OPERATION": "scale-down", "VALIDATORS": "4"})
 	e = down.wait(t)
 	e.is(t, 0)

@@ -157,7 +157,7 @@ func TestRoll(t *testing.T) {
 	t.Run("refused before a pod goes", func(t *testing.T) {
 		before := w.pods(t, 4)
 		e := w.run(t, "run", "typo", map[string]string{"OPERATION": "roll", "NAMES": "validator2"})
-		e.is(t, 2, `no validator "validator2"`)
+		e.is(t, 2, `unknown validator "validator2"`)
 
 		owner := map[string]string{"RUN_KIND": "Pod", "RUN_NAME": "validator-0"}
 		w.must(t, "acquire-lock", string(before[0]), owner)
@@ -253,7 +253,7 @@ func TestRoll(t *testing.T) {
 		before := w.pods(t, 4)
 		e := look(nil)
 		require.Equal(t, "reported", e.message.Outputs["outcome"], e.log)
-		require.Regexp(t, `TemplateWaits +StatefulSet validator +has a new template that waits for 4 pods`, e.stdout)
+		require.Regexp(t, `TemplateWaits +StatefulSet validator +has a new pod template that is pending for 4 pods`, e.stdout)
 		require.Zero(t, changed(before, w.pods(t, 4)))
 
 		w.patchNetwork(t, `{"spec":{"drift":{"roll":true}}}`)
@@ -271,7 +271,7 @@ func TestRoll(t *testing.T) {
 		e.is(t, 6)
 		before := w.pods(t, 4)
 		e = look(nil)
-		e.is(t, 0, "a roll has failed with it")
+		e.is(t, 0, "a roll of this template failed")
 		require.Zero(t, changed(before, w.pods(t, 4)))
 		w.annotate(t, "broken", "no")
 		w.annotate(t, "version", "4")

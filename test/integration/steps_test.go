@@ -83,7 +83,7 @@ func TestARunThatIsTriedAgainIsNoOtherRun(t *testing.T) {
 		w.must(t, "release-lock", "repair", nil)
 	}
 	e := w.run(t, "acquire-lock", "b", decided)
-	e.is(t, 3, "another run had the lock since")
+	e.is(t, 3, "another run has held the lock since")
 	w.requireFreeLock(t)
 }
 
@@ -153,10 +153,10 @@ func TestLoadKeysSaysWhatIsWrong(t *testing.T) {
 		code    int
 		parts   []string
 	}{
-		"all there": {code: 0, parts: []string{"keys of 5 validators are sound"}},
+		"all there": {code: 0, parts: []string{"keys of 5 validators are valid"}},
 		"no Secret": {
 			keys: func(k []map[string][]byte) []map[string][]byte { return k[:4] },
-			code: 2, parts: []string{"load keys of validator 4: Secret NS/validator-4-keys doesn't exist", "create it with the entries priv_validator_key.json and operator.mnemonic"},
+			code: 2, parts: []string{"load keys of validator 4: Secret NS/validator-4-keys does not exist", "create the Secret with the entries priv_validator_key.json and operator.mnemonic"},
 		},
 		"malformed, all of them at once": {
 			keys: func(k []map[string][]byte) []map[string][]byte {
@@ -175,11 +175,11 @@ func TestLoadKeysSaysWhatIsWrong(t *testing.T) {
 				k[4]["priv_validator_key.json"] = k[2]["priv_validator_key.json"]
 				return k
 			},
-			code: 5, parts: []string{"validator 2 and validator 4 have the same consensus key", "give one of them its own key"},
+			code: 5, parts: []string{"validator 2 and validator 4 have the same consensus key", "give each validator its own consensus key"},
 		},
 		"no right to these Secrets": {
 			network: func(spec map[string]any) { spec["keys"] = map[string]any{"secret": "vault-{ordinal}"} },
-			code:    2, parts: []string{"get secrets NS/vault-0", "grant the right to get secrets in namespace NS"},
+			code:    2, parts: []string{"get secrets NS/vault-0", "grant this service account permission to get secrets in namespace NS"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -222,7 +222,7 @@ func TestRunFreesTheLockWhenAStepFails(t *testing.T) {
 		w.declareReady(t, o)
 	}
 	e := w.run(t, "run", "a", map[string]string{"VALIDATORS": "5"})
-	e.is(t, 75, "plan: no validator's RPC answered")
+	e.is(t, 75, "plan: no validator's RPC endpoint responded")
 	w.requireFreeLock(t)
 	n := w.network(t)
 	require.Equal(t, v1alpha1.OperationFailed, n.Status.LastOperation.Phase)

@@ -45,7 +45,7 @@ func TestUpgrade(t *testing.T) {
 			before := w.pods(t, 4)
 			e := w.reconciler(t)(nil)
 			require.Equal(t, "reported", e.message.Outputs["outcome"], e.log)
-			require.Contains(t, e.message.Message, fmt.Sprintf(`waits for upgrade "v3" at height %d`, height))
+			require.Contains(t, e.message.Message, fmt.Sprintf(`deferred until after upgrade "v3" at height %d`, height))
 			require.Zero(t, changed(before, w.pods(t, 4)))
 		})
 		t.Run("a wrong image stays, and is mended while the chain stands", func(t *testing.T) {

@@ -72,7 +72,7 @@ function row(v) {
   }
   write(r.share, v.share ?? '')
   write(r.told, v.told ?? '')
-  write(r.note, v.note ?? 'signs')
+  write(r.note, v.note ?? 'signing')
   r.note.className = v.wrong ? 'note wrong' : 'note'
   const votes = v.votes ?? ''
   if (votes !== r.votes) {
@@ -101,7 +101,7 @@ function register(p) {
   const more = $('more')
   more.hidden = news.length === all.length
   more.setAttribute('aria-expanded', every)
-  write(more, every ? 'Show only validators with news' : p.more ?? '')
+  write(more, every ? 'Hide validators that signed every block' : p.more ?? '')
   more.onclick = () => { every = !every; register(p) }
   $('others').hidden = !p.others
   write($('others'), p.others ?? '')
@@ -151,10 +151,10 @@ let version, last = '', heard, asked = 0, failures = 0, turn = 0, timer
 function stopped() {
   last = ''
   headline({
-    mood: 'unsure', title: 'The board has stopped \u00b7 Rollcall', headline: 'The board has stopped', aloud: 'The board has stopped',
+    mood: 'unsure', title: 'The board is disconnected \u00b7 Rollcall', headline: 'The board is disconnected', aloud: 'The board is disconnected',
     block: heard ? `as of ${heard.toLocaleTimeString()}` : '',
-    detail: (heard ? 'Below is what it showed last. ' : '') + 'This page goes on by itself once the board runs again.',
-    advice: [{what: 'Start the board again', why: 'The command was ended, or the connection to it.', run: 'kubectl rollcall board'}],
+    detail: (heard ? 'The last received data is shown below. ' : '') + 'This page reconnects automatically when the board is running again.',
+    advice: [{what: 'Restart the board', why: 'The command has exited, or the connection to it was lost.', run: 'kubectl rollcall board'}],
   })
   $('main').hidden = false
   $('board').hidden = !heard

@@ -1,8 +1,8 @@
-// Package fieldmanager tells who wrote a field of an object, by what the API server notes in
+// Package fieldmanager determines which client wrote a field of an object, from
 // metadata.managedFields.
 //
-// It guarantees no more than that: a program may call itself what it likes, and one that
-// writes what is there already isn't noted, unless it applies server-side.
+// The result is only as reliable as managedFields: a client chooses its own manager name, and a
+// write of an unchanged value is recorded only with server-side apply.
 package fieldmanager
 
 import (

@@ -1,10 +1,10 @@
-// Package pdb closes and opens the validators' PodDisruptionBudgets, so that node drains wait for
+// Package pdb closes and opens the validators' PodDisruptionBudgets so that node drains wait for
 // consensus. A budget alone counts ready pods, and a pod is ready before its validator signs.
 //
-// It guarantees that a budget gets back exactly the setting that it had, from whichever process
-// runs next, and at once when its owner switches the guard off; that the budgets that are open at
-// one moment were judged safe together, also when several processes run; and that budgets that
-// cannot be open together take turns. It does not prevent a pod deletion, which consults no budget.
+// Any later process restores a budget's original setting exactly, and does so immediately if the
+// owner disables the guard. Budgets are open at the same time only if they were evaluated as
+// safe together, even with concurrent processes; otherwise they take turns. The package cannot
+// prevent a direct pod deletion, which ignores budgets.
 package pdb
 
 import (
@@ -174,18 +174,18 @@ func (g Guard) write(ctx context.Context, name string, b *budget, decide func(*b
 		}
 		b = nil
 	}
-	return nil, fault.New(fault.Transient, "patch PodDisruptionBudget %s: others change it all the time", name)
+	return nil, fault.New(fault.Transient, "patch PodDisruptionBudget %s: too many conflicting updates", name)
 }
 
 func (g Guard) tell(name string, before, now *hold) {
 	switch {
 	case now != nil && now.Claim != "":
 	case cmp.Or(now, before) != nil && !cmp.Or(now, before).Queued.IsZero():
-		g.Log.Debug("budgets take turns", "budget", name, "open", now == nil) // several times a minute
+		g.Log.Debug("alternating between disruption budgets", "budget", name, "open", now == nil) // several times a minute
 	case now != nil:
-		g.Log.Info("node drains have to wait", "budget", name, "why", now.Why)
+		g.Log.Info("node drains are blocked", "budget", name, "why", now.Why)
 	case before != nil:
-		g.Log.Info("node drains may go on", "budget", name, "waited", g.Now().Sub(before.Since).Round(time.Second).String())
+		g.Log.Info("node drains are allowed again", "budget", name, "waited", g.Now().Sub(before.Since).Round(time.Second).String())
 	}
 }
 
@@ -198,7 +198,7 @@ func held(b *policyv1.PodDisruptionBudget) (*hold, error) {
 	h := &hold{}
 	if err := json.Unmarshal([]byte(text), h); err != nil {
 		return nil, fault.New(fault.Config, "read annotation %s of PodDisruptionBudget %s: %w", HeldAnnotation, b.Name, err).
-			Hint("set the budget as you want it, and take the annotation away")
+			Hint("set minAvailable or maxUnavailable to the intended value, then remove the annotation")
 	}
 	return h, nil
 }
@@ -271,17 +271,17 @@ func disown(b *policyv1.PodDisruptionBudget) map[string]map[string]any {
 }
 
 // errMissing is in the error of a budget that does not exist.
-var errMissing = errors.New("doesn't exist")
+var errMissing = errors.New("does not exist")
 
 // explain says what to do about an error of the API server.
 func (g Guard) explain(err error, verb, name string) error {
 	switch {
 	case apierrors.IsNotFound(err):
 		return fault.New(fault.Config, "PodDisruptionBudget %s/%s %w", g.Clients.Namespace, name, errMissing).
-			Hint("name the validators' own in ROLLCALL_GUARD (kubectl get pdb), or make one")
+			Hint("set ROLLCALL_GUARD to the validators' PodDisruptionBudgets (kubectl get pdb), or create one")
 	case apierrors.IsForbidden(err) && kube.Refusal(err.Error()) == "":
 		return fault.New(fault.Config, "%s PodDisruptionBudget %s/%s: %w", verb, g.Clients.Namespace, name, err).
-			Hint("add it to the Role rollcall-guard (manifests/components/drain-guard)")
+			Hint("add the budget to the Role rollcall-guard (manifests/components/drain-guard)")
 	}
 	return kube.Explain(err, verb, "poddisruptionbudgets.policy", g.Clients.Namespace, name)
 }

@@ -88,5 +88,5 @@ func TestANoteThatCantBeReadIsTold(t *testing.T) {
 	t.Parallel()
 	_, err := held(&policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "validator", Annotations: map[string]string{HeldAnnotation: "1"}}})
 	require.True(t, fault.Is(err, fault.Config))
-	require.ErrorContains(t, err, "set the budget as you want it, and take the annotation away")
+	require.ErrorContains(t, err, "set minAvailable or maxUnavailable to the intended value, then remove the annotation")
 }

@@ -126,9 +126,9 @@ func TestABudgetThatCantBeGuardedIsNamed(t *testing.T) {
 	since, err := s.set(t, "a run is at work", "other", "validator")
 	require.NotZero(t, since, "the others are guarded all the same")
 	require.True(t, fault.Is(err, fault.Config))
-	require.ErrorContains(t, err, "add it to the Role rollcall-guard")
+	require.ErrorContains(t, err, "add the budget to the Role rollcall-guard")
 
 	require.NoError(t, s.Admin().PolicyV1().PodDisruptionBudgets(s.NS).Delete(t.Context(), "validator", metav1.DeleteOptions{}))
 	_, err = s.set(t, "", "validator")
-	require.ErrorContains(t, err, "PodDisruptionBudget "+s.NS+"/validator doesn't exist; name the validators' own in ROLLCALL_GUARD")
+	require.ErrorContains(t, err, "PodDisruptionBudget "+s.NS+"/validator does not exist; set ROLLCALL_GUARD to the validators' PodDisruptionBudgets")
 }

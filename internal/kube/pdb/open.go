@@ -18,7 +18,7 @@ const turn = 20 * time.Second
 
 // Reasons for which the guard itself keeps a budget closed.
 const (
-	whyTurn     = "other budgets are open, and the chain cannot tolerate evictions under all of them at once"
+	whyTurn     = "other budgets are open, and the chain cannot tolerate concurrent evictions under all of them"
 	whyUnknown  = "another PodDisruptionBudget of the guard cannot be read or closed"
 	whyEvicting = "an eviction is in progress"
 )

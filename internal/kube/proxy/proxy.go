@@ -1,13 +1,11 @@
-// Package proxy keeps requests inside of the cluster away from the HTTP proxy that
-// the environment names, and names that proxy in the error of a request that went
-// through it.
+// Package proxy makes in-cluster requests bypass the HTTP proxy that the environment specifies,
+// and names the proxy in the error of a request that used it.
 //
-// Clusters behind a proxy set HTTP_PROXY for every pod, often with a NO_PROXY that
-// knows ".svc" but not the short names that pods use. What is inside is told by the
-// name alone, since a name that doesn't resolve yet is inside all the same: names
-// without a dot, and those that end with .svc, .cluster.local or the pod's own
-// namespace. It doesn't know a cluster's other domains; for them, and for addresses,
-// there is NO_PROXY.
+// Clusters behind a proxy set HTTP_PROXY in every pod, often with a NO_PROXY that covers ".svc"
+// but not the short names that pods use. A host is classified by its name alone, because an
+// in-cluster name may not resolve yet. Names without a dot, and names that end in .svc,
+// .cluster.local or the pod's namespace, are in-cluster. Other cluster domains and IP addresses
+// must be listed in NO_PROXY.
 package proxy
 
 import (
@@ -79,6 +77,6 @@ func Explain(f *fault.Error, u *url.URL) *fault.Error {
 	if via == nil || err != nil {
 		return f
 	}
-	return f.Hint("the request went through the proxy %s (%s_PROXY): if it shouldn't, add %s to NO_PROXY in ConfigMap rollcall-settings",
+	return f.Hint("the request used the proxy %s (%s_PROXY); to bypass it, add %s to NO_PROXY in ConfigMap rollcall-settings",
 		via.Redacted(), strings.ToUpper(u.Scheme), u.Hostname())
 }

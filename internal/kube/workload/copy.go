@@ -29,7 +29,7 @@ func (w *each) copyFor(ctx context.Context, ordinal int) (*appsv1.StatefulSet, e
 	}
 	from, ok := w.order.nameOf(source.Name)
 	if !ok {
-		return nil, fault.New(fault.Config, "spec.workload.template %s isn't called like the other workloads, %s", source.Name, w.order.set)
+		return nil, fault.New(fault.Config, "spec.workload.template %s does not match the name pattern %s of spec.workload.statefulSet", source.Name, w.order.set)
 	}
 	theirs, err := w.order.expandFor(w.secret, from)
 	if err != nil {
@@ -50,7 +50,7 @@ func (o Order) expandFor(pattern, name string) (string, error) {
 		return o.Expand(pattern, ordinal), nil
 	}
 	if strings.Contains(pattern, "{ordinal}") || strings.Contains(pattern, "{id}") {
-		return "", fault.New(fault.Config, "cannot tell which keys the template mounts: spec.keys uses %s, but %s is not in spec.workload.names and has no ordinal", pattern, name).
+		return "", fault.New(fault.Config, "cannot determine which keys the template mounts: spec.keys uses %s, but %s is not in spec.workload.names and has no ordinal", pattern, name).
 			Hint("use {name} in spec.keys, or set spec.workload.template to the StatefulSet of a listed validator")
 	}
 	o.names = []string{name}
@@ -94,7 +94,7 @@ func (o Order) nameOf(set string) (name string, ok bool) {
 // it has nothing: with a label that a tool has put there, that tool would delete the copy.
 func copied(source *appsv1.StatefulSet, name, validator, theirs, secret string) (*appsv1.StatefulSet, error) {
 	if len(name) > maxSetName {
-		return nil, fault.New(fault.Config, "StatefulSet %s: its pods can't be made: a name may have %d characters", name, maxSetName)
+		return nil, fault.New(fault.Config, "StatefulSet %s could not create pods: its name is longer than %d characters", name, maxSetName)
 	}
 	c := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: source.Namespace, Labels: map[string]string{ValidatorLabel: validator}}}
 	source.Spec.DeepCopyInto(&c.Spec)
@@ -116,8 +116,8 @@ func copied(source *appsv1.StatefulSet, name, validator, theirs, secret string) 
 		own = own && v.PersistentVolumeClaim == nil
 	}
 	if !own || len(c.Spec.VolumeClaimTemplates) == 0 {
-		return nil, fault.New(fault.Config, "StatefulSet %s can't be copied: each copy needs a volume and keys of its own", source.Name).
-			Hint("give it a volumeClaimTemplate, and mount its Secret %s", theirs)
+		return nil, fault.New(fault.Config, "StatefulSet %s cannot be copied: each copy needs its own volume and keys", source.Name).
+			Hint("add a volumeClaimTemplate to the StatefulSet, and mount its Secret %s", theirs)
 	}
 	return c, nil
 }

@@ -44,11 +44,11 @@ func (w *each) List(ctx context.Context) (*Units, error) {
 		s := sets[name]
 		switch {
 		case s == nil:
-			u.Each[ordinal] = Unit{Lacks: "StatefulSet " + name + " doesn't exist: install it"}
+			u.Each[ordinal] = Unit{Lacks: "StatefulSet " + name + " does not exist and must be installed"}
 			continue
 		case Replicas(s) > 1:
-			return nil, fault.New(fault.Refused, "StatefulSet %s/%s has %d replicas: two processes with one key double-sign", w.clients.Namespace, name, Replicas(s)).
-				Hint("scale %s to 1", name)
+			return nil, fault.New(fault.Refused, "StatefulSet %s/%s has %d replicas: two processes with the same consensus key would double-sign", w.clients.Namespace, name, Replicas(s)).
+				Hint("kubectl -n %s scale statefulset %s --replicas=1", w.clients.Namespace, name)
 		}
 		unit := unitOf(s, 0)
 		if !unit.Asked {
@@ -154,8 +154,8 @@ func (w *each) toChange(ctx context.Context, wanted Wanted, do func(name string,
 			}
 		default:
 			if by := ownedBy(s); by != "" {
-				errs = append(errs, fault.New(fault.Config, "StatefulSet %s/%s belongs to %s, which would undo a change of Rollcall's", w.clients.Namespace, name, by).
-					Hint("leave out spec.workload.template: then its owner starts and stops it"))
+				errs = append(errs, fault.New(fault.Config, "StatefulSet %s/%s is managed by %s, which would revert Rollcall's changes", w.clients.Namespace, name, by).
+					Hint("remove spec.workload.template, so that the StatefulSet's owner starts and stops it"))
 				continue
 			}
 		}

@@ -99,7 +99,7 @@ func TestScaleByAnOlderTokenIsRefused(t *testing.T) {
 	for _, replicas := range []int{3, 4} {
 		_, err = w.Scale(t.Context(), replicas, 7, allowed)
 		require.Equal(t, fault.LockLost, fault.CodeOf(err), "%v", err)
-		require.ErrorContains(t, err, "a run with token 8 has changed it since, this run has 7")
+		require.ErrorContains(t, err, "a newer run with token 8 has changed it; this run has token 7")
 	}
 	require.Equal(t, 3, workload.Replicas(s.StatefulSet(t, "validator")))
 }
@@ -181,7 +181,7 @@ func TestAMissingStatefulSetIsNamed(t *testing.T) {
 	n.Spec.Workload.StatefulSet = "elsewhere"
 	_, err := workload.NewSingle(s.Clients(t, "finder"), workload.OrderOf(n)).Get(t.Context())
 	require.Equal(t, fault.Config, fault.CodeOf(err))
-	require.ErrorContains(t, err, "StatefulSet "+s.NS+"/elsewhere doesn't exist; set spec.workload.statefulSet")
+	require.ErrorContains(t, err, "StatefulSet "+s.NS+"/elsewhere does not exist; set spec.workload.statefulSet")
 }
 
 func TestWhatKeepsAPodsVolumesIsInItsEvents(t *testing.T) {
@@ -203,7 +203,7 @@ func TestWhatKeepsAPodsVolumesIsInItsEvents(t *testing.T) {
 	note("a", "4", corev1.EventTypeWarning, "FailedAttachVolume", "Multi-Attach error for volume", now.Add(-time.Minute))
 	note("b", "4", corev1.EventTypeNormal, "Scheduled", "assigned", now)
 	note("c", "another", corev1.EventTypeWarning, "FailedMount", "of the pod before it", now)
-	require.Equal(t, workload.Diagnosis{Text: "pod validator-4 isn't started: FailedAttachVolume: Multi-Attach error for volume", Outlook: workload.Passing}, workload.Preparing(t.Context(), c, p))
+	require.Equal(t, workload.Diagnosis{Text: "pod validator-4 has not started: FailedAttachVolume: Multi-Attach error for volume", Outlook: workload.Passing}, workload.Preparing(t.Context(), c, p))
 	note("d", "4", corev1.EventTypeWarning, "FailedMount", `MountVolume.SetUp failed for volume "keys" : secret "k" not found`, now)
 	require.Equal(t, workload.Lasting, workload.Preparing(t.Context(), c, p).Outlook)
 }

@@ -121,8 +121,8 @@ func (o Order) First(count int) (Wanted, error) {
 	}
 	for ordinal := o.first; len(w) < count; ordinal++ {
 		if o.Unlisted(ordinal) {
-			return w, fault.New(fault.Config, "%d validators are wanted, but only %d of %d names aren't retired", count, len(w), o.listed).
-				Hint("add a name to spec.workload.names, or ask for fewer")
+			return w, fault.New(fault.Config, "the desired count is %d, but only %d of the %d listed validators are not retired", count, len(w), o.listed).
+				Hint("add a name to spec.workload.names, or lower the count")
 		}
 		add(ordinal)
 	}

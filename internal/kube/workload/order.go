@@ -166,14 +166,14 @@ func (o Order) Retiring(names []string) (Order, error) {
 }
 
 func (o Order) unknown(name string) error {
-	there := "they are called " + PodName(o.set, o.first) + ", " + PodName(o.set, o.first+1) + " and so on"
+	there := "valid names are " + PodName(o.set, o.first) + ", " + PodName(o.set, o.first+1) + " and so on"
 	if o.Named() {
-		there = "there are " + strings.Join(o.names[:min(len(o.names), maxNamed)], ", ")
+		there = "valid names are " + strings.Join(o.names[:min(len(o.names), maxNamed)], ", ")
 		if more := len(o.names) - maxNamed; more > 0 {
 			there += fmt.Sprintf(" and %d more", more)
 		}
 	}
-	return fault.New(fault.Config, "no validator %s, %s", strconv.QuoteToASCII(name), there)
+	return fault.New(fault.Config, "unknown validator %s: %s", strconv.QuoteToASCII(name), there)
 }
 
 // maxNamed is how many names an error lists.

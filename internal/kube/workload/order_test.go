@@ -50,9 +50,9 @@ func TestTheFirstThatArentRetiredAreWanted(t *testing.T) {
 		"one StatefulSet, one is out":    {order: order("validator"), retired: []string{"validator-1"}, count: 3, want: workload.Wanted{0, 2, 3}},
 		"names":                          {order: order("{name}", "a", "b", "c"), count: 2, want: workload.Wanted{0, 1}},
 		"names, the first is out":        {order: order("{name}", "a", "b", "c"), retired: []string{"a"}, count: 2, want: workload.Wanted{1, 2}},
-		"more than there are":            {order: order("{name}", "a", "b", "c"), retired: []string{"a"}, count: 3, err: "3 validators are wanted, but only 2 of 3 names aren't retired; add a name to spec.workload.names"},
-		"a name that isn't there":        {order: order("{name}", "a", "b"), retired: []string{"Bob_1"}, err: `no validator "Bob_1", there are a, b`},
-		"a pod that isn't the network's": {order: order("validator"), retired: []string{"bob"}, err: `no validator "bob", they are called validator-0, validator-1 and so on`},
+		"more than there are":            {order: order("{name}", "a", "b", "c"), retired: []string{"a"}, count: 3, err: "the desired count is 3, but only 2 of the 3 listed validators are not retired; add a name to spec.workload.names"},
+		"a name that isn't there":        {order: order("{name}", "a", "b"), retired: []string{"Bob_1"}, err: `unknown validator "Bob_1": valid names are a, b`},
+		"a pod that isn't the network's": {order: order("validator"), retired: []string{"bob"}, err: `unknown validator "bob": valid names are validator-0, validator-1 and so on`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -95,7 +95,7 @@ func TestWhoIsOnlyInTheRosterIsKnownByName(t *testing.T) {
 	require.True(t, o.Unlisted(2))
 	require.False(t, o.Unlisted(1))
 	_, err := o.First(3)
-	require.ErrorContains(t, err, "only 2 of 2 names")
+	require.ErrorContains(t, err, "only 2 of the 2 listed validators")
 }
 
 // source is a validator's StatefulSet as a chart makes it.
@@ -140,12 +140,12 @@ func TestWhatCantBeCopiedIsRefused(t *testing.T) {
 		called string
 		err    string
 	}{
-		"no volume of its own": {change: func(s *appsv1.StatefulSet) { s.Spec.VolumeClaimTemplates = nil }, err: "needs a volume and keys of its own"},
+		"no volume of its own": {change: func(s *appsv1.StatefulSet) { s.Spec.VolumeClaimTemplates = nil }, err: "needs its own volume and keys"},
 		"a fixed claim": {change: func(s *appsv1.StatefulSet) {
 			s.Spec.Template.Spec.Volumes = append(s.Spec.Template.Spec.Volumes, corev1.Volume{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}})
-		}, err: "needs a volume and keys of its own"},
+		}, err: "needs its own volume and keys"},
 		"fixed keys":             {change: func(s *appsv1.StatefulSet) { s.Spec.Template.Spec.Volumes[0].Secret.SecretName = "keys" }, err: "mount its Secret node-0-keys"},
-		"a name that's too long": {called: "node-with-a-name-that-is-much-too-long-for-a-statefulset", err: "its pods can't be made"},
+		"a name that's too long": {called: "node-with-a-name-that-is-much-too-long-for-a-statefulset", err: "could not create pods"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -69,7 +69,7 @@ func Ordinal(statefulSet, pod string) (int, bool) {
 func (w *statefulSet) Get(ctx context.Context) (*appsv1.StatefulSet, error) {
 	s, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).Get(ctx, w.name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return nil, fault.New(fault.Config, "get validators: StatefulSet %s/%s doesn't exist", w.clients.Namespace, w.name).
+		return nil, fault.New(fault.Config, "get validators: StatefulSet %s/%s does not exist", w.clients.Namespace, w.name).
 			Hint("set spec.workload.statefulSet of the ValidatorNetwork")
 	}
 	if err != nil {
@@ -321,7 +321,7 @@ func (w *statefulSet) change(ctx context.Context, verb string, c Change, to func
 // fenced refuses a run whose token is older than that of the StatefulSet's last change.
 func (w *statefulSet) fenced(s *appsv1.StatefulSet, verb string, c Change) error {
 	if last, err := strconv.ParseInt(s.Annotations[TokenAnnotation], 10, 64); err == nil && last > c.Token {
-		return fault.New(fault.LockLost, "%s StatefulSet %s: a run with token %d has changed it since, this run has %d", verb, w.name, last, c.Token)
+		return fault.New(fault.LockLost, "%s StatefulSet %s: a newer run with token %d has changed it; this run has token %d", verb, w.name, last, c.Token)
 	}
 	return nil
 }

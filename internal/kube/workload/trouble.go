@@ -36,6 +36,8 @@ const (
 type Diagnosis struct {
 	Text    string // one line with Kubernetes' own reason; empty when there is no sign of trouble
 	Outlook Outlook
+	// Crashing is the container that keeps exiting, whose previous log has the details.
+	Crashing string
 }
 
 // Trouble tells in one line why a pod doesn't run, such as an image that can't be
@@ -51,12 +53,16 @@ func Diagnose(p *corev1.Pod) Diagnosis {
 	for _, c := range p.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
 			// Nodes and volumes may come at any time, by hand or by an autoscaler.
-			return Diagnosis{fmt.Sprintf("pod %s can't be scheduled: %s", p.Name, c.Message), Passing}
+			return Diagnosis{Text: fmt.Sprintf("pod %s cannot be scheduled: %s", p.Name, c.Message), Outlook: Passing}
 		}
 	}
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		if reason, why, outlook := container(c); reason != "" {
-			return Diagnosis{fmt.Sprintf("pod %s, container %s: %s: %s", p.Name, c.Name, reason, why), outlook}
+			d := Diagnosis{Text: fmt.Sprintf("pod %s, container %s: %s: %s", p.Name, c.Name, reason, why), Outlook: outlook}
+			if reason == "CrashLoopBackOff" && outlook == Passing { // a command that cannot start writes no log
+				d.Crashing = c.Name
+			}
+			return d
 		}
 	}
 	return Diagnosis{}
@@ -182,7 +188,7 @@ func Preparing(ctx context.Context, c *kube.Clients, p *corev1.Pod) Diagnosis {
 	if missing.MatchString(last.Note) {
 		outlook = Lasting
 	}
-	return Diagnosis{fmt.Sprintf("pod %s isn't started: %s: %s", p.Name, last.Reason, last.Note), outlook}
+	return Diagnosis{Text: fmt.Sprintf("pod %s has not started: %s: %s", p.Name, last.Reason, last.Note), Outlook: outlook}
 }
 
 // maxWarnings bounds how many events of one pod are read.

@@ -129,7 +129,7 @@ func TestTrouble(t *testing.T) {
 		}), "pod validator-4, container node: ErrImageNeverPull: no"},
 		"a pod that no node takes": {pod(func(s *corev1.PodStatus) {
 			s.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "0/1 nodes"}}
-		}), "pod validator-4 can't be scheduled: 0/1 nodes"},
+		}), "pod validator-4 cannot be scheduled: 0/1 nodes"},
 		"a scheduled pod has none": {pod(func(s *corev1.PodStatus) {
 			s.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}}
 		}), ""},

@@ -1,9 +1,9 @@
-// Package workload reads, starts and stops what runs the validators: one StatefulSet for
-// all of them, or one for each.
+// Package workload reads, scales and updates the StatefulSets that run the validators: either
+// one shared StatefulSet or one for each validator.
 //
-// It guarantees that a change carries the run's fencing token, is made only on the version
-// that was read, and never by a run with an older token than the last one. It doesn't decide
-// whether a change is safe.
+// Every change carries the run's fencing token, applies only to the resource version that was
+// read, and is refused if a run with a higher token has changed the StatefulSet. The package
+// does not decide whether a change is safe for consensus.
 package workload
 
 import (

@@ -1,11 +1,10 @@
-// Package drift compares what a network should be with what it is, and decides
-// which one operation, if any, brings the two together. It is pure.
+// Package drift compares a network's desired state with its observed state, and selects at most
+// one operation to repair the differences. It performs no I/O.
 //
-// It guarantees that every difference is named with its cause and with what is
-// done about it; that only validators of the deployment's own roster are touched;
-// that a repair stays within the network's limits and the caller's budget; and
-// that of a network as it should be nothing is said. It doesn't guarantee that a
-// repair is safe for consensus: the steps refuse one that isn't.
+// Every difference is reported with its cause and the resulting action. A repair affects only
+// validators in the roster, and stays within the network's limits and the caller's budget. A
+// network in its desired state yields no differences. The package does not check that a repair
+// is safe for consensus: the steps refuse unsafe changes.
 package drift
 
 import (
@@ -106,7 +105,7 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 		f.Others = len(c.Others)
 	}
 	for _, m := range c.Others[f.Others:] {
-		f.add(Foreign, m.Address, fmt.Sprintf("has power %d of %d in consensus and no place in this deployment", m.Power, c.Power.Total), "left alone: it isn't ours")
+		f.add(Foreign, m.Address, fmt.Sprintf("has voting power %d of %d and is not managed by this network", m.Power, c.Power.Total), "none: external validator")
 	}
 	f.record()
 	accepted := f.accepted()
@@ -123,7 +122,7 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 
 func (f *finder) upgradeDue() {
 	if u := f.o.Upgrades; u.Due {
-		f.add(UpgradePending, u.Planned, "is near, and no run waits for it", "deployed when the nodes halt")
+		f.add(UpgradePending, u.Planned, "is due soon, and no run is waiting for it", "repair: deploy the upgrade when the nodes halt")
 	}
 }
 
@@ -147,7 +146,7 @@ func (f *finder) add(k Kind, subject, found, answer string) {
 // answer is what is done, by the policy.
 func (f *finder) answer(does string) string {
 	if f.n.Spec.Drift.Policy == v1alpha1.DriftReport {
-		return "reported only (policy report)"
+		return "reported only (drift policy is report)"
 	}
 	return does
 }
@@ -162,7 +161,7 @@ func (f *finder) record() {
 	}
 	if len(lost) > 0 {
 		f.needed = true
-		f.add(StateLost, f.n.Kind+" "+f.n.Name, "the record knows nothing of "+strings.Join(lost, ", ")+", which take part in consensus", f.answer("recorded again from the facts"))
+		f.add(StateLost, f.n.Kind+" "+f.n.Name, "has no status for these members of the consensus set: "+strings.Join(lost, ", "), f.answer("repair: rebuild the status from the chain"))
 	}
 	if op := f.n.Status.LastOperation; resumes(op) || op != nil && op.Phase == v1alpha1.OperationRunning {
 		f.died(op)
@@ -177,7 +176,7 @@ func (f *finder) died(op *v1alpha1.Operation) {
 		found += ": " + f.o.Dead + ", and still holds the lock"
 	}
 	f.needed = true
-	f.add(RunDied, strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), found, f.answer("finished, its lock taken over"))
+	f.add(RunDied, strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), found, f.answer("repair: take over the lock and finish the operation"))
 }
 
 // resumes reports whether an operation's run died, and its own kind is to finish it.
@@ -220,11 +219,11 @@ func (f *finder) decide() {
 	}
 	switch {
 	case f.n.Spec.Drift.Policy == v1alpha1.DriftReport:
-		f.Blocked = "the policy is report"
+		f.Blocked = "the drift policy is report"
 	case r.Operation == "scale-up" && len(f.stops) > 0:
 		f.Blocked = strings.Join(f.stops, "; ")
 	case r.Changes > f.o.Budget:
-		f.Blocked = fmt.Sprintf("%d validators would change, more than the budget of %d: run %s to %d by hand", r.Changes, f.o.Budget, r.Operation, r.Wanted)
+		f.Blocked = fmt.Sprintf("%d validators would change, which exceeds the budget of %d: run %s to %d manually", r.Changes, f.o.Budget, r.Operation, r.Wanted)
 	default:
 		f.Repair = r
 	}
@@ -247,7 +246,7 @@ func (f *finder) template() {
 	}
 	answer, rolls := f.mayRoll(waiting)
 	for _, set := range slices.Sorted(maps.Keys(lack)) {
-		f.add(TemplateWaits, "StatefulSet "+set, "has a new template that waits for "+plan.Count(lack[set], "pod"), answer)
+		f.add(TemplateWaits, "StatefulSet "+set, "has a new pod template that is pending for "+plan.Count(lack[set], "pod"), answer)
 	}
 	switch {
 	case f.Repair != nil || f.needed: // the number of validators first
@@ -266,19 +265,19 @@ func (f *finder) mayRoll(waiting workload.Wanted) (answer string, rolls bool) {
 	}
 	switch {
 	case refusal != nil && len(f.n.Status.Upgrades)+len(f.n.Spec.Upgrades) > 0:
-		return "left alone: " + refusal.Error(), false
+		return "not repaired: " + refusal.Error(), false
 	case f.n.Spec.Drift.Policy == v1alpha1.DriftReport:
 		return f.answer(""), false
 	case !f.n.Spec.Drift.Roll:
-		return "left alone: bring it by kubectl rollcall roll, or set spec.drift.roll", false
+		return "not repaired: run kubectl rollcall roll, or set spec.drift.roll", false
 	case f.o.Upgrades.Planned != "":
-		return "waits for " + f.o.Upgrades.Planned, false
+		return "deferred until after " + f.o.Upgrades.Planned, false
 	case f.halted() || f.stalled:
-		return "waits until all validators sign", false
+		return "deferred until all validators are signing", false
 	case f.failed(waiting):
-		return "left alone: a roll has failed with it; mend it, or run kubectl rollcall roll", false
+		return "not repaired: a roll of this template failed; fix the template, or run kubectl rollcall roll", false
 	}
-	return "brought to one validator after another", true
+	return "repair: roll out to one validator at a time", true
 }
 
 // failed reports whether a validator did not sign with one of the waiting templates. Tried again

@@ -184,7 +184,7 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		"a hand scales down":     {change: func(s *scene) { s.replicas(4) }, found: "ReplicasChanged StatefulSet validator; StakedButGone validator-4", repair: "scale-down to 4 (1)"},
 		"below the minimum":      {change: func(s *scene) { s.replicas(2) }, found: "OutOfBounds StatefulSet validator", repair: "scale-up to 5 (3)"},
 		"above the limit":        {change: func(s *scene) { s.o.Budget = 99; s.replicas(17) }, found: "OutOfBounds StatefulSet validator", repair: "scale-down to 5 (12)"},
-		"more than the budget":   {change: func(s *scene) { s.replicas(10) }, found: "ReplicasChanged StatefulSet validator", held: "5 validators would change, more than the budget of 4: run scale-up to 10 by hand"},
+		"more than the budget":   {change: func(s *scene) { s.replicas(10) }, found: "ReplicasChanged StatefulSet validator", held: "5 validators would change, which exceeds the budget of 4: run scale-up to 10 manually"},
 		"the recorded number":    {change: func(s *scene) { s.n.Spec.Drift.Policy = "restore"; s.replicas(4) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-up to 5 (1)"},
 		"a hand after the run":   {change: func(s *scene) { s.ended("scale-up", 6, v1alpha1.OperationFailed).scaledBy(9); s.n.Spec.Validators = 6 }, found: "ReplicasChanged StatefulSet validator", repair: "scale-down to 5 (1)"},
 		"an old manifest, fewer": {change: func(s *scene) { s.n.Status.Wanted = 5; s.applied(4) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-up to 5 (1)"},
@@ -200,7 +200,7 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		}, found: "ReplicasChanged StatefulSet validator; NotStaked validator-5", repair: "scale-up to 6 (1)"},
 		"the first manifest":     {change: func(s *scene) { s.n.Status.LastOperation = nil; s.applied(6).pod(5).bonded(5) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-up to 6 (1)"},
 		"the rest has no quorum": {change: func(s *scene) { s.n.Spec.Safety.MinValidators = 3; s.replicas(3) }, found: "OutOfBounds StatefulSet validator", repair: "scale-up to 5 (2)"},
-		"policy report":          {change: func(s *scene) { s.n.Spec.Drift.Policy = "report"; s.replicas(4) }, found: "ReplicasChanged StatefulSet validator; StakedButGone validator-4", held: "the policy is report"},
+		"policy report":          {change: func(s *scene) { s.n.Spec.Drift.Policy = "report"; s.replicas(4) }, found: "ReplicasChanged StatefulSet validator; StakedButGone validator-4", held: "the drift policy is report"},
 		"a wish":                 {change: func(s *scene) { s.n.Spec.Validators = 7 }, found: "WishChanged ValidatorNetwork demo", repair: "scale-up to 7 (2)"},
 		"a wish goes before":     {change: func(s *scene) { s.n.Spec.Validators = 6; s.replicas(7) }, found: "WishChanged ValidatorNetwork demo", repair: "scale-down to 6 (1)"},
 		"a wish at the start":    {change: func(s *scene) { s.n.Status.LastOperation = nil; s.n.Generation = 2; s.n.Spec.Validators = 6 }, found: "WishChanged ValidatorNetwork demo", repair: "scale-up to 6 (1)"},
@@ -219,7 +219,7 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		"a stranger":                        {change: func(s *scene) { s.member("X").c.Others = []chain.Member{{Address: "X", Power: power}} }, found: "ForeignValidator X"},
 		"a pod is gone":                     {change: func(s *scene) { s.c.Get(4).Pod = nil }, found: "PodMissing validator-4"},
 		"a pod is stuck":                    {change: func(s *scene) { s.c.Get(4).Pod = stuck }, found: "PodStuck validator-4"},
-		"a new pod is stuck":                {change: func(s *scene) { s.replicas(6).pod(5).c.Get(5).Pod = stuck }, found: "ReplicasChanged StatefulSet validator; PodStuck validator-5; NotStaked validator-5", held: "validator-5 doesn't start"},
+		"a new pod is stuck":                {change: func(s *scene) { s.replicas(6).pod(5).c.Get(5).Pod = stuck }, found: "ReplicasChanged StatefulSet validator; PodStuck validator-5; NotStaked validator-5", held: "validator-5 failed to start"},
 		"silent": {change: func(s *scene) {
 			for _, k := range s.c.Commits {
 				k.Votes[address(4)] = chain.Absent
@@ -227,18 +227,18 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		}, found: "Silent validator-4"},
 		"the state is lost": {change: func(s *scene) { s.n.Status = v1alpha1.ValidatorNetworkStatus{}; s.replicas(5) }, found: "StateLost ValidatorNetwork demo", repair: "scale-up to 5 (0)"},
 		"a run died":        {change: func(s *scene) { s.ended("scale-down", 5, v1alpha1.OperationRunning).o.Dead = "Workflow x is gone" }, found: "RunDied Workflow scale-down-x", repair: "scale-up to 5 (0)"},
-		"a roll died":       {change: func(s *scene) { s.ended("roll", 5, v1alpha1.OperationRunning).o.Dead = "Workflow x is gone" }, found: "RunDied Workflow roll-x", repair: "rest of an unfinished roll to 5 (0)"},
-		"an upgrade died":   {change: func(s *scene) { s.ended("upgrade", 5, v1alpha1.OperationRunning) }, found: "RunDied Workflow upgrade-x", repair: "rest of an unfinished upgrade to 5 (0)"},
+		"a roll died":       {change: func(s *scene) { s.ended("roll", 5, v1alpha1.OperationRunning).o.Dead = "Workflow x is gone" }, found: "RunDied Workflow roll-x", repair: "resumption of an unfinished roll to 5 (0)"},
+		"an upgrade died":   {change: func(s *scene) { s.ended("upgrade", 5, v1alpha1.OperationRunning) }, found: "RunDied Workflow upgrade-x", repair: "resumption of an unfinished upgrade to 5 (0)"},
 		"a roll died, and its exit handler told": {change: func(s *scene) {
 			s.ended("roll", 5, v1alpha1.OperationRunning).n.Status.LastOperation.Run.UID = "x"
 			require.True(t, network.Abandon(s.n, "x", s.c.BlockTime))
-		}, found: "RunDied Workflow roll-x", repair: "rest of an unfinished roll to 5 (0)"},
+		}, found: "RunDied Workflow roll-x", repair: "resumption of an unfinished roll to 5 (0)"},
 		"a roll that died goes before the number": {change: func(s *scene) { s.ended("roll", 5, v1alpha1.OperationRunning).n.Spec.Validators = 6 },
-			found: "WishChanged ValidatorNetwork demo; RunDied Workflow roll-x", repair: "rest of an unfinished roll to 5 (0)"},
+			found: "WishChanged ValidatorNetwork demo; RunDied Workflow roll-x", repair: "resumption of an unfinished roll to 5 (0)"},
 		"a roll that died before a template": {change: func(s *scene) { s.waits(2).rolls().ended("roll", 5, v1alpha1.OperationRunning) },
-			found: "RunDied Workflow roll-x; TemplateWaits StatefulSet validator", repair: "rest of an unfinished roll to 5 (0)"},
+			found: "RunDied Workflow roll-x; TemplateWaits StatefulSet validator", repair: "resumption of an unfinished roll to 5 (0)"},
 		"a roll that died is only told": {change: func(s *scene) { s.ended("roll", 5, v1alpha1.OperationRunning).n.Spec.Drift.Policy = "report" },
-			found: "RunDied Workflow roll-x", held: "the policy is report"},
+			found: "RunDied Workflow roll-x", held: "the drift policy is report"},
 		"a roll that failed is left": {change: func(s *scene) {
 			s.ended("roll", 5, v1alpha1.OperationFailed).n.Status.LastOperation.Message = "refused"
 		}},
@@ -256,11 +256,11 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		}},
 		"a template of one that is retired": {change: func(s *scene) { s.retired(2).out(2, chain.Unstaked).old(2) }, found: "TemplateWaits StatefulSet validator"},
 		"a template before an upgrade": {change: func(s *scene) { s.waits(5).rolls().o.Upgrades.Planned = `upgrade "v2" at height 500` },
-			found: "TemplateWaits StatefulSet validator", held: `waits for upgrade "v2" at height 500`},
+			found: "TemplateWaits StatefulSet validator", held: `deferred until after upgrade "v2" at height 500`},
 		"a template that is only told": {change: func(s *scene) { s.waits(5).rolls().n.Spec.Drift.Policy = "report" },
-			found: "TemplateWaits StatefulSet validator", held: "reported only (policy report)"},
+			found: "TemplateWaits StatefulSet validator", held: "reported only (drift policy is report)"},
 		"a template that has failed": {change: func(s *scene) { s.waits(5).rolls().failed("TimedOut") },
-			found: "TemplateWaits StatefulSet validator", held: "left alone: a roll has failed with it; mend it, or run kubectl rollcall roll"},
+			found: "TemplateWaits StatefulSet validator", held: "not repaired: a roll of this template failed; fix the template, or run kubectl rollcall roll"},
 		"a template after a roll that was refused": {change: func(s *scene) { s.waits(5).rolls().failed("Refused") }, found: "TemplateWaits StatefulSet validator", repair: "roll to 5 (5)"},
 		"a template that was mended since": {change: func(s *scene) {
 			s.waits(5).rolls().failed("TimedOut")
@@ -314,7 +314,7 @@ func TestNoDifferenceNoRepair(t *testing.T) {
 		s.n.Spec.Drift.Policy = p
 		r := drift.Find(s.n, s.c, s.o)
 		require.Nil(t, r.Repair)
-		require.Equal(t, "no drift: 5 validators are as wanted at height 100", r.Summary())
+		require.Equal(t, "no drift: 5 validators are in the desired state at height 100", r.Summary())
 		require.Equal(t, "AsWanted", r.Reason())
 	}
 }

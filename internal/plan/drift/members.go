@@ -34,7 +34,7 @@ func (f *finder) unverified(asked network.Wish, count, running int) bool {
 		found, next = err.Err.Error(), err.Advice
 	case f.order.Named() && len(holders) > count && asked.New == nil:
 		found = fmt.Sprintf("the count of %d contradicts the chain: %d listed validators have a stake", count, len(holders))
-		next = fmt.Sprintf("keep them with kubectl rollcall scale %d, or unstake the last with kubectl rollcall scale %d", len(holders), count)
+		next = fmt.Sprintf("keep them with kubectl rollcall scale %d, or unstake the surplus with kubectl rollcall scale %d", len(holders), count)
 	default:
 		return false
 	}
@@ -81,12 +81,12 @@ func (f *finder) unstaked(v *census.Validator, name string) {
 	if v.Member != nil || v.Pod == nil { // leaves the set within two blocks, or isn't started yet
 		return
 	}
-	found := "runs without a stake"
+	found := "is running without a stake"
 	if e := network.Entry(f.n, v.Ordinal); e != nil && e.JoinedHeight > 0 && e.LeftHeight == 0 {
-		found = "runs, but somebody else withdrew its stake"
+		found = "is running, but was unstaked outside Rollcall"
 	}
 	f.up[v.Ordinal] = true
-	f.add(Unstaked, name, found, f.answer("staked"))
+	f.add(Unstaked, name, found, f.answer("repair: stake"))
 }
 
 func (f *finder) leaver(v *census.Validator, name string) {
@@ -95,13 +95,13 @@ func (f *finder) leaver(v *census.Validator, name string) {
 	default:
 		return
 	}
-	found := fmt.Sprintf("is %s on the chain, though only %d validators are wanted", strings.ToLower(string(v.Record.Status)), f.Target)
+	found := fmt.Sprintf("is %s on the chain, but the desired count is %d", strings.ToLower(string(v.Record.Status)), f.Target)
 	if f.order.IsRetired(v.Ordinal) {
-		found = fmt.Sprintf("is %s on the chain, though it is retired", strings.ToLower(string(v.Record.Status)))
+		found = fmt.Sprintf("is %s on the chain, but is retired", strings.ToLower(string(v.Record.Status)))
 	}
 	if v.Pod == nil {
 		found += " and its pod is gone"
 	}
 	f.down[v.Ordinal] = true
-	f.add(Staked, name, found, f.answer("unstaked with its own key"))
+	f.add(Staked, name, found, f.answer("repair: unstake with its operator key"))
 }

@@ -40,16 +40,16 @@ func (f *finder) accepted() (next *Repair) {
 			}
 			f.stalled = true
 		default:
-			f.add(TransitionPending, order.Name(o), found, "completed or reverted")
+			f.add(TransitionPending, order.Name(o), found, "repair: complete or roll back")
 			if next == nil && !control.Disabled("finish-transitions") {
 				next = resume(plan.Finisher(t.Kind))
 			}
 		}
 	}
 	if u.Remaining != "" {
-		answer := "left alone: check that node and its pod template"
+		answer := "not repaired: check that node and its pod template"
 		if u.Actionable {
-			answer = "completed"
+			answer = "repair: complete the upgrade"
 		}
 		f.add(UpgradeIncomplete, u.Started, "is incomplete: "+u.Remaining, answer)
 	}
@@ -79,15 +79,15 @@ func (f *finder) strategies() (correctable bool) {
 		case slices.Contains(reported, set):
 			continue
 		case unit.Override == workload.OverrideRestart || unit.Unpinnable:
-			f.add(StrategyOverridden, set, "still has the OnDelete strategy that a run has set", "its partition is restored")
+			f.add(StrategyOverridden, set, "still has the OnDelete strategy that a run set", "repair: restore the partition")
 			correctable = true
 		case !unit.Parked || unit.Pod == nil || unit.Revision == unit.Next || unit.Next == unit.Template:
 			continue
 		case unpinned.Has(o) && f.n.Spec.Drift.Policy != v1alpha1.DriftReport:
-			f.add(MixedRevisions, set, "would create a lost pod from an earlier revision, because a pod is not ready", "OnDelete is set until all pods are ready")
+			f.add(MixedRevisions, set, "would recreate a lost pod from an earlier revision, because a pod is not ready", "repair: set OnDelete until all pods are ready")
 			correctable = true
 		default:
-			f.add(MixedRevisions, set, "would create pod "+unit.Pod.Name+" from an earlier revision if it were lost", "left alone: run kubectl rollcall roll")
+			f.add(MixedRevisions, set, "would recreate pod "+unit.Pod.Name+" from an earlier revision if it were lost", "not repaired: run kubectl rollcall roll")
 		}
 		reported = append(reported, set)
 	}

@@ -51,5 +51,5 @@ func TestAFailedRevisionOutlivesOtherOperations(t *testing.T) {
 	s.ended("scale-up", 5, v1alpha1.OperationSucceeded)
 	r := drift.Find(s.n, s.c, s.o)
 	require.Nil(t, r.Repair)
-	require.Contains(t, r.Blocked, "a roll has failed with it")
+	require.Contains(t, r.Blocked, "a roll of this template failed")
 }

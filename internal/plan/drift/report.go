@@ -35,7 +35,7 @@ type Repair struct {
 
 func (r Repair) String() string {
 	if r.Resume {
-		return "rest of an unfinished " + r.Operation
+		return "resumption of an unfinished " + r.Operation
 	}
 	if r.Operation == plan.Roll {
 		return "roll of " + plan.Count(r.Changes, "validator")
@@ -66,7 +66,7 @@ type Report struct {
 func (r Report) Summary() string {
 	var all []string
 	if len(r.Differences) == 0 {
-		all = append(all, fmt.Sprintf("no drift: %d validators are as wanted at height %d", r.Target, r.Height))
+		all = append(all, fmt.Sprintf("no drift: %d validators are in the desired state at height %d", r.Target, r.Height))
 	}
 	if r.Others > 0 {
 		all = append(all, externalNote) // without their number, whose changes would cause writes
@@ -80,7 +80,7 @@ func (r Report) Summary() string {
 // Write writes the differences as a table.
 func (r Report) Write(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "DRIFT\tSUBJECT\tFOUND\tANSWER")
+	fmt.Fprintln(t, "DRIFT\tSUBJECT\tFOUND\tACTION")
 	for _, d := range r.Differences {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", d.Kind, d.Subject, d.Found, d.Answer)
 	}

@@ -57,7 +57,7 @@ func (f *finder) newWish(asked network.Wish, wish, is int) {
 	if asked.New != nil {
 		since = "by " + asked.New.Name
 	}
-	f.add(Wish, f.n.Kind+" "+f.n.Name, fmt.Sprintf("%d validators are wanted %s, %d run", wish, since, is), f.answer(fmt.Sprintf("brought to %d", wish)))
+	f.add(Wish, f.n.Kind+" "+f.n.Name, fmt.Sprintf("has a desired count of %d, changed %s, but %d validators are running", wish, since, is), f.answer(fmt.Sprintf("repair: scale to %d", wish)))
 	f.needed = true
 }
 
@@ -71,21 +71,21 @@ func (f *finder) scaled(asked network.Wish, wish, is int) {
 	by, means := network.Scaler(f.c.Units.Set)
 	set := "StatefulSet " + f.n.Spec.Workload.StatefulSet
 	safety := f.n.Spec.Safety
-	to := fmt.Sprintf("brought to %d", wish)
+	to := fmt.Sprintf("repair: scale to %d", wish)
 	switch {
 	case is < int(safety.MinValidators):
-		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, below the safety minimum of %d", wish, is, by, safety.MinValidators), f.answer(to))
+		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, below the minimum of %d", wish, is, by, safety.MinValidators), f.answer(to))
 	case !f.bearable():
-		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s: without those that went, the rest has no quorum", wish, is, by), f.answer(to+", so that the chain goes on"))
+		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, and the remaining validators have no quorum", wish, is, by), f.answer(to+" to restore the quorum"))
 	case is > int(safety.MaxValidators):
-		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, above the limit of %d", wish, is, by, safety.MaxValidators), f.answer(to))
+		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, above the maximum of %d", wish, is, by, safety.MaxValidators), f.answer(to))
 	case !means && (f.n.Status.Wanted > 0 || f.n.Status.LastOperation != nil): // before that, it is what the network was made with
-		f.add(Replicas, set, fmt.Sprintf("was set from %d to %d by %s, which may only repeat an old number; ask the network for another one", wish, is, by), f.answer(to))
+		f.add(Replicas, set, fmt.Sprintf("was set from %d to %d by %s, which may have reapplied an old count; to change the count, scale the ValidatorNetwork", wish, is, by), f.answer(to))
 	case f.n.Spec.Drift.Policy == v1alpha1.DriftRestore:
 		f.add(Replicas, set, fmt.Sprintf("was scaled from %d to %d by %s", wish, is, by), f.answer(to))
 	default:
 		f.Target = is
-		f.add(Replicas, set, fmt.Sprintf("was scaled from %d to %d by %s", wish, is, by), f.answer(fmt.Sprintf("adopted: %d validators are wanted now", is)))
+		f.add(Replicas, set, fmt.Sprintf("was scaled from %d to %d by %s", wish, is, by), f.answer(fmt.Sprintf("adopt: the desired count becomes %d", is)))
 	}
 }
 

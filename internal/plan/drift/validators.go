@@ -14,7 +14,7 @@ const Halted = Kind(census.ReasonHalted)
 // chain reports a halted chain. Its members are then reported only for their pods.
 func (f *finder) chain() {
 	if h := f.c.ChainHealth(); h.State == census.Down {
-		f.add(Halted, "chain "+f.n.Spec.Chain.ChainID, fmt.Sprintf("is halted at height %d", f.c.Height), "left alone: run kubectl rollcall doctor and read the nodes' logs")
+		f.add(Halted, "chain "+f.n.Spec.Chain.ChainID, fmt.Sprintf("is halted at height %d", f.c.Height), "not repaired: run kubectl rollcall doctor and check the nodes' logs")
 	}
 }
 
@@ -34,13 +34,13 @@ func (f *finder) validator(v *census.Validator) {
 	switch v.Record.Status {
 	case chain.Tombstoned:
 		const stop = "is tombstoned: its key double-signed and can never be used again"
-		f.add(Tombstoned, name, stop, "left alone: give it new keys and an empty volume")
+		f.add(Tombstoned, name, stop, "not repaired: give the validator new keys and an empty volume")
 		f.stops = append(f.stops, name+" "+stop)
 	case chain.Jailed:
 		f.jailed(v, name)
 	case chain.Waiting:
-		f.add(Waiting, name, "is staked, but the chain's maximum of validators is reached", "left alone: raise the chain's maximum or the stake")
-		f.stops = append(f.stops, name+" is outside of the active set")
+		f.add(Waiting, name, "is staked, but the chain's active set is full", "not repaired: raise the chain's maximum validator count or the stake")
+		f.stops = append(f.stops, name+" is outside the active set")
 	case chain.Unstaked, chain.Unstaking:
 		f.unstaked(v, name)
 	default:
@@ -54,11 +54,11 @@ func (f *finder) silent(v *census.Validator, name string) {
 	switch h := f.c.Health(*v); {
 	case h.State != census.Down, h.Reason == census.ReasonHalted:
 	case h.Reason == census.ReasonSilent:
-		f.add(Silent, name, "is ready and in consensus, but doesn't sign", "left alone: read its log (kubectl logs "+pod+")")
+		f.add(Silent, name, "is ready and in the consensus set, but is not signing", "not repaired: check the log (kubectl logs "+pod+")")
 	case workload.Ready(v.Pod):
-		f.add(Silent, name, "is in consensus, but doesn't sign: "+h.Message, "left alone: read its log (kubectl logs "+pod+")")
+		f.add(Silent, name, "is in the consensus set, but is not signing: "+h.Message, "not repaired: check the log (kubectl logs "+pod+")")
 	default:
-		f.add(Silent, name, "is in consensus, but doesn't sign: "+h.Message, "left alone: inspect the pod (kubectl describe pod "+pod+")")
+		f.add(Silent, name, "is in the consensus set, but is not signing: "+h.Message, "not repaired: inspect the pod (kubectl describe pod "+pod+")")
 	}
 }
 
@@ -69,14 +69,14 @@ func (f *finder) jailed(v *census.Validator, name string) {
 	}
 	switch {
 	case !f.n.Spec.Safety.Unjail:
-		f.add(Jailed, name, found, "left alone: find out why, then unjail it or set spec.safety.unjail")
+		f.add(Jailed, name, found, "not repaired: find the cause, then unjail the validator or set spec.safety.unjail")
 		f.stops = append(f.stops, name+" is jailed")
 	case v.Record.JailedUntil.After(f.c.BlockTime):
-		f.add(Jailed, name, found, "unjailed as soon as the chain allows it")
-		f.stops = append(f.stops, name+" can't be unjailed yet")
+		f.add(Jailed, name, found, "repair: unjail when the jail period ends")
+		f.stops = append(f.stops, name+" cannot be unjailed yet")
 	default:
 		f.up[v.Ordinal] = true
-		f.add(Jailed, name, found, f.answer("unjailed"))
+		f.add(Jailed, name, found, f.answer("repair: unjail"))
 	}
 }
 
@@ -87,15 +87,15 @@ func (f *finder) pod(v *census.Validator, name string) bool {
 	}
 	switch reason, problem := census.PodProblem(v.Pod, f.c.Taken); {
 	case reason == census.ReasonPodMissing && f.c.Units.Each[v.Ordinal].Lacks != "":
-		f.add(PodMissing, name, "has no pod: "+f.c.Units.Each[v.Ordinal].Lacks, "left alone: its workload belongs to somebody else")
+		f.add(PodMissing, name, "has no pod: "+f.c.Units.Each[v.Ordinal].Lacks, "not repaired: another tool manages its workload")
 	case reason == census.ReasonPodMissing:
-		f.add(PodMissing, name, "has no pod", "left to Kubernetes, which starts it again")
+		f.add(PodMissing, name, "has no pod", "none: Kubernetes recreates the pod")
 	case reason == census.ReasonPodOverdue:
-		f.add(PodStuck, name, problem, "left alone: check its Kubernetes node, and never force the deletion while that node may still run the pod")
-		f.stops = append(f.stops, name+" doesn't stop")
+		f.add(PodStuck, name, problem, "not repaired: check the Kubernetes node, and never force-delete the pod while that node may still run it")
+		f.stops = append(f.stops, name+" is stuck terminating")
 	case reason == census.ReasonPodCrashing, reason == census.ReasonPodStuck:
-		f.add(PodStuck, name, problem, "left alone: fix the pod (kubectl describe pod "+f.order.Pod(v.Ordinal)+")")
-		f.stops = append(f.stops, name+" doesn't start")
+		f.add(PodStuck, name, problem, "not repaired: fix the pod (kubectl describe pod "+f.order.Pod(v.Ordinal)+")")
+		f.stops = append(f.stops, name+" failed to start")
 	default:
 		return false
 	}

@@ -56,14 +56,14 @@ func TestADocumentThatIsNotWhatItSeemsIsRefused(t *testing.T) {
 	good := string(b)
 	cut, _, _ := strings.Cut(good, "network:")
 	for name, c := range map[string]struct{ text, want string }{
-		"nothing":          {"", `its kind is "", not Backup; give a document that backup-state wrote`},
-		"no YAML":          {"{", "it isn't YAML"},
-		"another kind":     {strings.Replace(good, "kind: Backup", "kind: Secret", 1), `its kind is "Secret"`},
-		"another version":  {strings.Replace(good, "rollcall.dev/v1alpha1", "rollcall.dev/v9", 1), `its version is "rollcall.dev/v9", this Rollcall reads rollcall.dev/v1alpha1; use the Rollcall that wrote it: v1`},
+		"nothing":          {"", `the document's kind is "", not Backup; specify a document created by kubectl rollcall backup or the backup-state step`},
+		"no YAML":          {"{", "invalid YAML"},
+		"another kind":     {strings.Replace(good, "kind: Backup", "kind: Secret", 1), `the document's kind is "Secret"`},
+		"another version":  {strings.Replace(good, "rollcall.dev/v1alpha1", "rollcall.dev/v9", 1), `the document's API version is "rollcall.dev/v9", but this version of Rollcall reads rollcall.dev/v1alpha1; use the Rollcall version that wrote the backup: v1`},
 		"a newer field":    {good + "future: 1\n", `unknown field "future"`},
-		"an edited number": {strings.Replace(good, "validators: 5", "validators: 6", 1), "it was changed or cut short; take another copy"},
-		"cut short":        {cut, "it was changed or cut short"},
-		"no end of it":     {strings.Repeat("x", MaxSize+1), "it has more than 4194304 bytes"},
+		"an edited number": {strings.Replace(good, "validators: 5", "validators: 6", 1), "the document was modified or truncated; use another copy"},
+		"cut short":        {cut, "the document was modified or truncated"},
+		"no end of it":     {strings.Repeat("x", MaxSize+1), "the document exceeds the limit of 4194304 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -100,7 +100,7 @@ func TestAFieldOfANewerNetworkIsNotLostSilently(t *testing.T) {
 	_, err := d.Target(nil)
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.ErrorContains(t, err, `unknown field "future"`)
-	require.ErrorContains(t, err, "use the Rollcall that wrote it: v1")
+	require.ErrorContains(t, err, "use the Rollcall version that wrote the backup: v1")
 }
 
 func TestTargetInAnEmptyNamespace(t *testing.T) {
@@ -141,7 +141,7 @@ func TestTargetOverWhatIsThere(t *testing.T) {
 	}
 	require.Equal(t, []string{"three", "two", "one"}, uids, "each operation once, newest first")
 	require.Equal(t, v1alpha1.OperationFailed, n.Status.History[1].Phase)
-	require.Contains(t, n.Status.History[1].Message, "was running when the backup was taken")
+	require.Contains(t, n.Status.History[1].Message, "the operation was in progress when the backup was taken")
 	require.Equal(t, "four", n.Status.LastOperation.Run.UID)
 
 	again, err := d.Target(n)
@@ -158,12 +158,12 @@ func TestABackupOfAnotherNetworkIsRefused(t *testing.T) {
 	here.Spec.Chain.ChainID = "main-1"
 	_, err := d.Target(here)
 	require.Equal(t, fault.Refused, fault.CodeOf(err))
-	require.ErrorContains(t, err, `the backup is of chain "test-1", the network here is of chain "main-1"`)
+	require.ErrorContains(t, err, `the backup is of chain "test-1", but the existing network is of chain "main-1"`)
 	here.Spec.Chain.ChainID = "test-1"
 	here.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 0, Address: "FF"}}
 	_, err = d.Target(here)
 	require.Equal(t, fault.Refused, fault.CodeOf(err))
-	require.ErrorContains(t, err, "validator 0 has consensus address AA in the backup, but FF here")
+	require.ErrorContains(t, err, "validator 0 has consensus address AA in the backup, but FF in the cluster")
 }
 
 func TestKeysAreOnlyForWhoWasNamed(t *testing.T) {
@@ -189,13 +189,13 @@ func TestKeysAreOnlyForWhoWasNamed(t *testing.T) {
 	require.NoError(t, err)
 	_, err = k.decrypt(other.String())
 	require.Equal(t, fault.Config, fault.CodeOf(err))
-	require.ErrorContains(t, err, "they are for "+id.Recipient().String())
+	require.ErrorContains(t, err, "use the identity of one of these recipients: "+id.Recipient().String())
 	_, err = k.decrypt("AGE-SECRET-KEY-1NONSENSE")
-	require.ErrorContains(t, err, "the identity is no age key file; give the file that age-keygen made")
+	require.ErrorContains(t, err, "the identity is not an age key file; specify the file that age-keygen created")
 	require.NotContains(t, err.Error(), "NONSENSE")
 	_, err = encrypt(s, []string{"ssh-rsa x"})
 	require.Equal(t, fault.Config, fault.CodeOf(err))
-	require.ErrorContains(t, err, "no age public key; age-keygen makes a pair")
+	require.ErrorContains(t, err, "not an age public key; create a key pair with age-keygen")
 }
 
 func TestAFileIsWholeOrAsBefore(t *testing.T) {

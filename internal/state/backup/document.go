@@ -1,11 +1,10 @@
-// Package backup turns a network's state into one document and back.
+// Package backup exports a network's state to a single document and restores it.
 //
-// It guarantees that a document carries no key unless the user named who may
-// read it, and then only encrypted; that one which was cut short, edited or
-// written by a newer version is refused before anything is changed; and that
-// restoring it twice is the same as once. A restore creates no private consensus key that is
-// known to have moved or been replaced. It doesn't hold the chain's data, nor
-// what the deployment's manifests bring along.
+// A document contains keys only if the user specifies recipients, and then only encrypted. A
+// document that is truncated, edited or written by a newer version is rejected before anything
+// changes. Restoring is idempotent, and never recreates a private consensus key that is known to
+// have moved or been replaced. A backup contains neither chain data nor the objects that the
+// manifests create.
 package backup
 
 import (
@@ -147,7 +146,7 @@ func (d Document) Marshal() ([]byte, error) {
 		return nil, fmt.Errorf("encode backup: %w", err)
 	}
 	if len(b) > MaxSize {
-		return nil, fault.New(fault.Config, "the backup has %d bytes, more than %d", len(b), MaxSize)
+		return nil, fault.New(fault.Config, "the backup has %d bytes, which exceeds the limit of %d", len(b), MaxSize)
 	}
 	return b, nil
 }
@@ -159,7 +158,7 @@ func Parse(b []byte, from string) (*Document, error) {
 		return fault.New(fault.Config, "read backup %s: %w", from, fmt.Errorf(format, args...))
 	}
 	if len(b) > MaxSize {
-		return nil, bad("it has more than %d bytes", MaxSize)
+		return nil, bad("the document exceeds the limit of %d bytes", MaxSize)
 	}
 	var head struct {
 		APIVersion string `json:"apiVersion"`
@@ -167,24 +166,24 @@ func Parse(b []byte, from string) (*Document, error) {
 		Version    string `json:"version"`
 	}
 	if err := yaml.Unmarshal(b, &head); err != nil {
-		return nil, bad("it isn't YAML: %w", err)
+		return nil, bad("invalid YAML: %w", err)
 	}
 	switch {
 	case head.Kind != Kind:
-		return nil, bad("its kind is %q, not %s", head.Kind, Kind).Hint("give a document that backup-state wrote")
+		return nil, bad("the document's kind is %q, not %s", head.Kind, Kind).Hint("specify a document created by kubectl rollcall backup or the backup-state step")
 	case head.APIVersion != v1alpha1.GroupVersion.String():
-		return nil, bad("its version is %q, this Rollcall reads %s", head.APIVersion, v1alpha1.GroupVersion).Hint("use the Rollcall that wrote it: %s", head.Version)
+		return nil, bad("the document's API version is %q, but this version of Rollcall reads %s", head.APIVersion, v1alpha1.GroupVersion).Hint("use the Rollcall version that wrote the backup: %s", head.Version)
 	}
 	d := &Document{}
 	if err := yaml.UnmarshalStrict(b, d); err != nil {
-		return nil, bad("it has what this version doesn't know: %w", err).Hint("use the Rollcall that wrote it: %s", head.Version)
+		return nil, bad("the document has unknown or invalid fields: %w", err).Hint("use the Rollcall version that wrote the backup: %s", head.Version)
 	}
 	want, err := d.digest()
 	if err != nil {
 		return nil, bad("%w", err)
 	}
 	if d.Digest != want {
-		return nil, bad("its digest is %q, its content has %s: it was changed or cut short", d.Digest, want).Hint("take another copy of the backup")
+		return nil, bad("the recorded digest %q does not match the content's digest %s: the document was modified or truncated", d.Digest, want).Hint("use another copy of the backup")
 	}
 	return d, nil
 }
@@ -208,10 +207,10 @@ func (d *Document) network() (*v1alpha1.ValidatorNetwork, error) {
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(n); err != nil {
 		return nil, fault.New(fault.Config, "read the backup's network: %s", strings.TrimPrefix(err.Error(), "json: ")).
-			Hint("use the Rollcall that wrote it: %s", d.Version)
+			Hint("use the Rollcall version that wrote the backup: %s", d.Version)
 	}
 	if n.Name == "" || n.Spec.Chain.ChainID == "" {
-		return nil, fault.New(fault.Config, "read the backup's network: it has no name or no chain id")
+		return nil, fault.New(fault.Config, "read the backup's network: the name or the chain ID is missing")
 	}
 	return n, nil
 }

@@ -42,7 +42,7 @@ func encrypt(s secrets, publicKeys []string) (*Keys, error) {
 	for i, k := range publicKeys {
 		r, err := age.ParseRecipients(strings.NewReader(k))
 		if err != nil { // it may be the pair's secret half, so it isn't shown
-			return nil, fault.New(fault.Config, "encrypt the keys: recipient %d is no age public key", i+1).Hint("age-keygen makes a pair; give the line that begins with age1")
+			return nil, fault.New(fault.Config, "encrypt the keys: recipient %d is not an age public key", i+1).Hint("create a key pair with age-keygen, and specify the public key, which starts with age1")
 		}
 		to = append(to, r...)
 	}
@@ -73,11 +73,11 @@ func encrypt(s secrets, publicKeys []string) (*Keys, error) {
 func (k *Keys) decrypt(identity string) (secrets, error) {
 	ids, err := age.ParseIdentities(strings.NewReader(identity))
 	if err != nil {
-		return nil, fault.New(fault.Config, "decrypt the backup's keys: the identity is no age key file").Hint("give the file that age-keygen made")
+		return nil, fault.New(fault.Config, "decrypt the backup's keys: the identity is not an age key file").Hint("specify the file that age-keygen created")
 	}
 	r, err := age.Decrypt(armor.NewReader(strings.NewReader(k.Armored)), ids...)
 	if err != nil {
-		return nil, fault.New(fault.Config, "decrypt the backup's keys: %w", err).Hint("they are for %s", strings.Join(k.Recipients, ", "))
+		return nil, fault.New(fault.Config, "decrypt the backup's keys: %w", err).Hint("use the identity of one of these recipients: %s", strings.Join(k.Recipients, ", "))
 	}
 	b, err := io.ReadAll(io.LimitReader(r, MaxSize))
 	if err != nil {
@@ -85,10 +85,10 @@ func (k *Keys) decrypt(identity string) (secrets, error) {
 	}
 	var s secrets
 	if err := json.Unmarshal(b, &s); err != nil {
-		return nil, fault.New(fault.Config, "decrypt the backup's keys: they aren't what backup-state wrote")
+		return nil, fault.New(fault.Config, "decrypt the backup's keys: the decrypted data was not written by backup-state")
 	}
 	if !slices.Equal(slices.Sorted(maps.Keys(s)), k.Secrets) {
-		return nil, fault.New(fault.Config, "decrypt the backup's keys: the Secrets inside aren't the ones listed")
+		return nil, fault.New(fault.Config, "decrypt the backup's keys: the encrypted Secrets do not match the listed names")
 	}
 	return s, nil
 }
@@ -137,7 +137,7 @@ func (r *Restorable) compare(ctx context.Context) error {
 		}
 	}
 	if len(differ) > 0 {
-		return fault.New(fault.Refused, "restore keys: %s in namespace %s differ from the backup's; a key is never overwritten", strings.Join(differ, ", "), ns).
+		return fault.New(fault.Refused, "restore keys: Secrets %s in namespace %s differ from the backup, and keys are never overwritten", strings.Join(differ, ", "), ns).
 			Hint("restore without --identity to keep them; do not delete a Secret to get the backup's version, because its key may have moved or been replaced since")
 	}
 	return nil

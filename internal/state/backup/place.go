@@ -37,7 +37,7 @@ func (p Place) configMap() (string, bool) { return strings.CutPrefix(string(p), 
 func (p *Place) UnmarshalText(b []byte) error {
 	v := Place(b)
 	if name, ok := v.configMap(); v == "" || ok && name == "" {
-		return errors.New("must be -, a file's path, or configmap/NAME")
+		return errors.New("must be -, a file path, or configmap/NAME")
 	}
 	*p = v
 	return nil
@@ -55,7 +55,7 @@ func (p Place) Write(ctx context.Context, c *kube.Clients, b []byte) error {
 	}
 	f, err := os.CreateTemp(filepath.Dir(string(p)), ".rollcall-backup-*")
 	if err != nil {
-		return fault.New(fault.Config, "write backup: %w", err).Hint("give a path in a folder that exists and is writable")
+		return fault.New(fault.Config, "write backup: %w", err).Hint("specify a path in an existing, writable directory")
 	}
 	defer os.Remove(f.Name()) //nolint:errcheck // gone after the rename
 	_, err = f.Write(b)
@@ -73,7 +73,7 @@ func (p Place) Write(ctx context.Context, c *kube.Clients, b []byte) error {
 
 func writeConfigMap(ctx context.Context, c *kube.Clients, name string, b []byte) error {
 	if len(b) > maxConfigMap {
-		return fault.New(fault.Config, "write backup: it has %d bytes, a ConfigMap takes %d", len(b), maxConfigMap).Hint("write it to a file or a PersistentVolume")
+		return fault.New(fault.Config, "write backup: the document has %d bytes, but a ConfigMap holds at most %d", len(b), maxConfigMap).Hint("write the backup to a file or a PersistentVolume")
 	}
 	api := c.Kube.CoreV1().ConfigMaps(c.Namespace)
 	m, err := api.Get(ctx, name, metav1.GetOptions{})
@@ -84,7 +84,7 @@ func writeConfigMap(ctx context.Context, c *kube.Clients, name string, b []byte)
 		verb = "create"
 		_, err = api.Create(ctx, m, metav1.CreateOptions{FieldManager: "rollcall"})
 	case err == nil && m.Labels[label] != "true":
-		return fault.New(fault.Config, "write backup: ConfigMap %s/%s exists and is no backup", c.Namespace, name).Hint("choose another name")
+		return fault.New(fault.Config, "write backup: ConfigMap %s/%s exists and is not a backup", c.Namespace, name).Hint("choose another name")
 	case err == nil:
 		m.Data = map[string]string{entry: string(b)}
 		verb = "update"

@@ -40,8 +40,8 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 		return n, nil
 	}
 	if a, b := existing.Spec.Chain.ChainID, n.Spec.Chain.ChainID; a != b {
-		return nil, fault.New(fault.Refused, "restore network %s: the backup is of chain %q, the network here is of chain %q", n.Name, b, a).
-			Hint("restore it under the name and in the namespace of its own network")
+		return nil, fault.New(fault.Refused, "restore network %s: the backup is of chain %q, but the existing network is of chain %q", n.Name, b, a).
+			Hint("restore the backup with the name and namespace of its original network")
 	}
 	for _, e := range n.Status.Roster {
 		i := indexOf(existing.Status.Roster, e)
@@ -49,8 +49,8 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 			continue
 		}
 		if now := existing.Status.Roster[i]; now.Address != "" && e.Address != "" && now.Address != e.Address {
-			return nil, fault.New(fault.Refused, "restore network %s: validator %d has consensus address %s in the backup, but %s here", n.Name, e.Ordinal, e.Address, now.Address).
-				Hint("it is a backup of another deployment, or the key was changed since; use a newer backup, and never restore the keys of a running network into a second namespace")
+			return nil, fault.New(fault.Refused, "restore network %s: validator %d has consensus address %s in the backup, but %s in the cluster", n.Name, e.Ordinal, e.Address, now.Address).
+				Hint("the backup is of another deployment, or the key has changed since; use a newer backup, and never restore the keys of a running network into a second namespace")
 		}
 	}
 	n.ObjectMeta = *existing.ObjectMeta.DeepCopy()
@@ -160,7 +160,7 @@ func history(backup, existing *v1alpha1.ValidatorNetwork) (all []v1alpha1.Operat
 	if op := backup.Status.LastOperation; op != nil {
 		ended := *op
 		if ended.Phase == v1alpha1.OperationRunning {
-			ended.Phase, ended.Message = v1alpha1.OperationFailed, "was running when the backup was taken"
+			ended.Phase, ended.Message = v1alpha1.OperationFailed, "the operation was in progress when the backup was taken"
 		}
 		from = append(from, ended)
 	}
@@ -187,7 +187,7 @@ func Diff(existing, target *v1alpha1.ValidatorNetwork) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return udiff.Unified("here", "backup", a, b), nil
+	return udiff.Unified("cluster", "backup", a, b), nil
 }
 
 // readable is the part of a network that a restore may change, as YAML.

@@ -33,13 +33,13 @@ func TestAKeyThatMovedOrWasReplacedIsNotRestored(t *testing.T) {
 	}{
 		"a key that signs here is restored": {},
 		"also during a restart":             {live: transition(v1alpha1.TransitionRestart)},
-		"another network has it":            {live: entry{State: "Elsewhere"}, reason: "another network has it", remote: true},
-		"a remote signer has it":            {live: entry{RemoteSigner: true}, reason: "a remote signer has it", remote: true},
-		"the backup marks it as remote":     {backup: entry{RemoteSigner: true}, reason: "a remote signer has it", remote: true},
+		"another network has it":            {live: entry{State: "Elsewhere"}, reason: "the key was handed over to another network", remote: true},
+		"a remote signer has it":            {live: entry{RemoteSigner: true}, reason: "a remote signer holds the key", remote: true},
+		"the backup marks it as remote":     {backup: entry{RemoteSigner: true}, reason: "a remote signer holds the key", remote: true},
 		"a handover is in progress":         {live: transition(v1alpha1.TransitionHandover), reason: "a handover is in progress", remote: true},
 		"the backup caught a handover":      {backup: transition(v1alpha1.TransitionHandover), reason: "a handover is in progress", remote: true},
-		"a rotation is in progress":         {live: transition(v1alpha1.TransitionRotate), reason: "a rotation replaces it"},
-		"the chain has replaced it":         {replaced: []string{address}, reason: "a rotation replaces it"},
+		"a rotation is in progress":         {live: transition(v1alpha1.TransitionRotate), reason: "the key was rotated or is being rotated"},
+		"the chain has replaced it":         {replaced: []string{address}, reason: "the key was rotated or is being rotated"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

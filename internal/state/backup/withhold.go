@@ -40,7 +40,7 @@ func withhold(all secrets, n *v1alpha1.ValidatorNetwork, now Present) map[string
 		reason := moved(known, address)
 		switch {
 		case rotated(known, address) || slices.Contains(now.Replaced, address):
-			reason = "a rotation replaces it; add the validator's current key"
+			reason = "the key was rotated or is being rotated; add the validator's current key"
 		case reason == "":
 			continue
 		case n.Spec.Keys.PublicEntry != "":
@@ -60,9 +60,9 @@ func moved(roster []v1alpha1.RosterEntry, address string) string {
 			return "a handover is in progress"
 		case e.Address != address:
 		case elsewhere(e):
-			return "another network has it"
+			return "the key was handed over to another network"
 		case e.RemoteSigner:
-			return "a remote signer has it"
+			return "a remote signer holds the key"
 		}
 	}
 	return ""

@@ -32,7 +32,7 @@ const reportEvery = 15 * time.Second
 const patience = 5
 
 // errContended is a race for a free lock that another run won.
-var errContended = errors.New("another run was faster")
+var errContended = errors.New("another run acquired the lock first")
 
 // Acquire takes the lock. With wait zero it tries once; else it waits that long
 // for the holder to end, and says regularly whom it waits for. Lost races and
@@ -96,7 +96,7 @@ func (l *Lock) gaveUp(ctx context.Context, busy *Info, waited time.Duration, err
 		if info, ierr := l.Inspect(ctx); ierr == nil && info.Held {
 			return l.refusal(&info, waited)
 		}
-		return fault.New(fault.LockBusy, "acquire lock %s: %w, %d times in a row", l.name, err, patience).Hint("try again")
+		return fault.New(fault.LockBusy, "acquire lock %s: %w, %d times in a row", l.name, err, patience).Hint("run the command again")
 	}
 	if busy != nil {
 		return fmt.Errorf("acquire lock %s: %w; last seen: %s", l.name, err, busy.line())
@@ -132,7 +132,7 @@ func (l *Lock) claimOn(ctx context.Context, v view, runs map[string]runState) cl
 		c.take, c.ours = true, true
 	case v.still >= ttlOf(v.lock):
 		c.take, c.ending = true, endExpired
-		c.why = fmt.Sprintf("it was silent for %s, its TTL is %s", span(v.still), span(ttlOf(v.lock)))
+		c.why = fmt.Sprintf("the lock was not renewed for %s; its TTL is %s", span(v.still), span(ttlOf(v.lock)))
 	default:
 		uid := v.lock.Spec.Holder.Run.UID
 		r, asked := runs[uid]
@@ -184,7 +184,7 @@ func (l *Lock) try(ctx context.Context) (*Held, *Info, error) {
 		info := l.info(slices.Concat(views, required.retired))
 		return nil, &info, nil
 	case !free:
-		return nil, nil, l.unanswered("clusters that leave the member list", required.retired, "a majority of the old list is needed once")
+		return nil, nil, l.unanswered("clusters leaving the member list", required.retired, "a majority of the previous list must respond once")
 	}
 	token, err := l.nextToken(ctx, slices.Concat(views, required.retired))
 	if err != nil {
@@ -203,7 +203,7 @@ func (l *Lock) enough(views []view) error {
 	if len(l.members) == 1 {
 		return views[0].err
 	}
-	return l.unanswered("member clusters", views, fmt.Sprintf("%d are needed", l.quorum()))
+	return l.unanswered("member clusters", views, fmt.Sprintf("%d are required", l.quorum()))
 }
 
 // unanswered names every cluster that gave no answer, and why.
@@ -218,7 +218,7 @@ func (l *Lock) unanswered(what string, views []view, need string) error {
 			code = fault.CodeOf(v.err) // no use in trying again
 		}
 	}
-	return fault.New(code, "%d of %d %s gave no answer, %s: %w", len(errs), len(views), what, need, errors.Join(errs...))
+	return fault.New(code, "%d of %d %s did not respond, %s: %w", len(errs), len(views), what, need, errors.Join(errs...))
 }
 
 // nextToken is above every token that any reached cluster or the network knows.
@@ -232,7 +232,7 @@ func (l *Lock) nextToken(ctx context.Context, views []view) (int64, error) {
 	if l.floor != nil {
 		floor, err := l.floor(ctx)
 		if err != nil {
-			return 0, fmt.Errorf("read the highest token the network remembers: %w", err)
+			return 0, fmt.Errorf("read the network's highest fencing token: %w", err)
 		}
 		top = max(top, floor)
 	}
@@ -268,7 +268,7 @@ func (l *Lock) reenter(ctx context.Context, claims []claim, p terms) (*Held, err
 		}
 		switch q := l.quorum(); {
 		case n < q && fresh+silent >= q:
-			return nil, l.unanswered("member clusters", views, fmt.Sprintf("%d confirm this run's holding %s, %d are needed to go on with it", n, h.ID(), q))
+			return nil, l.unanswered("member clusters", views, fmt.Sprintf("%d confirm that this run holds lock %s, %d are required to continue", n, h.ID(), q))
 		case n < q:
 			continue
 		}
@@ -448,7 +448,7 @@ func (l *Lock) giveBack(ctx context.Context, members []*member, token int64) {
 			return o, nil
 		})
 		if err != nil {
-			l.log.Warn("could not give back the lock", "cluster", m.name, "error", err.Error())
+			l.log.Warn("failed to release a partially acquired lock", "cluster", m.name, "error", err.Error())
 		}
 		return err
 	}, func([]error) <-chan time.Time { return nil })
@@ -456,7 +456,7 @@ func (l *Lock) giveBack(ctx context.Context, members []*member, token int64) {
 
 // who names a holder in one line.
 func who(h v1alpha1.Holder) string {
-	s := cmp.Or(h.User, "somebody")
+	s := cmp.Or(h.User, "unknown user")
 	if h.Host != "" {
 		s += "@" + h.Host
 	}

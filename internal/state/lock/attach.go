@@ -84,7 +84,7 @@ func (l *Lock) lastToken(views []view) int64 {
 
 // lostTo explains a loss from the lock as it is now; nil means it was deleted.
 func (h *Held) lostTo(now *v1alpha1.DeploymentLock) error {
-	const again = "run again; what is done already is not done twice"
+	const again = "run the command again; completed work is not repeated"
 	what := "lock " + h.ID()
 	if h.token == 0 {
 		what = "lock " + h.l.name
@@ -92,17 +92,17 @@ func (h *Held) lostTo(now *v1alpha1.DeploymentLock) error {
 	p := h.traceIn(now)
 	switch {
 	case now == nil:
-		return fault.New(fault.LockLost, "%s: its object was deleted while the run held it, perhaps with its namespace", what).Hint(again)
+		return fault.New(fault.LockLost, "%s: the DeploymentLock was deleted while this run held it, possibly with its namespace", what).Hint(again)
 	case now.Spec.Holder == nil && p == nil:
-		return fault.New(fault.LockLost, "%s: this run doesn't hold it; it is free, last id %s", what, ID(h.l.name, now.Spec.Token)).
-			Hint("acquire-lock must run first in the same run")
+		return fault.New(fault.LockLost, "%s: this run does not hold the lock; it is free, last ID %s", what, ID(h.l.name, now.Spec.Token)).
+			Hint("run acquire-lock first in the same run")
 	case now.Spec.Holder == nil:
-		return fault.New(fault.LockLost, "%s: it %s", what, ended(*p)).Hint(again)
+		return fault.New(fault.LockLost, "%s %s", what, ended(*p)).Hint(again)
 	case p == nil:
-		return fault.New(fault.LockLost, "%s: it is held by %s for %s, id %s", what, who(*now.Spec.Holder),
+		return fault.New(fault.LockLost, "%s is held by %s for %s, ID %s", what, who(*now.Spec.Holder),
 			cmp.Or(now.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, now.Spec.Token)).Hint(again)
 	default:
-		return fault.New(fault.LockLost, "%s: it %s; now it is held by %s for %s, id %s", what, ended(*p), who(*now.Spec.Holder),
+		return fault.New(fault.LockLost, "%s %s; it is now held by %s for %s, ID %s", what, ended(*p), who(*now.Spec.Holder),
 			cmp.Or(now.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, now.Spec.Token)).Hint(again)
 	}
 }
@@ -117,7 +117,7 @@ func ended(p v1alpha1.PreviousHolder) string {
 	case endReleased:
 		return "was released by its own run" + at
 	case endForced:
-		return "was forced open" + at + " by " + p.By
+		return "was force-unlocked" + at + " by " + p.By
 	default:
 		return "was taken over" + at + " by " + p.By
 	}

@@ -81,8 +81,8 @@ func TestALockWhoseRunIsOverIsTakenAtOnce(t *testing.T) {
 			require.Equal(t, old.Token()+1, h.Token())
 			p := s.get(t).Status.Previous[0]
 			require.Equal(t, "RunGone", p.Ending)
-			require.Contains(t, p.By, ref.Kind+" the-run is ")
-			requireCode(t, fault.LockLost, old.Check(t.Context()), "demo-1", "next@host-of-next", "the-run is ", "demo-2")
+			require.Regexp(t, ref.Kind+" the-run (no longer exists|has finished)", p.By)
+			requireCode(t, fault.LockLost, old.Check(t.Context()), "demo-1", "next@host-of-next", p.By, "demo-2")
 		})
 	}
 }
@@ -123,7 +123,7 @@ func TestEveryPrintedDurationIsRightAndHasAUnit(t *testing.T) {
 	s := newSite(t)
 	s.run(t, "first").acquire(t)
 	_, err := s.run(t, "next", newVirtualTime().use).Acquire(t.Context(), time.Second)
-	requireCode(t, fault.LockBusy, err, "Expires in: 2m59s unless renewed (TTL 3m0s, seen silent for 1s)", "waited 1s")
+	requireCode(t, fault.LockBusy, err, "Expires in: 2m59s unless renewed (TTL 3m0s, no renewal seen for 1s)", "waited 1s")
 }
 
 // A suspended process could not recover; the fix let two run.
@@ -145,7 +145,7 @@ func TestAHolderPausedBeyondItsTTLIsFenced(t *testing.T) {
 	requireCode(t, fault.LockLost, h.Release(t.Context()), "next@host-of-next")
 	require.NoError(t, next.Check(t.Context()), "the old holder's release must not free it")
 	_, err = first.Attach(t.Context())
-	requireCode(t, fault.LockLost, err, "it was silent for", "next@host-of-next", "demo-2")
+	requireCode(t, fault.LockLost, err, "the lock was not renewed for", "next@host-of-next", "demo-2")
 }
 
 func TestAHolderPausedBeyondItsTTLGoesOnWhenNobodyCame(t *testing.T) {
@@ -265,8 +265,8 @@ func TestTheRefusalTellsEverythingAboutTheHolder(t *testing.T) {
 		"ID:         demo-1", "Token:      1", "Holder:     alice", "Host:       host-of-alice", "Pod:        pod-of-alice",
 		"Run:        Workflow scale-up-abc (uid "+ref.UID+")", "Operation:  scale-up", "Step:       stake", "Reason:     more validators",
 		"Since:      20", "Renewed:    20", "Expires in: 3m0s unless renewed",
-		"To look:    kubectl -n "+s.NS+" get deploymentlock demo", "To wait:    ", "ROLLCALL_LOCK_WAIT",
-		"To break:   kubectl rollcall -n "+s.NS+" force-unlock demo-1 --reason")
+		"To inspect: kubectl -n "+s.NS+" get deploymentlock demo", "To wait:    ", "ROLLCALL_LOCK_WAIT",
+		"To unlock:  kubectl rollcall -n "+s.NS+" force-unlock demo-1 --reason")
 	var busy *lock.BusyError
 	require.ErrorAs(t, err, &busy)
 	require.Equal(t, "alice", busy.Info.Holder.User)
@@ -341,11 +341,11 @@ func TestWorkIsCancelledWithTheCauseWhenRenewalsFail(t *testing.T) {
 			acquired := virtual.Now()
 			first.net.Set(locktest.Always(locktest.Any, f))
 			cause := lostWithin(keep(t, h), t, 2*time.Minute)
-			requireCode(t, fault.LockLost, cause, "lock demo-1: it could not be proven or renewed for 6s")
+			requireCode(t, fault.LockLost, cause, "lock demo-1 could not be verified or renewed for 6s")
 			require.Less(t, virtual.Since(acquired), ttl, "before others may start")
 			require.LessOrEqual(t, first.log.lines("level=WARN"), 1, "said once: %s", first.log)
 			first.net.Set(nil)
-			requireCode(t, fault.LockLost, h.Check(t.Context()), "could not be proven")
+			requireCode(t, fault.LockLost, h.Check(t.Context()), "could not be verified")
 		})
 	}
 }
@@ -359,7 +359,7 @@ func TestWorkIsCancelledWithinOneRenewalPeriodWhenTheLockIsTaken(t *testing.T) {
 	require.NoError(t, s.run(t, "boss").ForceUnlock(t.Context(), h.ID(), "holder is on holiday"))
 	cause := lostWithin(keep(t, h), t, time.Minute)
 	require.Equal(t, lock.DefaultTTL/3, virtual.Since(acquired), "at the first renewal")
-	requireCode(t, fault.LockLost, cause, "demo-1", "forced open", "boss", "holder is on holiday")
+	requireCode(t, fault.LockLost, cause, "demo-1", "force-unlocked", "boss", "holder is on holiday")
 }
 
 func TestRenewalsSurviveTroublesOfTheAPI(t *testing.T) {
@@ -392,9 +392,9 @@ func TestForceUnlockNeedsTheIDAndAReasonAndLeavesATrace(t *testing.T) {
 	s := newSite(t)
 	h := s.run(t, "first").acquire(t)
 	boss := s.run(t, "boss")
-	requireCode(t, fault.Config, boss.ForceUnlock(t.Context(), "demo-1", " "), "needs a reason")
-	requireCode(t, fault.Config, boss.ForceUnlock(t.Context(), "demo", "why"), "not an id of lock demo", "demo-7")
-	requireCode(t, fault.Config, boss.ForceUnlock(t.Context(), "other-1", "why"), "not an id of lock demo")
+	requireCode(t, fault.Config, boss.ForceUnlock(t.Context(), "demo-1", " "), "a reason is required")
+	requireCode(t, fault.Config, boss.ForceUnlock(t.Context(), "demo", "why"), "not an ID of lock demo", "demo-7")
+	requireCode(t, fault.Config, boss.ForceUnlock(t.Context(), "other-1", "why"), "not an ID of lock demo")
 	requireCode(t, fault.Config, boss.ForceUnlock(t.Context(), "demo-9", "why"), "demo-1 held by first@host-of-first")
 	require.NoError(t, h.Check(t.Context()), "refused unlocks change nothing")
 
@@ -416,7 +416,7 @@ func TestForceUnlockNeedsTheIDAndAReasonAndLeavesATrace(t *testing.T) {
 	require.Contains(t, events.Items[0].Message, "laptop was stolen")
 	require.Equal(t, "demo", events.Items[0].InvolvedObject.Name)
 
-	requireCode(t, fault.LockLost, h.Check(t.Context()), "forced open", "laptop was stolen")
+	requireCode(t, fault.LockLost, h.Check(t.Context()), "force-unlocked", "laptop was stolen")
 	require.EqualValues(t, 3, s.run(t, "next").acquire(t).Token())
 }
 
@@ -449,7 +449,7 @@ func TestWallClocksThatAreHoursOffOrStandStillChangeNothing(t *testing.T) {
 			require.NoError(t, err)
 			ended := s.get(t).Status.Previous[0]
 			require.Equal(t, "Expired", ended.Ending)
-			require.Regexp(t, `it was silent for 9(\.1)?s, its TTL is 9s`, ended.By)
+			require.Regexp(t, `the lock was not renewed for 9(\.1)?s; its TTL is 9s`, ended.By)
 		})
 	}
 }
@@ -471,11 +471,11 @@ func TestTheAPIServerRefusesATokenThatGoesDownAndANewHolderWithoutAHigherOne(t *
 	t.Parallel()
 	s := newSite(t)
 	s.run(t, "first").acquire(t)
-	require.ErrorContains(t, s.patch(`{"spec":{"token":0}}`), "token must never go down")
-	require.ErrorContains(t, s.patch(`{"spec":{"holder":{"run":{"uid":"thief"}}}}`), "a new holder needs a token above the last one")
+	require.ErrorContains(t, s.patch(`{"spec":{"token":0}}`), "token must not decrease")
+	require.ErrorContains(t, s.patch(`{"spec":{"holder":{"run":{"uid":"thief"}}}}`), "a new holder requires a token greater than the previous token")
 	require.ErrorContains(t, s.patch(`{"spec":{"holder":null,"token":1,"ttlSeconds":0}}`), "ttlSeconds")
 	require.NoError(t, s.patch(`{"spec":{"generation":1,"members":["a"]}}`))
-	require.ErrorContains(t, s.patch(`{"spec":{"generation":1,"members":["a","b"]}}`), "changing the member clusters needs a higher generation")
+	require.ErrorContains(t, s.patch(`{"spec":{"generation":1,"members":["a","b"]}}`), "changing the member clusters requires a higher generation")
 }
 
 func (s site) patch(patch string) error {
@@ -515,14 +515,14 @@ func TestAStepOfTheSameRunAttachesAndOneWithoutALockIsTold(t *testing.T) {
 	requireCode(t, fault.LockLost, err, "demo-1", "was released by its own run at 20")
 	require.NoError(t, h.Release(t.Context()), "released by another step of the run already")
 	_, err = s.run(t, "stranger").Attach(t.Context())
-	requireCode(t, fault.LockLost, err, "free", "acquire-lock must run first")
+	requireCode(t, fault.LockLost, err, "free", "run acquire-lock first")
 }
 
 func TestAMissingRightIsNamedAndARunThatCantBeLookedUpIsSaidOnce(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	_, err := s.run(t, "first", s.as(t, "nobody")).Acquire(t.Context(), time.Minute)
-	requireCode(t, fault.Config, err, "get deploymentlocks", "grant the right", s.NS)
+	requireCode(t, fault.Config, err, "get deploymentlocks", "grant this service account permission", s.NS)
 
 	ref := s.workflow(t, "gone")
 	s.run(t, ref.UID, short, func(o *lock.Options) { o.Holder.Run = ref }).acquire(t)
@@ -533,8 +533,8 @@ func TestAMissingRightIsNamedAndARunThatCantBeLookedUpIsSaidOnce(t *testing.T) {
 	h, err := next.Acquire(t.Context(), 5*ttl)
 	require.NoError(t, err, "then the TTL tells")
 	require.EqualValues(t, 2, h.Token())
-	require.Equal(t, 1, next.log.lines("can't look up the run"), "%s", next.log)
-	require.Contains(t, next.log.String(), "grant the right to get workflows in namespace "+s.NS)
+	require.Equal(t, 1, next.log.lines("cannot check the run"), "%s", next.log)
+	require.Contains(t, next.log.String(), "grant this service account permission to get workflows in namespace "+s.NS)
 }
 
 // as makes the lock's clients those of a user with just these rights.
@@ -572,7 +572,7 @@ func TestARenewalOutlivesARestartOfTheAPIServerAndAMissingDefinitionIsTold(t *te
 	cp := kubetest.Start(t, kubetest.Dedicated())
 	bare := site{kubetest.Site{ControlPlane: cp, NS: cp.NewNamespace(t, nil)}}
 	_, err := bare.run(t, "early").Acquire(t.Context(), time.Minute)
-	requireCode(t, fault.Config, err, "doesn't know DeploymentLocks", "manifests/crds")
+	requireCode(t, fault.Config, err, "the DeploymentLock CRD is not installed", "manifests/crds")
 
 	s := siteOf(t, cp)
 	first := s.run(t, "first", func(o *lock.Options) { o.TTL = 90 * time.Second })

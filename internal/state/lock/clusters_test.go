@@ -101,7 +101,7 @@ func TestAMajorityOfTheClustersIsNeededAndEnough(t *testing.T) {
 			h, err = lucky.Acquire(t.Context(), 0)
 			require.NoError(t, err)
 			require.NoError(t, h.Check(t.Context()))
-			require.Equal(t, spare, lucky.log.lines("member cluster gives no answer"), "each by name: %s", lucky.log)
+			require.Equal(t, spare, lucky.log.lines("member cluster is not responding"), "each by name: %s", lucky.log)
 			require.NoError(t, h.Release(t.Context()))
 
 			unlucky, net := f.run(t, "unlucky")
@@ -109,7 +109,7 @@ func TestAMajorityOfTheClustersIsNeededAndEnough(t *testing.T) {
 			_, err = unlucky.Acquire(t.Context(), 0)
 			requireCode(t, fault.Transient, err)
 			if n > 1 {
-				require.ErrorContains(t, err, fmt.Sprintf("%d of %d member clusters gave no answer, %d are needed:", spare+1, n, n-spare))
+				require.ErrorContains(t, err, fmt.Sprintf("%d of %d member clusters did not respond, %d are required:", spare+1, n, n-spare))
 				for _, c := range names[:spare+1] {
 					require.ErrorContains(t, err, "cluster "+c+":")
 				}
@@ -154,7 +154,7 @@ func TestAMinorityThatFailsInTheMiddleDoesntStopARunLosingTheMajorityDoes(t *tes
 	require.NoError(t, <-checked)
 
 	net.set(away, "c")
-	requireCode(t, fault.LockLost, lostWithin(kept, t, 2*time.Minute), "could not be proven or renewed", "cluster c: ", "of 3 clusters confirm it, 2 are needed")
+	requireCode(t, fault.LockLost, lostWithin(kept, t, 2*time.Minute), "could not be verified or renewed", "cluster c: ", "of 3 clusters confirm the lock, 2 are required")
 }
 
 func TestAClusterThatWasAwayOrForgotTheLockIsBroughtBackIn(t *testing.T) {
@@ -190,12 +190,12 @@ func TestSlowClustersAreNamedAndNotWaitedFor(t *testing.T) {
 	r, net := f.run(t, "first")
 	net.set(locktest.Always(locktest.Any, locktest.Fault{After: 20 * time.Second}), "b")
 	h := r.acquire(t)
-	require.Contains(t, r.log.String(), "cluster b: no answer within 1s of the others'")
+	require.Contains(t, r.log.String(), "cluster b: no response within 1s after the majority responded")
 	info, err := r.Inspect(t.Context())
 	require.NoError(t, err)
 	require.True(t, info.Held)
 	require.Len(t, info.Clusters, 3)
-	require.Contains(t, info.Clusters[1].Error, "no answer within")
+	require.Contains(t, info.Clusters[1].Error, "no response within")
 	require.NoError(t, h.Release(t.Context()))
 }
 
@@ -249,7 +249,7 @@ func TestTwoMemberListsNeverBothHaveAMajority(t *testing.T) {
 		next, net := f.run(t, "new", list(2, "c", "d", "e"))
 		net.set(away, "c")
 		_, err := next.Acquire(t.Context(), 0)
-		requireCode(t, fault.Transient, err, "is new, so all of its clusters must answer once", "cluster c")
+		requireCode(t, fault.Transient, err, "is new, so all of its clusters must respond once", "cluster c")
 		late, _ := f.run(t, "late", list(1, "a", "b", "c"))
 		require.NoError(t, late.acquire(t).Release(t.Context()), "nothing was founded, so the old list is in force")
 	})
@@ -260,7 +260,7 @@ func TestTwoMemberListsNeverBothHaveAMajority(t *testing.T) {
 		next, net := f.run(t, "new", list(2, "c", "d", "e"))
 		net.set(away, "a", "b")
 		_, err := next.Acquire(t.Context(), 0)
-		requireCode(t, fault.Transient, err, "clusters that leave the member list gave no answer", "cluster a:", "cluster b:")
+		requireCode(t, fault.Transient, err, "clusters leaving the member list did not respond", "cluster a:", "cluster b:")
 		net.set(nil, "b")
 		h = next.acquire(t)
 		require.NoError(t, h.Release(t.Context()))
@@ -332,7 +332,7 @@ func TestTwoMemberListsNeverBothHaveAMajority(t *testing.T) {
 		_, err := next.Acquire(t.Context(), 0)
 		requireCode(t, fault.Config, err, "c")
 		_, err = single.Acquire(t.Context(), 0)
-		requireCode(t, fault.Config, err, "generation 1 of its member list is being introduced", "one cluster only")
+		requireCode(t, fault.Config, err, "generation 1 of the member list is being introduced", "single cluster")
 		net.set(nil, "c")
 		require.NoError(t, next.acquire(t).Release(t.Context()))
 	})
@@ -342,20 +342,20 @@ func TestTwoMemberListsNeverBothHaveAMajority(t *testing.T) {
 		require.NoError(t, h.Release(t.Context()))
 		next, _ := f.run(t, "new", list(2, "c", "d", "e"), func(o *lock.Options) { delete(o.Members, "a") })
 		_, err := next.Acquire(t.Context(), 0)
-		requireCode(t, fault.Config, err, "cluster a leaves the member list", "keep it in the member clusters' kubeconfig")
+		requireCode(t, fault.Config, err, "cluster a is leaving the member list", "keep the cluster in the member clusters' kubeconfig")
 	})
 	t.Run("another list of the same generation is refused", func(t *testing.T) {
 		t.Parallel()
 		f, _ := setup(t)
 		next, _ := f.run(t, "new", list(1, "c", "d", "e"))
 		_, err := next.Acquire(t.Context(), 0)
-		requireCode(t, fault.Config, err, "a changed list needs a higher generation")
+		requireCode(t, fault.Config, err, "increase spec.clusters.generation when you change the list")
 	})
-	t.Run("a run that knows one cluster only is refused", func(t *testing.T) {
+	t.Run("a run that knows only one cluster is refused", func(t *testing.T) {
 		t.Parallel()
 		f, _ := setup(t)
 		_, err := f["a"].run(t, "single").Acquire(t.Context(), 0)
-		requireCode(t, fault.Config, err, "it belongs to the member clusters a, b, c")
+		requireCode(t, fault.Config, err, "the lock spans the member clusters a, b, c")
 	})
 	t.Run("one cluster becomes three", func(t *testing.T) {
 		t.Parallel()
@@ -393,7 +393,7 @@ func TestForceUnlockEndsAnAcquisitionUnderWay(t *testing.T) {
 		}
 		return nil
 	}, "b")
-	require.Greater(t, first.acquire(t).Token(), int64(1), "demo-1 was forced open")
+	require.Greater(t, first.acquire(t).Token(), int64(1), "demo-1 was force-unlocked")
 }
 
 func TestARunThatLivesInOneClusterIsLookedUpThereAndOnlyThere(t *testing.T) {
@@ -417,7 +417,7 @@ func TestARunThatLivesInOneClusterIsLookedUpThereAndOnlyThere(t *testing.T) {
 	n, err := next.Acquire(t.Context(), 0)
 	require.NoError(t, err)
 	require.Greater(t, n.Token(), h.Token())
-	requireCode(t, fault.LockLost, h.Check(t.Context()), "Workflow the-run is gone")
+	requireCode(t, fault.LockLost, h.Check(t.Context()), "Workflow the-run no longer exists")
 }
 
 func TestTheSameRunGetsItsHoldingBackInSeveralClusters(t *testing.T) {
@@ -445,7 +445,7 @@ func TestARunDoesNotOverwriteAHoldingThatItCannotProve(t *testing.T) {
 	again, net := f.run(t, "first")
 	net.set(away, "b")
 	_, err := again.Acquire(t.Context(), 0)
-	requireCode(t, fault.Transient, err, "cluster b: ", "1 confirm this run's holding "+h.ID()+", 2 are needed to go on with it")
+	requireCode(t, fault.Transient, err, "cluster b: ", "1 confirm that this run holds lock "+h.ID()+", 2 are required to continue")
 	require.NoError(t, h.Check(t.Context()))
 	other, _ := f.run(t, "other")
 	_, err = other.Acquire(t.Context(), 0)

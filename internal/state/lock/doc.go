@@ -1,46 +1,41 @@
-// Package lock is the fenced lock on one deployment: one run at a time, in one
-// cluster or in several, and nobody stuck behind a dead one.
+// Package lock implements the fenced lock that allows one run at a time on a network, in one
+// cluster or across several. The lock of a terminated run is taken over automatically.
 //
-// # What it guarantees
+// # Guarantees
 //
-//   - Every acquisition has a token above every token before it. It is the
-//     lock's version and the fencing token: what accepts effects (the API server
-//     by CEL rules, the chain's memo, Check before a transaction) refuses an
-//     older one.
-//   - Two runs never hold the same token, and never a majority of the member
-//     clusters at once: every write is a compare-and-swap on resourceVersion.
-//   - A holder that renews is not robbed. Others take over only when the run's
-//     Workflow, Job or Pod (by UID) is gone or finished, when the lock has stood
-//     still for its whole TTL before their own eyes, measured on the monotonic
-//     clock, or by force-unlock. Wall clocks are written for people and never read.
-//   - A run that lost the lock learns of it: Check fails, and the context of Keep
-//     is cancelled with the cause, at most one renewal period after the loss was
-//     visible, or when two thirds of the TTL went by without a renewal.
-//   - The same run UID always gets its own holding back, with the same token.
-//   - Every way a holding ended is recorded by the write that ended it.
-//   - Every API request is bounded below the renewal period.
+//   - Every acquisition gets a higher token than all earlier ones. This fencing token accompanies
+//     every effect (CEL rules in the API server, the transaction memo, Check before a
+//     transaction), so that a stale token is rejected.
+//   - Two runs never hold the same token, or a majority of the member clusters at the same time.
+//     Every write is a compare-and-swap on resourceVersion.
+//   - A holder that renews keeps the lock. Another run takes over only if the holder's Workflow,
+//     Job or Pod (by UID) is deleted or finished, if it has itself observed no renewal for a full
+//     TTL on its monotonic clock, or after force-unlock. Wall clock times are informational.
+//   - A run detects that it has lost the lock: Check fails, and the context of Keep is cancelled
+//     with the cause. This happens within one renewal period after the loss becomes visible, or
+//     after two thirds of the TTL without a renewal.
+//   - The lock is re-entrant: the same run UID gets the same token again.
+//   - The write that ends a hold also records how it ended.
+//   - Every API request has a timeout shorter than the renewal period.
 //
-// # What it doesn't
+// # Limitations
 //
-//   - It can't stop an effect that is already on its way when the lock is lost.
-//     That is what the token is for: let the receiver refuse it.
-//   - A deleted lock object forgets its token. Options.Floor brings it back from
-//     the ValidatorNetwork, so a run must write its token there before its first
-//     other effect.
-//   - The clocks of two machines may disagree by any amount, but they must run at
-//     about the same speed: a holder stops at two thirds of the TTL, others start
-//     at the whole.
-//   - A machine's monotonic clock may stand still while the machine is suspended.
-//     Such a holder learns of its loss only by asking, at the next Check or renewal.
-//   - Two member lists without any cluster in common know nothing of each other.
+//   - The lock cannot stop an effect that is in flight when the lock is lost. The receiver must
+//     reject it by its token.
+//   - Deleting the DeploymentLock loses its token. Options.Floor recovers the token from the
+//     ValidatorNetwork, so a run must write its token there before any other effect.
+//   - Clocks may differ by any offset, but must advance at about the same rate. A holder stops
+//     after two thirds of the TTL, and other runs take over after the full TTL.
+//   - A monotonic clock may pause while its host is suspended. Such a holder detects the loss only
+//     at its next Check or renewal.
+//   - Two member lists without a common cluster do not exclude each other.
 //
-// # Several clusters
+// # Multiple clusters
 //
-// A lock over n clusters is held by whoever holds floor(n/2)+1 of its objects
-// with one token. The list of members has a generation. Whoever brings a new
-// list must reach all of its clusters once, and hold a majority of the list
-// before it; until it has both, the old list stays in force, and from then on
-// it is refused. A cluster that was away is brought back in by the next
-// renewal. A run that may still hold the lock, but can't reach enough clusters
-// to prove it, does not acquire anew over its own holding.
+// A run holds a lock across n clusters if it holds floor(n/2)+1 of the objects with one token.
+// The member list has a generation. The first run with a new list must reach all clusters of that
+// list and hold a majority of the previous list. Until then the previous list stays in effect;
+// afterwards it is refused. The next renewal updates a cluster that was unreachable. A run that
+// may still hold the lock, but cannot reach enough clusters to verify that, does not acquire it
+// again.
 package lock

@@ -28,7 +28,7 @@ func (l *Lock) ForceUnlock(ctx context.Context, id, reason string) error {
 		return err
 	}
 	if reason = strings.TrimSpace(reason); reason == "" {
-		return fault.New(fault.Config, "force-unlock %s: it needs a reason; it is kept in the lock", id)
+		return fault.New(fault.Config, "force-unlock %s: a reason is required for the lock's audit trail", id)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 4*l.requestTimeout())
 	defer cancel()
@@ -42,7 +42,7 @@ func (l *Lock) ForceUnlock(ctx context.Context, id, reason string) error {
 	case !info.Held && len(info.Previous) > 0 && info.Previous[0].Token == token && info.Previous[0].Ending == endForced:
 		return nil
 	default:
-		return fault.New(fault.Config, "force-unlock %s: that is not the present holding: %s", id, info.line())
+		return fault.New(fault.Config, "force-unlock %s: the ID does not match the current holder: %s", id, info.line())
 	}
 	next, err := l.nextToken(ctx, views)
 	if err != nil {
@@ -52,8 +52,8 @@ func (l *Lock) ForceUnlock(ctx context.Context, id, reason string) error {
 	if err := l.force(ctx, token, next, by); err != nil {
 		return fmt.Errorf("force-unlock %s: %w", id, err)
 	}
-	l.log.Warn("lock was forced open", "id", id, "from", who(info.Holder), "by", by)
-	l.event(ctx, fmt.Sprintf("%s was forced open; it was held by %s for %s; by %s",
+	l.log.Warn("lock was force-unlocked", "id", id, "from", who(info.Holder), "by", by)
+	l.event(ctx, fmt.Sprintf("%s was force-unlocked while held by %s for %s; unlocked by %s",
 		id, who(info.Holder), cmp.Or(info.Holder.Operation, "an unknown operation"), by))
 	return nil
 }
@@ -84,7 +84,7 @@ func (l *Lock) force(ctx context.Context, token, next int64, by string) error {
 		}
 	}
 	if n < l.quorum() {
-		return fault.New(fault.Transient, "%d of %d clusters did it, %d are needed: %w", n, len(errs), l.quorum(), errors.Join(errs...))
+		return fault.New(fault.Transient, "%d of %d clusters were updated, %d are required: %w", n, len(errs), l.quorum(), errors.Join(errs...))
 	}
 	return nil
 }
@@ -103,5 +103,5 @@ func (l *Lock) event(ctx context.Context, message string) {
 		}
 		errs = append(errs, err)
 	}
-	l.log.Warn("could not write an event", "error", errors.Join(errs...).Error())
+	l.log.Warn("failed to record an event", "error", errors.Join(errs...).Error())
 }

@@ -101,8 +101,8 @@ func (h *Held) majority(answers []answer) error {
 	case others > n-q:
 		return h.lostTo(last)
 	default:
-		errs = append(errs, fmt.Errorf("%d of %d clusters confirm it, %d are needed", ours, n, q))
-		return fault.New(fault.Transient, "prove lock %s: %w", h.ID(), errors.Join(errs...))
+		errs = append(errs, fmt.Errorf("%d of %d clusters confirm the lock, %d are required", ours, n, q))
+		return fault.New(fault.Transient, "verify lock %s: %w", h.ID(), errors.Join(errs...))
 	}
 }
 
@@ -186,7 +186,7 @@ func (h *Held) Check(ctx context.Context) error {
 	case err == nil, fault.Is(err, fault.LockLost):
 		return err
 	case ctx.Err() != nil:
-		return fmt.Errorf("prove lock %s: %w", h.ID(), context.Cause(ctx))
+		return fmt.Errorf("verify lock %s: %w", h.ID(), context.Cause(ctx))
 	default:
 		return h.rememberLoss(h.silenced(err))
 	}
@@ -194,8 +194,8 @@ func (h *Held) Check(ctx context.Context) error {
 
 // silenced is the loss of a lock that nobody is known to have taken.
 func (h *Held) silenced(err error) error {
-	return fault.New(fault.LockLost, "lock %s: it could not be proven or renewed for %s, so others may have it: %w", h.ID(), span(h.l.grace()), err).
-		Hint("run again; what is done already is not done twice")
+	return fault.New(fault.LockLost, "lock %s could not be verified or renewed for %s, so another run may hold it: %w", h.ID(), span(h.l.grace()), err).
+		Hint("run the command again; completed work is not repeated")
 }
 
 // retries is the pace of tries after API troubles; the caller bounds them.
@@ -238,7 +238,7 @@ func (h *Held) renewIn(ctx context.Context, m *member, join bool) answer {
 	select {
 	case s.writing <- struct{}{}:
 	default:
-		return answer{err: fault.New(fault.Transient, "cluster %s: the last renewal has no answer yet", m.name)}
+		return answer{err: fault.New(fault.Transient, "cluster %s: the previous renewal is still pending", m.name)}
 	}
 	defer func() { <-s.writing }()
 	current, err := s.last(ctx, m)
@@ -333,7 +333,7 @@ func (h *Held) keep(ctx context.Context) error {
 			return nil //nolint:nilerr // whatever failed, nobody needs the lock any more
 		case err == nil:
 			if failing {
-				h.l.log.Info("lock renewed again", "id", h.ID())
+				h.l.log.Info("lock renewal recovered", "id", h.ID())
 			}
 			failing = false
 		case fault.Is(err, fault.LockLost):
@@ -342,7 +342,7 @@ func (h *Held) keep(ctx context.Context) error {
 			return h.rememberLoss(h.silenced(err))
 		default:
 			if !failing {
-				h.l.log.Warn("lock renewal failed, trying on", "id", h.ID(), "error", err.Error(), "left", span(h.Deadline().Sub(h.l.clock.Now())))
+				h.l.log.Warn("lock renewal failed, retrying", "id", h.ID(), "error", err.Error(), "left", span(h.Deadline().Sub(h.l.clock.Now())))
 			}
 			failing = true
 		}
@@ -396,7 +396,7 @@ func (h *Held) Release(ctx context.Context) error {
 	defer h.mu.Unlock()
 	h.released = true
 	if h.lost == nil {
-		h.lost = fault.New(fault.LockLost, "lock %s: this run has released it", h.ID())
+		h.lost = fault.New(fault.LockLost, "lock %s was already released by this run", h.ID())
 	}
 	return nil
 }
@@ -414,7 +414,7 @@ func (h *Held) releaseOnce(ctx context.Context) error {
 	}
 	for _, s := range answers {
 		if s.err != nil {
-			h.l.log.Warn("a cluster keeps the released lock until its TTL is over", "id", h.ID(), "error", s.err.Error())
+			h.l.log.Warn("failed to release the lock in a member cluster, where it remains until its TTL expires", "id", h.ID(), "error", s.err.Error())
 		}
 	}
 	return nil

@@ -74,7 +74,7 @@ func (s Standing) Line() string { return s.Info.line() }
 func (l *Lock) Look(ctx context.Context) (Standing, error) {
 	views := l.readAll(ctx, l.members)
 	if err := l.enough(views); err != nil {
-		return Standing{}, fmt.Errorf("look at lock %s: %w", l.name, err)
+		return Standing{}, fmt.Errorf("check lock %s: %w", l.name, err)
 	}
 	s := Standing{Info: l.info(views)}
 	for _, v := range answered(views) {
@@ -133,13 +133,13 @@ func (i *Info) hold(v view) {
 // line names the holding in one line.
 func (i *Info) line() string {
 	if !i.Held {
-		return fmt.Sprintf("lock %s is free, last id %s", i.Name, i.ID)
+		return fmt.Sprintf("lock %s is free, last ID %s", i.Name, i.ID)
 	}
 	return fmt.Sprintf("%s held by %s, operation %s, step %s", i.ID, who(i.Holder), cmp.Or(i.Holder.Operation, "unknown"), cmp.Or(i.Holder.Step, "unknown"))
 }
 
 func (i *Info) expiry() string {
-	return fmt.Sprintf("%s unless renewed (TTL %s, seen silent for %s)", span(i.expiresIn), span(i.TTL), span(i.Silent))
+	return fmt.Sprintf("%s unless renewed (TTL %s, no renewal seen for %s)", span(i.expiresIn), span(i.TTL), span(i.Silent))
 }
 
 // BusyError is the refusal of a lock that another run holds.
@@ -191,14 +191,14 @@ func (i *Info) rows(b *strings.Builder) {
 		switch {
 		case c.Name == "":
 		case c.Error != "":
-			row(b, "Cluster", c.Name+": no answer: "+c.Error)
+			row(b, "Cluster", c.Name+": no response: "+c.Error)
 		default:
-			row(b, "Cluster", fmt.Sprintf("%s: %s, token %d, answered in %s", c.Name, cmp.Or(c.Holder, "free"), c.Token, span(c.Took)))
+			row(b, "Cluster", fmt.Sprintf("%s: %s, token %d, responded in %s", c.Name, cmp.Or(c.Holder, "free"), c.Token, span(c.Took)))
 		}
 	}
-	row(b, "To look", fmt.Sprintf("kubectl -n %s get deploymentlock %s -o yaml", i.Namespace, i.Name))
-	row(b, "To wait", "run again with ROLLCALL_LOCK_WAIT=10m, or argo submit with -p lockWait=10m")
-	row(b, "To break", fmt.Sprintf(`kubectl rollcall -n %s force-unlock %s --reason "..." (only when its run can't go on; it is fenced then)`, i.Namespace, i.ID))
+	row(b, "To inspect", fmt.Sprintf("kubectl -n %s get deploymentlock %s -o yaml", i.Namespace, i.Name))
+	row(b, "To wait", "run again with --lock-wait 10m (kubectl rollcall), -p lockWait=10m (argo submit) or ROLLCALL_LOCK_WAIT=10m")
+	row(b, "To unlock", fmt.Sprintf(`kubectl rollcall -n %s force-unlock %s --reason "..." (only if the run is stuck; this fences the run)`, i.Namespace, i.ID))
 }
 
 // row adds a line, unless there is nothing to say.
@@ -217,7 +217,7 @@ func stamp(t *metav1.MicroTime) string {
 	if t == nil {
 		return ""
 	}
-	return t.UTC().Format(time.RFC3339) + " by the holder's clock"
+	return t.UTC().Format(time.RFC3339) + " (holder's clock)"
 }
 
 // span prints a duration with its unit, to the second, or finer below ten.

@@ -31,9 +31,9 @@ func TestOptionsThatCantBeRightAreRefused(t *testing.T) {
 		o    Options
 		says string
 	}{
-		"no name":                       {Options{Clients: clients()}, "it has no name"},
-		"no cluster":                    {Options{Name: "demo"}, "either one cluster or member clusters"},
-		"one cluster and members":       {Options{Name: "demo", Clients: clients(), Members: three}, "either one cluster or member clusters"},
+		"no name":                       {Options{Clients: clients()}, "the name is empty"},
+		"no cluster":                    {Options{Name: "demo"}, "either a single cluster or member clusters"},
+		"one cluster and members":       {Options{Name: "demo", Clients: clients(), Members: three}, "either a single cluster or member clusters"},
 		"TTL too short":                 {Options{Name: "demo", Clients: clients(), TTL: time.Millisecond}, "TTL 1ms"},
 		"TTL too long":                  {Options{Name: "demo", Clients: clients(), TTL: 2 * time.Hour}, "from 1s to 1h0m0s"},
 		"TTL with a fraction":           {Options{Name: "demo", Clients: clients(), TTL: 1500 * time.Millisecond}, "whole number of seconds"},
@@ -171,10 +171,10 @@ func TestAnswersOfClustersAreWeighed(t *testing.T) {
 		"all ours":                       {[]answer{ours, ours, ours}, fault.OK, ""},
 		"a majority ours":                {[]answer{ours, none, ours}, fault.OK, ""},
 		"a minority taken":               {[]answer{ours, other, ours}, fault.OK, ""},
-		"a majority taken":               {[]answer{other, ours, other}, fault.LockLost, "held by bob (run x) for an unknown operation, id demo-9"},
+		"a majority taken":               {[]answer{other, ours, other}, fault.LockLost, "held by bob (run x) for an unknown operation, ID demo-9"},
 		"a majority deleted":             {[]answer{deleted, deleted, ours}, fault.LockLost, "deleted"},
 		"no majority can be ours":        {[]answer{other, deleted, none}, fault.LockLost, "bob"},
-		"too few answers for either":     {[]answer{ours, none, none}, fault.Transient, "1 of 3 clusters confirm it, 2 are needed"},
+		"too few answers for either":     {[]answer{ours, none, none}, fault.Transient, "1 of 3 clusters confirm the lock, 2 are required"},
 		"one taken, the others unknown":  {[]answer{other, none, none}, fault.Transient, "no answer"},
 		"one taken, one ours, one quiet": {[]answer{other, ours, none}, fault.Transient, "no answer"},
 	} {
@@ -236,7 +236,7 @@ func TestAHolderIsNamedInOneLine(t *testing.T) {
 	for want, h := range map[string]v1alpha1.Holder{
 		"alice@node-1 (pod p, Workflow scale-up-x)": {User: "alice", Host: "node-1", Pod: "p", Run: run},
 		"alice (Workflow scale-up-x)":               {User: "alice", Run: run},
-		"somebody (run u)":                          {Run: v1alpha1.RunReference{UID: "u"}},
+		"unknown user (run u)":                          {Run: v1alpha1.RunReference{UID: "u"}},
 		"ci (pod p)":                                {User: "ci", Pod: "p", Run: v1alpha1.RunReference{Kind: "Pod", Name: "p", UID: "u"}},
 	} {
 		require.Equal(t, want, who(h))
@@ -256,12 +256,12 @@ func TestTheHoldingOfMostClustersIsShown(t *testing.T) {
 	i := l.info([]view{held(0, 7, "alice"), held(1, 8, "bob"), held(2, 7, "alice")})
 	require.Equal(t, "alice", i.Holder.User)
 	require.Equal(t, "demo-7", i.ID)
-	require.Equal(t, "50s unless renewed (TTL 1m0s, seen silent for 10s)", i.expiry())
+	require.Equal(t, "50s unless renewed (TTL 1m0s, no renewal seen for 10s)", i.expiry())
 	i = l.info([]view{held(0, 7, ""), held(1, 8, ""), {m: l.members[2], err: context.DeadlineExceeded}})
 	require.False(t, i.Held)
 	require.Equal(t, "demo-8", i.ID)
 	require.Equal(t, "context deadline exceeded", i.Clusters[2].Error)
-	require.Equal(t, "lock demo is free, last id demo-8", i.line())
+	require.Equal(t, "lock demo is free, last ID demo-8", i.line())
 }
 
 func TestALockIsDescribedOneFactPerLine(t *testing.T) {
@@ -280,13 +280,13 @@ func TestALockIsDescribedOneFactPerLine(t *testing.T) {
   Run:        Workflow up-x (uid u)
   Operation:  scale-up
   Step:       stake
-  Since:      2026-01-02T03:04:05Z by the holder's clock
-  Expires in: 2m41s unless renewed (TTL 3m0s, seen silent for 19s)
-  Cluster:    a: alice, token 7, answered in 2s
-  Cluster:    b: no answer: timeout
-  To look:    kubectl -n prod get deploymentlock demo -o yaml
-  To wait:    run again with ROLLCALL_LOCK_WAIT=10m, or argo submit with -p lockWait=10m
-  To break:   kubectl rollcall -n prod force-unlock demo-7 --reason "..." (only when its run can't go on; it is fenced then)`, i.String())
+  Since:      2026-01-02T03:04:05Z (holder's clock)
+  Expires in: 2m41s unless renewed (TTL 3m0s, no renewal seen for 19s)
+  Cluster:    a: alice, token 7, responded in 2s
+  Cluster:    b: no response: timeout
+  To inspect: kubectl -n prod get deploymentlock demo -o yaml
+  To wait:    run again with --lock-wait 10m (kubectl rollcall), -p lockWait=10m (argo submit) or ROLLCALL_LOCK_WAIT=10m
+  To unlock:  kubectl rollcall -n prod force-unlock demo-7 --reason "..." (only if the run is stuck; this fences the run)`, i.String())
 	require.Contains(t, (&BusyError{Info: i, Waited: 3 * time.Second}).Error(), "nothing was changed; waited 3s\n  ID:         demo-7")
 	i.Held = false
 	require.Equal(t, "lock demo in namespace prod is free (last token 7)", i.String())

@@ -124,7 +124,7 @@ func (m *member) put(ctx context.Context, o *v1alpha1.DeploymentLock) (*v1alpha1
 }
 
 // errMoved is a write that somebody else's write made void.
-var errMoved = errors.New("the lock was changed by somebody else")
+var errMoved = errors.New("the lock was modified concurrently")
 
 // change returns the object to write instead of the current one (nil when it
 // doesn't exist), or nil when there is nothing to write.
@@ -203,10 +203,10 @@ func (m *member) explain(err error, verb string) error {
 	switch {
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 		return fault.New(fault.Config, "%s lock %s%s: namespace %s is being deleted: %w", verb, l.name, m.where(), ns, err).
-			Hint("there is nothing left to work on; stop the runs of that namespace")
+			Hint("stop the runs in that namespace")
 	case apierrors.IsNotFound(err) && !noSuchObject(err):
-		return fault.New(fault.Config, "%s lock %s%s: the cluster doesn't know DeploymentLocks: %w", verb, l.name, m.where(), err).
-			Hint("install the definitions: kubectl apply -k manifests/crds")
+		return fault.New(fault.Config, "%s lock %s%s: the DeploymentLock CRD is not installed: %w", verb, l.name, m.where(), err).
+			Hint("install the CRDs: kubectl apply --server-side -k manifests/crds")
 	case apierrors.IsNotFound(err) && verb == "create":
 		return fault.New(fault.Config, "create lock %s%s: %w", l.name, m.where(), err).Hint("create namespace %s or set ROLLCALL_NAMESPACE", ns)
 	}
@@ -307,7 +307,7 @@ func (l *Lock) readAll(ctx context.Context, members []*member) []view {
 	for _, m := range members {
 		if !slices.ContainsFunc(got, func(v view) bool { return v.m == m }) {
 			got = append(got, view{m: m, took: straggle,
-				err: fault.New(fault.Transient, "cluster %s: no answer within %s of the others'", m.name, straggle)})
+				err: fault.New(fault.Transient, "cluster %s: no response within %s after the majority responded", m.name, straggle)})
 		}
 	}
 	slices.SortFunc(got, func(a, b view) int { return slices.Index(members, a.m) - slices.Index(members, b.m) })
@@ -327,11 +327,11 @@ func (l *Lock) reportTrouble(vs []view) {
 		switch {
 		case v.m.name == "":
 		case v.err != nil && l.once(l.trouble, v.m.name):
-			l.log.Warn("member cluster gives no answer", "cluster", v.m.name, "error", v.err.Error())
+			l.log.Warn("member cluster is not responding", "cluster", v.m.name, "error", v.err.Error())
 		case v.err == nil && slow && l.once(l.trouble, v.m.name):
 			l.log.Warn("member cluster is slow", "cluster", v.m.name, "took", v.took.Round(time.Millisecond).String())
 		case v.err == nil && !slow && l.forget(l.trouble, v.m.name):
-			l.log.Info("member cluster answers again", "cluster", v.m.name)
+			l.log.Info("member cluster is responding again", "cluster", v.m.name)
 		}
 	}
 }

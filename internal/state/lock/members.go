@@ -39,20 +39,20 @@ func (l *Lock) termsFor(ctx context.Context, views []view) (terms, error) {
 		s := v.lock.Spec
 		switch {
 		case len(l.names) == 0 && len(s.Members) > 0:
-			return p, fault.New(fault.Config, "acquire lock %s: it belongs to the member clusters %s (generation %d), but this run knows only one cluster",
-				l.name, strings.Join(s.Members, ", "), s.Generation).Hint("give this run the same member list")
+			return p, fault.New(fault.Config, "acquire lock %s: the lock spans the member clusters %s (generation %d), but this run is configured for a single cluster",
+				l.name, strings.Join(s.Members, ", "), s.Generation).Hint("set spec.clusters to the same member list")
 		case s.Generation > l.generation:
 			return p, fault.New(fault.Config, "acquire lock %s: this run's member list (%s) is generation %d, but cluster %s has generation %d (%s)",
 				l.name, strings.Join(l.names, ", "), l.generation, v.m.name, s.Generation, strings.Join(s.Members, ", ")).
-				Hint("give this run the newer member list")
+				Hint("update spec.clusters to the newer member list")
 		case s.FoundingGeneration > l.generation:
-			return p, fault.New(fault.Config, "acquire lock %s: generation %d of its member list is being introduced, as cluster %s knows; this run's (%s) is generation %d",
-				l.name, s.FoundingGeneration, v.m.name, cmp.Or(strings.Join(l.names, ", "), "one cluster only"), l.generation).
-				Hint("give this run the newer member list")
+			return p, fault.New(fault.Config, "acquire lock %s: generation %d of the member list is being introduced in cluster %s, but this run's list (%s) is generation %d",
+				l.name, s.FoundingGeneration, v.m.name, cmp.Or(strings.Join(l.names, ", "), "single cluster"), l.generation).
+				Hint("update spec.clusters to the newer member list")
 		case s.Generation == l.generation && !slices.Equal(s.Members, l.names):
-			return p, fault.New(fault.Config, "acquire lock %s: this run's member list (%s) is not the one that cluster %s has for generation %d (%s)",
+			return p, fault.New(fault.Config, "acquire lock %s: this run's member list (%s) differs from the list in cluster %s for generation %d (%s)",
 				l.name, strings.Join(l.names, ", "), v.m.name, l.generation, strings.Join(s.Members, ", ")).
-				Hint("a changed list needs a higher generation")
+				Hint("increase spec.clusters.generation when you change the list")
 		case s.Generation == l.generation:
 			recorded++
 		case len(s.Members) > 0:
@@ -76,7 +76,7 @@ func (l *Lock) found(ctx context.Context, views []view, p *terms) error {
 	p.founding, p.need = true, len(l.members)
 	for _, v := range views {
 		if v.err != nil {
-			return fault.New(fault.Transient, "acquire lock %s: the member list %s (generation %d) is new, so all of its clusters must answer once: %w",
+			return fault.New(fault.Transient, "acquire lock %s: the member list %s (generation %d) is new, so all of its clusters must respond once: %w",
 				l.name, strings.Join(l.names, ", "), l.generation, v.err)
 		}
 	}
@@ -87,8 +87,8 @@ func (l *Lock) found(ctx context.Context, views []view, p *terms) error {
 		}
 		i := slices.IndexFunc(l.retired, func(m *member) bool { return m.name == name })
 		if i < 0 {
-			return fault.New(fault.Config, "acquire lock %s: cluster %s leaves the member list, but this run has no credentials for it", l.name, name).
-				Hint("keep it in the member clusters' kubeconfig until the first run with the new list")
+			return fault.New(fault.Config, "acquire lock %s: cluster %s is leaving the member list, but this run has no credentials for it", l.name, name).
+				Hint("keep the cluster in the member clusters' kubeconfig until the first run with the new list has acquired the lock")
 		}
 		leaving = append(leaving, l.retired[i])
 	}

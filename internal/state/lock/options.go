@@ -99,11 +99,11 @@ func New(o Options) (*Lock, error) {
 	}
 	switch {
 	case o.Name == "":
-		return nil, fault.New(fault.Config, "make lock: it has no name")
+		return nil, fault.New(fault.Config, "configure lock: the name is empty")
 	case l.ttl < MinTTL || l.ttl > MaxTTL || l.ttl%time.Second != 0:
-		return nil, fault.New(fault.Config, "make lock %s: TTL %s is not a whole number of seconds from %s to %s", o.Name, l.ttl, MinTTL, MaxTTL)
+		return nil, fault.New(fault.Config, "configure lock %s: TTL %s is not a whole number of seconds from %s to %s", o.Name, l.ttl, MinTTL, MaxTTL)
 	case (o.Clients == nil) == (len(o.Members) == 0):
-		return nil, fault.New(fault.Config, "make lock %s: give either one cluster or member clusters", o.Name)
+		return nil, fault.New(fault.Config, "configure lock %s: specify either a single cluster or member clusters", o.Name)
 	}
 	if o.Clients != nil {
 		l.members = []*member{newMember("", o.Clients, l)}
@@ -122,13 +122,13 @@ func (l *Lock) setMembers(o Options) error {
 		slices.Sort(l.names)
 	}
 	if len(slices.Compact(slices.Clone(l.names))) != len(l.names) {
-		return fault.New(fault.Config, "make lock %s: a member cluster is listed twice in %s", l.name, strings.Join(l.names, ", "))
+		return fault.New(fault.Config, "configure lock %s: a member cluster is listed twice in %s", l.name, strings.Join(l.names, ", "))
 	}
 	for _, name := range l.names {
 		c, ok := o.Members[name]
 		if !ok {
-			return fault.New(fault.Config, "make lock %s: no credentials for member cluster %q", l.name, name).
-				Hint("add a context of that name to the member clusters' kubeconfig")
+			return fault.New(fault.Config, "configure lock %s: no credentials for member cluster %q", l.name, name).
+				Hint("add a context with that name to the member clusters' kubeconfig")
 		}
 		l.members = append(l.members, newMember(name, c, l))
 	}
@@ -174,8 +174,8 @@ func (l *Lock) parseID(id string) (int64, error) {
 	digits, ok := strings.CutPrefix(id, l.name+"-")
 	token, err := strconv.ParseInt(digits, 10, 64)
 	if !ok || err != nil || token < 1 {
-		return 0, fault.New(fault.Config, "read lock id %q: it is not an id of lock %s", id, l.name).
-			Hint("copy the id from the refusal, it looks like %s", ID(l.name, 7))
+		return 0, fault.New(fault.Config, "parse lock ID %q: not an ID of lock %s", id, l.name).
+			Hint("use the ID that kubectl rollcall lock prints, such as %s", ID(l.name, 7))
 	}
 	return token, nil
 }

@@ -37,20 +37,20 @@ func (l *Lock) lookUpRun(ctx context.Context, v view) runState {
 	o, err := home.clients.Dynamic.Resource(gv.WithResource(resource)).Namespace(ns).Get(ctx, run.Name, metav1.GetOptions{})
 	switch {
 	case noSuchObject(err):
-		return runState{how: fmt.Sprintf("%s %s is gone", run.Kind, run.Name)}
+		return runState{how: fmt.Sprintf("%s %s no longer exists", run.Kind, run.Name)}
 	case err != nil:
 		// A missing right or a missing API is the same for every look; say it once.
 		if (apierrors.IsForbidden(err) || apierrors.IsNotFound(err)) && l.once(l.unreadable, run.Kind+"/"+ns) {
-			l.log.Warn("can't look up the run that holds the lock, so a dead one is only noticed after its TTL",
+			l.log.Warn("cannot check the run that holds the lock, so a terminated run is detected only after the TTL expires",
 				"kind", run.Kind, "namespace", ns, "run", run.Name, "error", err.Error(),
-				"do", fmt.Sprintf("grant the right to get %s in namespace %s to this service account", resource, ns))
+				"do", fmt.Sprintf("grant this service account permission to get %s in namespace %s", resource, ns))
 		}
 		return runState{}
 	case string(o.GetUID()) != run.UID:
-		return runState{how: fmt.Sprintf("%s %s is gone, another one has its name", run.Kind, run.Name)}
+		return runState{how: fmt.Sprintf("%s %s no longer exists; a new object has the same name", run.Kind, run.Name)}
 	}
 	if how := finished(o); how != "" {
-		return runState{how: fmt.Sprintf("%s %s is %s", run.Kind, run.Name, how)}
+		return runState{how: fmt.Sprintf("%s %s has finished (%s)", run.Kind, run.Name, how)}
 	}
 	return runState{alive: true}
 }

@@ -102,7 +102,7 @@ func TestEveryClusterGetsTheStateAndAMajorityIsEnough(t *testing.T) {
 			}
 			_, err = st.UpdateStatus(t.Context(), 7, height(12))
 			require.Equal(t, fault.Transient, fault.CodeOf(err), "%v", err)
-			require.ErrorContains(t, err, fmt.Sprintf("%d of %d member clusters gave no answer, %d are needed", spare+1, n, kube.Majority(n)))
+			require.ErrorContains(t, err, fmt.Sprintf("%d of %d member clusters did not respond, %d are required", spare+1, n, kube.Majority(n)))
 			for _, name := range names[n-spare-1:] {
 				require.ErrorContains(t, err, "cluster "+name+":")
 			}
@@ -141,7 +141,7 @@ func TestTheNewestOfTheCopiesCountsAndLaggardsAreRepairedAndNamed(t *testing.T) 
 	ss.eventually(t, func(n *v1alpha1.ValidatorNetwork) bool {
 		return n.Status.Height == 30 && n.Spec.Validators == 9 && n.Status.Token == 3
 	})
-	require.Contains(t, log.String(), `cluster=b because="it has no such network"`)
+	require.Contains(t, log.String(), `cluster=b because="the ValidatorNetwork does not exist there"`)
 	require.Contains(t, log.String(), `cluster=c because="its spec has token 0, the newest is 2"`)
 	require.NotContains(t, log.String(), "cluster=a")
 }
@@ -219,9 +219,9 @@ func TestAClusterThatHangsIsNotWaitedForLong(t *testing.T) {
 	nets["b"].Set(hang)
 	_, err := st.UpdateStatus(t.Context(), 1, height(10))
 	require.NoError(t, err)
-	require.Contains(t, log.String(), "member cluster doesn't have the latest record")
+	require.Contains(t, log.String(), "failed to update the ValidatorNetwork in a member cluster")
 	require.Contains(t, log.String(), "cluster b")
-	require.Contains(t, log.String(), "no answer within", "it was given up after the others had answered")
+	require.Contains(t, log.String(), "no response within", "it was given up after the others had answered")
 }
 
 func TestTheMemberListWithTheHighestGenerationCounts(t *testing.T) {
@@ -240,7 +240,7 @@ func TestTheMemberListWithTheHighestGenerationCounts(t *testing.T) {
 	st, _, _ = ss.store(t, "a")
 	_, err = st.Get(t.Context())
 	require.Equal(t, fault.Config, fault.CodeOf(err))
-	require.ErrorContains(t, err, `no credentials for member cluster "b"; add a context of that name`)
+	require.ErrorContains(t, err, `no credentials for member cluster "b"; add a context with that name`)
 }
 
 func TestAStoreWithoutMembersKeepsToItsOwnCluster(t *testing.T) {

@@ -122,10 +122,10 @@ func (s *Store) ask(ctx context.Context, names []string, members map[string]*kub
 		}
 		if members[name] == nil {
 			return fault.New(fault.Config, "read network %s: no credentials for member cluster %q", s.name, name).
-				Hint("add a context of that name to the member clusters' kubeconfig")
+				Hint("add a context with that name to the member clusters' kubeconfig")
 		}
 		open = append(open, name)
-		replicas[name] = replica{cluster: name, err: fault.New(fault.Transient, "no answer within %s of the others'", kube.Straggle)}
+		replicas[name] = replica{cluster: name, err: fault.New(fault.Transient, "no response within %s after the majority responded", kube.Straggle)}
 	}
 	need := kube.Majority(len(names)) - (len(names) - len(open))
 	for _, r := range kube.Gather(ctx, kube.RequestTimeout, open,
@@ -185,7 +185,7 @@ func (s *Store) merge(r *record, own replica) error {
 		}
 	}
 	if all, need := len(r.replicas), kube.Majority(len(r.replicas)); all-len(errs) < need {
-		return fault.New(code, "read network %s: %d of %d member clusters gave no answer, %d are needed: %w", s.name, len(errs), all, need, errors.Join(errs...))
+		return fault.New(code, "read network %s: %d of %d member clusters did not respond, %d are required: %w", s.name, len(errs), all, need, errors.Join(errs...))
 	}
 	if len(answers) == 0 {
 		return explain(own.err, "get", s.clients.Namespace, s.name)
@@ -272,7 +272,7 @@ func (s *Store) write(ctx context.Context, r *record, changed *v1alpha1.Validato
 			return ack{c, explain(c.err, "get", s.clients.Namespace, s.name)}
 		}
 		if lag := c.lag(r); lag != "" {
-			s.log.Warn("member cluster lags behind and is brought up to date", "cluster", c.cluster, "because", lag)
+			s.log.Warn("updating an outdated copy in a member cluster", "cluster", c.cluster, "because", lag)
 		}
 		err := s.put(ctx, &c, want, spec(c), r.network.Generation)
 		return ack{c, err}
@@ -303,14 +303,14 @@ func (s *Store) write(ctx context.Context, r *record, changed *v1alpha1.Validato
 		return nil, lost
 	case well >= need:
 		if err := errors.Join(errs...); err != nil {
-			s.log.Warn("member cluster doesn't have the latest record", "error", err.Error())
+			s.log.Warn("failed to update the ValidatorNetwork in a member cluster", "error", err.Error())
 		}
 		return done, nil
 	case conflict != nil:
 		return nil, conflict
 	default:
-		return nil, fault.New(fault.Transient, "write network %s: %d of %d member clusters have it, %d are needed: %w",
-			s.name, well, len(r.replicas), need, errors.Join(errs...)).Hint("run again when the clusters answer")
+		return nil, fault.New(fault.Transient, "write network %s: %d of %d member clusters were updated, %d are required: %w",
+			s.name, well, len(r.replicas), need, errors.Join(errs...)).Hint("run the command again when the clusters are reachable")
 	}
 }
 
@@ -318,7 +318,7 @@ func (s *Store) write(ctx context.Context, r *record, changed *v1alpha1.Validato
 func (r *replica) lag(newest *record) string {
 	switch {
 	case r.network == nil:
-		return "it has no such network"
+		return "the ValidatorNetwork does not exist there"
 	case r.network.Spec.Token < newest.network.Spec.Token:
 		return fmt.Sprintf("its spec has token %d, the newest is %d", r.network.Spec.Token, newest.network.Spec.Token)
 	case newer(newest.network.Status, r.network.Status):

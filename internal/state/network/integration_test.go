@@ -90,7 +90,7 @@ func TestFindTheOnlyNetworkOfANamespace(t *testing.T) {
 	require.NoError(t, err, "a given name is believed")
 	_, err = st.Get(t.Context())
 	require.Equal(t, fault.Config, fault.CodeOf(err))
-	require.ErrorContains(t, err, "ValidatorNetwork "+c.Namespace+"/nowhere doesn't exist; check ROLLCALL_NETWORK")
+	require.ErrorContains(t, err, "ValidatorNetwork "+c.Namespace+"/nowhere does not exist; check ROLLCALL_NETWORK")
 }
 
 func TestTwoWritersUnderConflictBothLand(t *testing.T) {
@@ -159,7 +159,7 @@ func TestAFencedWriterIsToldThatItLostTheLock(t *testing.T) {
 	} {
 		err := write()
 		require.Equal(t, fault.LockLost, fault.CodeOf(err), "%s: %v", what, err)
-		require.ErrorContains(t, err, "a run with token 8 has written it since, this run has 7")
+		require.ErrorContains(t, err, "a newer run with token 8 has written it; this run has token 7")
 	}
 	require.EqualValues(t, 1, s.get(t).Status.Height)
 	token, err := older.Token(t.Context())
@@ -422,5 +422,5 @@ func TestAMissingRightIsNamed(t *testing.T) {
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.True(t, apierrors.IsForbidden(err))
 	require.ErrorContains(t, err, "get validatornetworks.rollcall.dev "+s.NS+"/demo")
-	require.ErrorContains(t, err, "grant the right to get validatornetworks.rollcall.dev in namespace "+s.NS)
+	require.ErrorContains(t, err, "grant this service account permission to get validatornetworks.rollcall.dev in namespace "+s.NS)
 }

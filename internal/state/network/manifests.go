@@ -128,7 +128,7 @@ func Changing(n *v1alpha1.ValidatorNetwork) string {
 	for _, s := range sayings(n, n.Spec.Validators) {
 		i := slices.IndexFunc(n.Status.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By == s.by })
 		if s.owner && !s.quiet && !strings.HasPrefix(s.by, "kubectl") && i >= 0 && n.Status.Manifests[i].Validators != s.number {
-			return fmt.Sprintf("%s says %d", s.by, s.number)
+			return fmt.Sprintf("%s specifies %d", s.by, s.number)
 		}
 	}
 	return ""
@@ -142,7 +142,7 @@ var appliers = []string{"kubectl-replace", "helm", "argocd-controller", "Terrafo
 // repeat an old number, or have none, so that Kubernetes put in its default.
 func Scaler(set *appsv1.StatefulSet) (by string, means bool) {
 	if len(set.ManagedFields) == 0 {
-		return "somebody else", true // nobody knows
+		return "an unknown client", true // nobody knows
 	}
 	for _, e := range set.ManagedFields {
 		if !fieldmanager.Has(e, "spec", "replicas") {
@@ -158,7 +158,7 @@ func Scaler(set *appsv1.StatefulSet) (by string, means bool) {
 	if set.Annotations[workload.KeptAnnotation] != "" {
 		return "kubectl scale", true
 	}
-	return "a manifest without the number", false
+	return "a manifest without replicas", false
 }
 
 // Facts are what a wish may depend on beside the network's own object. Zero: not known.
@@ -199,7 +199,7 @@ func (w Wish) Advice(n *v1alpha1.ValidatorNetwork) string {
 	if op := n.Status.LastOperation; op != nil && op.Validators == w.Wanted && op.User != "" {
 		since = fmt.Sprintf(" since %s's %s", op.User, op.Type)
 	}
-	return fmt.Sprintf("%s says %d, %d are wanted%s; to keep %d, write it into the manifest or take the line out; to go to %d: kubectl rollcall scale %d",
+	return fmt.Sprintf("%s specifies %d validators, but the desired count is %d%s; to keep %d, set that count in the manifest or remove the field; to change to %d: kubectl rollcall scale %d",
 		o.By, o.Validators, w.Wanted, since, w.Wanted, o.Validators, o.Validators)
 }
 
@@ -222,7 +222,7 @@ func WishFor(n *v1alpha1.ValidatorNetwork, f Facts) Wish {
 		case i >= 0:
 			w.Wanted, w.New = v, &writers[i]
 		default: // whoever it was has hidden it: only a hand does that
-			w.Wanted, w.New = v, &fieldmanager.Writer{Name: "somebody", Kind: fieldmanager.Hand}
+			w.Wanted, w.New = v, &fieldmanager.Writer{Name: "an unknown client", Kind: fieldmanager.Hand}
 		}
 	}
 	v := n.Spec.Validators

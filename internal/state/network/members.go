@@ -95,7 +95,7 @@ func (s *Store) Request(ctx context.Context, decide func(*v1alpha1.ValidatorNetw
 		case own.err != nil:
 			return explain(own.err, "get", s.clients.Namespace, s.name)
 		case own.network.ResourceVersion != r.network.ResourceVersion:
-			return apierrors.NewConflict(v1alpha1.NetworkResource.GroupResource(), s.name, fmt.Errorf("it changed after version %s", r.network.ResourceVersion))
+			return apierrors.NewConflict(v1alpha1.NetworkResource.GroupResource(), s.name, fmt.Errorf("the object changed after version %s", r.network.ResourceVersion))
 		case own.network.Spec.Token < r.network.Spec.Token:
 			return fault.New(fault.Refused, "update network %s: this cluster's copy is outdated, so an edit here would be ignored: %s", s.name, own.lag(r)).
 				Hint("run the command in another member cluster, or update this copy with: kubectl rollcall scale %d", Target(r.network, Facts{}))

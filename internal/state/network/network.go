@@ -1,12 +1,10 @@
-// Package network keeps the ValidatorNetwork: the deployment's recorded
-// decisions and facts, and the story of what was done to it.
+// Package network reads and writes the ValidatorNetwork: its desired state, observed state and
+// operation history.
 //
-// It guarantees that every write is a compare-and-swap that carries the run's
-// fencing token, and that a run with an older token than the object's is told
-// so (fault.LockLost) instead of writing; and that a network in several clusters
-// is read from and written to a majority of them, those that lag being brought
-// up to date and named in the log. It doesn't guarantee that the record
-// is true today: facts come from the chain, and a run resumes from those.
+// Every write is a compare-and-swap that carries the run's fencing token, and a stale token
+// fails with fault.LockLost. With several clusters, reads and writes require a majority, and
+// outdated copies are updated and logged. The stored status can be outdated: the chain is the
+// source of truth, and a run resumes from the chain's state.
 package network
 
 import (
@@ -118,7 +116,7 @@ func (s *Store) Name() string { return s.name }
 var ErrNone = errors.New("there is no ValidatorNetwork")
 
 // ErrNotFound is in the error of a network that isn't there.
-var ErrNotFound = errors.New("doesn't exist")
+var ErrNotFound = errors.New("does not exist")
 
 // fencedCode starts the message of the CRD's fencing rules in every release.
 const fencedCode = "fenced:"
@@ -137,10 +135,10 @@ func explain(err error, verb, namespace, name string) error {
 	if apierrors.IsNotFound(err) {
 		if objectMissing(err, name) {
 			return fault.New(fault.Config, "%s network: ValidatorNetwork %s/%s %w", verb, namespace, name, ErrNotFound).
-				Hint("check ROLLCALL_NETWORK and ROLLCALL_NAMESPACE; kubectl get vnet -A lists all")
+				Hint("check ROLLCALL_NETWORK and ROLLCALL_NAMESPACE; list all networks with kubectl get vnet -A")
 		}
-		return fault.New(fault.Config, "%s network: the cluster doesn't know %s: %w", verb, resource, err).
-			Hint("install the custom resources: kubectl apply --server-side -k manifests/crds")
+		return fault.New(fault.Config, "%s network: the CRD %s is not installed: %w", verb, resource, err).
+			Hint("install the CRDs: kubectl apply --server-side -k manifests/crds")
 	}
 	if apierrors.IsInvalid(err) && strings.Contains(err.Error(), fencedCode) {
 		return fault.New(fault.LockLost, "%s network %s/%s: refused by the API server: %w", verb, namespace, name, err)
@@ -304,7 +302,7 @@ func (s *Store) update(ctx context.Context, token int64, e extent, mutate func(*
 			return err
 		}
 		if t := max(r.network.Status.Token, r.network.Spec.Token); t > token {
-			return fault.New(fault.LockLost, "update network %s: a run with token %d has written it since, this run has %d", s.name, t, token)
+			return fault.New(fault.LockLost, "update network %s: a newer run with token %d has written it; this run has token %d", s.name, t, token)
 		}
 		changed := r.network.DeepCopy()
 		if !mutate(changed) {

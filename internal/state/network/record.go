@@ -189,9 +189,9 @@ func readiness(n *v1alpha1.ValidatorNetwork, f Facts) (ready bool, reason, messa
 	wanted, _ := workload.OrderOf(n).First(int(want)) // too few names are told of where they count
 	here := want - int32(len(wanted)-len(wanted.Without(census.Elsewhere(n))))
 	if st.Validators == want && st.Bonded == here && st.Signing == here {
-		return true, ReasonAllSigning, fmt.Sprintf("all %d validators are in consensus and sign", here)
+		return true, ReasonAllSigning, fmt.Sprintf("all %d validators are in the consensus set and signing", here)
 	}
-	return false, ReasonNotAllSigning, fmt.Sprintf("%d wanted, %d run, %d in consensus, %d sign", want, st.Validators, st.Bonded, st.Signing)
+	return false, ReasonNotAllSigning, fmt.Sprintf("%d desired, %d running, %d in the consensus set, %d signing", want, st.Validators, st.Bonded, st.Signing)
 }
 
 // overridden tells in the condition of that name whether a manifest says a number that
@@ -203,7 +203,7 @@ func overridden(n *v1alpha1.ValidatorNetwork, f Facts) {
 		return
 	}
 	if meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionOverridden) {
-		condition(n, v1alpha1.ConditionOverridden, false, "AsWanted", "no manifest says another number")
+		condition(n, v1alpha1.ConditionOverridden, false, "AsWanted", "no manifest specifies a different count")
 	}
 }
 

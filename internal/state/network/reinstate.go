@@ -33,7 +33,7 @@ func Reinstate(n *v1alpha1.ValidatorNetwork, order workload.Order, names []strin
 		wanted = wanted.And(workload.Wanted{o})
 	}
 	if limit := n.Spec.Safety.MaxValidators; len(wanted) > int(limit) {
-		return Request{}, fault.New(fault.Config, "cannot reinstate %s: %d validators are above the limit of %d", strings.Join(names, ", "), len(wanted), limit).
+		return Request{}, fault.New(fault.Config, "cannot reinstate %s: %d validators would exceed the maximum of %d", strings.Join(names, ", "), len(wanted), limit).
 			Hint("raise spec.safety.maxValidators of ValidatorNetwork %s/%s", n.Namespace, n.Name)
 	}
 	order = order.Clearing(names)
@@ -53,10 +53,10 @@ func mayReinstate(n *v1alpha1.ValidatorNetwork, order workload.Order, ordinal in
 	name := order.Name(ordinal)
 	switch e := Entry(n, ordinal); {
 	case order.Unlisted(ordinal):
-		return fault.New(fault.Config, "cannot reinstate %s: it is not in spec.workload.names", name).Hint("list it there, and run the command again")
+		return fault.New(fault.Config, "cannot reinstate %s: it is not in spec.workload.names", name).Hint("add the name to spec.workload.names, then run the command again")
 	case e != nil && chain.Status(e.State) == chain.Moved:
-		return fault.New(fault.Refused, "cannot reinstate %s: another network has its key", name).
-			Hint("clear the name from spec.retired, and bring the key back with: kubectl rollcall handover %s --in", name)
+		return fault.New(fault.Refused, "cannot reinstate %s: its key was handed over to another network", name).
+			Hint("remove the name from spec.retired, then move the key back with: kubectl rollcall handover %s --in", name)
 	}
 	return nil
 }

@@ -1,8 +1,6 @@
-// Package locktest helps to test locks against real API servers: clients with
-// an identity of their own, whose requests can be made to fail the way networks
-// and API servers do.
+// Package locktest provides clients for testing locks against real API servers. Each client has
+// its own identity and a transport that injects network and API server failures.
 //
-// It guarantees that a fault happens to exactly the requests that a rule picks,
-// and that a lost answer is the answer of a request that was executed. It is
-// only for tests.
+// A fault affects exactly the requests that a rule selects. A dropped response always belongs to
+// a request that the server executed. The package is for tests only.
 package locktest

@@ -30,7 +30,7 @@ type Fault struct {
 type Rule func(*http.Request) *Fault
 
 var (
-	errLost    = errors.New("injected: the connection broke before the answer")
+	errLost    = errors.New("injected: connection lost before the response")
 	errRefused = errors.New("injected: connection refused")
 )
 
