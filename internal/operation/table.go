@@ -200,7 +200,7 @@ reconcile CronJob carries out the upgrade.`,
 			{Name: "roll", Summary: "replace each pod when its node halts, and verify that it signs again"},
 		}, end),
 		Own: []Parameter{
-			{Name: ParamImage, Description: "Image with the new binary; if empty, the pods get their current pod template."},
+			{Name: ParamImage, Description: "Image with the new binary; optional if the pod template already has it."},
 			{Name: "height", Kind: Integer, Description: "Expected upgrade height; the run fails if the chain plans another height."},
 			readyTimeout.with("1h", "How long the new binary may take until each validator signs, including migrations."),
 		},

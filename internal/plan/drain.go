@@ -73,9 +73,9 @@ func RefuseDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workload.U
 	case lost == 0 || c.Power.MayStop(lost):
 		return ""
 	case len(open) == 1:
-		return "the budget allows more evictions at once than the chain can tolerate: set its maxUnavailable to 1"
+		return "the budget allows more concurrent evictions than the chain can tolerate: set its maxUnavailable to 1"
 	}
-	return "the chain would halt if all open budgets were used at once"
+	return "the chain would halt if all open budgets were used concurrently"
 }
 
 // refuseEveryDrain returns why no validator may be evicted at all.
@@ -92,7 +92,7 @@ func refuseEveryDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workl
 	for _, v := range c.Validators {
 		v.Pod = now.Each[v.Ordinal].Pod
 		if v.Member != nil && (!Available(c, v) || !c.Proven(v.Identity.Address, workload.Started(v.Pod), blocks)) {
-			return fmt.Sprintf("%s hasn't signed %s since its pod started", c.Title(v.Ordinal), Count(blocks, "block"))
+			return fmt.Sprintf("%s has not signed %s since its pod started", c.Title(v.Ordinal), Count(blocks, "block"))
 		}
 	}
 	return ""

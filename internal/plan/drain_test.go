@@ -72,7 +72,7 @@ func budgetsFor(ordinals ...string) (all []plan.DisruptionBudget) {
 
 func TestWhoMayBeDrained(t *testing.T) {
 	t.Parallel()
-	const tooWide, together = "allows more evictions at once", "if all open budgets were used at once"
+	const tooWide, together = "allows more concurrent evictions", "if all open budgets were used concurrently"
 	unavailable := func(n string) []plan.DisruptionBudget {
 		return []plan.DisruptionBudget{{Covers: labels.Everything(), MaxUnavailable: new(intstr.Parse(n))}}
 	}
@@ -88,9 +88,9 @@ func TestWhoMayBeDrained(t *testing.T) {
 	}{
 		"one of four":                                   {facts: running(4).ready()},
 		"none of three":                                 {facts: running(3).ready(), want: "the chain would halt without validator 0"},
-		"nobody while another one is silent":            {facts: running(7).ready().silent(2), want: "validator 2 hasn't signed 5 blocks since its pod started"},
-		"nobody while another one goes":                 {facts: running(7).ready().ending(6), want: "validator 6 hasn't signed 5 blocks since its pod started"},
-		"nobody until the last one has signed enough":   {facts: running(7).ready().restarted(1, 4), want: "validator 1 hasn't signed 5 blocks since its pod started"},
+		"nobody while another one is silent":            {facts: running(7).ready().silent(2), want: "validator 2 has not signed 5 blocks since its pod started"},
+		"nobody while another one goes":                 {facts: running(7).ready().ending(6), want: "validator 6 has not signed 5 blocks since its pod started"},
+		"nobody until the last one has signed enough":   {facts: running(7).ready().restarted(1, 4), want: "validator 1 has not signed 5 blocks since its pod started"},
 		"the next one when the last one signs again":    {facts: running(7).ready().restarted(1, 5)},
 		"one that isn't in the set can go without harm": {facts: running(4).add(4, chain.Unstaked).ready().ending(4)},
 		"one budget for weak ones and a strong one":     {facts: unequal(), want: "the chain would halt without validator 4"},

@@ -55,8 +55,8 @@ type Old struct {
 func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old Old) (*Plan, error) {
 	v := c.Get(m.Ordinal)
 	if v == nil || v.Member == nil && !v.Elsewhere() {
-		return nil, fault.New(fault.Refused, "%s isn't in consensus, so that nothing signs that could be handed over", c.Title(m.Ordinal)).
-			Hint("start its new signer and restart it: kubectl rollcall roll %s", c.Units.Order.Name(m.Ordinal))
+		return nil, fault.New(fault.Refused, "%s is not in consensus, so it has no active key to hand over", c.Title(m.Ordinal)).
+			Hint("start the new signer, then restart the validator: kubectl rollcall roll %s", c.Units.Order.Name(m.Ordinal))
 	}
 	after := c.Power
 	if c.Alive(v.Identity.Address) && m.Floor == 0 {
@@ -66,8 +66,8 @@ func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old 
 		after.Live -= v.Power()
 	}
 	if old.Remote && !old.Stopped && m.Floor == 0 {
-		return nil, fault.New(fault.Refused, "a remote signer has the key of %s, and Rollcall can't see whether it will sign again; without it %s%s", c.Title(m.Ordinal), after, spare(old.MayMiss)).
-			Hint("stop that signer, make sure that it can't come back, and run again with --old-is-stopped (in a workflow: -p oldIsStopped=true)")
+		return nil, fault.New(fault.Refused, "a remote signer has the key of %s, and Rollcall cannot verify that this signer has stopped; without it %s%s", c.Title(m.Ordinal), after, spare(old.MayMiss)).
+			Hint("stop that signer, make sure that it cannot restart, and run again with --old-is-stopped (in a workflow: -p oldIsStopped=true)")
 	}
 	p := &Plan{Operation: Handover, Wanted: c.Running(), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(), Moving: &m}
 	p.change(c, *v, "new signer", v.Power())
@@ -96,12 +96,12 @@ func mayBeSilent(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Valid
 		return err
 	}
 	if waitFor != "" {
-		return fault.New(fault.Refused, "%s for %s isn't begun while others are silent: it waits for %s", what, c.Title(v.Ordinal), waitFor).
-			Hint("bring the silent validator back first")
+		return fault.New(fault.Refused, "%s for %s cannot start while other validators are not signing: waiting for %s", what, c.Title(v.Ordinal), waitFor).
+			Hint("fix the validator that is not signing, then run again")
 	}
 	if mayMiss >= 0 && mayMiss < need {
 		return fault.New(fault.Refused, "%s would be jailed: it may miss %d more blocks, and %s takes at least %d", c.Title(v.Ordinal), mayMiss, what, need).
-			Hint("wait until it has signed more blocks; if the chain never allows so many, let another validator take its place: kubectl rollcall replace %s", c.Units.Order.Name(v.Ordinal))
+			Hint("wait until it has signed more blocks; if the chain never allows that many missed blocks, replace the validator: kubectl rollcall replace %s", c.Units.Order.Name(v.Ordinal))
 	}
 	return nil
 }

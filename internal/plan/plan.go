@@ -159,10 +159,10 @@ func Budget(s v1alpha1.SafetySpec) int {
 func Direction(op string, wanted, running int) error {
 	switch {
 	case op == ScaleUp && wanted < running:
-		return fault.New(fault.Config, "scale-up to %d: %d validators run already", wanted, running).
+		return fault.New(fault.Config, "scale-up to %d: %d validators are already running", wanted, running).
 			Hint("use scale-down to lower the number")
 	case op == ScaleDown && wanted > running:
-		return fault.New(fault.Config, "scale-down to %d: only %d validators run", wanted, running).
+		return fault.New(fault.Config, "scale-down to %d: only %d validators are running", wanted, running).
 			Hint("use scale-up to raise the number")
 	}
 	return nil
@@ -216,7 +216,7 @@ func listed(c *census.Census) error {
 	for _, v := range c.Validators {
 		if c.Units.Order.Unlisted(v.Ordinal) && v.Staked() {
 			return fault.New(fault.Config, "%s is staked, but not listed in spec.workload.names", c.Title(v.Ordinal)).
-				Hint("put it back there, then take it out with: kubectl rollcall remove %s", c.Units.Order.Name(v.Ordinal))
+				Hint("add the name to the list again, then run: kubectl rollcall remove %s", c.Units.Order.Name(v.Ordinal))
 		}
 	}
 	return nil
@@ -268,16 +268,16 @@ func Admit(n *v1alpha1.ValidatorNetwork, v census.Validator) (string, error) {
 	switch v.Record.Status {
 	case chain.Tombstoned:
 		return "", fault.New(fault.Refused, "%s is tombstoned: its key double-signed and can never be used again", title).
-			Hint("give it a new identity: new keys in its Secret and an empty volume")
+			Hint("give the validator new keys in its Secret and an empty volume")
 	case chain.Jailed:
 		if !n.Spec.Safety.Unjail {
 			return "", fault.New(fault.Refused, "%s is jailed", title).
-				Hint("find out why, then unjail it by hand or set spec.safety.unjail: true")
+				Hint("fix the cause, then unjail the validator manually or set spec.safety.unjail: true")
 		}
 		return "unjail", nil
 	case chain.Waiting:
-		return "", fault.New(fault.Refused, "%s is staked but outside of the active set: the chain's maximum of validators is reached", title).
-			Hint("raise the chain's maximum or the stake")
+		return "", fault.New(fault.Refused, "%s is staked but not in the active set: the chain has reached its maximum number of validators", title).
+			Hint("raise the chain's maximum number of validators, or increase the stake")
 	}
 	return "stake", nil
 }
@@ -301,7 +301,7 @@ func (p *Plan) up(joining []census.Validator, powers []int64, c *census.Census) 
 // down plans the batches in which validators leave; stay are the powers of the others.
 func (p *Plan) down(n *v1alpha1.ValidatorNetwork, leaving []census.Validator, now quorum.Power, stay []int64, c *census.Census) error {
 	if len(leaving) > 0 && len(stay) == 0 {
-		return fault.New(fault.Refused, "%s to %d would take the last validator out of consensus: the chain would halt for good", p.Operation, p.Wanted)
+		return fault.New(fault.Refused, "%s to %d would remove the last validator from consensus: the chain would halt permanently", p.Operation, p.Wanted)
 	}
 	for len(leaving) > 0 {
 		powers := Powers(c, leaving)

@@ -12,17 +12,17 @@ import (
 func RefuseStake(p quorum.Power, power int64, ordinal int, c *census.Census) error {
 	largest := max(0, (3*p.Live-1)/2-p.Total)
 	return fault.New(fault.Refused,
-		"staking %s (power %d) could halt the chain: its %d live power must be more than two thirds of %d, but 3*%d = %d is not above 2*%d = %d; silent: %s; the largest power that may join now is %d",
+		"staking %s (power %d) could halt the chain: the live power of %d must be more than two thirds of %d, but 3*%d = %d is not above 2*%d = %d; not signing: %s; the largest power that may join now is %d",
 		c.Title(ordinal), power, p.Live, p.Total+power, p.Live, 3*p.Live, p.Total+power, 2*(p.Total+power), silent(c), largest).
-		Hint("bring the silent validators back first, or stake less")
+		Hint("fix the validators that are not signing, or stake less")
 }
 
 // RefuseUnstake explains with numbers why a validator may not leave now.
 func RefuseUnstake(p quorum.Power, v census.Validator, budget int, stay []int64, c *census.Census) error {
 	return fault.New(fault.Refused,
-		"unstaking %s (power %d) could halt the chain: of %d power %d is live; without it and with %d of the %d remaining validators failing, more than two thirds of %d would not be left; silent: %s; the largest number that may leave now is 0",
+		"unstaking %s (power %d) could halt the chain: the total power is %d and %d is live; if %d of the %d remaining validators then failed, the live power would not exceed two thirds of %d; not signing: %s; no validator may leave now",
 		c.Title(v.Ordinal), v.Power(), p.Total, p.Live, budget, len(stay), p.Total-v.Power(), silent(c)).
-		Hint("bring the silent validators back first, keep more validators, or lower spec.safety.faultBudget")
+		Hint("fix the validators that are not signing, keep more validators, or lower spec.safety.faultBudget")
 }
 
 // silent names the members that didn't sign the last commits.
@@ -39,7 +39,7 @@ func silent(c *census.Census) string {
 		}
 	}
 	if len(names) == 0 {
-		return "nobody"
+		return "none"
 	}
 	return strings.Join(names, ", ")
 }

@@ -137,7 +137,7 @@ func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left workload.W
 	case len(signing) == 0 && !slices.ContainsFunc(unavailable, func(v census.Validator) bool { return left.Has(v.Ordinal) }):
 		return nil, "", nil
 	case len(unavailable) > 0:
-		return nil, c.Title(unavailable[0].Ordinal) + " to sign from a ready pod: another one that stops could halt the chain", nil
+		return nil, c.Title(unavailable[0].Ordinal) + " to sign from a ready pod: stopping another validator could halt the chain", nil
 	}
 	slices.SortStableFunc(signing, func(a, b census.Validator) int {
 		return cmp.Or(cmp.Compare(a.Power(), b.Power()), cmp.Compare(a.Ordinal, b.Ordinal))
@@ -168,7 +168,7 @@ func dependable(c *census.Census, v census.Validator) bool {
 func RefuseRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, ordinal int) error {
 	_, waitFor, err := NextRestart(n, c, workload.Wanted{ordinal}, 1)
 	if waitFor != "" {
-		return fault.New(fault.Refused, "%s cannot be spared: waited for %s", c.Title(ordinal), waitFor).Hint("see why: kubectl rollcall status")
+		return fault.New(fault.Refused, "%s cannot be restarted safely: waited for %s", c.Title(ordinal), waitFor).Hint("kubectl rollcall status")
 	}
 	return err
 }
@@ -206,9 +206,9 @@ func mayStop(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Va
 }
 
 func refuseStop(p quorum.Power, v census.Validator, c *census.Census) error {
-	return fault.New(fault.Refused, "restarting %s (power %d) would stop the chain meanwhile: without it %d of %d power signs, and more than %d is needed; silent: %s",
+	return fault.New(fault.Refused, "restarting %s (power %d) would halt the chain: without it %d of %d power signs, and more than %d is needed; not signing: %s",
 		c.Title(v.Ordinal), v.Power(), p.Live-v.Power(), p.Total, 2*p.Total/3, silent(c)).
-		Hint("bring the silent validators back first, or have more of them: four of equal power can spare one")
+		Hint("fix the validators that are not signing, or add validators: four of equal power tolerate one restart")
 }
 
 // MakeRoll plans a roll: the batches as they come if each one signs again. The first is the

@@ -18,7 +18,7 @@ import (
 )
 
 // born gives each validator a pod that was made so many minutes after midnight; a negative
-// one lacks the present template.
+// one lacks the current pod template.
 func (f facts) born(minutes ...int) facts {
 	for o, m := range minutes {
 		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(time.Date(2026, 1, 1, 0, max(m, -m), 0, 0, time.UTC))}}
@@ -109,7 +109,7 @@ func TestTheNextRestart(t *testing.T) {
 		"those outside of the set, all together": {facts: running(4).add(4, chain.Unstaked).add(5, chain.Unstaked), left: all, want: "4 5"},
 		"several, if the others can spare them":  {facts: running(10), left: all, atOnce: 9, want: "0 1"},
 		"one, if they can't":                     {facts: running(7), left: all, atOnce: 9, want: "0"},
-		"none of three":                          {facts: running(3), left: all, refused: "restarting validator 0 (power 100) would stop the chain meanwhile: without it 200 of 300 power signs, and more than 200 is needed"},
+		"none of three":                          {facts: running(3), left: all, refused: "restarting validator 0 (power 100) would halt the chain: without it 200 of 300 power signs, and more than 200 is needed"},
 		"none while another pod is ending":       {facts: running(5).deleted(4), left: all[:4], waits: "validator 4 to sign from a ready pod"},
 		"nobody is left":                         {facts: running(4)},
 	} {

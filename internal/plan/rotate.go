@@ -19,8 +19,8 @@ func MakeRotation(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, key
 	v := c.Get(r.Ordinals[0])
 	// Once the chain has the key, only the restart is left, even if the validator was jailed since.
 	if v == nil || v.Member == nil && v.Record.Address != key {
-		return nil, fault.New(fault.Refused, "%s isn't in consensus, so that no key of it signs", c.Title(r.Ordinals[0])).
-			Hint("a validator without a stake joins with whatever key its Secret holds: kubectl rollcall scale")
+		return nil, fault.New(fault.Refused, "%s is not in consensus, so it has no active key to rotate", c.Title(r.Ordinals[0])).
+			Hint("a validator without a stake joins with the key in its Secret: kubectl rollcall scale")
 	}
 	if c.Alive(v.Identity.Address) {
 		need := int64(n.Spec.Safety.SignedBlocks)
@@ -30,7 +30,7 @@ func MakeRotation(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, key
 		if remote {
 			need += Silence
 		}
-		if err := mayBeSilent(n, c, v, mayMiss, need, "a new key"); err != nil {
+		if err := mayBeSilent(n, c, v, mayMiss, need, "a key rotation"); err != nil {
 			return nil, err
 		}
 	}

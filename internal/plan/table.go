@@ -19,7 +19,7 @@ func (p *Plan) Write(w io.Writer) error {
 	case p.Rolling != nil:
 		fmt.Fprintf(w, "Plan: roll %s, at height %d (a block every %s)\n", Count(len(p.Changes), "validator"), p.Height, p.Interval)
 	case p.Moving != nil:
-		fmt.Fprintf(w, "Plan: hand the key of a validator over, at height %d (a block every %s)\n", p.Height, p.Interval)
+		fmt.Fprintf(w, "Plan: hand over a validator's consensus key, at height %d (a block every %s)\n", p.Height, p.Interval)
 	default:
 		fmt.Fprintf(w, "Plan: %s from %d to %d validators, at height %d (a block every %s)\n", p.Operation, p.Replicas, p.Wanted, p.Height, p.Interval)
 	}
@@ -28,19 +28,19 @@ func (p *Plan) Write(w io.Writer) error {
 		return err
 	}
 	if p.Takes != "" && p.Rolling == nil {
-		fmt.Fprintf(w, "The changes of the consensus set take at least %s.\n", p.Takes)
+		fmt.Fprintf(w, "The changes to the consensus set take at least %s.\n", p.Takes)
 	}
 	if len(p.Added) > 0 {
 		fmt.Fprintf(w, "Pods to start: %s\n", strings.Join(p.Added, ", "))
 	}
 	if len(p.Removed) > 0 {
-		fmt.Fprintf(w, "Pods to stop, after they left consensus: %s (keys and volumes stay)\n", strings.Join(p.Removed, ", "))
+		fmt.Fprintf(w, "Pods to stop after they have left consensus: %s (keys and volumes are kept)\n", strings.Join(p.Removed, ", "))
 	}
 	if len(p.Idle) > 0 {
-		fmt.Fprintf(w, "Pods that run on without a stake: %s (one StatefulSet can't leave them out)\n", strings.Join(p.Idle, ", "))
+		fmt.Fprintf(w, "Pods that keep running without a stake: %s (a StatefulSet cannot skip an ordinal)\n", strings.Join(p.Idle, ", "))
 	}
 	for _, what := range p.Missing {
-		fmt.Fprintf(w, "Waits for: %s\n", what)
+		fmt.Fprintf(w, "Waiting for: %s\n", what)
 	}
 	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
 	if len(p.Changes) > 0 {

@@ -47,7 +47,7 @@ func (a Asked) Next() (chain.Upgrade, error) {
 	switch {
 	case a.Planned.Height > 0 && a.Height > 0 && a.Height != a.Planned.Height:
 		return chain.Upgrade{}, fault.New(fault.Config, "the chain plans upgrade %s at height %d, not at %d", strconv.Quote(a.Planned.Name), a.Planned.Height, a.Height).
-			Hint("leave out the height, or give that one")
+			Hint("omit the height, or specify the planned height")
 	case a.Planned.Height > 0:
 		return a.Planned, nil
 	case past(a.Unfinished) && (a.Height == 0 || a.Height == a.Unfinished.Height):
@@ -56,15 +56,15 @@ func (a Asked) Next() (chain.Upgrade, error) {
 		return chain.Upgrade{Height: a.Height}, nil
 	}
 	return chain.Upgrade{}, fault.New(fault.Config, "the chain has no upgrade planned; it is at height %d", a.Head).
-		Hint("wait until the vote has passed; a template that needs no height is brought by: kubectl rollcall roll")
+		Hint("wait until the proposal has passed; to deploy a pod template that needs no upgrade height, run: kubectl rollcall roll")
 }
 
 // MakeUpgrade plans an upgrade of the pods in scope that lack the image or, without an image, the
 // template. begun is true when an earlier run has started it.
 func MakeUpgrade(c *census.Census, scope workload.Wanted, u chain.Upgrade, begun bool, image string) (*Plan, error) {
 	if s := c.Units.Set; s != nil && len(scope) > 1 && s.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {
-		return nil, fault.New(fault.Config, "StatefulSet %s starts its pods one after another, and on a chain that stands none may become ready", s.Name).
-			Hint("make it again with podManagementPolicy: Parallel; kubectl delete --cascade=orphan lets its pods run on meanwhile")
+		return nil, fault.New(fault.Config, "StatefulSet %s starts its pods sequentially, and on a halted chain no pod may become ready", s.Name).
+			Hint("recreate the StatefulSet with podManagementPolicy: Parallel; kubectl delete --cascade=orphan keeps its pods running")
 	}
 	up := &Upgrading{Upgrade: u, Requested: image, Entered: true, Total: c.Power.Total}
 	p := &Plan{
@@ -89,21 +89,21 @@ func MakeUpgrade(c *census.Census, scope workload.Wanted, u chain.Upgrade, begun
 				itself = append(itself, v)
 			}
 		case v.Node == nil || v.Node.Height <= u.Height:
-			p.change(c, v, "new program", v.Power())
+			p.change(c, v, "new binary", v.Power())
 		case !begun:
-			return nil, fault.New(fault.Config, "%s is at height %d, and has passed the upgrade at height %d already", c.Title(o), v.Node.Height, u.Height).
-				Hint("a new template after that is brought by: kubectl rollcall roll")
+			return nil, fault.New(fault.Config, "%s is at height %d, and has already passed the upgrade at height %d", c.Title(o), v.Node.Height, u.Height).
+				Hint("to deploy a new pod template after the upgrade, run: kubectl rollcall roll")
 		}
 	}
 	if p.Empty() && len(itself) > 0 {
 		p.Rolling.Upgrade.Itself = true
 		for _, v := range itself {
-			p.change(c, v, "by itself", v.Power())
+			p.change(c, v, "self-upgrade", v.Power())
 		}
 	}
 	if p.Empty() && !begun && c.Height <= u.Height {
-		return nil, fault.New(fault.Config, "nothing new waits for upgrade %s at height %d: all pods have the present template, with image %s", strconv.Quote(u.Name), u.Height, up.From).
-			Hint("name the new image, or put it into the template now: the pods stay as they are until then; where cosmovisor changes the program, the template has to set DAEMON_NAME")
+		return nil, fault.New(fault.Config, "there is nothing to deploy for upgrade %s at height %d: all pods have the current pod template, with image %s", strconv.Quote(u.Name), u.Height, up.From).
+			Hint("specify the new image, or put it in the pod template, which is not deployed before the height; if cosmovisor switches the binary, set DAEMON_NAME in the template")
 	}
 	if left := u.Height - c.Height; left > 0 && c.Interval > 0 {
 		p.Takes = census.Blocks(int(left), c.Interval)
@@ -113,27 +113,27 @@ func MakeUpgrade(c *census.Census, scope workload.Wanted, u chain.Upgrade, begun
 
 // write writes the first lines of an upgrade's plan.
 func (u *Upgrading) write(w io.Writer, p *Plan) {
-	when := ", where the chain is"
+	when := ", the current height"
 	switch {
 	case p.Takes != "":
 		when = ", in " + p.Takes
 	case p.Height > u.Height:
-		when = ", which is past"
+		when = ", which has passed"
 	}
 	fmt.Fprintf(w, "Plan: upgrade %s at height %d%s\n", strconv.Quote(u.Name), u.Height, when)
 	if p.Empty() {
 		return
 	}
-	image := u.From + ", with the template that waits"
+	image := u.From + ", with the pending pod template"
 	if u.Image != "" {
 		image = u.From + " -> " + u.Image
 	}
 	if u.Itself {
-		fmt.Fprintf(w, "Image: %s changes to the new program by itself; no pod is replaced\n", u.From)
+		fmt.Fprintf(w, "Image: %s switches to the new binary itself; no pod is replaced\n", u.From)
 	} else {
-		fmt.Fprintf(w, "Image: %s; %d pods are replaced at once, and there is no way back after that block\n", image, len(p.Changes))
+		fmt.Fprintf(w, "Image: %s; %d pods are replaced concurrently, and cannot be rolled back after that block\n", image, len(p.Changes))
 	}
 	if u.Total > 0 {
-		fmt.Fprintf(w, "Power: %d of %d is ours; the chain goes on when more than %d runs the new version\n", u.Ours, u.Total, 2*u.Total/3)
+		fmt.Fprintf(w, "Power: this network has %d of %d; the chain continues when more than %d runs the new version\n", u.Ours, u.Total, 2*u.Total/3)
 	}
 }

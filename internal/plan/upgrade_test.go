@@ -87,39 +87,39 @@ func TestThePlanOfAnUpgrade(t *testing.T) {
 	}{
 		"a program that changes by itself": {facts: running(4).born(1, 2, 3, 4).parallel().switching(), image: "chain:1", want: []string{
 			`Plan: upgrade "v2" at height 500, in 400 blocks, about 7 min`,
-			"Image: chain:1 changes to the new program by itself; no pod is replaced",
-			"Power: 400 of 400 is ours; the chain goes on when more than 266 runs the new version",
-			"VALIDATOR    STATE   TRANSACTION  POWER  ADDRESS",
-			"validator-0  Bonded  by itself    100    ADDR0",
+			"Image: chain:1 switches to the new binary itself; no pod is replaced",
+			"Power: this network has 400 of 400; the chain continues when more than 266 runs the new version",
+			"VALIDATOR    STATE   TRANSACTION   POWER  ADDRESS",
+			"validator-0  Bonded  self-upgrade  100    ADDR0",
 		}},
 		"one that changes by itself, in a new image all the same": {facts: running(4).born(1, 2, 3, 4).parallel().switching(), image: "chain:2", want: []string{
 			`Plan: upgrade "v2" at height 500, in 400 blocks, about 7 min`,
-			"Image: chain:1 -> chain:2; 4 pods are replaced at once, and there is no way back after that block",
+			"Image: chain:1 -> chain:2; 4 pods are replaced concurrently, and cannot be rolled back after that block",
 		}},
 		"one that has changed by itself": {facts: at(running(4).born(1, 2, 3, 4).parallel().switching(), 501), image: "chain:1", want: []string{
-			`Plan: upgrade "v2" at height 500, which is past`, "Nothing to do."}},
+			`Plan: upgrade "v2" at height 500, which has passed`, "Nothing to do."}},
 		"a new image": {facts: running(4).born(1, 2, 3, 4).parallel(), image: "chain:2", want: []string{
 			`Plan: upgrade "v2" at height 500, in 400 blocks, about 7 min`,
-			"Image: chain:1 -> chain:2; 4 pods are replaced at once, and there is no way back after that block",
-			"Power: 400 of 400 is ours; the chain goes on when more than 266 runs the new version",
+			"Image: chain:1 -> chain:2; 4 pods are replaced concurrently, and cannot be rolled back after that block",
+			"Power: this network has 400 of 400; the chain continues when more than 266 runs the new version",
 			"VALIDATOR    STATE   TRANSACTION  POWER  ADDRESS",
-			"validator-0  Bonded  new program  100    ADDR0",
+			"validator-0  Bonded  new binary   100    ADDR0",
 		}},
 		"the template that waits, beside somebody else's power": {facts: at(running(4).born(-1, -2, -3, 4).stranger("else", 800).parallel(), 500), image: "chain:1", want: []string{
-			`Plan: upgrade "v2" at height 500, where the chain is`,
-			"Image: chain:1, with the template that waits; 3 pods are replaced at once, and there is no way back after that block",
-			"Power: 400 of 1200 is ours; the chain goes on when more than 800 runs the new version",
+			`Plan: upgrade "v2" at height 500, the current height`,
+			"Image: chain:1, with the pending pod template; 3 pods are replaced concurrently, and cannot be rolled back after that block",
+			"Power: this network has 400 of 1200; the chain continues when more than 800 runs the new version",
 		}},
 		"templates that differ": {facts: running(4).born(1, 2, 3, 4).parallel().image(0, "chain:2"), image: "chain:2", want: []string{
 			`Plan: upgrade "v2" at height 500, in 400 blocks, about 7 min`,
-			"Image: chain:1 -> chain:2; 3 pods are replaced at once, and there is no way back after that block",
+			"Image: chain:1 -> chain:2; 3 pods are replaced concurrently, and cannot be rolled back after that block",
 		}},
 		"nothing new": {facts: running(4).born(1, 2, 3, 4).parallel(), image: "chain:1",
-			refused: `nothing new waits for upgrade "v2" at height 500: all pods have the present template, with image chain:1`},
-		"all have it from a killed run":      {facts: at(running(4).born(1, 2, 3, 4).parallel(), 500), image: "chain:1", begun: true, want: []string{`Plan: upgrade "v2" at height 500, where the chain is`, "Nothing to do."}},
-		"all have it, and the chain went on": {facts: at(running(4).born(1, 2, 3, 4).parallel(), 600), image: "chain:1", want: []string{`Plan: upgrade "v2" at height 500, which is past`, "Nothing to do."}},
-		"a new image after the upgrade":      {facts: at(running(4).born(1, 2, 3, 4).parallel(), 600), image: "chain:3", refused: "validator 0 is at height 600, and has passed the upgrade at height 500 already"},
-		"pods that start one after another":  {facts: running(4).born(1, 2, 3, 4), image: "chain:2", refused: "starts its pods one after another, and on a chain that stands none may become ready"},
+			refused: `there is nothing to deploy for upgrade "v2" at height 500: all pods have the current pod template, with image chain:1`},
+		"all have it from a killed run":      {facts: at(running(4).born(1, 2, 3, 4).parallel(), 500), image: "chain:1", begun: true, want: []string{`Plan: upgrade "v2" at height 500, the current height`, "Nothing to do."}},
+		"all have it, and the chain went on": {facts: at(running(4).born(1, 2, 3, 4).parallel(), 600), image: "chain:1", want: []string{`Plan: upgrade "v2" at height 500, which has passed`, "Nothing to do."}},
+		"a new image after the upgrade":      {facts: at(running(4).born(1, 2, 3, 4).parallel(), 600), image: "chain:3", refused: "validator 0 is at height 600, and has already passed the upgrade at height 500"},
+		"pods that start one after another":  {facts: running(4).born(1, 2, 3, 4), image: "chain:2", refused: "starts its pods sequentially, and on a halted chain no pod may become ready"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

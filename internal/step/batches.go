@@ -51,8 +51,8 @@ func (s *Session) NextBatch(ctx context.Context, proven, settle Limit, pick func
 		case p.WaitFor != "":
 			return false, p.WaitFor, nil
 		case !moves && pulse.ends() && waited >= settle.Floor:
-			return false, "", fault.New(fault.Refused, "the chain makes no blocks: it stands at height %d for %s; %s", c.Height, waited.Round(time.Second), c.Power).
-				Hint("bring back the pods that were taken away last; no transaction is sent to a chain that stands still")
+			return false, "", fault.New(fault.Refused, "the chain is halted: it has been at height %d for %s; %s", c.Height, waited.Round(time.Second), c.Power).
+				Hint("restore the pods that were stopped last; no transaction is sent to a halted chain")
 		case !moves:
 			return false, fmt.Sprintf("a block after height %d%s", c.Height, c.Takes(1)), nil
 		case p.Refusal == nil:
@@ -77,7 +77,7 @@ func answered(c *census.Census) bool {
 // Moving names the validators whose change isn't effective yet.
 func Moving(c *census.Census) (names []string) {
 	for _, v := range plan.Settling(c) {
-		names = append(names, fmt.Sprintf("%s (%s) to move in the consensus set", c.Title(v.Ordinal), v.Record.Status))
+		names = append(names, fmt.Sprintf("%s (%s) to enter or leave the consensus set", c.Title(v.Ordinal), v.Record.Status))
 	}
 	return names
 }
@@ -141,7 +141,7 @@ func (s *Session) sendOne(ctx context.Context, m Move, v census.Validator, k key
 		return chain.Receipt{}, err
 	}
 	if !strings.EqualFold(id.Address, v.Identity.Address) || id.Operator != v.Identity.Operator {
-		return chain.Receipt{}, fault.New(fault.Refused, "the keys in %s changed during the run: they were those of %s and are those of %s", k.Source, v.Identity.Address, id.Address).
+		return chain.Receipt{}, fault.New(fault.Refused, "the keys in %s changed during the run: their address was %s and is now %s", k.Source, v.Identity.Address, id.Address).
 			Hint("start a new run")
 	}
 	return m.Send(ctx, v, k)

@@ -7,8 +7,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 func TestWantedKeepsToTheNetworksLimits(t *testing.T) {
@@ -22,10 +22,10 @@ func TestWantedKeepsToTheNetworksLimits(t *testing.T) {
 		err   string
 	}{
 		"the desired count by default": {0, 7, ""},
-		"the floor":         {4, 4, ""},
-		"the ceiling":       {16, 16, ""},
-		"above the ceiling": {17, 0, "17 validators are above the limit of 16; request fewer, or raise spec.safety.maxValidators of ValidatorNetwork net/demo"},
-		"below the floor":   {3, 0, "3 validators are below the safety minimum of 4; request at least 4, or lower spec.safety.minValidators of ValidatorNetwork net/demo"},
+		"the floor":                    {4, 4, ""},
+		"the ceiling":                  {16, 16, ""},
+		"above the ceiling":            {17, 0, "17 validators are above the limit of 16; request fewer, or raise spec.safety.maxValidators of ValidatorNetwork net/demo"},
+		"below the floor":              {3, 0, "3 validators are below the safety minimum of 4; request at least 4, or lower spec.safety.minValidators of ValidatorNetwork net/demo"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -43,4 +43,3 @@ func TestWantedKeepsToTheNetworksLimits(t *testing.T) {
 		})
 	}
 }
-

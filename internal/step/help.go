@@ -12,7 +12,7 @@ import (
 
 // Help implements Step.
 func (d Definition[C]) Help(w io.Writer) error {
-	fmt.Fprintf(w, "%s: %s\n\nEverything comes from the environment; %s takes no arguments.\n\n", d.name, d.summary, d.name)
+	fmt.Fprintf(w, "%s: %s\n\n%s takes no arguments. It reads its configuration from these environment variables.\n\n", d.name, d.summary, d.name)
 	var c C
 	if err := WriteVariables(w, &c); err != nil {
 		return err

@@ -103,9 +103,9 @@ func TestAWaitForBlocksFollowsTheChainsPace(t *testing.T) {
 		"a block a second":                     {beating{times: every(time.Second, 1000)}, 7, 7 * time.Second, ""},
 		"a block a minute":                     {beating{times: every(time.Minute, 1000), phase: chain.Pausing}, 7, 7 * time.Minute, ""},
 		"a block in five minutes":              {beating{times: every(5*time.Minute, 1000), phase: chain.Pausing}, 7, 35 * time.Minute, ""},
-		"what doesn't come at a second":        {beating{times: every(time.Second, 1000)}, 999, 2 * time.Minute, "not after 2m0s"},
-		"what doesn't come at a minute":        {beating{times: every(time.Minute, 1000), phase: chain.Pausing}, 999, 20 * time.Minute, "not after 20m"},
-		"a chain that halted":                  {beating{times: every(time.Second, 3)}, 7, 2 * time.Minute, "the chain makes no blocks"},
+		"what doesn't come at a second":        {beating{times: every(time.Second, 1000)}, 999, 2 * time.Minute, "timed out after 2m0s"},
+		"what doesn't come at a minute":        {beating{times: every(time.Minute, 1000), phase: chain.Pausing}, 999, 20 * time.Minute, "timed out after 20m"},
+		"a chain that halted":                  {beating{times: every(time.Second, 3)}, 7, 2 * time.Minute, "the chain is halted"},
 		"a chain that waits for a transaction": {beating{times: every(time.Second, 3), after: chain.Idle}, 7, 2 * time.Minute, "only for transactions"},
 		"an empty block in a minute at least":  {beating{times: every(time.Minute, 1000), phase: chain.Idle, usual: time.Minute}, 7, 7 * time.Minute, ""},
 		"a second, then a minute between blocks": {beating{

@@ -12,25 +12,25 @@ import (
 
 // Common is the part of the configuration that every step has.
 type Common struct {
-	Network   string     `desc:"ValidatorNetwork to work on; may be empty when the namespace has exactly one"`
-	Namespace string     `desc:"namespace of the network; the pod's or the kubeconfig's own when empty"`
-	Operation Operation  `default:"scale-up" desc:"what the run is about: scale-up, scale-down, remove, replace, roll, upgrade, handover or rotate"`
-	Names     Names      `desc:"validators that remove, replace, roll, handover and rotate are about, by name, apart by commas"`
-	Side      Side       `desc:"of a handover between two networks: in at the new one, out at the old one"`
-	Wanted    Validators `envconfig:"VALIDATORS" desc:"wanted total number of validators; the network's recorded wish when empty"`
-	DryRun    bool       `split_words:"true" desc:"true: plan only, change nothing"`
-	Resume    bool       `desc:"true: only finish an interrupted roll, upgrade, rotate or handover; reconcile sets it"`
+	Network   string     `desc:"name of the ValidatorNetwork; optional if the namespace has exactly one"`
+	Namespace string     `desc:"namespace of the network; if empty, the namespace of the pod or of the kubeconfig"`
+	Operation Operation  `default:"scale-up" desc:"operation to run, such as scale-up or roll"`
+	Names     Names      `desc:"comma-separated names of the validators that the operation acts on"`
+	Side      Side       `desc:"for a handover between networks: in for the destination, out for the source"`
+	Wanted    Validators `envconfig:"VALIDATORS" desc:"desired number of validators; if unset, the network's desired count"`
+	DryRun    bool       `split_words:"true" desc:"print the plan and change nothing"`
+	Resume    bool       `desc:"only finish an interrupted roll, upgrade, rotation or handover; set by reconcile"`
 
-	RunUID        string `split_words:"true" desc:"UID of the run (Workflow, Job or Pod); a lock is re-entrant for it"`
+	RunUID        string `split_words:"true" desc:"UID of the run's Workflow, Job or Pod; the lock is re-entrant for this UID"`
 	RunName       string `split_words:"true" desc:"name of the run's object"`
 	RunKind       string `split_words:"true" desc:"kind of the run's object: Workflow, Job or Pod"`
-	RunAPIVersion string `envconfig:"RUN_API_VERSION" desc:"API version of the run's object; known for the three kinds"`
-	User          string `desc:"who started the run; for people who must wait"`
-	Reason        string `desc:"why; for people who must wait"`
-	Pod           string `desc:"name of the pod the step runs in"`
-	Host          string `desc:"node or machine the step runs on"`
+	RunAPIVersion string `envconfig:"RUN_API_VERSION" desc:"API version of the run's object; optional for a Workflow, Job or Pod"`
+	User          string `desc:"user who started the run, shown in the lock and in the history"`
+	Reason        string `desc:"reason for the run, shown to users who wait for the lock"`
+	Pod           string `desc:"name of the step's pod"`
+	Host          string `desc:"Kubernetes node or host on which the step runs"`
 
-	Cluster            string `desc:"name of the member cluster that this run's object lives in; only with spec.clusters"`
+	Cluster            string `desc:"name of the member cluster that contains the run's object; only with spec.clusters"`
 	ClustersKubeconfig string `split_words:"true" default:"/etc/rollcall/clusters/kubeconfig" desc:"kubeconfig with a context per member cluster; read only when the network has spec.clusters"`
 }
 

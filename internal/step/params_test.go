@@ -172,9 +172,9 @@ func TestVariablesTableShowsTypeDefaultAndMeaning(t *testing.T) {
 		`ROLLCALL_STAKE_TIMEOUT +duration +2m +how long`,
 		`ROLLCALL_MUST +string +\(required\) +something needed`,
 		`ROLLCALL_COUNT +int32 +3 +how many`,
-		`ROLLCALL_VALIDATORS +number +- +wanted total`,
+		`ROLLCALL_VALIDATORS +number +- +desired number`,
 		`ROLLCALL_OPERATION +word +scale-up +`,
-		`ROLLCALL_DRY_RUN +bool +- +true: plan only`,
+		`ROLLCALL_DRY_RUN +bool +- +print the plan`,
 	} {
 		require.Regexp(t, want, b.String())
 	}

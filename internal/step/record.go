@@ -13,7 +13,7 @@ import (
 // Event records an event; a failure to record it is only logged.
 func (s *Session) Event(ctx context.Context, t network.EventType, reason, note string) {
 	if err := s.Store.Event(ctx, s.Network, t, reason, s.Step, note); err != nil {
-		s.Log.Warn("event not recorded", "error", err)
+		s.Log.Warn("cannot record the event", "error", err)
 	}
 }
 
@@ -68,11 +68,11 @@ func (s *Session) noteFailure(ctx context.Context, err error) {
 		uerr = s.Store.Event(ctx, n, network.Warning, code.String(), s.Step, line)
 	}
 	if uerr != nil {
-		s.Log.Warn("failure not recorded", "error", uerr)
+		s.Log.Warn("cannot record the failure", "error", uerr)
 	}
 	if over {
 		if rerr := s.Held.Release(ctx); rerr != nil {
-			s.Log.Warn("lock not released", "error", rerr)
+			s.Log.Warn("cannot release the lock", "error", rerr)
 		}
 	}
 }

@@ -23,5 +23,5 @@ func (s *Session) AskForSigners(err error, late []int) error {
 	if len(names) == 0 {
 		return err
 	}
-	return fault.New(fault.TimedOut, "%w; is the signer of %s connected?", err, strings.Join(names, ", "))
+	return fault.New(fault.TimedOut, "%w", err).Hint("check that the remote signer of %s is connected", strings.Join(names, ", "))
 }

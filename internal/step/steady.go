@@ -21,7 +21,7 @@ func (s *Session) Steady(ctx context.Context) (*v1alpha1.ValidatorNetwork, error
 	if said == "" {
 		return n, nil
 	}
-	err := s.Wait(ctx, "a changed manifest to stand", 6*steadyFor, time.Second, func(ctx context.Context) (_ bool, _ string, err error) {
+	err := s.Wait(ctx, "the changed manifest to stabilize", 6*steadyFor, time.Second, func(ctx context.Context) (_ bool, _ string, err error) {
 		if n, err = s.Store.Get(ctx); err != nil {
 			return false, "", err
 		}
@@ -31,7 +31,7 @@ func (s *Session) Steady(ctx context.Context) (*v1alpha1.ValidatorNetwork, error
 		return said == "" || time.Since(since) >= steadyFor, said, nil
 	})
 	if fault.Is(err, fault.TimedOut) {
-		s.Log.Warn("manifests change all the time", "now", said)
+		s.Log.Warn("the manifest keeps changing", "now", said)
 		err = nil
 	}
 	return s.Store.InKeptOrder(n), err

@@ -54,7 +54,7 @@ func Main(s Step, args []string) int {
 		}
 	}
 	if len(args) > 0 {
-		fmt.Fprintf(os.Stderr, "%s: unexpected argument %q: a step takes its parameters from the environment; see %s --help\n", s.Name(), args[0], s.Name())
+		fmt.Fprintf(os.Stderr, "%s: unexpected argument %q: steps are configured by environment variables; see %s --help\n", s.Name(), args[0], s.Name())
 		return int(fault.Config)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
@@ -62,7 +62,7 @@ func Main(s Step, args []string) int {
 	log := NewLogger(os.Stderr)
 	klog.SetSlogLogger(log) // client-go's own messages, in the same form
 	if err := proxy.Spare(); err != nil {
-		log.Warn("requests inside of the cluster may go to a proxy", "error", err)
+		log.Warn("requests within the cluster may be sent to the HTTP proxy", "error", err)
 	}
 	res, err := inTurn(ctx, s, log)
 	log = log.With("step", s.Name())
@@ -99,7 +99,7 @@ func Main(s Step, args []string) int {
 func inTurn(ctx context.Context, s Step, log *slog.Logger) (res Result, err error) {
 	t, err := takeTurn(s.Name())
 	if err != nil {
-		return Result{}, fault.New(fault.Config, "%w", err).Hint("set ROLLCALL_OUT to a folder that the steps share")
+		return Result{}, fault.New(fault.Config, "%w", err).Hint("set ROLLCALL_OUT to a directory that the steps share")
 	}
 	left, err := t.await(ctx)
 	if err != nil {
@@ -107,7 +107,7 @@ func inTurn(ctx context.Context, s Step, log *slog.Logger) (res Result, err erro
 	}
 	if left != "" {
 		t.end(errors.New(left))
-		return Result{Message: "left out: " + left}, nil
+		return Result{Message: "skipped: " + left}, nil
 	}
 	res, err = s.Run(ctx, log)
 	t.end(err)

@@ -55,11 +55,11 @@ func takeTurn(name string) (*turn, error) {
 	}
 	dir := turnsFolder()
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("take turns with the pod's other steps: %w", err)
+		return nil, fmt.Errorf("cannot coordinate with the pod's other steps: %w", err)
 	}
 	f, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
-		return nil, fmt.Errorf("take turns with the pod's other steps: %w", err)
+		return nil, fmt.Errorf("cannot coordinate with the pod's other steps: %w", err)
 	}
 	// Only the next step may have it, for a moment: it finds that this one hasn't begun.
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX); err != nil {
@@ -93,10 +93,10 @@ func (t *turn) await(ctx context.Context) (left string, err error) {
 		go func() { ended <- ending(t.before) }()
 		select {
 		case <-ctx.Done():
-			return "", fault.New(fault.Transient, "stopped by a signal while %s was at work", t.name).Hint("run again to resume")
+			return "", fault.New(fault.Transient, "stopped by a signal while step %s was in progress", t.name).Hint("run again to resume")
 		case state := <-ended:
 			if state != turnDone {
-				return t.name + " didn't succeed", nil
+				return t.name + " did not succeed", nil
 			}
 		}
 	}

@@ -41,8 +41,8 @@ func TestStepsTakeTurns(t *testing.T) {
 		left string
 	}{
 		"after a success the next one works": {func(_ *testing.T, first *turn) { first.end(nil) }, ""},
-		"after a failure it is left out":     {func(_ *testing.T, first *turn) { first.end(errors.New("no")) }, "plan didn't succeed"},
-		"after a kill it is left out":        {func(*testing.T, *turn) {}, "plan didn't succeed"},
+		"after a failure it is left out":     {func(_ *testing.T, first *turn) { first.end(errors.New("no")) }, "plan did not succeed"},
+		"after a kill it is left out":        {func(*testing.T, *turn) {}, "plan did not succeed"},
 	} {
 		for _, firstComes := range []bool{true, false} {
 			t.Run(name, func(t *testing.T) {
@@ -89,7 +89,7 @@ func TestASignalEndsTheWaitForATurn(t *testing.T) {
 	cancel()
 	err := <-failed
 	require.Equal(t, fault.Transient, fault.CodeOf(err))
-	require.ErrorContains(t, err, "stopped by a signal while plan was at work")
+	require.ErrorContains(t, err, "stopped by a signal while step plan was in progress")
 	exit(t, first)
 	exit(t, second)
 }

@@ -130,17 +130,17 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 			after = waited().Round(time.Second)
 			switch {
 			case w.pulse.Halted():
-				last += "; the chain makes no blocks"
+				last += "; the chain is halted"
 			case w.pulse.Idle():
-				last += "; the chain makes blocks only for transactions, and has none"
+				last += "; the chain produces blocks only for transactions, and has none"
 			}
 		}
-		return fault.New(fault.TimedOut, "%s: not after %s: %s", w.what, after, last).Hint("look into it and run again: the run resumes")
+		return fault.New(fault.TimedOut, "timed out after %s waiting for %s", after, w.what).Because("%s", last).Hint("fix the cause, then run again to resume")
 	case ctx.Err() != nil:
 		if cause := context.Cause(ctx); fault.CodeOf(cause) != fault.Unexpected {
 			return cause
 		}
-		return fault.New(fault.Transient, "%s: stopped while waiting for: %s", w.what, last).Hint("run again to resume")
+		return fault.New(fault.Transient, "stopped while waiting for %s: %s", w.what, last).Hint("run again to resume")
 	}
 	return err
 }

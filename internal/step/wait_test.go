@@ -51,7 +51,7 @@ func TestWaitIsBoundedAndKeepsTheLastWord(t *testing.T) {
 			return false, "pod validator-4", nil
 		})
 		require.Equal(t, fault.TimedOut, fault.CodeOf(err))
-		require.ErrorContains(t, err, "pods ready: not after 1m0s: pod validator-4")
+		require.ErrorContains(t, err, "timed out after 1m0s waiting for pods ready: pod validator-4")
 		require.ErrorContains(t, err, "run again")
 		require.InDelta(t, time.Minute, time.Since(start), float64(2*time.Second))
 		lines := strings.Count(log.String(), "\n")
@@ -117,7 +117,7 @@ func TestWaitSaysWhyItWasStopped(t *testing.T) {
 		text  string
 	}{
 		"the lock was lost": {fault.New(fault.LockLost, "lock demo-7: taken over"), fault.LockLost, "taken over"},
-		"a signal":          {nil, fault.Transient, "x: stopped while waiting for: pod validator-4; run again"},
+		"a signal":          {nil, fault.Transient, "stopped while waiting for x: pod validator-4; run again"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

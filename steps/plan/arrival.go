@@ -16,9 +16,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 )
 
-// judgeArrival plans what the new network does in a handover between two. Without a floor the
+// planArrival plans what the new network does in a handover between two. Without a floor the
 // old one has the key still, and the node here is to run with one of its own.
-func judgeArrival(ctx context.Context, s *step.Session, k keys.Validator, floor int64) (step.Result, error) {
+func planArrival(ctx context.Context, s *step.Session, k keys.Validator, floor int64) (step.Result, error) {
 	id, err := s.Adapter.Identity(k)
 	if err != nil {
 		return step.Result{}, err
@@ -77,8 +77,8 @@ func judgeArrival(ctx context.Context, s *step.Session, k keys.Validator, floor 
 func mayRunWithout(ctx context.Context, s *step.Session, k keys.Validator, id chain.Identity) error {
 	title := s.Order.Title(k.Ordinal)
 	if k.Remote {
-		return fault.New(fault.Config, "%s holds only the public half of a key: without its signer the node of %s doesn't run", k.Source, title).
-			Hint("give it a key of its own, until the old network has let go")
+		return fault.New(fault.Config, "%s holds only a public key: the node of %s cannot run without its signer", k.Source, title).
+			Hint("put a temporary key in the Secret until the source network has released the key")
 	}
 	r, err := s.Adapter.Record(ctx, id)
 	if fault.Is(err, fault.Transient) {
@@ -98,12 +98,12 @@ func MayArrive(s *step.Session, ordinal int, id chain.Identity, r chain.Record) 
 	switch r.Status {
 	case chain.Bonded, chain.Waiting, chain.Jailed:
 	default:
-		return fault.New(fault.Config, "the operator of %s, %s, has no stake that could come here", s.Order.Title(ordinal), id.Operator).
-			Hint("put the operator key of the validator that is to come into its Secret; a new one joins by kubectl rollcall scale")
+		return fault.New(fault.Config, "the operator of %s, %s, has no stake that could move to this network", s.Order.Title(ordinal), id.Operator).
+			Hint("put the moving validator's operator key in the Secret; to add a new validator, use kubectl rollcall scale")
 	}
 	if !r.Foreign && (r.Address == "" || strings.EqualFold(r.Address, id.Address)) {
-		return fault.New(fault.Refused, "the Secret of %s holds the key %s, which is staked: its pod would sign beside the old place", s.Order.Title(ordinal), id.Address).
-			Hint("give it a key of its own, until the old network has let go and told a floor")
+		return fault.New(fault.Refused, "the Secret of %s holds the key %s, which is staked: its pod would sign in addition to the source network", s.Order.Title(ordinal), id.Address).
+			Hint("put a temporary key in the Secret until the source network has released the key and printed the minimum signing height")
 	}
 	return nil
 }
@@ -113,12 +113,12 @@ func mayTakeIn(ctx context.Context, s *step.Session, k keys.Validator, id chain.
 	title, name, known := s.Order.Title(k.Ordinal), s.Order.Name(k.Ordinal), network.Entry(s.Network, k.Ordinal)
 	taken := known != nil && known.Address == id.Address // a run before this one has begun it
 	if !taken && (known == nil || chain.Status(known.State) != chain.Moved) {
-		return m, fault.New(fault.Refused, "the node of %s hasn't been shown to run without the key", title).
-			Hint("put a key of its own into its Secret, and begin with: kubectl rollcall handover %s --in", name)
+		return m, fault.New(fault.Refused, "the node of %s has not yet synced with a temporary key", title).
+			Hint("put a temporary key in its Secret, and first run: kubectl rollcall handover %s --in", name)
 	}
 	c, err := lookAs(ctx, s, k.Ordinal)
 	if taken && fault.Is(err, fault.Transient) { // that run may just have restarted the only node here
-		err = s.Wait(ctx, "a node that tells of the chain", restartLimit, time.Second, func(ctx context.Context) (_ bool, _ string, err error) {
+		err = s.Wait(ctx, "a node that reports the chain's state", restartLimit, time.Second, func(ctx context.Context) (_ bool, _ string, err error) {
 			c, err = lookAs(ctx, s, k.Ordinal)
 			return err == nil, "", err
 		})
@@ -131,11 +131,11 @@ func mayTakeIn(ctx context.Context, s *step.Session, k keys.Validator, id chain.
 		return m, err
 	}
 	if r.Foreign || r.Status == chain.Unstaked {
-		return m, fault.New(fault.Config, "the Secret of %s holds the key %s, which isn't the staked one", title, id.Address).
-			Hint("put the key there that the old network has let go")
+		return m, fault.New(fault.Config, "the Secret of %s holds the key %s, which is not the staked key", title, id.Address).
+			Hint("put the key that the source network has released in the Secret")
 	}
 	if m.Floor > c.Height {
-		return m, fault.New(fault.Config, "the floor %d is above the chain's height, %d", m.Floor, c.Height).Hint("it is the number that handover --out has told in the old network")
+		return m, fault.New(fault.Config, "the minimum signing height (floor) %d is above the chain's height %d", m.Floor, c.Height).Hint("use the height that handover --out printed in the source network")
 	}
 	v := c.Get(k.Ordinal)
 	if v.Pod != nil {
@@ -153,8 +153,8 @@ func mayTakeIn(ctx context.Context, s *step.Session, k keys.Validator, id chain.
 		return m, err
 	}
 	if since := min(sinceFloor(c, m.Floor), freshBlocks); !transition.Silent(ctx, s, c, id.Address, since) {
-		return m, fault.New(fault.Refused, "the key of %s isn't shown to be silent since block %d: starting it here could double-sign", title, m.Floor).
-			Hint("find the process that signs, and stop it; then have the old network tell a new floor: kubectl rollcall handover NAME --out")
+		return m, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign", title, m.Floor).
+			Hint("stop the process that signs, then get a new minimum signing height in the source network: kubectl rollcall handover NAME --out")
 	}
 	return m, err
 }

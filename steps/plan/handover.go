@@ -12,10 +12,10 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 )
 
-// judgeHandover plans the move of one validator's key to another signer, or network.
-func judgeHandover(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+// planHandover plans the move of one validator's key to another signer, or network.
+func planHandover(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	if len(s.Common.Names) != 1 {
-		return step.Result{}, fault.New(fault.Config, "a handover is of one validator, not of %d", len(s.Common.Names)).Hint("name one")
+		return step.Result{}, fault.New(fault.Config, "a handover takes exactly one validator, not %d", len(s.Common.Names)).Hint("name one validator")
 	}
 	o, _ := s.Order.Ordinal(s.Common.Names[0]) // it is there: see Session.Choose
 	ks, err := s.Keys(ctx, []int{o})
@@ -23,14 +23,14 @@ func judgeHandover(ctx context.Context, s *step.Session, cfg Config) (step.Resul
 		return step.Result{}, err
 	}
 	if s.Common.Side == step.In {
-		return judgeArrival(ctx, s, ks[o], int64(cfg.Floor))
+		return planArrival(ctx, s, ks[o], int64(cfg.Floor))
 	}
 	if cfg.Floor != 0 {
-		return step.Result{}, fault.New(fault.Config, "a floor is for the network that gets the key").Hint("run it there, with --in (in a workflow: -p side=in)")
+		return step.Result{}, fault.New(fault.Config, "a minimum signing height (floor) applies only to the destination network").Hint("run the handover in the destination network with --in (in a workflow: -p side=in)")
 	}
 	if !ks[o].Remote {
-		return step.Result{}, fault.New(fault.Config, "%s still holds the consensus key of %s: its next pod would sign with it beside the new signer", ks[o].Source, s.Order.Title(o)).
-			Hint("replace the entry %s by %s, with only the public half, and run again; keep the key for the new signer", s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry)
+		return step.Result{}, fault.New(fault.Config, "%s still holds the consensus key of %s: its next pod would sign in addition to the new signer", ks[o].Source, s.Order.Title(o)).
+			Hint("replace the entry %s with %s, which holds only the public key, and run again; keep the private key for the new signer", s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry)
 	}
 	c, err := look(ctx, s)
 	if err != nil {
@@ -49,7 +49,7 @@ func judgeHandover(ctx context.Context, s *step.Session, cfg Config) (step.Resul
 	case v == nil: // refused below
 	case v.Elsewhere() && m.Side != plan.Out:
 		return step.Result{}, fault.New(fault.Refused, "another network has the key of %s", c.Title(o)).
-			Hint("to have it back, let go of it there, and run here: kubectl rollcall handover %s --in", s.Order.Name(o))
+			Hint("to move the key back, release it in that network, and run here: kubectl rollcall handover %s --in", s.Order.Name(o))
 	case v.Elsewhere() && !transition.Silent(ctx, s, c, v.Identity.Address, plan.Silence):
 		return nothingToDo(ctx, s, "another network signs with the key of "+c.Title(o))
 	case v.Elsewhere():
@@ -64,7 +64,7 @@ func judgeHandover(ctx context.Context, s *step.Session, cfg Config) (step.Resul
 		err = refuseKeyRestart(ctx, s, c, o)
 	}
 	if err == nil && !old.Remote && len(c.Observers(o)) == 0 {
-		err = fault.New(fault.Refused, "no other synced node of this network could prove that the key of %s is silent", c.Title(o)).
+		err = fault.New(fault.Refused, "no other synced node of this network can verify that the key of %s has stopped signing", c.Title(o)).
 			Hint("add a node without a stake to the network, and run again")
 	}
 	if err != nil {

@@ -42,8 +42,8 @@ func refuseRetired(c *census.Census, ks map[int]keys.Validator) error {
 	var errs []error
 	for _, v := range c.Validators {
 		if k, ok := ks[v.Ordinal]; ok && v.Retired == keys.Address(k.Consensus) {
-			errs = append(errs, fault.New(fault.Refused, "the consensus key of %s was rotated to %s, but its Secret holds the old one, %s", c.Title(v.Ordinal), v.Identity.Address, v.Retired).
-				Hint("put the new key there; the old one must never run again"))
+			errs = append(errs, fault.New(fault.Refused, "the consensus key of %s was rotated to %s, but its Secret holds the old key %s", c.Title(v.Ordinal), v.Identity.Address, v.Retired).
+				Hint("put the new key in the Secret; the old key must never be used again"))
 		}
 	}
 	return errors.Join(errs...)

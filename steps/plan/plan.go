@@ -1,10 +1,9 @@
-// Package plan is the step that says what an operation will do, and refuses one
-// that would endanger the network, before anything is changed.
+// Package plan prints what an operation will do. It refuses an operation that would endanger the
+// network, before anything is changed.
 //
 // Under the lock it first completes or reverts the restarts and key changes that earlier runs
-// have left unfinished. Apart from that, a refused plan changes nothing, and an accepted one is
-// recorded as the network's desired state. With dryRun it works without the lock and records
-// nothing.
+// left unfinished. Apart from that, a refused plan changes nothing, and an accepted plan is
+// recorded as the network's desired state. A dry run takes no lock and records nothing.
 package plan
 
 import (
@@ -13,6 +12,7 @@ import (
 	"fmt"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -26,40 +26,63 @@ type Config struct {
 	step.Common
 	awaitheight.Target
 	waitready.Patience
-	NoRollback   bool `split_words:"true" desc:"of a roll: true keeps a new pod template on a validator that does not sign with it, for releases that migrate data"`
-	AtOnce       int  `split_words:"true" default:"1" desc:"of a roll: most validators to restart at once"`
-	OldIsStopped bool `split_words:"true" desc:"of a handover: true when a remote signer had the key, and you made sure that it never signs again"`
-	Floor        int  `desc:"of a handover to this network: the height that all signatures of the old one are below, as it has told; the node runs without the key when empty"`
+	NoRollback   bool `split_words:"true" desc:"for a roll: keep the new pod template on a validator that does not sign with it, for releases that migrate data"`
+	AtOnce       int  `split_words:"true" default:"1" desc:"for a roll: maximum number of concurrent restarts"`
+	OldIsStopped bool `split_words:"true" desc:"for a handover: confirms that the remote signer that had the key is stopped and cannot sign again"`
+	Floor        int  `desc:"for a handover to this network: the minimum signing height that the source network printed; if unset, the node runs without the key"`
 }
 
 // Step is plan.
-var Step = step.New("plan", "say what the operation will do, and refuse it if it endangers the network", judge, step.UnderLockOrDry)
+var Step = step.New("plan", "print the operation's plan, and refuse the operation if it endangers the network", dispatch, step.UnderLockOrDry)
 
-func judge(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	if s.Common.Operation == step.Upgrade {
-		return planUpgrade(ctx, s, cfg)
+// planner plans one operation, and records the plan if the run holds the lock.
+type planner func(context.Context, *step.Session, Config) (step.Result, error)
+
+// planners has an entry for each operation in the table. Roll and upgrade handle pending
+// transitions themselves.
+var planners = map[operation.Name]planner{
+	operation.ScaleUp:   afterPending(planScale),
+	operation.ScaleDown: afterPending(planScale),
+	operation.Remove:    afterPending(planScale),
+	operation.Replace:   afterPending(planScale),
+	operation.Roll:      planRoll,
+	operation.Upgrade:   planUpgrade,
+	operation.Handover:  afterPending(planHandover),
+	operation.Rotate:    afterPending(planRotation),
+}
+
+func dispatch(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	planOperation, ok := planners[s.Common.Operation]
+	if !ok {
+		return step.Result{}, fmt.Errorf("operation %q has no planner", s.Common.Operation)
 	}
-	var reverted error
-	if s.Held != nil {
-		var err error
-		if reverted, err = transition.FinishPending(ctx, s, cfg.Patience); err != nil {
+	return planOperation(ctx, s, cfg)
+}
+
+// finishPending completes or reverts pending transitions if the run holds the lock. reverted is
+// the error of a transition that was rolled back.
+func finishPending(ctx context.Context, s *step.Session, cfg Config) (reverted, err error) {
+	if s.Held == nil {
+		return nil, nil
+	}
+	return transition.FinishPending(ctx, s, cfg.Patience)
+}
+
+// afterPending runs a planner once no transition is pending. A run that only resumes a restart has
+// nothing left to do then.
+func afterPending(next planner) planner {
+	return func(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+		reverted, err := finishPending(ctx, s, cfg)
+		switch {
+		case err != nil:
 			return step.Result{}, err
-		}
-	}
-	switch op := s.Common.Operation; {
-	case op == step.Roll:
-		return planRoll(ctx, s, cfg, reverted)
-	case s.Common.Resume && plan.Restarts(string(op)):
-		if reverted != nil {
+		case !s.Common.Resume || !operation.Of(s.Common.Operation).Restarts:
+			return next(ctx, s, cfg)
+		case reverted != nil:
 			return step.Result{}, reverted
 		}
 		return nothingToDo(ctx, s, "no transition is pending")
-	case op == step.Handover:
-		return judgeHandover(ctx, s, cfg)
-	case op == step.Rotate:
-		return judgeRotation(ctx, s)
 	}
-	return planScale(ctx, s)
 }
 
 // nothingToDo records an empty plan, so that the later steps do not act on an earlier run's.
@@ -133,7 +156,7 @@ func recordPlan(ctx context.Context, s *step.Session, p *plan.Plan) error {
 
 func summary(p *plan.Plan) string {
 	if p.Rolling != nil && p.Rolling.Upgrade != nil {
-		return fmt.Sprintf("upgrade at height %d: %s to get the new program", p.Rolling.Upgrade.Height, plan.Count(len(p.Changes), "validator"))
+		return fmt.Sprintf("upgrade at height %d: %s to get the new binary", p.Rolling.Upgrade.Height, plan.Count(len(p.Changes), "validator"))
 	}
 	if p.Key != "" {
 		return fmt.Sprintf("new consensus key %s for %s", p.Key, p.Changes[0].Pod)
@@ -145,7 +168,7 @@ func summary(p *plan.Plan) string {
 		return "handover of the key of " + p.Changes[0].Pod
 	}
 	if p.Empty() {
-		return fmt.Sprintf("nothing to do: %d validators run and are in consensus", p.Replicas)
+		return fmt.Sprintf("nothing to do: %d validators are running and in consensus", p.Replicas)
 	}
 	return fmt.Sprintf("%s from %d to %d: %s to start, %s in %s, %s to stop", p.Operation, p.Replicas, p.Wanted,
 		plan.Count(len(p.Added), "pod"), plan.Count(len(p.Changes), "transaction"), plan.Count(len(p.Batches), "batch"), plan.Count(len(p.Removed), "pod"))

@@ -14,9 +14,12 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 )
 
-// planRoll plans the restart of validators. reverted is the error of an earlier run's restart that
-// this run has just rolled back.
-func planRoll(ctx context.Context, s *step.Session, cfg Config, reverted error) (step.Result, error) {
+// planRoll plans the restart of validators.
+func planRoll(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	reverted, err := finishPending(ctx, s, cfg)
+	if err != nil {
+		return step.Result{}, err
+	}
 	before, err := plan.Recorded(s.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err

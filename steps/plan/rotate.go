@@ -15,15 +15,15 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 )
 
-// judgeRotation plans a new consensus key for one validator: the one that its Secret holds.
-func judgeRotation(ctx context.Context, s *step.Session) (step.Result, error) {
+// planRotation plans a new consensus key for one validator: the one that its Secret holds.
+func planRotation(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	if len(s.Common.Names) != 1 {
-		return step.Result{}, fault.New(fault.Config, "one validator at a time gets a new key, not %d", len(s.Common.Names)).Hint("name one")
+		return step.Result{}, fault.New(fault.Config, "a key rotation takes exactly one validator, not %d", len(s.Common.Names)).Hint("name one validator")
 	}
 	rotator, ok := s.Adapter.(chain.Rotator)
 	if !ok {
-		return step.Result{}, fault.New(fault.Config, "chains with adapter %s change no validator's consensus key", s.Network.Spec.Chain.Adapter).
-			Hint("put the old key back; with kubectl rollcall replace a validator with new keys takes this one's place")
+		return step.Result{}, fault.New(fault.Config, "adapter %s does not support consensus key rotation", s.Network.Spec.Chain.Adapter).
+			Hint("restore the old key in the Secret; to switch to a validator with new keys, use kubectl rollcall replace")
 	}
 	o, _ := s.Order.Ordinal(s.Common.Names[0]) // it is there: see Session.Choose
 	ks, err := s.Keys(ctx, []int{o})
@@ -40,7 +40,7 @@ func judgeRotation(ctx context.Context, s *step.Session) (step.Result, error) {
 	}
 	v := c.Get(o)
 	if v != nil && v.Record.Address == key && v.Node != nil && v.Node.Address == key {
-		return nothingToDo(ctx, s, c.Title(o)+" runs with the key that its Secret holds; a new one has to be put there first")
+		return nothingToDo(ctx, s, c.Title(o)+" already uses the key in its Secret; put a new key in the Secret first")
 	}
 	if err := refuseKeyRestart(ctx, s, c, o); err != nil {
 		return step.Result{}, err

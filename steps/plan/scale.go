@@ -14,7 +14,7 @@ import (
 )
 
 // planScale plans an operation that changes the members: scale-up, scale-down, remove or replace.
-func planScale(ctx context.Context, s *step.Session) (step.Result, error) {
+func planScale(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	power, err := s.Adapter.Power(s.Network.Spec.Stake.Amount)
 	if err != nil {
 		return step.Result{}, err
@@ -28,7 +28,7 @@ func planScale(ctx context.Context, s *step.Session) (step.Result, error) {
 		// load-keys has enrolled the validators that now don't come.
 		forget := func(n *v1alpha1.ValidatorNetwork) bool { return network.Forget(n, c) }
 		if _, err := s.Store.UpdateStatus(ctx, s.Held.Token(), forget); err != nil {
-			s.Log.Warn("the roster still has validators that never came", "error", err)
+			s.Log.Warn("cannot remove the validators that did not join from the roster", "error", err)
 		}
 	}
 	return res, err

@@ -25,7 +25,7 @@ import (
 type Config struct{ step.Common }
 
 // Step is run.
-var Step = step.New("run", "run all the steps of an operation in one process", run)
+var Step = step.New("run", "run all steps of an operation in one process", run)
 
 func run(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	return operate(ctx, s.Together(), Chains[s.Common.Operation])

@@ -85,7 +85,7 @@ func TestABatchWaitsForNodesNoLongerThanAnotherBatchTakes(t *testing.T) {
 	joining := look(60, true, true, false)
 	joining.Validators[4].Record.Status = chain.Bonded
 	_, waits = picked(t, q, joining)
-	require.Equal(t, "validator 4 (Bonded) to move in the consensus set", waits)
+	require.Equal(t, "validator 4 (Bonded) to enter or leave the consensus set", waits)
 	_, waits = picked(t, q, look(61, true, true, false))
 	require.Contains(t, waits, "validator 6 to be staked with the others", "it counts from when the batch before has joined")
 }

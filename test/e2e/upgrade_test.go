@@ -34,7 +34,7 @@ func TestUpgrade(t *testing.T) {
 
 		plan := d.ok(t, "kubectl", "rollcall", "-n", namespace, "upgrade", image, "--dry-run")
 		require.Contains(t, plan, fmt.Sprintf(`Plan: upgrade "v2" at height %d, in `, height))
-		require.Contains(t, plan, "5 pods are replaced at once")
+		require.Contains(t, plan, "5 pods are replaced concurrently")
 		// Somebody slips first: no machine has that image, and the validators never hear of it.
 		before := d.facts(t)
 		d.untilItSays(t, `waiting: pod upgrade-.*, container try-image: Err`, "upgrade", "local.test/nowhere:1")

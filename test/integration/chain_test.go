@@ -137,7 +137,7 @@ func TestStepsOnARealChain(t *testing.T) {
 
 	t.Run("a plan of the wrong direction is refused", func(t *testing.T) {
 		e := w.run(t, "run", "direction", map[string]string{"OPERATION": "scale-down", "VALIDATORS": "5"})
-		e.is(t, 2, "plan: scale-down to 5: only 4 validators run; use scale-up")
+		e.is(t, 2, "plan: scale-down to 5: only 4 validators are running; use scale-up")
 		w.requireFreeLock(t)
 		require.EqualValues(t, 4, w.network(t).Spec.Validators)
 		require.Len(t, w.network(t).Status.Roster, 4, "the fifth never was")

@@ -237,7 +237,7 @@ func TestRemoteSigners(t *testing.T) {
 		second.kill(t)
 		impatient := map[string]string{"OPERATION": "handover", "NAMES": "validator-2", "READY_TIMEOUT": "1s"}
 		e = w.run(t, "run", "moves", impatient)
-		e.is(t, 6, "is the signer of validator 2 connected?")
+		e.is(t, 6, "check that the remote signer of validator 2 is connected")
 		third := w.startDoomed(t, "moves", handover, "handover")
 		signer = n.StartSigner(whole, 2, own[2], third.floor(t))
 		third.requireKilled(t)

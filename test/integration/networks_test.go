@@ -50,10 +50,10 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 
 		east.setEntry(t, 0, keyEntry, moving.PrivValidatorKey)
 		e = east.run(t, "run", "both", in)
-		e.is(t, 5, "which is staked: its pod would sign beside the old place")
+		e.is(t, 5, "which is staked: its pod would sign in addition to the source network")
 		early := map[string]string{"OPERATION": "handover", "NAMES": "validator-0", "SIDE": "in", "FLOOR": "1"}
 		e = east.run(t, "run", "early", early)
-		e.is(t, 5, "isn't shown to be silent since block 1: starting it here could double-sign")
+		e.is(t, 5, "may have signed since block 1: starting it here could double-sign")
 		east.setEntry(t, 0, keyEntry, own)
 	})
 
@@ -88,7 +88,7 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 	t.Run("the new one takes it, killed in between", func(t *testing.T) {
 		in["FLOOR"] = floor
 		e := east.run(t, "run", "without it", in)
-		e.is(t, 2, "which isn't the staked one; put the key there that the old network has let go")
+		e.is(t, 2, "which is not the staked key; put the key that the source network has released in the Secret")
 		in["FLOOR"] = "2000000000"
 		e = east.run(t, "run", "typo", in)
 		e.is(t, 2)

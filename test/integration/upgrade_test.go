@@ -34,7 +34,7 @@ func TestUpgrade(t *testing.T) {
 			e := w.must(t, "run", "again", map[string]string{"OPERATION": "upgrade", "HEIGHT": strconv.FormatInt(first, 10)})
 			require.Contains(t, e.stdout, "Nothing to do.")
 			e = w.run(t, "run", "later", map[string]string{"OPERATION": "upgrade", "HEIGHT": strconv.FormatInt(first, 10), "IMAGE": "chain:v3"})
-			e.is(t, 2, fmt.Sprintf("has passed the upgrade at height %d already", first))
+			e.is(t, 2, fmt.Sprintf("has already passed the upgrade at height %d", first))
 			require.Zero(t, changed(before, w.pods(t, 4)))
 		})
 
@@ -73,7 +73,7 @@ func TestUpgrade(t *testing.T) {
 		changeByThemselves(t, n, "v2")
 		before := w.pods(t, 4)
 		e := w.must(t, "run", "watch", map[string]string{"OPERATION": "upgrade"})
-		require.Contains(t, e.stdout, "Image: chain:both changes to the new program by itself; no pod is replaced")
+		require.Contains(t, e.stdout, "Image: chain:both switches to the new binary itself; no pod is replaced")
 		require.Contains(t, e.log, "4 validators sign with the new binary")
 		require.Greater(t, n.Height(0), height)
 		require.Zero(t, changed(before, w.pods(t, 4)))
@@ -135,7 +135,7 @@ func (w *world) upgrade(t *testing.T, n *localnet.Network, name string) (height 
 	image := map[string]string{"IMAGE": "chain:" + name}
 	refuse("the chain has no upgrade planned", image)
 	height = n.VoteForUpgrade(name, voteBlocks)
-	refuse("nothing new waits for upgrade", nil)
+	refuse("there is nothing to deploy for upgrade", nil)
 	refuse(fmt.Sprintf(`the chain plans upgrade %q at height %d, not at 5`, name, height), map[string]string{"HEIGHT": "5"})
 
 	before := w.pods(t, 4)
@@ -144,7 +144,7 @@ func (w *world) upgrade(t *testing.T, n *localnet.Network, name string) (height 
 	require.Zero(t, changed(before, w.pods(t, 4)), "nobody goes before the height")
 	e := p.succeeds(t)
 	require.Contains(t, e.stdout, fmt.Sprintf("Plan: upgrade %q at height %d", name, height))
-	require.Contains(t, e.stdout, "Image: none -> chain:"+name+"; 4 pods are replaced at once")
+	require.Contains(t, e.stdout, "Image: none -> chain:"+name+"; 4 pods are replaced concurrently")
 	require.Equal(t, 4, changed(before, w.pods(t, 4)))
 	w.requireUpgraded(t, "chain:"+name)
 	for line := range strings.Lines(e.log) {

@@ -37,7 +37,7 @@ spec:
     parameters:
       - name: image
         value: ""
-        description: "Image with the new binary; if empty, the pods get their current pod template."
+        description: "Image with the new binary; optional if the pod template already has it."
       - name: height
         value: ""
         description: "Expected upgrade height; the run fails if the chain plans another height."
