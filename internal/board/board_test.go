@@ -217,7 +217,7 @@ func TestAHaltIsSeen(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			w.change(func() { w.halted = time.Now() })
 			time.Sleep(9 * time.Second)
-			require.Equal(t, Fine, Say(b.now()).Mood, "a pause is no halt")
+			require.Equal(t, Fine, Say(b.now()).Severity, "a pause is no halt")
 			time.Sleep(6 * time.Second)
 			p := Say(b.now())
 			require.Equal(t, "The chain is halted", p.Headline)

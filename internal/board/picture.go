@@ -3,11 +3,11 @@ package board
 // Picture is all that the page shows. Whatever is a sentence in it was made here, so that
 // a test can hold it without a browser.
 type Picture struct {
-	Version string `json:"version"` // of the page that can draw it
-	Title   string `json:"title"`   // of the browser's tab
-	Where   string `json:"where"`   // network, namespace and chain
-	Block   string `json:"block"`
-	Mood    Mood   `json:"mood"`
+	Version  string   `json:"version"` // of the page that can draw it
+	Title    string   `json:"title"`   // of the browser's tab
+	Where    string   `json:"where"`   // network, namespace and chain
+	Block    string   `json:"block"`
+	Severity Severity `json:"mood"`
 	// Headline is read across a room, so it has no names. Aloud is the same for a screen
 	// reader, which says it whenever it changes: without an age that does so all the time.
 	Headline string `json:"headline"`
@@ -30,15 +30,15 @@ type Picture struct {
 	History    []Past      `json:"history,omitempty"`
 }
 
-// Mood is how much danger the network is in, and gives the page its colour.
-type Mood string
+// Severity is the risk of a chain halt. It selects the page's color.
+type Severity string
 
-// The moods.
+// The severities.
 const (
-	Fine   Mood = "fine"   // somebody can fail, and blocks still come
-	Thin   Mood = "thin"   // blocks come, and nobody may fail
-	Bad    Mood = "bad"    // no blocks
-	Unsure Mood = "unsure" // nobody can tell
+	Fine   Severity = "fine"   // the chain tolerates another failure
+	Thin   Severity = "thin"   // the chain produces blocks, but one failure can halt it
+	Bad    Severity = "bad"    // the chain is halted
+	Unsure Severity = "unsure" // the state is unknown
 )
 
 // Power is the voting power, a number for each validator of the chain.

@@ -21,7 +21,7 @@ func Say(f *Facts) Picture {
 	n, r, s := f.Network, call(f), f.state()
 	p := Picture{
 		Version: pageVersion, Where: fmt.Sprintf("%s in %s, chain %s", n.Name, n.Namespace, plain(n.Spec.Chain.ChainID)),
-		Mood: Unsure, Block: block(f, s),
+		Severity: Unsure, Block: block(f, s),
 		Advice: advise(f, r, s), Work: work(f, r), Conditions: conditions(n), History: history(f),
 	}
 	switch s {
@@ -40,9 +40,9 @@ func Say(f *Facts) Picture {
 		p.Headline, p.Detail = "This data is "+age(f.Now.Sub(f.readAt()))+" old", f.lost(r)
 		p.Aloud = "This data is stale"
 	case standsStill:
-		p.Mood, p.Headline, p.Detail = Bad, "The chain is halted", r.halt(f)
+		p.Severity, p.Headline, p.Detail = Bad, "The chain is halted", r.halt(f)
 	case blocksCome:
-		p.Mood, p.Headline, p.Detail = r.margin()
+		p.Severity, p.Headline, p.Detail = r.margin()
 	}
 	if p.Aloud == "" {
 		p.Aloud = p.Headline
@@ -115,7 +115,7 @@ func (r *roll) signing(v tense) string {
 }
 
 // margin says who signs while blocks come, and how much may still fail.
-func (r *roll) margin() (Mood, string, string) {
+func (r *roll) margin() (Severity, string, string) {
 	headline, faults, vital := r.signing(present), r.faults(), len(r.vital())
 	newcomers := r.are(joins)
 	switch {

@@ -139,7 +139,7 @@ func TestHeadlines(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		facts            *Facts
-		mood             Mood
+		mood             Severity
 		headline, detail string
 	}{
 		"one":                 {facts(many(1)), Thin, "The only validator is signing", "If it fails, the chain halts."},
@@ -176,7 +176,7 @@ func TestHeadlines(t *testing.T) {
 			p := Say(c.facts)
 			require.Equal(t, c.headline, p.Headline)
 			require.Equal(t, c.detail, p.Detail)
-			require.Equal(t, c.mood, p.Mood)
+			require.Equal(t, c.mood, p.Severity)
 			require.Equal(t, c.headline, p.Aloud)
 			require.Equal(t, c.headline+" · demo", p.Title)
 		})

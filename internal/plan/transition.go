@@ -43,7 +43,7 @@ func Unpinned(n *v1alpha1.ValidatorNetwork, u *workload.Units) (ordinals workloa
 			if u.Set != nil {
 				return nil
 			}
-		case unit.Parked && unit.Next != unit.Template:
+		case unit.Paused && unit.Next != unit.Template:
 			ordinals = append(ordinals, o)
 		}
 	}

@@ -66,7 +66,7 @@ func (s *Session) count(f network.Facts, before workload.Order) int {
 	if count, begun := network.BegunCount(s.Network, s.Common.RunUID); begun {
 		return count
 	}
-	count := int(network.WishFor(s.Network, f).Wanted)
+	count := int(network.DesiredFor(s.Network, f).Wanted)
 	if s.Common.Operation == Remove {
 		members, _ := before.First(count) // Choose reports too few names
 		for _, o := range members {

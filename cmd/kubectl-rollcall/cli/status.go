@@ -94,7 +94,7 @@ const headlineLimit = 3 * time.Second
 
 // writeHeadline begins with what the board's page begins with.
 func writeHeadline(w io.Writer, p board.Picture) {
-	colour := cmp.Or(map[board.Mood]string{board.Fine: green, board.Bad: red}[p.Mood], yellow)
+	colour := cmp.Or(map[board.Severity]string{board.Fine: green, board.Bad: red}[p.Severity], yellow)
 	fmt.Fprintf(w, "%s. %s\n", paint(w, colour, p.Headline), p.Detail)
 }
 

@@ -95,7 +95,7 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 	if p.Lock != nil {
 		f.Token = p.Lock.Token
 	}
-	wish := network.WishFor(n, f)
+	wish := network.DesiredFor(n, f)
 	counts := fmt.Sprintf("%d desired", wish.Wanted)
 	if s.Height > 0 {
 		counts += fmt.Sprintf(", %d running, %d in consensus, %d signing, %d jailed", s.Validators, s.Bonded, s.Signing, s.Jailed)

@@ -96,7 +96,7 @@ func TestAPinLastsUntilEveryPodHasTheTemplate(t *testing.T) {
 	require.NoError(t, r.w.Pause(t.Context(), both, r.c))
 	u := r.unit(t, 0)
 	require.Empty(t, u.Override)
-	require.True(t, u.Parked)
+	require.True(t, u.Paused)
 	require.Equal(t, u.Template, u.Next)
 }
 

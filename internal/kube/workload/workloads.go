@@ -93,8 +93,8 @@ type Unit struct {
 	Image string
 	// Unobserved is true while the revisions describe an earlier spec of the StatefulSet.
 	Unobserved bool
-	// Parked is true when a template change restarts no pod.
-	Parked bool
+	// Paused is true when a template change restarts no pod.
+	Paused bool
 	// Override is why Rollcall has set OnDelete; Unpinnable is true once a pin can end.
 	Override   Override
 	Unpinnable bool
@@ -110,7 +110,7 @@ func unitOf(s *appsv1.StatefulSet, index int) Unit {
 	node := templateNode(s)
 	u := Unit{
 		Asked: index < Replicas(s), Template: s.Status.UpdateRevision, Next: nextRevision(s, index), Image: node.Image,
-		Unobserved: !observed(s), Parked: paused(s), Override: override(s), Switches: runsCosmovisor(node),
+		Unobserved: !observed(s), Paused: paused(s), Override: override(s), Switches: runsCosmovisor(node),
 	}
 	u.Unpinnable = u.Override == OverridePinned && rolledOut(s)
 	if !onDelete(s) || u.Override != "" {

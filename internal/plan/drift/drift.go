@@ -236,7 +236,7 @@ func (f *finder) template() {
 	var waiting workload.Wanted
 	for _, o := range plan.Covered(f.c, f.wanted) {
 		// A pod from before an upgrade is reported with that upgrade.
-		if unit := f.c.Units.Each[o]; unit.Old && unit.Parked && plan.PodPredates(f.n, unit) == nil {
+		if unit := f.c.Units.Each[o]; unit.Old && unit.Paused && plan.PodPredates(f.n, unit) == nil {
 			lack[f.order.StatefulSet(o)]++
 			pods, waiting = pods+1, append(waiting, o)
 		}

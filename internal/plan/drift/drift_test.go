@@ -134,7 +134,7 @@ func (s *scene) retired(o int) *scene {
 
 // old lets a validator's pod lack the template of a parked StatefulSet.
 func (s *scene) old(o int) *scene {
-	s.c.Units.Each[o] = workload.Unit{Asked: true, Old: true, Parked: true, Template: "new"}
+	s.c.Units.Each[o] = workload.Unit{Asked: true, Old: true, Paused: true, Template: "new"}
 	return s
 }
 

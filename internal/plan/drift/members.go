@@ -23,7 +23,7 @@ const (
 
 // unverified reports a network without accepted members whose spec would move stake by accident,
 // and blocks the repair. The validators are then compared as they are on the chain.
-func (f *finder) unverified(asked network.Wish, count, running int) bool {
+func (f *finder) unverified(asked network.Desired, count, running int) bool {
 	if f.order.HasMembers() {
 		return false
 	}

@@ -81,7 +81,7 @@ func (f *finder) strategies() (correctable bool) {
 		case unit.Override == workload.OverrideRestart || unit.Unpinnable:
 			f.add(StrategyOverridden, set, "still has the OnDelete strategy that a run set", "repair: restore the partition")
 			correctable = true
-		case !unit.Parked || unit.Pod == nil || unit.Revision == unit.Next || unit.Next == unit.Template:
+		case !unit.Paused || unit.Pod == nil || unit.Revision == unit.Next || unit.Next == unit.Template:
 			continue
 		case unpinned.Has(o) && f.n.Spec.Drift.Policy != v1alpha1.DriftReport:
 			f.add(MixedRevisions, set, "would recreate a lost pod from an earlier revision, because a pod is not ready", "repair: set OnDelete until all pods are ready")

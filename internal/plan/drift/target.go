@@ -15,16 +15,16 @@ import (
 func (f *finder) target() {
 	is := f.c.Running()
 	facts := network.Facts{Runs: int32(is), Token: f.o.Token}
-	wish := int(network.Target(f.n, facts))
-	f.Target = wish
-	if f.unverified(network.WishFor(f.n, facts), wish, is) {
+	desired := int(network.Target(f.n, facts))
+	f.Target = desired
+	if f.unverified(network.DesiredFor(f.n, facts), desired, is) {
 		return
 	}
-	if wish != is {
+	if desired != is {
 		if f.c.Units.Set != nil {
-			f.scaled(network.WishFor(f.n, facts), wish, is)
-		} else if asked := network.WishFor(f.n, facts); asked.New != nil {
-			f.newWish(asked, wish, is)
+			f.scaled(network.DesiredFor(f.n, facts), desired, is)
+		} else if asked := network.DesiredFor(f.n, facts); asked.New != nil {
+			f.desiredChanged(asked, desired, is)
 		}
 	}
 	f.wanted = f.first(f.Target)
@@ -32,7 +32,7 @@ func (f *finder) target() {
 	if !f.needed {
 		return
 	}
-	now, then := f.first(is), f.first(wish)
+	now, then := f.first(is), f.first(desired)
 	for _, o := range now.Without(then).And(then.Without(now)) {
 		if f.wanted.Has(o) {
 			f.up[o] = true
@@ -51,66 +51,66 @@ func (f *finder) first(count int) workload.Wanted {
 	return w
 }
 
-// newWish tells of a number that somebody has asked for since the last operation.
-func (f *finder) newWish(asked network.Wish, wish, is int) {
+// desiredChanged reports a desired count that was changed since the last operation.
+func (f *finder) desiredChanged(asked network.Desired, desired, is int) {
 	since := "since the last operation"
 	if asked.New != nil {
 		since = "by " + asked.New.Name
 	}
-	f.add(Wish, f.n.Kind+" "+f.n.Name, fmt.Sprintf("has a desired count of %d, changed %s, but %d validators are running", wish, since, is), f.answer(fmt.Sprintf("repair: scale to %d", wish)))
+	f.add(Wish, f.n.Kind+" "+f.n.Name, fmt.Sprintf("has a desired count of %d, changed %s, but %d validators are running", desired, since, is), f.answer(fmt.Sprintf("repair: scale to %d", desired)))
 	f.needed = true
 }
 
 // scaled tells of a StatefulSet whose number isn't the wanted one.
-func (f *finder) scaled(asked network.Wish, wish, is int) {
+func (f *finder) scaled(asked network.Desired, desired, is int) {
 	f.needed = true
-	if f.wishIsNewer(asked) {
-		f.newWish(asked, wish, is)
+	if f.desiredIsNewer(asked) {
+		f.desiredChanged(asked, desired, is)
 		return
 	}
 	by, means := network.Scaler(f.c.Units.Set)
 	set := "StatefulSet " + f.n.Spec.Workload.StatefulSet
 	safety := f.n.Spec.Safety
-	to := fmt.Sprintf("repair: scale to %d", wish)
+	to := fmt.Sprintf("repair: scale to %d", desired)
 	switch {
 	case is < int(safety.MinValidators):
-		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, below the minimum of %d", wish, is, by, safety.MinValidators), f.answer(to))
+		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, below the minimum of %d", desired, is, by, safety.MinValidators), f.answer(to))
 	case !f.bearable():
-		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, and the remaining validators have no quorum", wish, is, by), f.answer(to+" to restore the quorum"))
+		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, and the remaining validators have no quorum", desired, is, by), f.answer(to+" to restore the quorum"))
 	case is > int(safety.MaxValidators):
-		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, above the maximum of %d", wish, is, by, safety.MaxValidators), f.answer(to))
+		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, above the maximum of %d", desired, is, by, safety.MaxValidators), f.answer(to))
 	case !means && (f.n.Status.Wanted > 0 || f.n.Status.LastOperation != nil): // before that, it is what the network was made with
-		f.add(Replicas, set, fmt.Sprintf("was set from %d to %d by %s, which may have reapplied an old count; to change the count, scale the ValidatorNetwork", wish, is, by), f.answer(to))
+		f.add(Replicas, set, fmt.Sprintf("was set from %d to %d by %s, which may have reapplied an old count; to change the count, scale the ValidatorNetwork", desired, is, by), f.answer(to))
 	case f.n.Spec.Drift.Policy == v1alpha1.DriftRestore:
-		f.add(Replicas, set, fmt.Sprintf("was scaled from %d to %d by %s", wish, is, by), f.answer(to))
+		f.add(Replicas, set, fmt.Sprintf("was scaled from %d to %d by %s", desired, is, by), f.answer(to))
 	default:
 		f.Target = is
-		f.add(Replicas, set, fmt.Sprintf("was scaled from %d to %d by %s", wish, is, by), f.answer(fmt.Sprintf("adopt: the desired count becomes %d", is)))
+		f.add(Replicas, set, fmt.Sprintf("was scaled from %d to %d by %s", desired, is, by), f.answer(fmt.Sprintf("adopt: the desired count becomes %d", is)))
 	}
 }
 
-// wishIsNewer reports whether the wish came after the StatefulSet was scaled last: what
+// desiredIsNewer reports whether the wish came after the StatefulSet was scaled last: what
 // changed last is what somebody wants.
-func (f *finder) wishIsNewer(asked network.Wish) bool {
+func (f *finder) desiredIsNewer(asked network.Desired) bool {
 	if asked.New != nil {
 		return true
 	}
-	wish := asked.Wanted
-	if wish == 0 {
+	desired := asked.Wanted
+	if desired == 0 {
 		return false // nobody has said one
 	}
 	if ordered, ok := workload.Ordered(f.c.Units.Set); ok && f.n.Status.Wanted > 0 {
-		return f.order.Count(ordered) != int(wish) // if it was brought there, what is there now came later
+		return f.order.Count(ordered) != int(desired) // if it was brought there, what is there now came later
 	}
 	// The run that scaled last wanted this very number: what is there now came later.
 	scaler, err := strconv.ParseInt(f.c.Units.Set.Annotations[workload.TokenAnnotation], 10, 64)
 	for _, op := range network.Operations(f.n) {
-		if err == nil && op.Token == scaler && op.Validators == wish {
+		if err == nil && op.Token == scaler && op.Validators == desired {
 			return false
 		}
 	}
 	if settled := Settled(f.n); settled > 0 {
-		return int(wish) != settled
+		return int(desired) != settled
 	}
 	return f.n.Generation > 1 && f.n.Status.ObservedGeneration < f.n.Generation
 }

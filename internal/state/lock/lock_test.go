@@ -236,7 +236,7 @@ func TestAHolderIsNamedInOneLine(t *testing.T) {
 	for want, h := range map[string]v1alpha1.Holder{
 		"alice@node-1 (pod p, Workflow scale-up-x)": {User: "alice", Host: "node-1", Pod: "p", Run: run},
 		"alice (Workflow scale-up-x)":               {User: "alice", Run: run},
-		"unknown user (run u)":                          {Run: v1alpha1.RunReference{UID: "u"}},
+		"unknown user (run u)":                      {Run: v1alpha1.RunReference{UID: "u"}},
 		"ci (pod p)":                                {User: "ci", Pod: "p", Run: v1alpha1.RunReference{Kind: "Pod", Name: "p", UID: "u"}},
 	} {
 		require.Equal(t, want, who(h))

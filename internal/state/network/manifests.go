@@ -170,19 +170,19 @@ type Facts struct {
 // Target is the wish for those who look at what runs already: where nobody has said a
 // number, it stays.
 func Target(n *v1alpha1.ValidatorNetwork, f Facts) int32 {
-	if w := WishFor(n, f).Wanted; w > 0 {
+	if w := DesiredFor(n, f).Wanted; w > 0 {
 		return w
 	}
 	return max(f.Runs, n.Spec.Safety.MinValidators)
 }
 
-// Wish is how many validators a network should have.
-type Wish struct {
-	// Wanted is the number; 0 when nobody has said one.
+// Desired is the desired validator count of a network, and its origin.
+type Desired struct {
+	// Wanted is the count; 0 if none was specified.
 	Wanted int32
-	// New is who has said the number since a plan was accepted last; nil when nobody has.
+	// New is the client that changed the count since the last accepted plan; nil if none did.
 	New *fieldmanager.Writer
-	// Overridden is a manifest's number that doesn't count; nil when there is none.
+	// Overridden is a manifest's count that is not in effect; nil if there is none.
 	Overridden *v1alpha1.ManifestNumbers
 	// Copied is a manifest that says spec.wanted, which is not for manifests; empty when
 	// none does.
@@ -190,7 +190,7 @@ type Wish struct {
 }
 
 // Advice says what to do about a manifest's number that doesn't count; empty without one.
-func (w Wish) Advice(n *v1alpha1.ValidatorNetwork) string {
+func (w Desired) Advice(n *v1alpha1.ValidatorNetwork) string {
 	o := w.Overridden
 	if o == nil {
 		return ""
@@ -203,14 +203,14 @@ func (w Wish) Advice(n *v1alpha1.ValidatorNetwork) string {
 		o.By, o.Validators, w.Wanted, since, w.Wanted, o.Validators, o.Validators)
 }
 
-// WishFor decides how many validators the network should have. The first of these counts:
+// DesiredFor decides how many validators the network should have. The first of these counts:
 //
 //  1. spec.wanted, when a hand, an autoscaler or a run has changed it,
 //  2. spec.validators, when a hand or another version's run has changed it, or a manifest
 //     that said another number before,
 //  3. the number that was accepted last.
-func WishFor(n *v1alpha1.ValidatorNetwork, f Facts) Wish {
-	w := Wish{Wanted: accepted(n, f)}
+func DesiredFor(n *v1alpha1.ValidatorNetwork, f Facts) Desired {
+	w := Desired{Wanted: accepted(n, f)}
 	before := w.Wanted
 	if v := n.Spec.Wanted; v != 0 {
 		writers := fieldmanager.Writers(n.ManagedFields, "spec", "wanted")

@@ -198,7 +198,7 @@ func (s *stage) network() *v1alpha1.ValidatorNetwork {
 	return n
 }
 
-func (s *stage) wish() network.Wish { return network.WishFor(s.network(), s.facts) }
+func (s *stage) wish() network.Desired { return network.DesiredFor(s.network(), s.facts) }
 
 // store writes a network as Rollcall does.
 func (s *stage) store(n *v1alpha1.ValidatorNetwork) {
@@ -228,7 +228,7 @@ func (s *stage) run(number int) {
 	s.t.Helper()
 	n := s.network()
 	if number == 0 {
-		number = int(network.WishFor(n, s.facts).Wanted)
+		number = int(network.DesiredFor(n, s.facts).Wanted)
 	}
 	token := n.Status.Token + 1
 	n.Status.LastOperation = &v1alpha1.Operation{Type: "scale-up", User: "ana", Validators: int32(number), Phase: v1alpha1.OperationSucceeded, Token: token}

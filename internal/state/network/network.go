@@ -276,7 +276,7 @@ func (s *Store) Settle(ctx context.Context, token int64, f Facts, mutate func(*v
 
 // settle is what Settle changes by itself.
 func settle(n *v1alpha1.ValidatorNetwork, f Facts) (changed bool) {
-	w := WishFor(n, f)
+	w := DesiredFor(n, f)
 	if w.Wanted == 0 || w.New != nil && w.Wanted != f.Runs {
 		return false // nobody has said one, or a plan accepts it
 	}

@@ -197,7 +197,7 @@ func readiness(n *v1alpha1.ValidatorNetwork, f Facts) (ready bool, reason, messa
 // overridden tells in the condition of that name whether a manifest says a number that
 // doesn't count.
 func overridden(n *v1alpha1.ValidatorNetwork, f Facts) {
-	w := WishFor(n, f)
+	w := DesiredFor(n, f)
 	if w.Overridden != nil {
 		condition(n, v1alpha1.ConditionOverridden, true, "ManifestSaysAnother", w.Advice(n))
 		return

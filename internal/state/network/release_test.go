@@ -32,7 +32,7 @@ func TestObjectsOfTheLastReleaseOpenWhole(t *testing.T) {
 			require.Subset(t, is[part], was[part], "%s of %s", part, file)
 		}
 	}
-	w := network.WishFor(n, network.Facts{Runs: 5, Token: l.Spec.Token})
+	w := network.DesiredFor(n, network.Facts{Runs: 5, Token: l.Spec.Token})
 	require.EqualValues(t, 5, w.Wanted)
 	require.Nil(t, w.New, "nothing is to be done")
 	require.Nil(t, w.Overridden)
@@ -53,7 +53,7 @@ func TestNetworksOfRelease1922415GetTheirMembersFromTheRoster(t *testing.T) {
 			n := &v1alpha1.ValidatorNetwork{}
 			require.NoError(t, yaml.UnmarshalStrict(raw, n))
 			require.Empty(t, n.Status.Members)
-			w := network.WishFor(n, network.Facts{})
+			w := network.DesiredFor(n, network.Facts{})
 			require.Nil(t, w.New)
 			desired := func() []string {
 				order := workload.OrderOf(n)

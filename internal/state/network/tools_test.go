@@ -176,14 +176,14 @@ func (g *team) run(t *testing.T, number int) {
 // look is reconcile: it has a new wish run, and notes what it sees.
 func (g *team) look(t *testing.T) int {
 	t.Helper()
-	if w := network.WishFor(g.get(t), g.facts); w.New != nil {
+	if w := network.DesiredFor(g.get(t), g.facts); w.New != nil {
 		g.run(t, int(w.Wanted))
 	}
 	_, err := g.store.Settle(t.Context(), g.token, g.facts, func(*v1alpha1.ValidatorNetwork) bool { return false })
 	require.NoError(t, err)
 	n := g.get(t)
 	require.False(t, network.Unsettled(n, g.facts), "one look is enough")
-	return int(network.WishFor(n, g.facts).Wanted)
+	return int(network.DesiredFor(n, g.facts).Wanted)
 }
 
 // Git says 4, and a run by hand has made it 5; then each tool does what teams do with it,

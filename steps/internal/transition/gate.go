@@ -130,7 +130,7 @@ func (g *Gate) Pause(ctx context.Context) (*workload.Units, error) {
 	var open workload.Wanted
 	for _, o := range u.Asked() {
 		unit := u.Each[o]
-		if (g.s.Wanted.Has(o) || network.Entry(g.s.Network, o) != nil) && !unit.Parked || unit.Override == workload.OverrideRestart || unit.Unpinnable {
+		if (g.s.Wanted.Has(o) || network.Entry(g.s.Network, o) != nil) && !unit.Paused || unit.Override == workload.OverrideRestart || unit.Unpinnable {
 			open = append(open, o)
 		}
 	}

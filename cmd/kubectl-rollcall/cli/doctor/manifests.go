@@ -33,7 +33,7 @@ func (x *examination) set(ctx context.Context) *appsv1.StatefulSet {
 // manifests looks at who else writes the numbers that Rollcall works with.
 func (x *examination) manifests(ctx context.Context) {
 	const check = "manifests"
-	wish := network.WishFor(x.n, network.Facts{Runs: x.n.Status.Validators})
+	wish := network.DesiredFor(x.n, network.Facts{Runs: x.n.Status.Validators})
 	switch {
 	case wish.Copied != "":
 		x.add(check, Failed, "remove spec.wanted from the manifest; Rollcall manages this field", "%s applies a ValidatorNetwork with spec.wanted", wish.Copied)
