@@ -10,7 +10,6 @@ package awaitheight
 import (
 	"context"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -50,7 +49,7 @@ func await(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	if err != nil {
 		return step.Result{}, err
 	}
-	if err := p.Write(os.Stdout); err != nil {
+	if err := p.Write(s.Out); err != nil {
 		return step.Result{}, fmt.Errorf("write plan: %w", err)
 	}
 	u := p.Rolling.Upgrade

@@ -16,7 +16,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -101,7 +100,7 @@ func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 	if err := errors.Join(err, hopeless); err != nil {
 		return step.Result{}, s.AskForSigners(err, late)
 	}
-	if err := Write(os.Stdout, found); err != nil {
+	if err := Write(s.Out, found); err != nil {
 		return step.Result{}, err
 	}
 	if s.Held == nil { // kubectl rollcall verify -o json reads this entry

@@ -24,6 +24,7 @@ type aim struct {
 	parameter, value string
 	planned          plan.Config // the configuration of a plan that is made in this process
 	what             string      // such as "scale-up to 5"
+	results          runResults  // of the run, or of the plan that was made in this process
 }
 
 // aimOf returns the target that a command's positional arguments specify.

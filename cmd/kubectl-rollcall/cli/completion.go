@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -68,13 +69,13 @@ func completeFlag(cmd *cobra.Command, flag string, complete cobra.CompletionFunc
 	}
 }
 
-// completeValidatorArgs completes the arguments of the commands whose usage line has NAME.
+// completeValidatorArgs completes the arguments of the commands that take validator names.
 func (o *options) completeValidatorArgs(commands []*cobra.Command) {
 	for _, cmd := range commands {
-		switch {
+		switch operations := operation.ByCommand(cmd.Name()); {
 		case cmd.Name() == "reinstate":
 			cmd.ValidArgsFunction = completeArgs(o.retiredValidators)
-		case strings.Contains(cmd.Use, "NAME"):
+		case len(operations) > 0 && operations[0].Command.Argument == operation.ParamNames:
 			cmd.ValidArgsFunction = completeArgs(o.desiredValidators)
 		default:
 			cmd.ValidArgsFunction = cobra.NoFileCompletions

@@ -35,3 +35,9 @@ func explainArgErrors(cmd *cobra.Command) {
 		explainArgErrors(sub)
 	}
 }
+
+// missingResult is the error of -o json or yaml when a run succeeded but its result is unknown.
+func missingResult(what string) error {
+	return fault.New(fault.Unexpected, "the run succeeded, but no %s was found in its log", what).
+		Hint("check that you have permission to get pods/log, and that the cluster runs this version of Rollcall with ROLLCALL_LOG_LEVEL info")
+}

@@ -22,11 +22,47 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-func follow(ctx context.Context, d *step.Session, label string, over <-chan struct{}, out, trouble io.Writer) {
-	l := &logPrinter{progress: newProgress(out, trouble)}
-	defer l.close()
-	l.followPods(ctx, d, label, over)
+// drainTimeout bounds the wait for the rest of the logs after a run has ended. A log stream hangs
+// if its Kubernetes node is lost.
+const drainTimeout = 5 * time.Second
+
+// follower prints the logs of a run's pods in the background.
+type follower struct {
+	logPrinter
+	cancel      context.CancelFunc
+	ended, done chan struct{}
 }
+
+// follow starts to print the logs of the selected pods. The caller must call stop.
+func follow(ctx context.Context, s *step.Session, selector string, out, errOut io.Writer) *follower {
+	ctx, cancel := context.WithCancel(ctx)
+	f := &follower{logPrinter: logPrinter{progress: newProgress(out, errOut)}, cancel: cancel, ended: make(chan struct{}), done: make(chan struct{})}
+	go func() {
+		defer close(f.done)
+		f.followPods(ctx, s, selector, f.ended)
+	}()
+	return f
+}
+
+// stop ends the output, and returns the results that were found in the logs. With drain it first
+// prints the rest of the logs.
+func (f *follower) stop(drain bool) runResults {
+	defer f.cancel()
+	close(f.ended)
+	if drain {
+		select {
+		case <-f.done:
+		case <-time.After(drainTimeout):
+		}
+	}
+	f.close()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.results
+}
+
+// waiting prints why a pod of the run does not start.
+func (l *logPrinter) waiting(reason string) { l.notice("waiting: " + reason) }
 
 // followPods prints the logs of the selected pods, oldest pod first, until the run has ended.
 func (l *logPrinter) followPods(ctx context.Context, s *step.Session, selector string, ended <-chan struct{}) {
@@ -55,7 +91,7 @@ func (l *logPrinter) followPods(ctx context.Context, s *step.Session, selector s
 		for _, pod := range list.Items {
 			if problem := workload.Trouble(&pod); problem != "" && problem != lastProblem {
 				lastProblem = problem
-				l.notice("waiting: " + problem)
+				l.waiting(problem)
 			}
 			if !printed[pod.Name] && pod.Status.Phase != corev1.PodPending {
 				printed[pod.Name] = true

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,61 +12,87 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/loadkeys"
-	"github.com/rollcall-dev/rollcall/steps/plan"
+	planstep "github.com/rollcall-dev/rollcall/steps/plan"
 )
 
 func (o *options) plan() *cobra.Command {
-	var argo runner
+	var flags runner
 	cmd := &cobra.Command{
 		Use:   "plan N",
-		Short: "Show what bringing the network to N validators would do; nothing is changed",
-		Long: `Looks at the cluster and, through the API server, at the nodes. Who may not do
-that gets the same plan from a workflow, some seconds later.`,
-		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			a, err := o.aim(cmd, args[0])
-			if err != nil {
-				return err
-			}
-			return a.plan(cmd, argo, map[string]string{})
-		},
+		Short: "Show what scaling to N validators would do, without changing anything",
+		Long: `Reads the cluster, and queries the nodes through the API server. If you lack permission
+for that, a dry run in the cluster computes the same plan, which takes a few seconds longer.`,
+		Example: `  kubectl rollcall plan 7
+  kubectl rollcall plan 7 -o json | jq '.changes[].pod'`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	argo.flag(cmd)
-	return cmd
-}
-
-// plan shows the plan; by a workflow, with these parameters, where this process can't look by itself.
-func (a *aim) plan(cmd *cobra.Command, argo runner, parameters map[string]string) error {
-	if missing := a.missing(cmd.Context()); missing != "" {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%s: asking a workflow\n", missing)
-		parameters["dryRun"] = "true"
-		return a.submit(cmd, argo, parameters)
-	}
-	return a.look(cmd.Context(), cmd.OutOrStdout())
-}
-
-// look runs the steps that a workflow's dry run consists of in this process.
-func (a *aim) look(ctx context.Context, out io.Writer) error {
-	d := a.session
-	d.Common.DryRun = true
-	d.Way = newPodProxy(d.Clients, a.network)
-	d.LogTo(slog.New(slog.DiscardHandler)) // each step's result says what matters
-	for _, s := range []step.Step{loadkeys.Step.With(loadkeys.Config{}), plan.Step.With(a.planned)} {
-		res, err := s.In(ctx, d)
+	flags.flag(cmd)
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		a, err := o.aim(cmd, args[0])
 		if err != nil {
 			return err
 		}
-		fmt.Fprintln(out, stepLine(s.Name(), res.Message))
+		out := cmd.OutOrStdout()
+		if output.structured() {
+			cmd.SetOut(cmd.ErrOrStderr()) // for the progress
+		}
+		if err := a.plan(cmd, flags, operation.Values{}); err != nil || !output.structured() {
+			return err
+		}
+		if a.results.Plan == "" {
+			return missingResult("plan")
+		}
+		var result planResult
+		if err := json.Unmarshal([]byte(a.results.Plan), &result); err != nil {
+			return fmt.Errorf("cannot decode the plan: %w", err)
+		}
+		return output.print(out, result)
+	}
+	return cmd
+}
+
+// planResult is the output of plan. Its JSON is that of the plan step's output.
+type planResult struct{ plan.Plan }
+
+func (r planResult) writeText(w io.Writer) error { return r.Write(w) }
+
+// plan prints the plan. If this process cannot compute it, a dry run with the given values does.
+func (a *aim) plan(cmd *cobra.Command, flags runner, values operation.Values) error {
+	if why := a.whyNotLocal(cmd.Context()); why != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "planning with a dry run in the cluster: %s\n", why)
+		values[operation.ParamDryRun] = "true"
+		return a.submit(cmd, flags, values)
+	}
+	return a.planLocally(cmd.Context(), cmd.OutOrStdout())
+}
+
+// planLocally runs the steps of a dry run in this process.
+func (a *aim) planLocally(ctx context.Context, out io.Writer) error {
+	s := a.session
+	s.Common.DryRun = true
+	s.Way, s.Out = newPodProxy(s.Clients, a.network), out
+	s.LogTo(slog.New(slog.DiscardHandler)) // the steps' results are enough
+	for _, next := range []step.Step{loadkeys.Step.With(loadkeys.Config{}), planstep.Step.With(a.planned)} {
+		res, err := next.In(ctx, s)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(out, stepLine(next.Name(), res.Message))
+		a.results.Plan = res.Outputs["plan"]
 	}
 	return nil
 }
 
-// missing says why this process can't look by itself; empty when it can.
-func (a *aim) missing(ctx context.Context) string {
+// whyNotLocal returns why this process cannot compute the plan, or "" if it can.
+func (a *aim) whyNotLocal(ctx context.Context) string {
 	if kind := a.network.Spec.Chain.Adapter; !adapters.OnCometBFT(kind) {
-		return "the nodes of a chain with adapter " + kind + " are asked inside of the cluster"
+		return "the " + kind + " adapter can query nodes only from inside the cluster"
 	}
 	ns := a.network.Namespace
 	for _, r := range []authorizationv1.ResourceAttributes{
@@ -79,7 +106,7 @@ func (a *aim) missing(ctx context.Context) string {
 			if r.Subresource != "" {
 				what += "/" + r.Subresource
 			}
-			return fmt.Sprintf("you may not %s %s in namespace %s", r.Verb, what, ns)
+			return fmt.Sprintf("you do not have permission to %s %s in namespace %s", r.Verb, what, ns)
 		}
 	}
 	return ""

@@ -88,13 +88,13 @@ func (r *reinstatement) preview(cmd *cobra.Command) error {
 		return err
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s; spec.retired becomes [%s]\n", r.what, strings.Join(request.Retired, ", "))
-	if missing := r.missing(ctx); missing != "" {
+	if missing := r.whyNotLocal(ctx); missing != "" {
 		fmt.Fprintf(cmd.ErrOrStderr(), "the plan is not checked against the chain in advance: %s\n", missing)
 		return nil
 	}
-	dry := *r.session // look turns its session into that of a dry run
+	dry := *r.session // planLocally turns its session into that of a dry run
 	dry.Preview = request.Apply
-	return (&aim{session: &dry, network: n}).look(ctx, cmd.OutOrStdout())
+	return (&aim{session: &dry, network: n}).planLocally(ctx, cmd.OutOrStdout())
 }
 
 func (r *reinstatement) run(cmd *cobra.Command, f *runFlags) error {

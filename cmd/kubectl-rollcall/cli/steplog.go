@@ -37,8 +37,7 @@ var executorLine = regexp.MustCompile(`^time=|^Error: exit status \d+$`)
 // logPrinter turns the logs of a run's steps into progress lines.
 type logPrinter struct {
 	*progress
-	// results receives the structured results; it may be nil.
-	results func(runResults)
+	results runResults // guarded by mu
 	// failure is the line of the step that failed in the current attempt. It is held back, because
 	// the command returns the same error unless the run is retried.
 	failure string
@@ -73,9 +72,9 @@ func (l *logPrinter) print(log io.Reader, container string) (failed bool) {
 }
 
 func (l *logPrinter) printEntry(e logEntry) {
-	if l.results != nil && e.runResults != (runResults{}) {
-		l.results(e.runResults)
-	}
+	l.mu.Lock()
+	l.results = runResults{cmp.Or(e.Plan, l.results.Plan), cmp.Or(e.Verification, l.results.Verification)}
+	l.mu.Unlock()
 	switch {
 	case e.Message == "", e.Verification != nil: // the step prints its verification as a table too
 	case e.For != "":

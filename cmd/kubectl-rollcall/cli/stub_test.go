@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"encoding/json"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
 // typed runs a command line, and returns its standard output and standard error.
@@ -59,13 +62,37 @@ func nowhere(t *testing.T) string {
 // cluster selects an API server with fixed responses, by path. Other paths are not found.
 func cluster(t *testing.T, responses map[string]string) string {
 	t.Helper()
-	return kubeconfig(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
-		text, ok := responses[r.URL.Path]
-		w.Header().Set("Content-Type", "application/json")
-		if !ok {
-			w.WriteHeader(http.StatusNotFound)
-			text = `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"NotFound","code":404,"message":"not found"}`
-		}
-		_, _ = io.WriteString(w, text)
-	}))
+	return kubeconfig(t, serve(t, func(w http.ResponseWriter, r *http.Request) { respond(w, r, responses) }))
+}
+
+func respond(w http.ResponseWriter, r *http.Request, responses map[string]string) {
+	text, ok := responses[r.URL.Path]
+	w.Header().Set("Content-Type", "application/json")
+	if !ok {
+		w.WriteHeader(http.StatusNotFound)
+		text = `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"NotFound","code":404,"message":"not found"}`
+	}
+	_, _ = io.WriteString(w, text)
+}
+
+const (
+	networksPath = "/apis/rollcall.dev/v1alpha1/namespaces/chain/validatornetworks"
+	lockPath     = "/apis/rollcall.dev/v1alpha1/namespaces/chain/deploymentlocks/demo"
+)
+
+func encode[T any](t *testing.T, object T) string {
+	t.Helper()
+	text, err := json.Marshal(object)
+	require.NoError(t, err)
+	return string(text)
+}
+
+// withNetwork returns the responses of a cluster that has one network.
+func withNetwork(t *testing.T, n *v1alpha1.ValidatorNetwork) map[string]string {
+	t.Helper()
+	n.APIVersion, n.Kind = v1alpha1.GroupVersion.String(), v1alpha1.NetworkKind.Kind
+	return map[string]string{
+		networksPath:                `{"apiVersion":"rollcall.dev/v1alpha1","kind":"ValidatorNetworkList","items":[` + encode(t, n) + `]}`,
+		networksPath + "/" + n.Name: encode(t, n),
+	}
 }

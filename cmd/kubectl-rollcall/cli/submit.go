@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os/user"
 	"strings"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/runs"
 	"github.com/rollcall-dev/rollcall/internal/operation"
-	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // startTimeout is how long a Workflow may wait for a controller before it is withdrawn.
@@ -29,12 +27,9 @@ func (a *aim) submit(cmd *cobra.Command, flags runner, values operation.Values) 
 		return err
 	}
 	fmt.Fprintf(out, "%s: %s\n", run, a.what)
-	stop := tellProgress(ctx, a.session, run.Pods(), out, cmd.ErrOrStderr())
-	end, err := by.Follow(ctx, run, runs.Watch{
-		StartTimeout: startTimeout, Withdraw: true,
-		Waiting: func(reason string) { fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", reason) },
-	})
-	stop(err == nil)
+	logs := follow(ctx, a.session, run.Pods(), out, cmd.ErrOrStderr())
+	end, err := by.Follow(ctx, run, runs.Watch{StartTimeout: startTimeout, Withdraw: true, Waiting: logs.waiting})
+	a.results = logs.stop(err == nil)
 	if ctx.Err() != nil {
 		return fault.New(fault.Transient, "stopped following %s, which continues", run).Hint("%s", run.Inspect())
 	}
@@ -87,26 +82,4 @@ func (a *aim) start(ctx context.Context, asJob bool, r runs.Request) (runs.Runne
 	jobs := runs.Jobs{Kube: clients.Kube, Namespace: clients.Namespace}
 	run, err := jobs.Submit(ctx, r)
 	return jobs, run, err
-}
-
-// tellProgress shows what a run's pods say until stop is called; with last, until they have
-// said their last words.
-func tellProgress(ctx context.Context, d *step.Session, pods string, out, trouble io.Writer) (stop func(last bool)) {
-	over, said := make(chan struct{}), make(chan struct{})
-	ctx, cancel := context.WithCancel(ctx)
-	go func() {
-		defer close(said)
-		follow(ctx, d, pods, over, out, trouble)
-	}()
-	return func(last bool) {
-		defer cancel()
-		close(over)
-		if !last {
-			return
-		}
-		select { // a log may hang
-		case <-said:
-		case <-time.After(5 * time.Second):
-		}
-	}
 }

@@ -11,45 +11,67 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/runs"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/verifyconsensus"
 )
 
 func (o *options) verify() *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "verify",
-		Short: "Call the roll: prove from signatures who is in consensus",
-		Long:  "Runs the step verify-consensus in a Job, made from the CronJob verify. It needs no permission to reach the nodes.",
-		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, err := o.connect(cmd, "")
-			if err != nil {
-				return err
-			}
-			return verify(cmd.Context(), d, o.network, cmd.OutOrStdout(), cmd.ErrOrStderr())
-		},
+		Short: "Verify from block signatures which validators are in consensus",
+		Long: `Runs the step verify-consensus in a Job, which is created from the CronJob verify. You
+need no permission to reach the nodes. The exit code is that of the step.`,
+		Args: cobra.NoArgs,
 	}
+	output := addOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		s, err := o.connect(cmd, "")
+		if err != nil {
+			return err
+		}
+		out := cmd.OutOrStdout()
+		if output.structured() {
+			out = cmd.ErrOrStderr()
+		}
+		report, err := verify(cmd.Context(), s, o.network, out, cmd.ErrOrStderr())
+		switch {
+		case err != nil || !output.structured(): // the step's log has the table
+			return err
+		case report == nil:
+			return missingResult("verification report")
+		}
+		return output.print(cmd.OutOrStdout(), verifyResult{*report})
+	}
+	return cmd
 }
 
-// verifyTimeout ends only a Job that never does: the step itself gives up by the chain's
-// own pace, and Ctrl-C is at hand.
+// verifyResult is the output of verify.
+type verifyResult struct{ verifyconsensus.Report }
+
+func (r verifyResult) writeText(w io.Writer) error { return r.Write(w) }
+
+// verifyTimeout only ends a Job that hangs. The step's own timeout follows the chain's block time.
 const verifyTimeout = 3 * time.Hour
 
-func verify(ctx context.Context, d *step.Session, network string, out, trouble io.Writer) error {
+// verify runs the Job and prints its log. The report is nil if the log does not contain one.
+func verify(ctx context.Context, s *step.Session, network string, out, errOut io.Writer) (*verifyconsensus.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
-	jobs := runs.Jobs{Kube: d.Clients.Kube, Namespace: d.Clients.Namespace}
+	jobs := runs.Jobs{Kube: s.Clients.Kube, Namespace: s.Clients.Namespace}
 	run, err := jobs.Submit(ctx, runs.Request{Name: "verify-" + rand.String(5), Template: "verify", Network: network})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer jobs.Delete(ctx, run)
-	stop := tellProgress(ctx, d, run.Pods(), out, trouble)
-	end, err := jobs.Follow(ctx, run, runs.Watch{})
-	stop(err == nil)
+	logs := follow(ctx, s, run.Pods(), out, errOut)
+	end, err := jobs.Follow(ctx, run, runs.Watch{Waiting: logs.waiting})
+	results := logs.stop(err == nil)
 	switch {
 	case ctx.Err() != nil:
-		return fault.New(fault.TimedOut, "the roll call: %w", context.Cause(ctx))
-	case err == nil && !end.Succeeded:
-		return end.Explain("verification failed")
+		return nil, fault.New(fault.TimedOut, "verification did not finish").Because("%w", context.Cause(ctx))
+	case err != nil:
+		return nil, err
+	case !end.Succeeded:
+		return nil, end.Explain("verification failed")
 	}
-	return err
+	return results.Verification, nil
 }

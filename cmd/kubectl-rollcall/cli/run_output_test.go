@@ -1,0 +1,156 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/termination"
+	"github.com/rollcall-dev/rollcall/steps/verifyconsensus"
+)
+
+// finishedJob is a Job whose only container has already written its log and exited.
+type finishedJob struct {
+	log bytes.Buffer
+	err error
+}
+
+func (j *finishedJob) step(name string) *slog.Logger {
+	return slog.New(slog.NewJSONHandler(&j.log, nil)).With("step", name)
+}
+
+// fail ends the Job as the step "run" does when one of its steps has failed.
+func (j *finishedJob) fail(name string, err error) {
+	j.err = fault.New(fault.CodeOf(err), "%s: %w", name, err)
+	j.step("run").Error(step.Line(j.err), "exitCode", int(fault.CodeOf(err)))
+}
+
+// cluster selects an API server without Argo, on which every Job ends like j. The user may not
+// query the nodes.
+func (j *finishedJob) cluster(t *testing.T) string {
+	t.Helper()
+	n := recorded()
+	n.Spec.Chain.Adapter, n.Spec.Chain.RPC, n.Spec.Safety.MaxValidators = "cosmos", hangUp(t), 16
+	condition, ended := "Complete", &corev1.ContainerStateTerminated{}
+	if j.err != nil {
+		message, _, err := termination.Failure("run", j.err).Encode()
+		require.NoError(t, err)
+		condition, ended = "Failed", &corev1.ContainerStateTerminated{Reason: "Error", ExitCode: int32(fault.CodeOf(j.err)), Message: string(message)}
+	}
+	pods := corev1.PodList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "PodList"}, Items: []corev1.Pod{{
+		ObjectMeta: metav1.ObjectMeta{Name: "runner"},
+		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "run"}}},
+		Status:     corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "run", State: corev1.ContainerState{Terminated: ended}}}},
+	}}}
+	responses := withNetwork(t, n)
+	responses["/api/v1/namespaces/chain/pods"] = encode(t, pods)
+	responses["/api/v1/namespaces/chain/pods/runner/log"] = j.log.String()
+	responses["/apis/apps/v1/namespaces/chain/statefulsets/validator"] = `{"apiVersion":"apps/v1","kind":"StatefulSet","metadata":{"name":"validator"},
+		"spec":{"replicas":2,"selector":{"matchLabels":{"app":"validator"}}}}`
+	return kubeconfig(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		switch {
+		case strings.Contains(r.URL.Path, "/cronjobs/"):
+			_, _ = io.WriteString(w, `{"apiVersion":"batch/v1","kind":"CronJob"}`)
+		case strings.Contains(r.URL.Path, "/jobs"):
+			fmt.Fprintf(w, `{"apiVersion":"batch/v1","kind":"Job","metadata":{"uid":"1"},"status":{"conditions":[{"type":%q,"status":"True"}]}}`, condition)
+		default:
+			respond(w, r, responses)
+		}
+	}))
+}
+
+func TestARefusedRun(t *testing.T) {
+	t.Parallel()
+	var j finishedJob
+	j.step("load-keys").Info("the keys of 3 validators are valid")
+	j.fail("plan", fault.New(fault.Refused, "validator 2 is jailed").Hint("fix the cause, then unjail the validator manually or set spec.safety.unjail: true"))
+	requireTranscripts(t, "failure-refused", j.cluster(t), "scale 3")
+}
+
+func TestARunWhoseNodeCrashes(t *testing.T) {
+	t.Parallel()
+	const nodeLog = `INF Starting localClient service impl=localClient
+ERR error in proxyAppConn.FinalizeBlock err="BINARY UPDATED BEFORE TRIGGER! UPGRADE \"v2\""
+panic: BINARY UPDATED BEFORE TRIGGER! UPGRADE "v2"
+
+goroutine 1 [running]:
+main.main()
+	/src/main.go:12`
+	problem := workload.Trouble(&corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: "validator-2"},
+		Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
+			Name:                 "node",
+			State:                corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}},
+			LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1, Message: nodeLog}},
+		}}},
+	})
+	var j finishedJob
+	j.step("scale").Info("StatefulSet validator scaled from 2 to 3 at height 42")
+	for range 3 {
+		j.step("wait-ready").Info("waiting: validators to be ready", "for", "pod validator-2")
+	}
+	j.fail("wait-ready", fault.New(fault.TimedOut, "validator 2 failed to start").Because("%s", problem).
+		Hint("fix the pod and run the command again; for details: kubectl -n chain logs validator-2 -c node --previous"))
+	requireTranscripts(t, "failure-crashed-node", j.cluster(t), "scale 3")
+}
+
+func TestAVerificationThatTimesOut(t *testing.T) {
+	t.Parallel()
+	const missing = "validator 1 to sign 5 blocks in a row (0 so far)"
+	var j finishedJob
+	for height := 42; height <= 62; height++ {
+		j.step("verify-consensus").Info("waiting: consensus", "for", fmt.Sprintf("at height %d: %s", height, missing))
+	}
+	j.fail("verify-consensus", fault.New(fault.TimedOut, "timed out after 3m0s waiting for consensus").Because("at height 62: %s", missing).
+		Hint("fix the cause, then run again to resume"))
+	requireTranscripts(t, "failure-timeout", j.cluster(t), "verify")
+}
+
+func TestVerifyOutput(t *testing.T) {
+	t.Parallel()
+	report := verifyconsensus.Report{Height: 42, Blocks: 10, Validators: []verifyconsensus.ValidatorReport{
+		{Name: "validator-0", State: "Bonded", InSet: true, Power: 100, SignedBlocks: 10, Address: "AA"},
+		{Name: "validator-1", State: "Unstaked", Address: "BB"},
+	}}
+	var j finishedJob
+	require.NoError(t, report.Write(&j.log))
+	withoutReport := j.cluster(t) // as with the image of an earlier release
+	j.step("verify-consensus").Info("verification report", "verification", report)
+	j.step("verify-consensus").Info("verified at height 42")
+	kubeconfig := j.cluster(t)
+	requireTranscripts(t, "verify", kubeconfig, "verify", "verify -o json")
+	require.Equal(t, report, decoded[verifyResult](t, "verify", kubeconfig).Report)
+
+	out, _, err := typed(t, "verify", "-o", "json", withoutReport)
+	require.ErrorContains(t, err, "no verification report")
+	require.Empty(t, out)
+}
+
+func TestPlanOutputOfADryRunInTheCluster(t *testing.T) {
+	t.Parallel()
+	want := plan.Plan{Operation: "scale-up", Wanted: 3, Replicas: 2, Height: 42, Added: []string{"validator-2"}, Interval: "1s"}
+	var j finishedJob
+	require.NoError(t, want.Write(&j.log))
+	j.step("run").Info("scale-up from 2 to 3", "plan", encode(t, want))
+	kubeconfig := j.cluster(t)
+	require.Equal(t, want, decoded[planResult](t, "plan", "3", kubeconfig).Plan)
+
+	out, progress, err := typed(t, "plan", "3", kubeconfig)
+	require.NoError(t, err)
+	require.Contains(t, progress, "permission to create pods/proxy")
+	require.Contains(t, out, "validator-2")
+	require.NotContains(t, out, "{")
+}
