@@ -11,9 +11,6 @@ import (
 // blockPoll is how often a node is asked whether there is a new block.
 const blockPoll = 200 * time.Millisecond
 
-// blockWait is for WaitBlocks: how often to look when no block comes.
-const blockWait = 2 * time.Second
-
 // Follow looks at the chain's blocks until ctx ends, for the steps that come next in
 // this process or pod, if any do.
 func (s *Session) Follow(ctx context.Context) {
@@ -57,8 +54,8 @@ const unheardFor = time.Minute
 // idle, however long its blocks took before.
 const idleFor = 2 * time.Minute
 
-// ends reports whether no block is to be expected, or nobody who would tell of one.
-func (p *Pulse) ends() bool {
+// Ended reports whether no further block is expected, or no node responds that would report one.
+func (p *Pulse) Ended() bool {
 	return read(p, func() bool { return p.stands || time.Since(p.heard) > unheardFor })
 }
 

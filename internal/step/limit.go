@@ -49,10 +49,10 @@ func (l Limit) At(interval time.Duration) time.Duration {
 	return max(l.Floor, time.Duration(l.Blocks)*interval)
 }
 
-// over reports whether a wait has reached its limit.
-func (l Limit) over(waited time.Duration, p *Pulse) bool {
+// Over reports whether a wait has reached its limit.
+func (l Limit) Over(waited time.Duration, p *Pulse) bool {
 	if waited < l.Floor {
 		return false
 	}
-	return l.Blocks == 0 || p.Blocks() >= l.Blocks || p.ends()
+	return l.Blocks == 0 || p.Blocks() >= l.Blocks || p.Ended()
 }

@@ -59,3 +59,6 @@ func (p *passed) lately(now time.Time) int64 {
 	}
 	return p.last.Height
 }
+
+// PassedHeight returns a height that an earlier step of the run has just seen the chain pass, or 0.
+func (s *Session) PassedHeight(now time.Time) int64 { return s.passed.lately(now) }

@@ -25,6 +25,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
 
@@ -46,11 +47,11 @@ func stake(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	}
 	q := queue{network: s.Network, wanted: s.Wanted, power: power, failed: map[int]error{}}
 	staked, sent := 0, 0
-	join := step.Move{Reason: "Staked", Done: "staked", Note: note, Send: func(ctx context.Context, v census.Validator, k keys.Validator) (chain.Receipt, error) {
+	join := staking.Move{Reason: "Staked", Done: "staked", Note: note, Send: func(ctx context.Context, v census.Validator, k keys.Validator) (chain.Receipt, error) {
 		return send(ctx, s, v, k)
 	}}
 	for {
-		batch, err := s.NextBatch(ctx, c.JoinTimeout, c.SettleTimeout, q.pick)
+		batch, err := staking.NextBatch(ctx, s, c.JoinTimeout, c.SettleTimeout, q.pick)
 		switch {
 		case err != nil:
 		case len(batch) > 0:
@@ -118,8 +119,8 @@ func (q *queue) skip(ordinal int, err error) bool {
 }
 
 // send sends a batch. The others go on without a validator that can't be staked.
-func (q *queue) send(ctx context.Context, s *step.Session, batch []census.Validator, m step.Move) (sent int, err error) {
-	sent, failed, err := s.SendBatch(ctx, batch, m)
+func (q *queue) send(ctx context.Context, s *step.Session, batch []census.Validator, m staking.Move) (sent int, err error) {
+	sent, failed, err := staking.SendBatch(ctx, s, batch, m)
 	for o, why := range failed {
 		if q.skip(o, why) {
 			s.Log.Warn("skipping a validator that cannot be staked", "validator", s.ID(o), "error", step.Line(why))
@@ -135,14 +136,14 @@ type unsent struct{ error }
 func (u unsent) Unwrap() error { return u.error }
 
 // pick returns who is to be staked now, and how many of them may be at once.
-func (q *queue) pick(c *census.Census) (step.Pick, error) {
+func (q *queue) pick(c *census.Census) (staking.Pick, error) {
 	q.starting = nil
 	var ready, behind, starting []census.Validator
 	var late []string
 	waits := unproven(c)
 	for _, v := range plan.Joining(c, q.wanted) {
 		if _, err := plan.Admit(q.network, v); err != nil {
-			return step.Pick{}, err
+			return staking.Pick{}, err
 		}
 		if q.failed[v.Ordinal] != nil {
 			continue
@@ -161,7 +162,7 @@ func (q *queue) pick(c *census.Census) (step.Pick, error) {
 	}
 	left := slices.Concat(ready, behind)
 	if len(left) == 0 {
-		return step.Pick{}, nil
+		return staking.Pick{}, nil
 	}
 	var powers []int64
 	for _, v := range slices.Concat(left, starting) {
@@ -179,7 +180,7 @@ func (q *queue) pick(c *census.Census) (step.Pick, error) {
 			waits = late
 		}
 	}
-	p := step.Pick{Left: left, May: min(full, len(ready)), WaitFor: fault.Several(waits)}
+	p := staking.Pick{Left: left, May: min(full, len(ready)), WaitFor: fault.Several(waits)}
 	if full == 0 {
 		p.Refusal = plan.RefuseStake(c.Power, powers[0], left[0].Ordinal, c)
 	}
@@ -189,7 +190,7 @@ func (q *queue) pick(c *census.Census) (step.Pick, error) {
 // unproven names validators whose change isn't effective, or that joined and
 // haven't shown yet that they sign.
 func unproven(c *census.Census) []string {
-	names := step.Moving(c)
+	names := staking.Moving(c)
 	if c.Next {
 		return names // there is no block that they could sign, and none counts on them
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
 // Config of the step.
@@ -38,11 +39,11 @@ var Step = step.New("unstake", "remove validators from the consensus set while t
 func unstake(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	withdrawn := map[int]int64{}
 	var height int64
-	choose := func(c *census.Census) (step.Pick, error) {
+	choose := func(c *census.Census) (staking.Pick, error) {
 		height = c.Height
 		return pick(s.Network, c, s.Wanted, withdrawn)
 	}
-	leave := step.Move{
+	leave := staking.Move{
 		Reason: "Unstaked", Done: "unstaked",
 		Send: func(ctx context.Context, v census.Validator, k keys.Validator) (chain.Receipt, error) {
 			return s.Adapter.Unstake(ctx, chain.UnstakeRequest{Keys: k, Origin: s.Origin(v.Ordinal)})
@@ -54,14 +55,14 @@ func unstake(ctx context.Context, s *step.Session, c Config) (step.Result, error
 	}
 	left, sent := 0, 0
 	for {
-		batch, err := s.NextBatch(ctx, c.LeaveTimeout, c.SettleTimeout, choose)
+		batch, err := staking.NextBatch(ctx, s, c.LeaveTimeout, c.SettleTimeout, choose)
 		if err != nil {
 			return step.Result{}, err
 		}
 		if len(batch) == 0 {
 			break
 		}
-		txs, failed, err := s.SendBatch(ctx, batch, leave)
+		txs, failed, err := staking.SendBatch(ctx, s, batch, leave)
 		if err := errors.Join(fault.ByOrdinal(failed), err); err != nil {
 			return step.Result{}, err
 		}
@@ -80,7 +81,7 @@ const told = 3
 // pick returns who is to be unstaked, and how many of them may be at once. withdrawn has
 // the heights at which this step did that: a tombstoned validator stays one for ever, and
 // one that others' stake keeps in the set would be withdrawn again and again.
-func pick(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted workload.Wanted, withdrawn map[int]int64) (step.Pick, error) {
+func pick(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted workload.Wanted, withdrawn map[int]int64) (staking.Pick, error) {
 	leaving := slices.DeleteFunc(plan.Leaving(c, wanted), func(v census.Validator) bool {
 		return v.Record.Status == chain.Tombstoned && withdrawn[v.Ordinal] > 0
 	})
@@ -88,20 +89,20 @@ func pick(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted workload.Wanted
 		switch at := withdrawn[v.Ordinal]; {
 		case at == 0:
 		case c.Height < at+told:
-			return step.Pick{Left: leaving, WaitFor: fmt.Sprintf("the chain to show that %s has left", c.Title(v.Ordinal))}, nil
+			return staking.Pick{Left: leaving, WaitFor: fmt.Sprintf("the chain to show that %s has left", c.Title(v.Ordinal))}, nil
 		default:
-			return step.Pick{}, fault.New(fault.Refused, "%s is still %s, with voting power %d, %d blocks after its self-delegation was withdrawn", c.Title(v.Ordinal), v.Record.Status, v.Power(), c.Height-at).
+			return staking.Pick{}, fault.New(fault.Refused, "%s is still %s, with voting power %d, %d blocks after its self-delegation was withdrawn", c.Title(v.Ordinal), v.Record.Status, v.Power(), c.Height-at).
 				Hint("if other delegations keep the validator in the set, ask the delegators to undelegate; if the chain updates its set later, run scale-down again then; keep the pod running until the validator has left")
 		}
 	}
 	if len(leaving) == 0 {
-		return step.Pick{}, nil
+		return staking.Pick{}, nil
 	}
 	stay, budget := plan.Remaining(c, leaving), plan.Budget(n.Spec.Safety)
 	if len(stay) == 0 {
-		return step.Pick{}, fault.New(fault.Refused, "cannot unstake the last validator: the chain would halt permanently")
+		return staking.Pick{}, fault.New(fault.Refused, "cannot unstake the last validator: the chain would halt permanently")
 	}
-	p := step.Pick{Left: leaving, May: c.Power.UnstakeBatch(plan.Powers(c, leaving), stay, budget), WaitFor: fault.Several(step.Moving(c))}
+	p := staking.Pick{Left: leaving, May: c.Power.UnstakeBatch(plan.Powers(c, leaving), stay, budget), WaitFor: fault.Several(staking.Moving(c))}
 	if p.May == 0 {
 		p.Refusal = plan.RefuseUnstake(c.Power, leaving[0], budget, stay, c)
 	}

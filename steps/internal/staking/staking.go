@@ -1,4 +1,8 @@
-package step
+// Package staking changes the consensus set in batches, for the steps stake and unstake.
+//
+// A batch is sent only after the previous batch has taken effect, and never to a halted chain. The
+// caller chooses the validators: the package does not check that a batch keeps the quorum.
+package staking
 
 import (
 	"context"
@@ -15,24 +19,27 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Pick is who is left to be moved into or out of consensus, and what keeps them.
+// poll is how often the chain is checked when no block arrives.
+const poll = 2 * time.Second
+
+// Pick is the validators that still have to enter or leave consensus, and what delays them.
 type Pick struct {
 	Left    []census.Validator
-	May     int    // how many of them, in order, may go at once
-	Refusal error  // why none may
-	WaitFor string // who must arrive first; empty when nobody must
+	May     int    // how many of them, in order, may form the next batch
+	Refusal error  // why the batch would be empty
+	WaitFor string // what must happen first; empty if nothing
 }
 
-// NextBatch waits until validators may be moved, and returns them; none when none is left.
-// pick chooses them at each look, and ends the wait by an error. proven bounds the wait
-// for the batch before this one: it must be effective, and sign. settle bounds the wait
-// for a refusal to pass. No batch is for a chain that makes no blocks.
-func (s *Session) NextBatch(ctx context.Context, proven, settle Limit, pick func(*census.Census) (Pick, error)) (batch []census.Validator, err error) {
+// NextBatch waits until validators may enter or leave, and returns them. It returns none when none
+// is left. pick chooses them at each poll, and its error ends the wait. proven bounds the wait for
+// the previous batch to take effect and sign. settle bounds the wait for a refusal to clear.
+func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, pick func(*census.Census) (Pick, error)) (batch []census.Validator, err error) {
 	start := time.Now()
-	first := s.passed.lately(start)
-	err = s.WaitBlocks(ctx, "the next batch", proven, blockWait, func(ctx context.Context, pulse *Pulse) (bool, string, error) {
+	first := s.PassedHeight(start)
+	err = s.WaitBlocks(ctx, "the next batch", proven, poll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		c, err := s.Take(ctx, census.Options{Wanted: s.Wanted, Next: pulse.Idle()})
 		if err != nil {
 			return false, "", err
@@ -50,7 +57,7 @@ func (s *Session) NextBatch(ctx context.Context, proven, settle Limit, pick func
 		switch {
 		case p.WaitFor != "":
 			return false, p.WaitFor, nil
-		case !moves && pulse.ends() && waited >= settle.Floor:
+		case !moves && pulse.Ended() && waited >= settle.Floor:
 			return false, "", fault.New(fault.Refused, "the chain is halted: it has been at height %d for %s; %s", c.Height, waited.Round(time.Second), c.Power).
 				Hint("restore the pods that were stopped last; no transaction is sent to a halted chain")
 		case !moves:
@@ -58,16 +65,16 @@ func (s *Session) NextBatch(ctx context.Context, proven, settle Limit, pick func
 		case p.Refusal == nil:
 			batch = p.Left[:p.May]
 			return true, "", nil
-		case settle.over(waited, pulse):
+		case settle.Over(waited, pulse):
 			return false, "", p.Refusal
 		}
-		return false, Line(p.Refusal), nil
+		return false, step.Line(p.Refusal), nil
 	})
 	return batch, err
 }
 
-// answered reports whether the nodes of all members of this deployment that were asked
-// answer. Of an idle chain nothing else tells that it can make a block.
+// answered reports whether the nodes of all of this network's members responded. On an idle chain
+// that is the only evidence that a block can be produced.
 func answered(c *census.Census) bool {
 	return !slices.ContainsFunc(c.Validators, func(v census.Validator) bool {
 		return v.Member != nil && (v.Pod == nil || v.NodeErr != nil)
@@ -92,10 +99,10 @@ type Move struct {
 	Note func(*v1alpha1.RosterEntry, chain.Receipt)
 }
 
-// SendBatch sends a batch's transactions at once, each validator from its own account, and
-// records what was done. It returns how many transactions that took, and the validators
-// that failed; the last error is of something else.
-func (s *Session) SendBatch(ctx context.Context, batch []census.Validator, m Move) (sent int, failed map[int]error, err error) {
+// SendBatch sends a batch's transactions concurrently, each from its validator's own account, and
+// records the receipts. It returns the number of transactions and the errors by ordinal. err is a
+// failure that concerns no single validator.
+func SendBatch(ctx context.Context, s *step.Session, batch []census.Validator, m Move) (sent int, failed map[int]error, err error) {
 	ordinals := make([]int, len(batch))
 	for i, v := range batch {
 		ordinals[i] = v.Ordinal
@@ -107,7 +114,7 @@ func (s *Session) SendBatch(ctx context.Context, batch []census.Validator, m Mov
 	var wg sync.WaitGroup
 	receipts, errs := make([]chain.Receipt, len(batch)), make([]error, len(batch))
 	for i, v := range batch {
-		wg.Go(func() { receipts[i], errs[i] = s.sendOne(ctx, m, v, ks[v.Ordinal]) })
+		wg.Go(func() { receipts[i], errs[i] = sendOne(ctx, s, m, v, ks[v.Ordinal]) })
 	}
 	wg.Wait()
 	failed = map[int]error{}
@@ -135,7 +142,7 @@ func (s *Session) SendBatch(ctx context.Context, batch []census.Validator, m Mov
 	return sent, failed, err
 }
 
-func (s *Session) sendOne(ctx context.Context, m Move, v census.Validator, k keys.Validator) (chain.Receipt, error) {
+func sendOne(ctx context.Context, s *step.Session, m Move, v census.Validator, k keys.Validator) (chain.Receipt, error) {
 	id, err := s.Adapter.Identity(k)
 	if err != nil {
 		return chain.Receipt{}, err
