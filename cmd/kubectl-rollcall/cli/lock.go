@@ -11,8 +11,10 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
+	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/forceunlock"
 )
 
@@ -57,10 +59,33 @@ func awaitLock(ctx context.Context, l *lock.Lock, limit time.Duration, errOut io
 			return err
 		}
 		p.wait("lock", last.Line(), "waiting: "+last.Line(), "")
-		return retry.RetryableError(fault.New(fault.LockBusy, "%w", &lock.BusyError{Info: last.Info, Waited: limit}))
+		return retry.RetryableError(lockHeld(fmt.Sprint("the lock is still held after ", limit), last))
 	}
 	err := retry.Do(ctx, retry.WithMaxDuration(limit, retry.NewConstant(time.Second)), poll)
 	return last.Info, err
+}
+
+// lockHeld returns the error for a lock that another run holds. It leaves the details to the
+// command lock.
+func lockHeld(summary string, s lock.Standing) error {
+	cause := s.Line()
+	if reason := s.Info.Holder.Reason; reason != "" {
+		cause += fmt.Sprintf(", reason %q", reason)
+	}
+	return fault.New(fault.LockBusy, "%s", summary).Because("%s", cause).Hint(`to wait: kubectl rollcall -n %[1]s --network %[2]s lock --wait 10m
+only if that run is stuck: kubectl rollcall -n %[1]s --network %[2]s force-unlock %[3]s --reason TEXT`, s.Info.Namespace, s.Info.Name, s.Info.ID)
+}
+
+// currentHolder returns lockHeld for the network's lock, or nil if the lock is free or unreadable.
+func currentHolder(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, summary string) error {
+	l, err := s.LockView(n)
+	if err != nil {
+		return nil //nolint:nilerr // the caller has the run's own error
+	}
+	if standing, err := l.Look(ctx); err == nil && standing.Busy() {
+		return lockHeld(summary, standing)
+	}
+	return nil
 }
 
 // lockResult is the output of lock. Its JSON is that of the field "lock" of status.

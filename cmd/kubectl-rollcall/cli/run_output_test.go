@@ -23,8 +23,9 @@ import (
 
 // finishedJob is a Job whose only container has already written its log and exited.
 type finishedJob struct {
-	log bytes.Buffer
-	err error
+	log  bytes.Buffer
+	err  error
+	lock string // the DeploymentLock, held by the Workflow roll-x; empty for none
 }
 
 func (j *finishedJob) step(name string) *slog.Logger {
@@ -55,6 +56,10 @@ func (j *finishedJob) cluster(t *testing.T) string {
 		Status:     corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "run", State: corev1.ContainerState{Terminated: ended}}}},
 	}}}
 	responses := withNetwork(t, n)
+	if j.lock != "" {
+		responses[lockPath] = j.lock
+		responses["/apis/argoproj.io/v1alpha1/namespaces/chain/workflows/roll-x"] = `{"apiVersion":"argoproj.io/v1alpha1","kind":"Workflow","metadata":{"uid":"2"}}`
+	}
 	responses["/api/v1/namespaces/chain/pods"] = encode(t, pods)
 	responses["/api/v1/namespaces/chain/pods/runner/log"] = j.log.String()
 	responses["/apis/apps/v1/namespaces/chain/statefulsets/validator"] = `{"apiVersion":"apps/v1","kind":"StatefulSet","metadata":{"name":"validator"},
@@ -117,6 +122,19 @@ func TestAVerificationThatTimesOut(t *testing.T) {
 	j.fail("verify-consensus", fault.New(fault.TimedOut, "timed out after 3m0s waiting for consensus").Because("at height 62: %s", missing).
 		Hint("fix the cause, then run again to resume"))
 	requireTranscripts(t, "failure-timeout", j.cluster(t), "verify")
+}
+
+func TestARunThatFindsTheLockHeld(t *testing.T) {
+	t.Parallel()
+	var j finishedJob
+	j.fail("acquire-lock", fault.New(fault.LockBusy, "the step's own message"))
+	out := transcript(t, j.cluster(t), "scale 3 --lock-wait 0s")
+	require.Contains(t, out, "the step's own message\n", "the lock is free again")
+
+	j.lock = `{"apiVersion":"rollcall.dev/v1alpha1","kind":"DeploymentLock","metadata":{"name":"demo","namespace":"chain","resourceVersion":"7"},
+		"spec":{"token":3,"ttlSeconds":180,"holder":{"user":"ada","operation":"roll","step":"roll","reason":"new image",
+		"run":{"apiVersion":"argoproj.io/v1alpha1","kind":"Workflow","name":"roll-x","uid":"2"}}}}`
+	requireTranscripts(t, "failure-lock-held", j.cluster(t), "scale 3 --lock-wait 0s", "lock --wait 1ms")
 }
 
 func TestVerifyOutput(t *testing.T) {

@@ -43,6 +43,11 @@ func (a *aim) submit(cmd *cobra.Command, flags runner, values operation.Values) 
 		}
 		end = end.Recorded(n)
 	}
+	if !end.Succeeded && end.Busy() { // the step's message lists every field of the lock in one line
+		if err := currentHolder(ctx, a.session, a.network, run.String()+" could not acquire the lock; nothing was changed"); err != nil {
+			return err
+		}
+	}
 	if end.Succeeded {
 		fmt.Fprintln(out, paint(out, green, "done"))
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -145,7 +146,7 @@ func crashCause(message string) string {
 	}
 	for _, fatal := range fatalLines {
 		if found := fatal.FindString(message); found != "" {
-			return fault.Clip(found, maxCause)
+			return fault.Clip(unquoteRest(found), maxCause)
 		}
 	}
 	for _, line := range slices.Backward(lines) {
@@ -154,6 +155,18 @@ func crashCause(message string) string {
 		}
 	}
 	return fault.Clip(strings.TrimSpace(lines[len(lines)-1]), maxCause)
+}
+
+// unquoteRest decodes text that begins inside a quoted log attribute, and drops what follows the
+// attribute. Any other text is returned unchanged.
+func unquoteRest(text string) string {
+	quoted, err := strconv.QuotedPrefix(`"` + text)
+	if err != nil || !strings.Contains(quoted, `\"`) {
+		return text
+	}
+	value, _ := strconv.Unquote(quoted) // QuotedPrefix has validated it
+	line, _, _ := strings.Cut(value, "\n")
+	return line
 }
 
 var bareBackOff = regexp.MustCompile(`^Back-off pulling image "[^"]*"$`)

@@ -26,6 +26,7 @@ func TestACrashIsReportedWithTheLineThatNamesItsCause(t *testing.T) {
 		"an error before a shutdown":  {start + "4:12AM ERR no space left on device\n4:12AM INF Closing application.db\n", "4:12AM ERR no space left on device"},
 		"the last of several errors":  {"4:12AM ERR dial failed\n" + start + `{"level":"ERROR","msg":"bad settings"}`, `{"level":"ERROR","msg":"bad settings"}`},
 		"a process that was killed":   {start, "4:12AM INF Starting localClient service module=abci-client"},
+		"a cause in a log attribute":  {start + `ERR CONSENSUS FAILURE!!! err="UPGRADE \"v2\" NEEDED at height: 108" module=consensus` + stack, `UPGRADE "v2" NEEDED at height: 108`},
 		"one line is reported intact": {`error on replay: UPGRADE "v2" NEEDED at height: 108`, `error on replay: UPGRADE "v2" NEEDED at height: 108`},
 	} {
 		t.Run(name, func(t *testing.T) {
