@@ -1,5 +1,6 @@
 // Command rollcall contains every step. The image has one link to it for each step, like busybox.
-// The name of the link, or else the first argument, selects the step.
+// The name of the link, or else the first argument, selects the step. One binary is smaller to pull
+// than several, because the steps share most of their dependencies.
 package main
 
 import (

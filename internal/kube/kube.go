@@ -78,7 +78,7 @@ func Contexts(path, namespace string) (map[string]*Clients, error) {
 		if p := c.ExecProvider; p != nil {
 			if _, err := exec.LookPath(p.Command); err != nil {
 				return nil, fault.New(fault.Config, "cluster %s of %s uses the credential plugin %s, which is not installed", name, path, p.Command).
-					Hint("use a service account token for that cluster (docs/install.md, \"Member clusters on EKS, GKE and AKS\")")
+					Hint("use a service account token for that cluster (docs/guides/multi-cluster.md)")
 			}
 		}
 		if all[name], err = New(c, namespace); err != nil {
@@ -120,11 +120,11 @@ func newFor(c *rest.Config, h *http.Client, namespace string) (*Clients, error) 
 // right is missing: part of its words, and what to do.
 var refusals = []struct{ says, do string }{
 	{"because it is being terminated", "the namespace is being deleted: wait for the deletion to finish, then recreate it"},
-	{"failed quota: ", "a ResourceQuota in the namespace requires limits on every container: add a LimitRange with defaults (docs/install.md, \"Quotas and limit ranges\")"},
+	{"failed quota: ", "a ResourceQuota in the namespace requires limits on every container: add a LimitRange with defaults (docs/guides/cluster-requirements.md#quotas-and-limit-ranges)"},
 	{"exceeded quota: ", "raise the ResourceQuota or free resources in the namespace: kubectl describe resourcequota"},
-	{"usage per Container", "a LimitRange in the namespace rejects the pod: change the LimitRange or Rollcall's resources (docs/install.md, \"Quotas and limit ranges\")"},
-	{"usage per Pod", "a LimitRange in the namespace rejects the pod: change the LimitRange or Rollcall's resources (docs/install.md, \"Quotas and limit ranges\")"},
-	{"unable to validate against any security context constraint", "on OpenShift, use the component manifests/components/openshift, or grant the nonroot-v2 SCC to the service accounts (docs/install.md, \"OpenShift\")"},
+	{"usage per Container", "a LimitRange in the namespace rejects the pod: change the LimitRange or Rollcall's resources (docs/guides/cluster-requirements.md#quotas-and-limit-ranges)"},
+	{"usage per Pod", "a LimitRange in the namespace rejects the pod: change the LimitRange or Rollcall's resources (docs/guides/cluster-requirements.md#quotas-and-limit-ranges)"},
+	{"unable to validate against any security context constraint", "on OpenShift, use the component manifests/components/openshift, or grant the nonroot-v2 SCC to the service accounts (docs/guides/cluster-requirements.md#openshift)"},
 	{"violates PodSecurity", "the namespace's Pod Security level rejects the pod: fix the listed violations or lower the level"},
 	{"denied the request", "an admission webhook rejected the request: follow its message or contact the cluster administrator"},
 	{"denied request", "an admission policy rejected the request: follow its message or contact the cluster administrator"},

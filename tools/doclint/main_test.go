@@ -39,7 +39,7 @@ func TestFindings(t *testing.T) {
 		"field descriptions are checked": {"api/v1/a.go", "package a\n// T is made anew.\ntype T struct {\n// The wish.\nA int\n}",
 			[]string{`2: "anew"`, `4: "wish"`}},
 		"tests are not checked": {"internal/a_test.go", "package a\nvar a = \"at work\"", nil},
-		"manifests are checked without their keys": {"manifests/a.yaml", "program: x\n# put\n# back\nsummary: nobody signs",
+		"manifests are checked without their keys and names": {"manifests/a.yaml", "program: {name: machine}\n# put\n# back\nsummary: nobody signs",
 			[]string{`2: "put back"`, `4: "nobody"`}},
 		"a script has only its strings checked": {"internal/board/page/a.js", "// nobody's\nf(story, `${story} x`)\nf('nobody signs')",
 			[]string{`3: "nobody"`}},

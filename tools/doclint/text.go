@@ -17,7 +17,7 @@ const (
 	ignored  kind = iota
 	markdown      // prose, and the comments in code blocks
 	goSource      // string literals with a space, descriptions in api, package comments of steps
-	manifest      // everything but YAML keys
+	manifest      // everything but YAML keys and names
 	script        // string literals with a space
 	page          // everything but tags
 )
@@ -36,6 +36,7 @@ var (
 	linkTarget    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	commentMarker = regexp.MustCompile(`(?m)^[ \t]*(#|//)`)
 	yamlKey       = regexp.MustCompile(`(?m)(^[ \t-]*|[{,] *)"?\w+"?:`)
+	yamlName      = regexp.MustCompile(`\bname: [\w-]+`)
 	htmlTag       = regexp.MustCompile(`<[^>]*>`)
 	scriptToken   = regexp.MustCompile(`//.*|(?s:/\*.*?\*/)|"(\\.|[^"\\\n])*"|'(\\.|[^'\\\n])*'|` + "`[^`]*`")
 	interpolation = regexp.MustCompile(`\$\{[^}]*\}`)
@@ -72,6 +73,7 @@ func userText(name string, source []byte) ([]byte, error) {
 			return nil, err
 		}
 	case manifest:
+		hideMatches(text, yamlName)
 		hideMatches(text, yamlKey)
 	case script:
 		clear(text)

@@ -266,7 +266,7 @@ func (a *Adapter) chosen(ctx context.Context, e chain.Endpoint, records []valida
 			return fault.New(fault.Refused, "the consensus set of chain %s does not come from its x/staking module: of %d members, "+
 				"only %d are bonded there; a stake would be locked and never join the set",
 				a.ChainID(), len(set.Members), in).
-				Hint("Rollcall cannot manage this chain's validators; see docs/chains.md")
+				Hint("Rollcall cannot manage this chain's validators; see docs/reference/chains.md")
 		}
 		// A change of the records reaches the set two blocks later.
 		want := height + comet.ChangeDelay

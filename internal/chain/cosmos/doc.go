@@ -1,6 +1,6 @@
 // Package cosmos is the chain adapter for Cosmos SDK chains with x/staking, x/slashing and
-// CometBFT; docs/chains.md lists the tested chains. It needs only the nodes' RPC port, and signs
-// transactions in the calling process.
+// CometBFT; docs/reference/compatibility.md lists the tested chains. It needs only the nodes' RPC
+// port, and signs transactions in the calling process.
 //
 // Guarantees, in addition to those of chain.Adapter:
 //   - Every endpoint's chain ID is verified before use. A different chain ID is a fault.Config

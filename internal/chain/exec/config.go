@@ -142,7 +142,7 @@ func fill(text string, values map[string]string) string {
 // parse reads the options; an error is a fault.Config.
 func parse(options map[string]string) (*Config, error) {
 	bad := func(format string, args ...any) error {
-		return fault.New(fault.Config, "chain options: "+format, args...).Hint("see docs/chains.md")
+		return fault.New(fault.Config, "chain options: "+format, args...).Hint("see docs/reference/chains.md")
 	}
 	for name := range options {
 		if name != optionCommands {

@@ -39,7 +39,7 @@ func (j Jobs) Submit(ctx context.Context, r Request) (Run, error) {
 	}
 	if apierrors.IsNotFound(err) {
 		return Run{}, fault.New(fault.Config, "CronJob %s/%s, the template for the Job, does not exist", j.Namespace, r.Template).
-			Hint("install Rollcall in this namespace (docs/install.md), or select another namespace with -n")
+			Hint("install Rollcall in this namespace (docs/guides/install.md), or select another namespace with -n")
 	}
 	if err != nil {
 		return Run{}, kube.Explain(err, "get", "cronjobs.batch", j.Namespace, r.Template)
@@ -121,7 +121,7 @@ func (j Jobs) Follow(ctx context.Context, run Run, _ Watch) (o Outcome, err erro
 		if why := j.refused(ctx, got); why != "" {
 			j.Delete(ctx, run)
 			return fault.New(fault.Config, "%s cannot create its pod; it was deleted and nothing was changed", run).Because("%s", why).
-				Hint("if the namespace has a CPU or memory quota, add a LimitRange with defaults; see docs/install.md")
+				Hint("if the namespace has a CPU or memory quota, add a LimitRange with defaults; see docs/guides/cluster-requirements.md#quotas-and-limit-ranges")
 		}
 		return retry.RetryableError(fmt.Errorf("%s has not ended", run))
 	})

@@ -1,6 +1,6 @@
 # Optional; requires the components watcher and cronjob. Prevents a node drain from evicting a validator that
 # the set cannot spare. To use other PodDisruptionBudgets, see
-# docs/operations.md, "Node drains".
+# docs/guides/node-drains.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

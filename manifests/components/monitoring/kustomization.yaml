@@ -1,6 +1,6 @@
 # Monitoring for Rollcall: Prometheus alert rules, a Grafana dashboard, and the kube-state-metrics
 # configuration for the custom resources. Each is a ConfigMap for your monitoring stack to load; see
-# docs/operations.md, "Metrics and alerts".
+# docs/reference/metrics.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 configMapGenerator:

@@ -15,21 +15,21 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "Network {{ $labels.namespace }}/{{ $labels.network }} has drifted ({{ $labels.reason }}) and has not been repaired."
-            runbook: kubectl rollcall status; docs/operations.md, "Drift"
+            runbook: kubectl rollcall status; docs/concepts/drift.md
         - alert: RollcallStalled
           expr: max by (namespace, network, reason) (rollcall_network_condition{type="Stalled"}) == 1
           for: 10m
           labels: {severity: warning}
           annotations:
             summary: "The last run on network {{ $labels.namespace }}/{{ $labels.network }} failed ({{ $labels.reason }})."
-            runbook: kubectl rollcall history; docs/operations.md, "By exit code"
+            runbook: kubectl rollcall history; docs/reference/exit-codes.md
         - alert: RollcallValidatorJailed
           expr: rollcall_network_validators_jailed > 0
           for: 5m
           labels: {severity: critical}
           annotations:
             summary: "{{ $value }} validators of network {{ $labels.namespace }}/{{ $labels.network }} are jailed."
-            runbook: kubectl rollcall status; fix the cause before you unjail; docs/operations.md
+            runbook: kubectl rollcall status; fix the cause before you unjail; docs/guides/troubleshooting.md
         - alert: RollcallLockHeldTooLong
           expr: time() - rollcall_lock_acquired_timestamp_seconds > 3600
           for: 5m
@@ -68,7 +68,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "Node drains have been blocked by the validators for {{ $value | humanizeDuration }}."
-            runbook: kubectl get pdb -o yaml shows the cause; docs/operations.md, "Node drains"
+            runbook: kubectl get pdb -o yaml shows the cause; docs/guides/node-drains.md
     - name: rollcall-chain
       rules:
         - alert: RollcallChainHalted

@@ -1,5 +1,5 @@
 # The demo chain, managed through its command-line tool. Arguments contain placeholders, and results are
-# JSONPath expressions (docs/chains.md).
+# JSONPath expressions (docs/reference/chains.md).
 apiVersion: rollcall.dev/v1alpha1
 kind: ValidatorNetwork
 metadata:

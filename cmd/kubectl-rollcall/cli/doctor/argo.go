@@ -32,7 +32,7 @@ func (x *examination) argo(ctx context.Context) {
 	images := map[string][]string{} // by image, who uses it
 	defer func() { x.versions(ctx, images) }()
 	if _, err := x.d.Clients.Kube.Discovery().ServerResourcesForGroupVersion("argoproj.io/v1alpha1"); apierrors.IsNotFound(err) {
-		x.add("Argo", Absent, "optional: install Argo Workflows, then run kubectl apply -f install-argo.yaml", "Argo Workflows is not installed, so operations run as Jobs (docs/install.md, \"Without Argo\")")
+		x.add("Argo", Absent, "optional: install Argo Workflows, then run kubectl apply -f install-argo.yaml", "Argo Workflows is not installed, so operations run as Jobs (docs/guides/without-argo.md)")
 		return
 	}
 	resource := func(name string) schema.GroupVersionResource {

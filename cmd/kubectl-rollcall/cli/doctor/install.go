@@ -158,7 +158,7 @@ func (x *examination) withoutAccount(ctx context.Context) string {
 			}
 		}
 	}
-	return "install Rollcall in this namespace: kubectl apply -f install.yaml (docs/install.md), or select another namespace with -n"
+	return "install Rollcall in this namespace: kubectl apply -f install.yaml (docs/guides/install.md), or select another namespace with -n"
 }
 
 // accounts are the service accounts of Rollcall's pods.

@@ -64,7 +64,7 @@ func (x *examination) manifests(ctx context.Context) {
 	case kept:
 		x.add(check, OK, "", "%s applies StatefulSet %s with spec.replicas, and the API server preserves the current value", who, set.Name)
 	default:
-		x.add(check, Failed, "install manifests/components/keep-replicas (Kubernetes 1.36), or configure the tool to ignore the field: docs/gitops.md",
+		x.add(check, Failed, "install manifests/components/keep-replicas (Kubernetes 1.36), or configure the tool to ignore the field: docs/guides/gitops.md",
 			"%s applies StatefulSet %s with spec.replicas, which can stop validators that are still in consensus", who, set.Name)
 	}
 }

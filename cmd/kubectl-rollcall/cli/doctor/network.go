@@ -27,7 +27,7 @@ func (x *examination) network(ctx context.Context, name string) bool {
 		x.n, err = store.Get(ctx)
 	}
 	if errors.Is(err, network.ErrNone) {
-		x.add(check, Failed, "write a ValidatorNetwork manifest and apply it (docs/install.md, \"Describe the network\"), or select another namespace with -n",
+		x.add(check, Failed, "write a ValidatorNetwork manifest and apply it (docs/guides/adopt-a-network.md), or select another namespace with -n",
 			"there is no ValidatorNetwork in namespace %s", x.d.Clients.Namespace)
 		return false
 	}
@@ -122,7 +122,7 @@ func (x *examination) keys(ctx context.Context) {
 		valid += fmt.Sprintf("; %d contain only a public key, for a remote signer", signers)
 	}
 	x.addProblems(check, valid,
-		"restore the missing keys from your backup; see docs/install.md, \"Keys\"", problems)
+		"restore the missing keys from your backup; see docs/guides/manage-keys.md", problems)
 }
 
 func (x *examination) lock(ctx context.Context) {
