@@ -21,6 +21,8 @@ import (
 const (
 	pollInterval  = 500 * time.Millisecond
 	auditInterval = 2 * time.Second
+	// requestTimeout bounds the requests of one audit; a pod that is deleted or frozen does not answer.
+	requestTimeout = 10 * time.Second
 	// haltThreshold is the gap between two blocks that counts as a halt. A block takes one second,
 	// or a few when its proposer is down.
 	haltThreshold = 45 * time.Second
@@ -39,8 +41,8 @@ type audit struct {
 	plannedHalts []int64
 	// haltExpected is true while a scenario halts the chain at a height that it cannot predict.
 	haltExpected bool
-	// plannedJail is the consensus address of the validator that a scenario gets jailed.
-	plannedJail string
+	// plannedJails are the consensus addresses of the validators that a scenario gets jailed.
+	plannedJails []string
 }
 
 // mayHalt reports whether a halt is planned around a height. A header has the time of the previous
@@ -64,6 +66,7 @@ func (n *network) until(t *testing.T, what string, condition func() bool) {
 		if time.Since(n.audit.polledAt) > auditInterval {
 			_ = n.auditChain(ctx, t) // nodes restart; awaitHealthy requires a complete audit
 		}
+		n.runHook()
 		if !condition() {
 			return fmt.Errorf("the chain is at height %d", n.audit.height)
 		}
@@ -75,11 +78,21 @@ func (n *network) until(t *testing.T, what string, condition func() bool) {
 func (n *network) query(t *testing.T, what string, request func(context.Context, chainview.Node) error) {
 	t.Helper()
 	observe.Until(t, limit, pollInterval, what, func(ctx context.Context) error {
+		n.runHook()
 		if err := n.auditChain(ctx, t); err != nil {
 			return err
 		}
 		return request(ctx, n.chain())
 	})
+}
+
+// runHook calls onPoll, which may itself wait.
+func (n *network) runHook() {
+	if hook := n.onPoll; hook != nil {
+		n.onPoll = nil
+		hook()
+		n.onPoll = hook
+	}
 }
 
 // auditChain fails the test on a double signature, an unplanned jailing or an unplanned halt. It
@@ -95,6 +108,8 @@ func (n *network) auditChain(ctx context.Context, t *testing.T) error {
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
 	blocks, err := n.chain().Blocks(ctx, a.last.Height+1, a.height)
 	if err != nil {
 		return err
@@ -108,7 +123,7 @@ func (n *network) auditChain(ctx context.Context, t *testing.T) error {
 	}
 	jailed, err := everJailed(ctx, n.chain())
 	for _, address := range jailed {
-		require.Equal(t, a.plannedJail, address, "the chain jailed a validator by height %d", a.height)
+		require.Contains(t, a.plannedJails, address, "the chain jailed a validator by height %d", a.height)
 	}
 	return err
 }

@@ -67,11 +67,11 @@ func (n *network) chainCLI(t *testing.T, input string, args ...string) string {
 	return strings.TrimSpace(execute(t, input, "demo-chain", append(args, "--home", filepath.Join(n.dir, n.namespace), "--keyring-backend=test")...))
 }
 
-// operatorAddress returns the account of validator-0's operator, whose key it adds to the keyring.
+// operatorAddress returns the account of the voter's operator, whose key it adds to the keyring.
 func (n *network) operatorAddress(t *testing.T) string {
 	t.Helper()
 	if n.operator == "" {
-		n.chainCLI(t, string(n.secret(t, 0).Data[mnemonicEntry])+"\n", "keys", "add", "operator", "--recover")
+		n.chainCLI(t, string(n.secret(t, n.voter).Data[mnemonicEntry])+"\n", "keys", "add", "operator", "--recover")
 		n.operator = n.chainCLI(t, "", "keys", "show", "operator", "--address")
 	}
 	return n.operator

@@ -49,18 +49,17 @@ func loadImage(t *testing.T, tag, chainBinary string, flags ...string) string {
 	return image
 }
 
-// upgradeImage returns an image of the demo chain that has the handlers of these upgrades.
-func upgradeImage(t *testing.T, names ...string) string {
+// imageWith returns an image of the network's chain that has the handlers of these upgrades.
+func (n *network) imageWith(t *testing.T, upgrades ...string) string {
 	t.Helper()
-	return loadImage(t, strings.Join(names, "-"), binary(t, "demo-chain"), "--env", "DEMO_CHAIN_UPGRADES="+strings.Join(names, " "))
-}
-
-// rotationImage returns an image of the demo chain on a Cosmos SDK that rotates consensus keys.
-func rotationImage(t *testing.T) string {
-	t.Helper()
-	daemon, err := daemons.Find("demo-chain")
-	require.NoError(t, err)
-	path, err := daemon.Binary(t.Context())
-	require.NoError(t, err)
-	return loadImage(t, "rotation", path)
+	tag, path := upgrades, binary(t, "demo-chain")
+	if n.rotatesKeys {
+		// This build of the demo chain has a Cosmos SDK that rotates consensus keys.
+		daemon, err := daemons.Find("demo-chain")
+		require.NoError(t, err)
+		path, err = daemon.Binary(t.Context())
+		require.NoError(t, err)
+		tag = append([]string{"rotation"}, upgrades...)
+	}
+	return loadImage(t, strings.Join(tag, "-"), path, "--env", "DEMO_CHAIN_UPGRADES="+strings.Join(upgrades, " "))
 }

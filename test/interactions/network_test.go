@@ -29,6 +29,7 @@ const chainID = "interactions-1"
 type options struct {
 	name       string
 	validators int // 4 by default
+	candidates int // validators with keys and funds; 6 by default
 	// jailAfter is the number of missed blocks after which the chain jails a validator; 135 by default.
 	jailAfter   int
 	each        bool // one StatefulSet per validator
@@ -46,18 +47,21 @@ type network struct {
 	kube      kubernetes.Interface
 	dynamic   dynamic.Interface
 	audit     audit
+	// onPoll runs during every wait, if it is set.
+	onPoll func()
 
 	image     string   // in the manifest
 	upgrades  []string // that the chain has applied
 	proposals int      // submitted so far
-	operator  string   // the account that submits them
+	voter     int      // the ordinal of the validator whose operator submits them
+	operator  string   // the account of that operator
 
 	reconciles int // Jobs started so far
 }
 
 func newNetwork(t *testing.T, o options, dir string) *network {
 	t.Helper()
-	o.validators, o.jailAfter = cmp.Or(o.validators, 4), cmp.Or(o.jailAfter, 135)
+	o.validators, o.candidates, o.jailAfter = cmp.Or(o.validators, 4), cmp.Or(o.candidates, 6), cmp.Or(o.jailAfter, 135)
 	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
 	require.NoError(t, err, `eval "$(make -s env)" sets KUBECONFIG`)
 	config.QPS, config.Burst = 100, 200
@@ -66,7 +70,7 @@ func newNetwork(t *testing.T, o options, dir string) *network {
 		kube: kubernetes.NewForConfigOrDie(config), dynamic: dynamic.NewForConfigOrDie(config),
 	}
 	if o.rotatesKeys {
-		n.image = rotationImage(t)
+		n.image = n.imageWith(t)
 	}
 	return n
 }
@@ -89,7 +93,7 @@ func (n *network) delete(t *testing.T) {
 func (n *network) manifest(t *testing.T) []*unstructured.Unstructured {
 	t.Helper()
 	objects := kubetest.Decode(t, []byte(execute(t, "", "kubectl-rollcall", "new", "devnet", "--chain=demo-chain",
-		"--name="+n.namespace, "--chain-id="+chainID, "--validators="+strconv.Itoa(n.validators), "--accounts=6", "--each="+strconv.FormatBool(n.each),
+		"--name="+n.namespace, "--chain-id="+chainID, "--validators="+strconv.Itoa(n.validators), "--accounts="+strconv.Itoa(n.candidates), "--each="+strconv.FormatBool(n.each),
 		"--image="+n.image, "--node-image="+chainImage, "--rollcall-image="+rollcallImage)))
 	for _, o := range objects {
 		switch {
@@ -109,9 +113,15 @@ func (n *network) adaptStatefulSet(t *testing.T, set *unstructured.Unstructured)
 	}
 	// A saturated machine divides CPU time by requests. With a larger request than a run has, the
 	// nodes would starve the run.
+	require.NoError(t, unstructured.SetNestedField(nodeContainer(t, set), "10m", "resources", "requests", "cpu"))
+}
+
+// nodeContainer returns the node's container in a StatefulSet, not a copy.
+func nodeContainer(t *testing.T, set *unstructured.Unstructured) map[string]any {
+	t.Helper()
 	containers, _, err := unstructured.NestedFieldNoCopy(set.Object, "spec", "template", "spec", "containers")
 	require.NoError(t, err)
-	require.NoError(t, unstructured.SetNestedField(containers.([]any)[0].(map[string]any), "10m", "resources", "requests", "cpu"))
+	return containers.([]any)[0].(map[string]any)
 }
 
 // genesisSettings let one validator pass a proposal within seconds. The signing window is barely

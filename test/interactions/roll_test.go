@@ -4,6 +4,7 @@ package interactions
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -44,21 +45,30 @@ func evictedRoll(t *testing.T, n *network) {
 // The node cannot start with the settings in the ConfigMap, which are not part of the pod template.
 func badSettings(t *testing.T, n *network) {
 	before := n.podUIDs(t)
-	setConfig := func(text string) (previous string) {
-		maps := n.kube.CoreV1().ConfigMaps(n.namespace)
-		settings, err := maps.Get(t.Context(), "chain-settings", metav1.GetOptions{})
-		require.NoError(t, err)
-		previous, settings.Data["config.toml"] = settings.Data["config.toml"], text
-		_, err = maps.Update(t.Context(), settings, metav1.UpdateOptions{})
-		require.NoError(t, err)
-		return previous
-	}
-	good := setConfig(`p2p.seeds = "zz@validator-1.validator:26656"`)
+	good := n.setConfig(t, badConfig)
 
 	n.requireExit(t, n.submit(t, "roll", validator(3)), fault.TimedOut)
 	n.awaitHealthy(t) // although the ConfigMap is still wrong
 	n.requireOnlyRestarted(t, before, 3)
-	setConfig(good)
+	n.setConfig(t, good)
+}
+
+// badConfig is a config.toml with which a node exits.
+const badConfig = `p2p.seeds = "zz@validator-1.validator:26656"`
+
+// isolatingArgs keep a node from finding any peer.
+var isolatingArgs = []string{"--p2p.laddr=tcp://127.0.0.1:26656", "--p2p.persistent_peers=", "--p2p.pex=false"}
+
+// setConfig replaces config.toml in the nodes' ConfigMap.
+func (n *network) setConfig(t *testing.T, text string) (previous string) {
+	t.Helper()
+	maps := n.kube.CoreV1().ConfigMaps(n.namespace)
+	settings, err := maps.Get(t.Context(), "chain-settings", metav1.GetOptions{})
+	require.NoError(t, err)
+	previous, settings.Data["config.toml"] = settings.Data["config.toml"], text
+	_, err = maps.Update(t.Context(), settings, metav1.UpdateOptions{})
+	require.NoError(t, err)
+	return previous
 }
 
 // The only pod of a StatefulSet becomes ready with a new template but does not sign. Kubernetes
@@ -67,7 +77,7 @@ func singlePodRollback(t *testing.T, n *network) {
 	before, good := n.podUIDs(t), n.pod(t, 0)
 	n.kubectl(t, "patch", "statefulset", validator(0)+"-node", "--type=json", "-p", `[
 		{"op": "remove", "path": "/spec/template/spec/containers/0/readinessProbe"},
-		{"op": "add", "path": "/spec/template/spec/containers/0/args", "value": ["--p2p.laddr=tcp://127.0.0.1:26656", "--p2p.persistent_peers=", "--p2p.pex=false"]}]`)
+		{"op": "add", "path": "/spec/template/spec/containers/0/args", "value": ["`+strings.Join(isolatingArgs, `", "`)+`"]}]`)
 
 	n.requireExit(t, n.submit(t, "roll", validator(0), "--ready-timeout=45s"), fault.TimedOut)
 	require.Equal(t, revisionOf(good), revisionOf(n.pod(t, 0)), "revision after the rollback")
@@ -88,7 +98,7 @@ func ownersOnDelete(t *testing.T, n *network) {
 // A jailed validator needs a new template before it can run. A roll cannot unjail it.
 func jailedValidator(t *testing.T, n *network) {
 	address := n.rosterEntry(t, 3).Address
-	n.audit.plannedJail = address
+	n.audit.plannedJails = []string{address}
 	n.setImage(t, missingImage)
 	n.deletePod(t, 3)
 	n.setImage(t, n.image)

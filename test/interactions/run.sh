@@ -2,12 +2,16 @@
 # run.sh [SCENARIO...]: runs the interaction scenarios on an embedded cluster of its own, and removes
 # the cluster. Without an argument it runs all scenarios; suite_test.go lists their names. "sample"
 # selects two short scenarios. NETWORKS is the number of networks that run at the same time.
+#
+# run.sh soak: plays random histories instead, from seed SEED (default 1) for the time SOAK (20m).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export CGO_ENABLED=0 GOGC=400 GOFLAGS="-trimpath -buildvcs=false -gcflags=all=-dwarf=false"
 export ROLLCALL_CLUSTER=${ROLLCALL_CLUSTER:-rollcall-interactions}
 
 known=$(sed -n 's/^\t*scenario{"\([a-z-]*\)",.*/\1/p' test/interactions/suite_test.go)
+soak=
+[ "$*" != soak ] || { soak=yes && set --; }
 [ "$*" != sample ] || set -- replaced-secret copied-volume
 for name in "$@"; do
 	grep -qxF -- "$name" <<<"$known" || { echo "run.sh: unknown scenario $name; choose from: sample ${known//$'\n'/ }" >&2; exit 2; }
@@ -28,7 +32,7 @@ trap 'exit 130' INT TERM
 
 test/demo/demo.sh prepare
 test/demo/demo.sh build
-go test -tags e2e -c -o "$out/interactions.test" ./test/interactions
+go test -tags "e2e${soak:+,soak}" -c -o "$out/interactions.test" ./test/interactions
 # This build takes minutes the first time, and would starve a running chain.
 [[ " $selected " != *" killed-rotation "* ]] || go run ./test/daemons/cmd/daemon-binary demo-chain
 
@@ -39,4 +43,6 @@ eval "$(test/demo/demo.sh env)"
 cluster load $(bin/argo-testbed --kubeconfig "$KUBECONFIG" images) out/rollcall.tar out/demo-chain.tar
 bin/argo-testbed --kubeconfig "$KUBECONFIG" install
 kubectl apply --server-side -k manifests/crds
-(cd test/interactions && "$out/interactions.test" -test.v -test.timeout 90m -test.parallel "${NETWORKS:-2}" -test.run "/^(${selected// /|})\$")
+flags=(-test.timeout 90m -test.parallel "${NETWORKS:-2}" -test.run "/^(${selected// /|})\$")
+[ -z "$soak" ] || flags=(-test.timeout 0 -test.run '^TestSoak$' -seed "${SEED:-1}" -duration "${SOAK:-20m}")
+(cd test/interactions && "$out/interactions.test" -test.v "${flags[@]}")

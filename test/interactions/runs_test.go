@@ -20,23 +20,27 @@ import (
 
 const workflowLabel = "workflows.argoproj.io/workflow"
 
-// installReconcile installs the component cronjob with its schedule suspended.
-func (n *network) installReconcile(t *testing.T) {
+// installReconcile installs the component cronjob with its schedule suspended, and further components.
+func (n *network) installReconcile(t *testing.T, components ...string) {
 	t.Helper()
 	dir := t.TempDir()
-	component, err := filepath.Abs("../../manifests/components/cronjob")
+	root, err := filepath.Abs("../../manifests/components")
 	require.NoError(t, err)
-	component, err = filepath.Rel(dir, component) // kustomize refuses absolute paths
+	root, err = filepath.Rel(dir, root) // kustomize refuses absolute paths
 	require.NoError(t, err)
+	var paths []string
+	for _, c := range append([]string{"cronjob"}, components...) {
+		paths = append(paths, strconv.Quote(filepath.Join(root, c)))
+	}
 	name, tag, _ := strings.Cut(rollcallImage, ":")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "kustomization.yaml"), fmt.Appendf(nil, `
 namespace: %s
-components: [%q]
+components: [%s]
 images: [{name: rollcall, newName: %s, newTag: %s}]
 patches:
   - target: {kind: CronJob}
     patch: '[{"op": "add", "path": "/spec/suspend", "value": true}]'
-`, n.namespace, component, name, tag), 0o600))
+`, n.namespace, strings.Join(paths, ", "), name, tag), 0o600))
 	n.kubectl(t, "apply", "-k", dir)
 }
 
@@ -100,19 +104,26 @@ func (n *network) lastAttempt(t *testing.T) *corev1.Pod {
 func (n *network) killRun(t *testing.T) {
 	t.Helper()
 	pod := n.lastAttempt(t)
+	require.NotEmpty(t, processesOf(t, pod), "processes of pod %s", pod.Name)
+	n.killWithOwner(t, pod, "workflow/"+pod.Labels[workflowLabel])
+}
+
+// killWithOwner deletes a Workflow or Job before its pod's processes end, because its controller
+// would retry in between.
+func (n *network) killWithOwner(t *testing.T, pod *corev1.Pod, owner string) {
+	t.Helper()
 	pids := processesOf(t, pod)
-	require.NotEmpty(t, pids, "processes of pod %s", pod.Name)
-	signal := func(s syscall.Signal) {
-		for _, pid := range pids {
-			_ = syscall.Kill(pid, s) // a process may have exited already
-		}
-	}
-	// The workflow is deleted before its processes end, because Argo would retry in between.
-	signal(syscall.SIGSTOP)
-	n.kubectl(t, "delete", "workflow", pod.Labels[workflowLabel], "--cascade=orphan")
-	signal(syscall.SIGKILL)
+	signalAll(pids, syscall.SIGSTOP)
+	n.kubectl(t, "delete", owner, "--cascade=orphan")
+	signalAll(pids, syscall.SIGKILL)
 	n.kubectl(t, "delete", "pod", pod.Name, "--ignore-not-found")
-	t.Logf("height %d: killed %s", n.height(t), pod.Name)
+	t.Logf("height %d: killed %s", n.audit.height, pod.Name)
+}
+
+func signalAll(pids []int, s syscall.Signal) {
+	for _, pid := range pids {
+		_ = syscall.Kill(pid, s) // a process may have exited already
+	}
 }
 
 // processesOf finds the processes of a pod by the container IDs in their control groups.

@@ -22,7 +22,7 @@ const leadBlocks = 70
 func (n *network) nextUpgrade(t *testing.T) (name, image string) {
 	t.Helper()
 	name = fmt.Sprint("v", len(n.upgrades)+2)
-	return name, upgradeImage(t, append(slices.Clone(n.upgrades), name)...)
+	return name, n.imageWith(t, append(slices.Clone(n.upgrades), name)...)
 }
 
 // submitUpgrade starts "upgrade IMAGE", and waits until the run has accepted its plan.
