@@ -37,15 +37,13 @@ env: ## print shell settings for eval: KUBECONFIG and PATH
 build: ## build programs and images into bin/ and out/
 	@test/demo/demo.sh build
 
-# The suites that need a responsive API server or chain run alone, one after another. SAMPLES=yes,
-# as in CI, adds bad input, reapplied manifests and a sample of the lock histories.
-SAMPLES ?=
-SCENES = TestDemo/(main_story|without_Argo|plugin|lock|secrets$(if $(SAMPLES),|bad_input|machines))$(if $(SAMPLES),|TestManifests)
-test: prepare ## run the tests that every change needs: unit, API server, chain, all operations, end to end
+# Suites are selected by package and build tag: none (unit), integration (API servers), chain
+# (chains on loopback) and e2e (the embedded cluster). The tag long adds what CI has no time for.
+# The suites that need a responsive API server or chain run alone, one after another.
+test: prepare ## the tests that every change needs: unit, integration and end to end
 	@$(MAKE) --no-print-directory test-lock-timing test-steps test-chain
 	$(call say,end to end; beside it: the other tests one after another)
-	@BESIDE="$(MAKE) --no-print-directory test-api test-unit docs-check $(if $(SAMPLES),test-lock-sample)" \
-		$(MAKE) --no-print-directory test-e2e ONLY='$(SCENES)'
+	@BESIDE="$(MAKE) --no-print-directory test-api test-unit docs-check test-lock-sample" test/e2e/run.sh
 
 prepare: ### build what the tests need (Kubernetes, Argo, the demo chain); quick when cached
 	@test/demo/demo.sh prepare
@@ -55,7 +53,7 @@ test-unit: ## unit tests of every module
 	$(call say,unit tests)
 	@for m in $(MODULES); do echo "--- $$m"; $(GO) -C $$m test ./...; done
 
-test-race: ## unit tests with the race detector
+test-race: ### unit tests with the race detector
 	$(call say,unit tests with the race detector)
 	$(call need,gcc,gcc libc6-dev)
 	@for m in $(filter-out images/demo-chain,$(MODULES)); do echo "--- $$m"; CGO_ENABLED=1 $(GO) -C $$m test -race ./...; done
@@ -68,7 +66,7 @@ test-sim-ci: ### the simulator with the fixed seeds of CI
 	$(call say,the simulator with fixed seeds)
 	@test/sim/run.sh ci
 
-test-sim-controls: ## disable each safety guard in turn; the simulator must notice
+test-sim-controls: ### disable each safety guard in turn; the simulator must notice
 	$(call say,the simulator with each guard disabled)
 	@test/sim/run.sh controls
 
@@ -77,7 +75,17 @@ test-interactions: ## operations that are interrupted or combined, on the embedd
 	$(call say,interactions on the embedded cluster)
 	@test/interactions/run.sh $(SCENARIOS)
 
-test-integration: test-lock-timing test-api test-steps ### tests against real API servers
+SOAK ?= 20m
+test-soak: ### the simulator's random histories on the embedded cluster, from SEED for the time SOAK
+	$(call say,random histories on the embedded cluster)
+	@SEED=$(SEED) SOAK=$(SOAK) test/interactions/run.sh soak
+
+test-long: ## the suites that take hours: all long tests, the simulator, interactions, soak and race detector
+	@$(MAKE) --no-print-directory test-race test-sim test-sim-controls test-chains test-lock
+	@$(MAKE) --no-print-directory test-steps TAGS=long
+	@$(MAKE) --no-print-directory test-e2e-all test-names test-interactions test-soak
+
+test-integration: test-lock-timing test-api test-steps ## the tests on real API servers
 
 # A lock that is renewed in time needs an API server that answers in time, and a
 # validator that signs every block a processor: `make test` leaves the machine to
@@ -95,12 +103,11 @@ test-api:
 PARALLEL ?= 1
 test-steps:
 	$(call say,the steps as processes on a real API server and a real chain: every operation)
-	@$(GO) test -tags integration -count=1 -parallel $(PARALLEL) -timeout 60m ./test/integration
+	@$(GO) test -tags integration$(TAGS:%=,%) -count=1 -parallel $(PARALLEL) -timeout 60m ./test/integration
 
 test-chain: ### the chain adapters on real chains; of the conformance suite only CometBFT's run
 	$(call say,chain adapters on real chains)
-	@$(GO) test -tags chain -count=1 -p 1 -parallel 3 -timeout 20m -skip TestConformance $(call tagged,chain)
-	@$(GO) test -tags chain -count=1 -timeout 10m -run TestConformance ./internal/chain/cometbft
+	@$(GO) test -tags chain -count=1 -p 1 -parallel 3 -timeout 20m $(call tagged,chain)
 
 test-chains: ### the conformance suite on every adapter: a table of cases and adapters
 	$(call say,conformance of every chain adapter)
@@ -141,57 +148,58 @@ test-lock-sample:
 	$(call say,a sample of the lock histories)
 	@$(GO) test -tags integration -count=1 -timeout 20m ./test/lock/...
 
-test-e2e: ### the demo, then 5 to 7 to 4 to 7 validators, bad input, lock, secrets, drift, a crash, and make down
+test-e2e: ## the demo and its scenarios on the embedded cluster
 	$(call say,end to end on the embedded cluster)
-	@test/e2e/run.sh -run '$(or $(ONLY),TestCrash|TestDemo|TestDrift|TestManifests)'
+	@$(if $(ONLY),TAGS=long) test/e2e/run.sh $(if $(ONLY),-run '$(ONLY)')
 
-test-e2e-all: ### the same with every scene but those of test-names, and the embedded cluster's own tests
-	$(call say,end to end on the embedded cluster: every scene)
-	@test/e2e/run.sh -whole -test.skip '^TestNames$$' -test.timeout 5h
+test-e2e-all: ### all end-to-end tests but those of test-names, and the embedded cluster's own tests
+	$(call say,end to end on the embedded cluster: all tests)
+	@TAGS=long test/e2e/run.sh -whole -test.skip '^TestNames$$' -test.timeout 5h
 	@$(GO) -C test/cluster test -tags e2e -count=1 -timeout 30m ./e2e
 
-test-state: ### the state: definitions, conflicts, kills, member clusters, upgrades, backup and restore
+# The targets from here to test-pace are shortcuts to the tests of one topic, or of other versions.
+test-state: ### the state: CRDs, conflicts, kills, member clusters, upgrades, backup and restore
 	$(call say,the state on real API servers)
-	@$(GO) test -tags integration -count=1 -timeout 40m ./api/... ./internal/state/network/... ./internal/state/backup/... ./test/integration
+	@$(GO) test -tags integration,long -count=1 -timeout 40m ./api/... ./internal/state/network/... ./internal/state/backup/... ./test/integration
 	$(call say,the loss of the namespace on the embedded cluster)
-	@test/e2e/run.sh -run TestSurvival -whole
+	@TAGS=long test/e2e/run.sh -run TestSurvival -whole
 
 test-versions: ### the main story and a drift on the oldest and the newest Kubernetes, and on each Argo Workflows
 	@$(GO) run ./test/versions
 
-SOAK ?= 30m
-test-drift: ### every kind of drift, the watcher against a hand, and SOAK of random changes: takes an hour
+test-drift: ### every kind of drift, then test-soak
 	$(call say,drift on the embedded cluster)
-	@test/e2e/run.sh -run TestDrift -whole -soak $(SOAK)
+	@TAGS=long test/e2e/run.sh -run TestDrift -whole
+	@$(MAKE) --no-print-directory test-soak
 
 test-crash: ### every step killed at its start and after its effect, by SIGKILL and with its pod: takes more than an hour
 	$(call say,crash matrix on the embedded cluster)
-	@test/e2e/run.sh -run 'TestCrash|TestRollCrashes' -whole
+	@TAGS=long test/e2e/run.sh -run 'TestCrash|TestRollCrashes' -whole
 
 test-safety: ### who may be staked, unstaked, started and stopped: rules, plans, and refusals with their numbers on a real chain
 	$(call say,safety: the rules)
 	@$(GO) test -count=1 -v ./internal/chain/... ./internal/plan ./internal/census ./internal/step ./internal/keys ./steps/...
 	$(call say,safety: on a real chain)
-	@$(GO) test -tags chain -count=1 -p 1 -parallel 3 -timeout 20m -v -skip TestConformance ./internal/chain/cosmos ./test/localnet
-	@$(GO) test -tags integration -count=1 -timeout 20m -v -run 'TestStepsOnARealChain|TestOnlyRollcall' ./test/integration ./test/manifests
+	@$(GO) test -tags chain -count=1 -p 1 -parallel 3 -timeout 20m -v ./internal/chain/cosmos ./test/localnet
+	@$(GO) test -tags integration,long -count=1 -timeout 20m -v -run 'TestStepsOnARealChain|TestOnlyRollcall' ./test/integration ./test/manifests
 
 test-names: ### validators by name: a workload for each, remove and replace, on a real chain
 	$(call say,validators by name)
-	@$(GO) test -tags integration -count=1 -timeout 20m -v -run 'TestValidatorsByName|TestAWorkloadIsDeleted' ./test/integration ./test/manifests
-	@WORKLOADS=each test/e2e/run.sh -run '^TestNames$$'
+	@$(GO) test -tags integration,long -count=1 -timeout 20m -v -run 'TestValidatorsByName|TestAWorkloadIsDeleted' ./test/integration ./test/manifests
+	@WORKLOADS=each TAGS=long test/e2e/run.sh -run '^TestNames$$'
 
 test-roll: ### restarts and upgrades with proof, on a real chain: killed in between, a template that doesn't sign, a vote
 	$(call say,restarts with proof)
-	@$(GO) test -tags integration -count=1 -timeout 20m -v -run '^Test(WhichTemplateARestartedPodGets|ANewImageComesToNoPodByItself)$$' ./internal/kube/workload
+	@$(GO) test -tags integration,long -count=1 -timeout 20m -v -run '^Test(WhichTemplateARestartedPodGets|ANewImageComesToNoPodByItself)$$' ./internal/kube/workload
 	@$(GO) test -tags chain -count=1 -timeout 10m -v -run '^TestUpgrade$$' ./test/localnet
-	@$(GO) test -tags integration -count=1 -timeout 30m -v -run '^Test(Roll|ADisturbedRoll|Upgrade)$$' ./test/integration
+	@$(GO) test -tags integration,long -count=1 -timeout 30m -v -run '^Test(Roll|ADisturbedRoll|Upgrade)$$' ./test/integration
 	$(call say,restarts and two node drains and an upgrade by a vote on the embedded cluster)
-	@test/e2e/run.sh -run '^Test(Guard|Roll|Upgrade)$$'
+	@TAGS=long test/e2e/run.sh -run '^Test(Guard|Roll|Upgrade)$$'
 
 test-keys: ### keys with CometBFT's remote signer and new ones, on real chains: stake, hand over, rotate, killed in between; no double signature
 	$(call say,keys with remote signers)
 	@$(GO) test -count=1 ./internal/keys ./steps/loadkeys ./steps/handover
-	@$(GO) test -tags integration -count=1 -timeout 20m -v -run '^Test(RemoteSigners|AKeyMovesToAnotherNetwork)$$' ./test/integration
+	@$(GO) test -tags integration,long -count=1 -timeout 20m -v -run '^Test(RemoteSigners|AKeyMovesToAnotherNetwork)$$' ./test/integration
 	$(call say,the chain on an SDK that changes keys and one with Ethereum accounts; they take 10 minutes to build the first time)
 	$(call need,gcc,gcc libc6-dev)
 	@$(GO) run ./test/daemons/cmd/daemon-binary demo-chain evmd
@@ -200,7 +208,7 @@ test-keys: ### keys with CometBFT's remote signer and new ones, on real chains: 
 PACE ?= 1m
 test-pace: ### a scale-up on a real chain that makes a block in PACE (1m), without a setting that says so
 	$(call say,a chain with $(PACE) between blocks)
-	@PACE=$(PACE) $(GO) test -tags integration -count=1 -timeout 60m -v -run '^TestPace$$' ./test/integration
+	@PACE=$(PACE) $(GO) test -tags integration,long -count=1 -timeout 60m -v -run '^TestPace$$' ./test/integration
 
 ROUNDS ?= 5
 bench: ## measure times, counts and sizes against their goals; 40 minutes with ROUNDS=1
@@ -235,7 +243,7 @@ lint: docs-check lint-static ## all linters, and the overlays against a real API
 	@$(GO) test -tags integration -count=1 ./test/manifests
 
 # Every build tag of a test suite in this module. test/sim is a module of its own.
-LINT_TAGS = bench,browser,chain,daemons,e2e,integration,record
+LINT_TAGS = bench,browser,chain,daemons,e2e,integration,long,record,soak
 lint-static: ### gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lint
 	$(call say,lint)
 	@test -z "$$(gofmt -l api cmd internal steps test images tools workflows)" || { gofmt -l api cmd internal steps test images tools workflows; exit 1; }

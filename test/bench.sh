@@ -12,7 +12,7 @@ test/demo/demo.sh build
 echo "==> packages that a first make demo compiles"
 go test -count=1 -v ./test/demo
 echo "==> the program, the lock, and a thousand validators on a real API server"
-INTEGRATION_PROGRAM=$PWD/bin/rollcall CGO_ENABLED=0 go test -tags integration,bench -count=1 -timeout 30m -v -run '^TestBench$' ./test/integration
+INTEGRATION_PROGRAM=$PWD/bin/rollcall CGO_ENABLED=0 go test -tags integration,bench,long -count=1 -timeout 30m -v -run '^TestBench$' ./test/integration
 if command -v chromium >/dev/null; then
 	echo "==> the board's page in a browser"
 	CGO_ENABLED=0 go test -tags browser -count=1 -v -run '^TestHowFastThePageIs$' ./internal/board
@@ -20,7 +20,7 @@ fi
 echo "==> the simulator"
 test/sim/run.sh bench
 echo "==> runs on the embedded cluster"
-TAGS=bench test/e2e/run.sh -run '^TestBench' "$@"
+TAGS=bench,long test/e2e/run.sh -run '^TestBench' "$@"
 mkdir -p out
 echo
 go run ./test/bench/table "$ROLLCALL_BENCH" out/bench.json

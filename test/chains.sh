@@ -7,7 +7,7 @@ ROLLCALL_CONFORMANCE=$(mktemp)
 export ROLLCALL_CONFORMANCE
 trap 'rm -f "$ROLLCALL_CONFORMANCE"' EXIT
 code=0
-CGO_ENABLED=0 go test -tags chain -count=1 -p 2 -timeout 30m "$@" -run 'TestConformance|TestChangesThatWouldStop' \
+CGO_ENABLED=0 go test -tags chain,long -count=1 -p 2 -timeout 30m "$@" -run 'TestConformance|TestChangesThatWouldStop' \
 	./internal/chain/cosmos ./internal/chain/cometbft ./internal/chain/exec ./internal/chain/pocket || code=$?
 echo
 awk -F'\t' '

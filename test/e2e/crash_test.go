@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build e2e && long
 
 package e2e
 
@@ -6,12 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -35,8 +31,6 @@ type crash struct {
 const (
 	killed  = "SIGKILL"    // of the step's process: nobody gets to clean up
 	deleted = "pod delete" // SIGTERM, then the pod is gone
-
-	codeKilled = 128 + int32(syscall.SIGKILL)
 )
 
 func (c crash) when() string {
@@ -114,12 +108,7 @@ func (d *demo) crashScene(t *testing.T, c crash, from, to int) {
 	})
 }
 
-const (
-	maxMisses = 5
-	// seekEvery is how often a process is looked for: the shortest step takes a
-	// tenth of a second.
-	seekEvery = 10 * time.Millisecond
-)
+const maxMisses = 5
 
 // crash waits for the moment and strikes. It returns what was hit, or nothing
 // when the run ended without having been caught at that moment.
@@ -202,41 +191,6 @@ func atWork(pid int, step string) bool {
 		}
 		time.Sleep(time.Millisecond) // the shortest step works for some hundredths of a second
 	}
-}
-
-// process finds a step's process and the pod it is in; pid is 0 when there is none.
-func process(w workflow, step string) (pid int, pod string) {
-	for pid, env := range processes(w, step) {
-		_, rest, _ := strings.Cut(env, "\x00ROLLCALL_POD=")
-		pod, _, _ = strings.Cut(rest, "\x00")
-		return pid, pod
-	}
-	return 0, ""
-}
-
-// processes yields a run's processes on this machine with their environments: the
-// embedded cluster's containers are ordinary processes of their host. Without a step
-// it yields those of every step.
-func processes(w workflow, step string) iter.Seq2[int, string] {
-	return func(yield func(int, string) bool) {
-		procs, _ := filepath.Glob("/proc/[0-9]*") // the pattern is sound
-		for _, dir := range procs {
-			pid, _ := strconv.Atoi(filepath.Base(dir)) // digits only, by the pattern
-			if step != "" && programOf(pid) != step {
-				continue
-			}
-			if env := procFile(pid, "environ"); strings.Contains(env, "\x00ROLLCALL_RUN_UID="+w.uid+"\x00") && !yield(pid, env) {
-				return
-			}
-		}
-	}
-}
-
-func (d *demo) podOf(t *testing.T, w workflow) string {
-	t.Helper()
-	pods := d.pods(t, "workflows.argoproj.io/workflow="+w.name)
-	require.NotEmpty(t, pods)
-	return pods[len(pods)-1].Name
 }
 
 // affected tells whether a step of the run has had its effect.

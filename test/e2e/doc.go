@@ -4,7 +4,9 @@
 //
 //	ROLLCALL_CLUSTER=e2e test/demo/demo.sh up
 //	eval "$(ROLLCALL_CLUSTER=e2e make -s env)"
-//	go test -tags e2e -count=1 -timeout 30m -v -run TestDemo ./test/e2e [-whole]
+//	go test -tags e2e -count=1 -timeout 30m -v ./test/e2e [-whole]
+//
+// The build tag long adds the tests of crashes, drift, restarts, upgrades and recovery.
 //
 // It shows that the set of validators goes from the demo's 5 to 7 to 4 to 7 while the chain
 // goes on, that a wrong request changes nothing and says what is wrong, that two

@@ -1,10 +1,9 @@
-//go:build e2e
+//go:build e2e && long
 
 package e2e
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,15 +12,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
-
-// convergeLimit bounds the repair of one kind of drift.
-const convergeLimit = 3 * time.Minute
 
 // driftKind is a row of the table: what a hand does, and what must come of it.
 type driftKind struct {
@@ -37,8 +32,7 @@ type driftKind struct {
 	reported bool
 }
 
-// TestDrift changes the network behind Rollcall's back in every way, with the
-// watcher and the schedule at work. Without -whole it does so at random only.
+// TestDrift causes every kind of drift while the watcher and the CronJob run.
 func TestDrift(t *testing.T) {
 	d := connect(t)
 	d.at(t, 4)
@@ -48,14 +42,11 @@ func TestDrift(t *testing.T) {
 	t.Cleanup(func() { d.patch(t, "vnet/"+networkName, m{"spec": m{"safety": m{"unjail": false}}}) })
 	from := d.chain().heightNow(t)
 
-	if *whole {
-		kinds := newTable(t, "DRIFT", "DETECTED", "DONE", "TXS", "CONVERGED OR TOLD AFTER")
-		for _, k := range driftKinds() {
-			d.scene(t, k.name, func(t *testing.T) string { return d.drift(t, k, kinds) })
-		}
-		d.scene(t, "the watcher is as fast as a hand", d.raceAHand)
+	kinds := newTable(t, "DRIFT", "DETECTED", "DONE", "TXS", "CONVERGED OR REPORTED AFTER")
+	for _, k := range driftKinds() {
+		d.scene(t, k.name, func(t *testing.T) string { return d.drift(t, k, kinds) })
 	}
-	d.scene(t, fmt.Sprintf("%s of random changes", *soak), d.soakScene)
+	d.scene(t, "the watcher is as fast as a hand", d.raceAHand)
 	d.scene(t, "reconcile by hand beside the watcher: as wanted, nothing written", func(t *testing.T) string {
 		d.settled(t)
 		before := d.network(t, networkName).ResourceVersion
@@ -66,66 +57,11 @@ func TestDrift(t *testing.T) {
 		require.Equal(t, before, d.network(t, networkName).ResourceVersion)
 		return r.Message
 	})
-	// The random changes stop pods too, so the chain may have lost its quorum for a while.
+	// Some of the changes stop pods, so the chain may have lost its quorum for a while.
 	d.scene(t, "no key signed twice, and the chain produces blocks", func(t *testing.T) string {
 		d.settledChain(t, int(d.network(t, networkName).Spec.Validators))
 		return d.requireNoDoubleSignature(t, from)
 	})
-}
-
-// watched installs the schedule and the watcher, and takes them away at the end.
-func (d *demo) watched(t *testing.T) {
-	t.Helper()
-	d.watchedBy(t, "manifests/overlays/demo-drift")
-}
-
-// watchedBy is watched by another kustomization.
-func (d *demo) watchedBy(t *testing.T, kustomization string) {
-	t.Helper()
-	d.ok(t, "kubectl", "apply", "--server-side", "--force-conflicts", "-k", kustomization)
-	t.Cleanup(func() {
-		d.kubectl(t, "delete", "cronjob/reconcile", "deployment/rollcall-watch", "--wait=true")
-	})
-	d.kubectl(t, "rollout", "status", "deployment/rollcall-watch", "--timeout=2m")
-}
-
-// settled waits until nothing runs and nothing has drifted.
-func (d *demo) settled(t *testing.T) {
-	t.Helper()
-	eventually(t, convergeLimit, "nothing to do", func(ctx context.Context) (bool, string) {
-		n, err := d.networkNamed(ctx, networkName)
-		if err != nil {
-			return false, err.Error()
-		}
-		if l, err := d.lock(ctx, networkName); err != nil || l.Spec.Holder != nil {
-			return false, fmt.Sprintf("lock held (%v)", err)
-		}
-		running, err := d.unfinished(ctx)
-		if err != nil || len(running) > 0 {
-			return false, fmt.Sprintf("workflows %v (%v)", running, err)
-		}
-		if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionDrifted); c != nil && c.Status == metav1.ConditionTrue {
-			return false, c.Message
-		}
-		if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionStalled); c != nil && c.Status == metav1.ConditionTrue {
-			return false, c.Message
-		}
-		return true, ""
-	})
-}
-
-// unfinished lists the workflows that haven't ended.
-func (d *demo) unfinished(ctx context.Context) (names []string, err error) {
-	l, err := d.dynamic.Resource(workflowResource).Namespace(namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, err
-	}
-	for _, w := range l.Items {
-		if at, _, _ := unstructured.NestedString(w.Object, "status", "finishedAt"); at == "" {
-			names = append(names, w.GetName())
-		}
-	}
-	return names, nil
 }
 
 // drift makes one kind of drift and waits until the network has converged.
@@ -167,41 +103,6 @@ func (d *demo) drift(t *testing.T, k driftKind, kinds *table) string {
 	txs := d.chain().txs(t, height)
 	kinds.add(took, k.name, seen.String(), done, fmt.Sprint(txs))
 	return fmt.Sprintf("%s; %s; %d transactions; %s", seen, done, txs, signing)
-}
-
-// awaitConverged waits until n validators are in the desired state.
-func (d *demo) awaitConverged(t *testing.T, limit time.Duration, n int) {
-	t.Helper()
-	eventually(t, limit, "convergence", func(ctx context.Context) (bool, string) {
-		missing := d.notConverged(ctx, t, n)
-		return missing == "", missing
-	})
-}
-
-// notConverged says what is missing until n validators are in the desired state.
-func (d *demo) notConverged(ctx context.Context, t *testing.T, n int) string {
-	net, err := d.networkNamed(ctx, networkName)
-	if err != nil {
-		return err.Error()
-	}
-	s := net.Status
-	if int(net.Spec.Validators) != n || int(s.Bonded) != n || int(s.Signing) != n || int(d.set(t).Status.ReadyReplicas) != n {
-		return fmt.Sprintf("wanted %d, %d bonded, %d signing, %d pods ready", net.Spec.Validators, s.Bonded, s.Signing, d.set(t).Status.ReadyReplicas)
-	}
-	if c := meta.FindStatusCondition(s.Conditions, v1alpha1.ConditionDrifted); c != nil && c.Status == metav1.ConditionTrue {
-		return "drifted: " + c.Message
-	}
-	if l, err := d.lock(ctx, networkName); err != nil || l.Spec.Holder != nil {
-		return fmt.Sprintf("lock held (%v)", err)
-	}
-	// The record may be older than what a hand did to the chain.
-	head := d.chain().heightNow(t)
-	for h := max(1, head-5); h < head; h++ {
-		if signed := len(d.chain().signers(t, h)); signed != n {
-			return fmt.Sprintf("%d of %d signed block %d", signed, n, h)
-		}
-	}
-	return ""
 }
 
 // driftSeen collects the kinds that the condition Drifted has told.
@@ -265,21 +166,6 @@ func (s *driftSeen) String() string {
 	}
 	return strings.Join(s.kinds, ", ")
 }
-
-func (d *demo) scaleSet(t *testing.T, n int) {
-	t.Helper()
-	d.kubectl(t, "scale", "statefulset/"+statefulSet, fmt.Sprintf("--replicas=%d", n))
-}
-
-// patch an object with a merge patch.
-func (d *demo) patch(t *testing.T, object string, patch any, more ...string) {
-	t.Helper()
-	b, err := json.Marshal(patch)
-	require.NoError(t, err)
-	d.kubectl(t, append([]string{"patch", object, "--type=merge", "-p", string(b)}, more...)...)
-}
-
-type m = map[string]any
 
 func driftKinds() []driftKind {
 	by := func(n int) func(*testing.T, *demo) func() {
@@ -386,16 +272,4 @@ func (d *demo) jail(t *testing.T, ordinal int) {
 		return !in, "still in the set"
 	})
 	whole()
-}
-
-// address is a validator's consensus address, by the record.
-func (d *demo) address(t *testing.T, ordinal int) string {
-	t.Helper()
-	for _, e := range d.network(t, networkName).Status.Roster {
-		if int(e.Ordinal) == ordinal {
-			return e.Address
-		}
-	}
-	require.Fail(t, "not in the roster", "validator %d", ordinal)
-	return ""
 }

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build e2e && long
 
 package e2e
 
@@ -89,9 +89,4 @@ func (d *demo) budget(t *testing.T) *policyv1.PodDisruptionBudget {
 	b, err := d.kube.PolicyV1().PodDisruptionBudgets(namespace).Get(request(t), statefulSet, metav1.GetOptions{})
 	require.NoError(t, err)
 	return b
-}
-
-// evict asks the budgets, and has a pod go if they agree.
-func (d *demo) evict(ctx context.Context, pod string) error {
-	return d.kube.PolicyV1().Evictions(namespace).Evict(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Name: pod, Namespace: namespace}})
 }

@@ -137,3 +137,15 @@ func (d *demo) firstSignature(t *testing.T, ordinal int) time.Time {
 	})
 	return time.Now()
 }
+
+// address is a validator's consensus address, by the record.
+func (d *demo) address(t *testing.T, ordinal int) string {
+	t.Helper()
+	for _, e := range d.network(t, networkName).Status.Roster {
+		if int(e.Ordinal) == ordinal {
+			return e.Address
+		}
+	}
+	require.Fail(t, "not in the roster", "validator %d", ordinal)
+	return ""
+}

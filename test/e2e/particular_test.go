@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build e2e && long
 
 package e2e
 
@@ -11,8 +11,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// particular takes out, replaces and restarts validators by name.
-func particular(t *testing.T, d *demo) {
+// TestParticularValidators takes out, replaces and restarts validators by name.
+func TestParticularValidators(t *testing.T) {
+	d := connect(t)
 	d.at(t, 5)
 	d.scene(t, "roll restarts a validator, and blocks go on", func(t *testing.T) string {
 		return d.roll(t, statefulSet+"-2", 1)

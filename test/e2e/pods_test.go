@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -143,4 +144,9 @@ func (d *demo) log(t *testing.T, ns, pod, container string) string {
 	b, err := d.kube.CoreV1().Pods(ns).GetLogs(pod, &corev1.PodLogOptions{Container: container}).DoRaw(request(t))
 	require.NoError(t, err, "log of %s, container %s", pod, container)
 	return string(b)
+}
+
+// evict asks the budgets, and has a pod go if they agree.
+func (d *demo) evict(ctx context.Context, pod string) error {
+	return d.kube.PolicyV1().Evictions(namespace).Evict(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Name: pod, Namespace: namespace}})
 }

@@ -2,8 +2,8 @@
 # run.sh [go test flags]: brings the demo up on a cluster of its own, runs the
 # end-to-end suite on it, takes it down, and checks that nothing is left.
 # BESIDE is a shell command that runs all the while, in its place behind the suite.
-# SOAK is how long TestDrift changes the network at random. TAGS are further build
-# tags of the suite. KUBERNETES and ARGO choose other releases than the demo's.
+# TAGS are further build tags of the suite; "long" adds the long tests.
+# KUBERNETES and ARGO choose other releases than the demo's.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export ROLLCALL_CLUSTER=${ROLLCALL_CLUSTER:-rollcall-e2e}
@@ -61,7 +61,8 @@ test/demo/demo.sh demo
 eval "$(test/demo/demo.sh env)"
 wait "$built"
 built=
-(cd test/e2e && "$before.test" -test.timeout 110m -test.v -soak "${SOAK:-1m}" "${@/#-run/-test.run}")
+(cd test/e2e && "$before.test" -test.timeout 110m -test.v "${@/#-run/-test.run}") | tee "$before.log"
+! grep -q 'no tests to run' "$before.log" || { echo "error: no test matches: $*" >&2; exit 2; }
 test/demo/demo.sh down
 up=0
 if [ -n "$beside" ]; then

@@ -30,7 +30,6 @@ func TestDemo(t *testing.T) {
 	}{
 		{"main story", mainStory},
 		{"without Argo", withoutArgo},
-		{"particular validators", particular},
 		{"plugin", plugin},
 		{"bad input", badInput},
 		{"machines", machines},

@@ -4,6 +4,8 @@ package integration
 
 import (
 	"bytes"
+	"context"
+	"fmt"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli"
 	"github.com/rollcall-dev/rollcall/test/localnet"
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 // loseNode kills a validator, and reports its pod as the node lifecycle controller does when the
@@ -39,15 +42,13 @@ func (w *world) condition(t *testing.T, kind string) metav1.Condition {
 // repeatUntilReady repeats a step until Ready has a reason.
 func (w *world) repeatUntilReady(t *testing.T, reason string, run func() ending) {
 	t.Helper()
-	for deadline := time.Now().Add(3 * time.Minute); ; {
+	observe.Until(t, 3*time.Minute, time.Second, "Ready with reason "+reason, func(context.Context) error {
 		e := run()
-		ready := w.condition(t, v1alpha1.ConditionReady)
-		if ready.Reason == reason {
-			return
+		if ready := w.condition(t, v1alpha1.ConditionReady); ready.Reason != reason {
+			return fmt.Errorf("the reason is %s: %s\n%s", ready.Reason, ready.Message, e.log)
 		}
-		require.True(t, time.Now().Before(deadline), "Ready is %s: %s\n%s", ready.Reason, ready.Message, e.log)
-		time.Sleep(time.Second)
-	}
+		return nil
+	})
 }
 
 func (w *world) reconcileUntil(t *testing.T, reason string) {

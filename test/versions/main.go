@@ -90,7 +90,7 @@ func run(ctx context.Context, pairs []string) error {
 // suite brings the demo up on a cluster of its own with these releases, and runs
 // the scenes on it. The results are written to a file.
 func suite(ctx context.Context, kubernetes, argo, results string) error {
-	cmd := exec.CommandContext(ctx, "test/e2e/run.sh", "-whole", "-run", scenes, "-results", results)
+	cmd := exec.CommandContext(ctx, "env", "TAGS=long", "test/e2e/run.sh", "-whole", "-run", scenes, "-results", results)
 	cmd.Env = append(os.Environ(), "KUBERNETES="+kubernetes, "ARGO="+argo)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	// It takes its cluster down before it ends.
