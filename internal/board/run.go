@@ -2,6 +2,7 @@ package board
 
 import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
@@ -45,11 +46,11 @@ func (r running) takes(ordinal int) bool {
 
 // mayTake is takes for a plan that was too long to be recorded with its changes, too.
 func (r running) mayTake(ordinal int) bool {
-	long := r.Operation != nil && len(r.plan.Changes) == 0 && r.Type != plan.ScaleUp && !plan.Restarts(r.Type)
+	long := r.Operation != nil && len(r.plan.Changes) == 0 && r.Type != operation.ScaleUp && !operation.Of(r.Type).Restarts
 	return long || r.takes(ordinal)
 }
 
 // restarts reports whether the operation stops and starts a validator that stays, or its signer.
 func (r running) restarts(ordinal int) bool {
-	return r.Operation != nil && plan.Restarts(r.Type) && r.change(ordinal) != nil
+	return r.Operation != nil && operation.Of(r.Type).Restarts && r.change(ordinal) != nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // Silence is for how many blocks a key signs nothing before another process may start with it.
@@ -69,7 +70,7 @@ func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old 
 		return nil, fault.New(fault.Refused, "a remote signer has the key of %s, and Rollcall cannot verify that this signer has stopped; without it %s%s", c.Title(m.Ordinal), after, spare(old.MayMiss)).
 			Hint("stop that signer, make sure that it cannot restart, and run again with --old-is-stopped (in a workflow: -p oldIsStopped=true)")
 	}
-	p := &Plan{Operation: Handover, Wanted: c.Running(), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(), Moving: &m}
+	p := &Plan{Operation: operation.Handover, Wanted: c.Running(), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(), Moving: &m}
 	p.change(c, *v, "new signer", v.Power())
 	p.batch(c, []census.Validator{*v}, c.Power, quorum.Power{Total: after.Total, Live: after.Live}, c.Power)
 	return p, nil
@@ -83,7 +84,7 @@ func MakeArrival(order workload.Order, m Moving, id chain.Identity, wanted, runn
 		what = "new signer"
 	}
 	return &Plan{
-		Operation: Handover, Wanted: wanted, Replicas: running, Moving: &m,
+		Operation: operation.Handover, Wanted: wanted, Replicas: running, Moving: &m,
 		Changes: []Change{{Ordinal: m.Ordinal, Pod: order.Name(m.Ordinal), Address: id.Address, State: string(chain.Moved), Transaction: what}},
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // Change is what happens to one validator.
@@ -158,10 +159,10 @@ func Budget(s v1alpha1.SafetySpec) int {
 // Direction checks that the operation moves towards wanted.
 func Direction(op string, wanted, running int) error {
 	switch {
-	case op == ScaleUp && wanted < running:
+	case op == operation.ScaleUp && wanted < running:
 		return fault.New(fault.Config, "scale-up to %d: %d validators are already running", wanted, running).
 			Hint("use scale-down to lower the number")
-	case op == ScaleDown && wanted > running:
+	case op == operation.ScaleDown && wanted > running:
 		return fault.New(fault.Config, "scale-down to %d: only %d validators are running", wanted, running).
 			Hint("use scale-up to raise the number")
 	}
@@ -182,7 +183,7 @@ func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted work
 	}
 	p.pods(c, wanted)
 	now, stay := c.Power, []int64(nil)
-	if op == ScaleUp || op == Replace {
+	if op == operation.ScaleUp || op == operation.Replace {
 		joining := Joining(c, wanted)
 		for _, v := range joining {
 			tx, err := Admit(n, v)
@@ -197,7 +198,7 @@ func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted work
 			return p, err
 		}
 	}
-	if op != ScaleUp {
+	if op != operation.ScaleUp {
 		leaving := Leaving(c, wanted)
 		for _, v := range leaving {
 			p.change(c, v, "unstake", v.Power())
@@ -228,7 +229,7 @@ func (p *Plan) pods(c *census.Census, wanted workload.Wanted) {
 	for _, o := range after.Without(asked) {
 		p.Added = append(p.Added, order.Name(o))
 	}
-	if p.Operation != ScaleUp { // which stops no pod
+	if p.Operation != operation.ScaleUp { // which stops no pod
 		for _, o := range asked.Without(after) {
 			p.Removed = append(p.Removed, order.Name(o))
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // Request is what a run was told to restart, or to upgrade to.
@@ -20,12 +21,12 @@ type Request struct {
 
 // Record is the plan of a roll or an upgrade before it is made, for whoever finishes it if its
 // run dies. Other operations need none, and a list too long for the record isn't kept.
-func (r Request) Record(operation string) string {
-	if !Resumes(operation) {
+func (r Request) Record(name string) string {
+	if !operation.Of(name).Resumes {
 		return ""
 	}
-	r.Entered = operation == Upgrade
-	b, err := json.Marshal(Plan{Operation: operation, Asked: &r})
+	r.Entered = name == operation.Upgrade
+	b, err := json.Marshal(Plan{Operation: name, Asked: &r})
 	if err != nil || len(b) > MaxRecord {
 		return ""
 	}

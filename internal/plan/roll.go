@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // Rolling is what a roll is to restart. It is recorded, so that a run that follows a killed
@@ -214,7 +215,7 @@ func refuseStop(p quorum.Power, v census.Validator, c *census.Census) error {
 // MakeRoll plans a roll: the batches as they come if each one signs again. The first is the
 // trial, which atOnce doesn't enlarge.
 func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce int) (*Plan, error) {
-	p := &Plan{Operation: Roll, Wanted: c.Running(), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(), Rolling: &r}
+	p := &Plan{Operation: operation.Roll, Wanted: c.Running(), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(), Rolling: &r}
 	what := "restart"
 	if r.Fresh {
 		what = "new template"

@@ -6,6 +6,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // Outage is how long a validator is silent at most while its pod is restarted, if all is well.
@@ -38,7 +39,7 @@ func MakeRotation(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, key
 	if err != nil {
 		return nil, err
 	}
-	p.Operation, p.Key = Rotate, key
+	p.Operation, p.Key = operation.Rotate, key
 	for i := range p.Changes {
 		p.Changes[i].Transaction = "new key"
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
@@ -19,20 +20,20 @@ func TestEachOperationHasItsTitleAndItsRetryCommand(t *testing.T) {
 		plan         *plan.Plan
 		title, retry string
 	}{
-		"a scale-up":                 {plan.ScaleUp, nil, "scale-up to 4", "scale 4"},
-		"a scale-down":               {plan.ScaleDown, nil, "scale-down to 4", "scale 4"},
-		"a removal":                  {plan.Remove, &plan.Plan{Changes: swap[1:]}, "remove", "remove validator-2"},
-		"a removal without a plan":   {plan.Remove, nil, "remove", ""},
-		"a replacement":              {plan.Replace, &plan.Plan{Changes: swap}, "replace", "replace validator-2"},
-		"a roll of all":              {plan.Roll, &plan.Plan{Wanted: 2, Rolling: &plan.Rolling{Ordinals: workload.Wanted{0, 1}}}, "roll", "roll"},
-		"a roll of one":              {plan.Roll, &plan.Plan{Wanted: 4, Rolling: &plan.Rolling{Ordinals: workload.Wanted{1}}}, "roll", "roll validator-1"},
-		"a roll before its plan":     {plan.Roll, &plan.Plan{Asked: &plan.Request{Names: []string{"validator-3"}}}, "roll", "roll validator-3"},
-		"a roll without any record":  {plan.Roll, nil, "roll", ""},
-		"an upgrade":                 {plan.Upgrade, &plan.Plan{Rolling: &plan.Rolling{Upgrade: &plan.Upgrading{Image: "chain:v2"}}}, "upgrade", "upgrade chain:v2"},
-		"an upgrade before its plan": {plan.Upgrade, &plan.Plan{Asked: &plan.Request{Image: "chain:v2"}}, "upgrade", "upgrade chain:v2"},
-		"a rotation":                 {plan.Rotate, &plan.Plan{Changes: []plan.Change{{Ordinal: 1}}}, "rotate", "rotate validator-1"},
-		"a handover":                 {plan.Handover, &plan.Plan{Moving: &plan.Moving{Ordinal: 1, Floor: 9}}, "handover", "handover validator-1"},
-		"a handover to this network": {plan.Handover, &plan.Plan{Moving: &plan.Moving{Ordinal: 1, Side: plan.In, Floor: 9}}, "handover", "handover validator-1 --in --floor 9"},
+		"a scale-up":                 {operation.ScaleUp, nil, "scale-up to 4", "scale 4"},
+		"a scale-down":               {operation.ScaleDown, nil, "scale-down to 4", "scale 4"},
+		"a removal":                  {operation.Remove, &plan.Plan{Changes: swap[1:]}, "remove", "remove validator-2"},
+		"a removal without a plan":   {operation.Remove, nil, "remove", ""},
+		"a replacement":              {operation.Replace, &plan.Plan{Changes: swap}, "replace", "replace validator-2"},
+		"a roll of all":              {operation.Roll, &plan.Plan{Wanted: 2, Rolling: &plan.Rolling{Ordinals: workload.Wanted{0, 1}}}, "roll", "roll"},
+		"a roll of one":              {operation.Roll, &plan.Plan{Wanted: 4, Rolling: &plan.Rolling{Ordinals: workload.Wanted{1}}}, "roll", "roll validator-1"},
+		"a roll before its plan":     {operation.Roll, &plan.Plan{Asked: &plan.Request{Names: []string{"validator-3"}}}, "roll", "roll validator-3"},
+		"a roll without any record":  {operation.Roll, nil, "roll", ""},
+		"an upgrade":                 {operation.Upgrade, &plan.Plan{Rolling: &plan.Rolling{Upgrade: &plan.Upgrading{Image: "chain:v2"}}}, "upgrade", "upgrade chain:v2"},
+		"an upgrade before its plan": {operation.Upgrade, &plan.Plan{Asked: &plan.Request{Image: "chain:v2"}}, "upgrade", "upgrade chain:v2"},
+		"a rotation":                 {operation.Rotate, &plan.Plan{Changes: []plan.Change{{Ordinal: 1}}}, "rotate", "rotate validator-1"},
+		"a handover":                 {operation.Handover, &plan.Plan{Moving: &plan.Moving{Ordinal: 1, Floor: 9}}, "handover", "handover validator-1"},
+		"a handover to this network": {operation.Handover, &plan.Plan{Moving: &plan.Moving{Ordinal: 1, Side: plan.In, Floor: 9}}, "handover", "handover validator-1 --in --floor 9"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

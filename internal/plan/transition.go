@@ -7,19 +7,20 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // Finisher is the operation whose steps finish a transition of a kind.
 func Finisher(kind v1alpha1.TransitionKind) string {
 	switch kind {
 	case v1alpha1.TransitionUpgrade:
-		return Upgrade
+		return operation.Upgrade
 	case v1alpha1.TransitionRotate:
-		return Rotate
+		return operation.Rotate
 	case v1alpha1.TransitionHandover:
-		return Handover
+		return operation.Handover
 	}
-	return Roll
+	return operation.Roll
 }
 
 // Noun names a kind of transition in a sentence.

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // Upgrading is what an upgrade is about. It is recorded: after its height the chain doesn't
@@ -68,7 +69,7 @@ func MakeUpgrade(c *census.Census, scope workload.Wanted, u chain.Upgrade, begun
 	}
 	up := &Upgrading{Upgrade: u, Requested: image, Entered: true, Total: c.Power.Total}
 	p := &Plan{
-		Operation: Upgrade, Wanted: len(scope), Replicas: len(scope), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(),
+		Operation: operation.Upgrade, Wanted: len(scope), Replicas: len(scope), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(),
 		Rolling: &Rolling{Ordinals: scope, Fresh: true, Upgrade: up},
 	}
 	var itself []census.Validator

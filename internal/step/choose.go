@@ -27,7 +27,7 @@ func (s *Session) Choose(ctx context.Context, f network.Facts) error {
 		return err
 	}
 	s.Wanted, err = s.Order.First(count)
-	if err != nil || s.Common.Operation != Handover || s.Common.Side != In {
+	if err != nil || s.Common.Operation != operation.Handover || s.Common.Side != In {
 		return err
 	}
 	return s.arrive(count)
@@ -67,7 +67,7 @@ func (s *Session) count(f network.Facts, before workload.Order) int {
 		return count
 	}
 	count := int(network.DesiredFor(s.Network, f).Wanted)
-	if s.Common.Operation == Remove {
+	if s.Common.Operation == operation.Remove {
 		members, _ := before.First(count) // Choose reports too few names
 		for _, o := range members {
 			if s.Order.IsRetired(o) {

@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // Take takes a census. Until a network has accepted members, it also compares every other
@@ -66,7 +66,7 @@ func (s *Session) hasStake(ctx context.Context, c *census.Census, ordinal int) (
 // step that is run without a plan before it may find other members.
 func (s *Session) followsPlan(n *v1alpha1.ValidatorNetwork) bool {
 	op := n.Status.LastOperation
-	if plan.Restarts(string(s.Common.Operation)) || op == nil || op.Run.UID != s.Common.RunUID || control.Disabled("members-by-name") {
+	if operation.Of(s.Common.Operation).Restarts || op == nil || op.Run.UID != s.Common.RunUID || control.Disabled("members-by-name") {
 		return false
 	}
 	count := int(op.Validators)

@@ -37,18 +37,6 @@ type Common struct {
 // Operation is the name of an operation in the table.
 type Operation = operation.Name
 
-// The operations.
-const (
-	ScaleUp   Operation = operation.ScaleUp
-	ScaleDown Operation = operation.ScaleDown
-	Remove    Operation = operation.Remove
-	Replace   Operation = operation.Replace
-	Roll      Operation = operation.Roll
-	Upgrade   Operation = operation.Upgrade
-	Handover  Operation = operation.Handover
-	Rotate    Operation = operation.Rotate
-)
-
 // Side of a handover between two networks; empty when a key moves inside of one.
 type Side string
 

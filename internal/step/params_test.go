@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -52,7 +53,7 @@ func TestLoadFillsAConfiguration(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.EqualValues(t, 5, s.Wanted)
-	require.Equal(t, step.ScaleDown, s.Operation)
+	require.EqualValues(t, operation.ScaleDown, s.Operation)
 	require.Equal(t, 90*time.Second, s.StakeTimeout)
 	require.True(t, s.DryRun)
 	require.Equal(t, "u", s.RunUID)
@@ -65,7 +66,7 @@ func TestLoadTakesEmptyVariablesAsUnset(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, s.DryRun)
 	require.Equal(t, 2*time.Minute, s.StakeTimeout)
-	require.Equal(t, step.ScaleUp, s.Operation)
+	require.EqualValues(t, operation.ScaleUp, s.Operation)
 	require.EqualValues(t, 3, s.Count)
 	require.Zero(t, s.Wanted, "not given: the network's recorded wish")
 	require.Contains(t, os.Environ(), "ROLLCALL_COUNT=", "the environment is only read")

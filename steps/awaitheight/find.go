@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
@@ -126,7 +127,7 @@ func registered(n *v1alpha1.ValidatorNetwork, image string) bool {
 // unfinished is the upgrade in the plan of a last run that did not succeed. Earlier releases
 // recorded an upgrade nowhere else.
 func unfinished(last *v1alpha1.Operation) (chain.Upgrade, error) {
-	if last == nil || last.Type != plan.Upgrade || last.Phase == v1alpha1.OperationSucceeded {
+	if last == nil || last.Type != operation.Upgrade || last.Phase == v1alpha1.OperationSucceeded {
 		return chain.Upgrade{}, nil
 	}
 	p, err := plan.Recorded(last)

@@ -26,7 +26,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -87,7 +87,7 @@ func remote(s *step.Session, ks map[int]keys.Validator, anew workload.Wanted) ma
 	all, first := map[int]bool{}, firstRun(s.Network)
 	for o, k := range ks {
 		e := network.Entry(s.Network, o)
-		named := (s.Common.Operation == step.Handover || s.Common.Operation == step.Rotate) && slices.Contains(s.Common.Names, s.Order.Name(o))
+		named := (s.Common.Operation == operation.Handover || s.Common.Operation == operation.Rotate) && slices.Contains(s.Common.Names, s.Order.Name(o))
 		switch {
 		case arrives(s, o) || movesKey(e): // the plan or the transition records it
 		case e == nil || e.Address == "" || anew.Has(o):
@@ -178,7 +178,7 @@ func others(ctx context.Context, s *step.Session) (anew workload.Wanted, err err
 
 // arrives reports whether this run takes a validator's key from another network.
 func arrives(s *step.Session, ordinal int) bool {
-	return s.Common.Operation == step.Handover && s.Common.Side == step.In && slices.Contains(s.Common.Names, s.Order.Name(ordinal))
+	return s.Common.Operation == operation.Handover && s.Common.Side == step.In && slices.Contains(s.Common.Names, s.Order.Name(ordinal))
 }
 
 // load reads the keys of every validator that runs, is a member or has a stake. A validator
@@ -227,14 +227,14 @@ func hasLeft(s *step.Session, order workload.Order, ordinal int) bool {
 	}
 	state := chain.Status(e.State)
 	// Runs that unstake also withdraw what remains of a tombstoned validator's stake.
-	unstakes := s.Common.Operation != step.ScaleUp && !plan.Restarts(string(s.Common.Operation))
+	unstakes := s.Common.Operation != operation.ScaleUp && !operation.Of(s.Common.Operation).Restarts
 	return state == chain.Unstaked || state == chain.Unstaking || state == chain.Tombstoned && !unstakes
 }
 
 // changes reports whether this run is to have a validator take another key. Until that has
 // happened its roster entry keeps the old one.
 func changes(s *step.Session, ordinal int) bool {
-	return arrives(s, ordinal) || s.Common.Operation == step.Rotate && slices.Contains(s.Common.Names, s.Order.Name(ordinal))
+	return arrives(s, ordinal) || s.Common.Operation == operation.Rotate && slices.Contains(s.Common.Names, s.Order.Name(ordinal))
 }
 
 // compare finds the validators whose staked key was changed on the chain by other means, and

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -63,7 +64,7 @@ func continueRotation(ctx context.Context, s *step.Session, ordinal int, key str
 			Hint("put that key into the Secret, and run again")
 	}
 	return accept(ctx, s, &plan.Plan{
-		Operation: plan.Rotate, Wanted: len(s.Wanted), Replicas: len(s.Wanted), Height: t.Height, Key: key, Rolling: &plan.Rolling{Ordinals: workload.Wanted{ordinal}},
+		Operation: operation.Rotate, Wanted: len(s.Wanted), Replicas: len(s.Wanted), Height: t.Height, Key: key, Rolling: &plan.Rolling{Ordinals: workload.Wanted{ordinal}},
 		Changes: []plan.Change{{Ordinal: ordinal, Pod: s.Order.Name(ordinal), Address: t.FromKey, State: string(network.Entry(s.Network, ordinal).State), Transaction: "new key"}},
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -82,7 +83,7 @@ func recordWish(ctx context.Context, s *step.Session) (err error) {
 	// A hand changes one cluster's copy; the run's token makes it the newest everywhere.
 	byHand := s.Network.Spec.Clusters != nil && s.Network.Spec.Token != s.Held.Token()
 	m := network.MembershipOf(s.Order, s.Wanted)
-	if s.Common.Operation == step.Remove && s.Order.HasMembers() {
+	if s.Common.Operation == operation.Remove && s.Order.HasMembers() {
 		// SetWanted writes the spec before the status. If the run died between the two, and the
 		// name were then cleared from spec.retired, the lower count would drop another member.
 		s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {

@@ -11,7 +11,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/runs"
 	"github.com/rollcall-dev/rollcall/internal/operation"
-	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
@@ -23,7 +22,7 @@ import (
 func repair(ctx context.Context, s *step.Session, c Settings, o *Outcome) error {
 	r, token := *o.Report.Repair, o.token
 	limit := c.RepairTimeout.At(o.Report.Interval)
-	if r.Operation == plan.Upgrade {
+	if r.Operation == operation.Upgrade {
 		c.ReadyTimeout = cmp.Or(c.ReadyTimeout, roll.MigrationLimit)
 		limit = max(limit, upgrade.Near+c.ReadyTimeout)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/acquirelock"
 	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
@@ -49,7 +50,7 @@ func Operate(ctx context.Context, s *step.Session, d Decision) (step.Result, err
 		if steps[i].Name() == acquirelock.Step.Name() {
 			steps[i] = acquirelock.Step.With(acquirelock.Config{AfterToken: d.AfterToken})
 		}
-		if steps[i].Name() == roll.Step.Name() && d.Operation == step.Upgrade && d.ReadyTimeout > 0 {
+		if steps[i].Name() == roll.Step.Name() && d.Operation == operation.Upgrade && d.ReadyTimeout > 0 {
 			steps[i] = roll.WithReadyTimeout(d.ReadyTimeout)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -42,7 +43,7 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	n, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		network.Record(n, c)
 		msg = fmt.Sprintf("%s to %d validators done at height %d: %d bonded, %d signing", s.Common.Operation, len(s.Wanted), c.Height, n.Status.Bonded, n.Status.Signing)
-		if op := s.Common.Operation; plan.Restarts(string(op)) {
+		if op := s.Common.Operation; operation.Of(op).Restarts {
 			msg = fmt.Sprintf("%s done at height %d: %d bonded, %d signing", op, c.Height, n.Status.Bonded, n.Status.Signing)
 		}
 		network.Succeed(n, s.Common.RunUID, s.Step, msg, s.Now())
@@ -59,7 +60,7 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 // refuseSurplus returns an error if a user's scale-up leaves more validators staked than it was
 // asked for. Reconcile follows its own scale-up with a scale-down.
 func refuseSurplus(s *step.Session, c *census.Census) error {
-	if s.Common.Operation != step.ScaleUp || s.Common.IsRepair() || control.Disabled("surplus-stake") {
+	if s.Common.Operation != operation.ScaleUp || s.Common.IsRepair() || control.Disabled("surplus-stake") {
 		return nil
 	}
 	var names []string

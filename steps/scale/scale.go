@@ -21,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -48,7 +49,7 @@ func scale(ctx context.Context, s *step.Session, cfg Config) (step.Result, error
 		return step.Result{Message: "the validators' pods are managed by another tool"}, nil
 	}
 	pods := c.Units.After(s.Wanted)
-	if s.Part() == step.ScaleUp { // who leaves, leaves later
+	if s.Part() == operation.ScaleUp { // who leaves, leaves later
 		pods = pods.And(c.Units.Asked())
 	}
 	if err := mayStop(c, pods); err != nil {

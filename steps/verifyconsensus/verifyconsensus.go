@@ -24,6 +24,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -71,11 +72,11 @@ func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 			if v.Elsewhere() {
 				continue
 			}
-			if s.Part() == step.ScaleDown && wanted.Has(v.Ordinal) && (v.Member == nil || v.Signed == 0) {
+			if s.Part() == operation.ScaleDown && wanted.Has(v.Ordinal) && (v.Member == nil || v.Signed == 0) {
 				silent = append(silent, fmt.Sprintf("%s (%s)", found.Title(v.Ordinal), v.Record.Status))
 				continue
 			}
-			if s.Part() == step.ScaleUp && !wanted.Has(v.Ordinal) && v.Staked() {
+			if s.Part() == operation.ScaleUp && !wanted.Has(v.Ordinal) && v.Staked() {
 				continue // it leaves afterwards, if it does
 			}
 			if hopeless = cantJoin(stakeless, found, v, wanted); hopeless != nil {

@@ -29,6 +29,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -56,7 +57,7 @@ func wait(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	if err != nil {
 		return step.Result{}, err
 	}
-	if s.Part() == step.ScaleDown {
+	if s.Part() == operation.ScaleDown {
 		return goneOn(ctx, s, c.Patience, p)
 	}
 	var joining []int
@@ -306,7 +307,7 @@ func address(s *step.Session, ordinal int) string {
 // rollBack takes away the stuck new pod and those above it, if none of them
 // ever had a stake, and takes the wish back with them.
 func rollBack(ctx context.Context, s *step.Session, ordinal int) error {
-	if s.Common.Operation != step.ScaleUp {
+	if s.Common.Operation != operation.ScaleUp {
 		return nil
 	}
 	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})

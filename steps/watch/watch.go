@@ -34,7 +34,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
-	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -357,7 +357,7 @@ const (
 )
 
 // urgent reports whether a repair deploys an upgrade, or completes or reverts unfinished work.
-func urgent(r *drift.Repair) bool { return r != nil && (r.Resume || r.Operation == plan.Upgrade) }
+func urgent(r *drift.Repair) bool { return r != nil && (r.Resume || r.Operation == operation.Upgrade) }
 
 func (r *retrying) fail(what string, limit time.Duration, now time.Time) time.Duration {
 	if what != r.failed {

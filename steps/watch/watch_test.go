@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/reconcile"
@@ -156,9 +156,9 @@ func TestPausesAfterFailuresAreBounded(t *testing.T) {
 		repair drift.Repair
 		pause  time.Duration
 	}{
-		"a scale-up":           {drift.Repair{Operation: plan.ScaleUp}, 5 * time.Minute},
-		"an upgrade":           {drift.Repair{Operation: plan.Upgrade}, 10 * time.Second},
-		"a pending transition": {drift.Repair{Operation: plan.Roll, Resume: true}, 10 * time.Second},
+		"a scale-up":           {drift.Repair{Operation: operation.ScaleUp}, 5 * time.Minute},
+		"an upgrade":           {drift.Repair{Operation: operation.Upgrade}, 10 * time.Second},
+		"a pending transition": {drift.Repair{Operation: operation.Roll, Resume: true}, 10 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -178,9 +178,9 @@ func TestAnUpgradeDoesNotWaitForThePauseOfAnotherRepair(t *testing.T) {
 	const due = 40 // the reconciliation that finds the upgrade's height near, during a long pause
 	all := looks(t, time.Hour, func(n int) (reconcile.Outcome, error) {
 		o := failed("validator-4")
-		o.Report.Repair = &drift.Repair{Operation: plan.ScaleUp}
+		o.Report.Repair = &drift.Repair{Operation: operation.ScaleUp}
 		if n >= due {
-			o.Report.Repair.Operation = plan.Upgrade
+			o.Report.Repair.Operation = operation.Upgrade
 		}
 		return o, nil
 	})

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/run"
 )
@@ -60,14 +61,14 @@ func cells(operation step.Operation) (all []crash) {
 // sent a transaction, in the operation that leads to or stays near base.
 func TestCrash(t *testing.T) {
 	d := connect(t)
-	up, down := cells(step.ScaleUp), cells(step.ScaleDown)
+	up, down := cells(operation.ScaleUp), cells(operation.ScaleDown)
 	require.Len(t, up, len(down))
 	from := d.chain().heightNow(t)
 	if !*whole {
 		if n := int(*d.set(t).Spec.Replicas); n > base {
-			d.crashScene(t, crash{string(step.ScaleDown), "unstake", true, killed}, n, n-1)
+			d.crashScene(t, crash{operation.ScaleDown, "unstake", true, killed}, n, n-1)
 		} else {
-			d.crashScene(t, crash{string(step.ScaleUp), "stake", true, killed}, n, n+1)
+			d.crashScene(t, crash{operation.ScaleUp, "stake", true, killed}, n, n+1)
 		}
 	} else {
 		d.outsideParts(t)

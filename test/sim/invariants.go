@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
@@ -128,9 +128,9 @@ func (w *world) unmet(j *job, a history.Action) string {
 		return v.name + " is not staked"
 	case a.Kind == history.Rotate && record.Power > 0 && (record.Key != key.address || v.container.node.Key != key.address):
 		return v.name + " does not run with the key of its Secret"
-	case j.common.Operation == step.Handover && v.container.running() && v.container.key == record.Key:
+	case j.common.Operation == operation.Handover && v.container.running() && v.container.key == record.Key:
 		return "the pod of " + v.name + " still holds the key"
-	case j.common.Operation == step.Roll:
+	case j.common.Operation == operation.Roll:
 		return w.unrolled(j)
 	}
 	return ""

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/run"
@@ -180,7 +181,7 @@ func (w *world) setTemplate(t template) {
 	w.template, w.rolledBack = t, false
 	containers, err := json.Marshal(w.containers(t))
 	w.must(err)
-	w.mayRoll = slices.ContainsFunc(w.jobs, func(j *job) bool { return j.common.Operation == step.Roll && len(j.restarted) == 0 })
+	w.mayRoll = slices.ContainsFunc(w.jobs, func(j *job) bool { return j.common.Operation == operation.Roll && len(j.restarted) == 0 })
 	for _, set := range w.cluster.AllStatefulSets() {
 		w.editedOnDelete[set.Name] = onDelete(set)
 		w.patch(cluster.StatefulSets, set.Name, cluster.Options{Manager: "kubectl-edit"}, `{"spec":{"template":{"spec":{"containers":%s}}}}`, containers)
@@ -224,29 +225,29 @@ func (w *world) command(a history.Action, v *validator) *job {
 	}
 	switch a.Kind {
 	case history.Scale:
-		if c.Operation, c.Wanted = step.ScaleUp, step.Validators(a.N); w.scalesDown(a.N) {
-			c.Operation = step.ScaleDown
+		if c.Operation, c.Wanted = operation.ScaleUp, step.Validators(a.N); w.scalesDown(a.N) {
+			c.Operation = operation.ScaleDown
 		}
 		w.RequestCount(a.N)
 	case history.Remove:
-		c.Operation = step.Remove
+		c.Operation = operation.Remove
 		w.RequestRemoval(v.name)
 	case history.Replace:
-		c.Operation = step.Replace
+		c.Operation = operation.Replace
 		w.RequestReplacement(v.name)
 	case history.Reinstate:
-		c.Operation, j.work = step.ScaleUp, reinstate
+		c.Operation, j.work = operation.ScaleUp, reinstate
 		w.RequestReturn(v.name)
 	case history.Upgrade:
-		c.Operation, j.variables["Image"] = step.Upgrade, newImage
+		c.Operation, j.variables["Image"] = operation.Upgrade, newImage
 	case history.Rotate:
-		c.Operation = step.Rotate
+		c.Operation = operation.Rotate
 	case history.Handover, history.HandoverOut:
-		if c.Operation, v.handover = step.Handover, true; a.Kind == history.HandoverOut {
+		if c.Operation, v.handover = operation.Handover, true; a.Kind == history.HandoverOut {
 			c.Side = step.Out
 		}
 	default:
-		c.Operation, j.variables["NoRollback"] = step.Roll, a.Kind == history.RollNoRollback
+		c.Operation, j.variables["NoRollback"] = operation.Roll, a.Kind == history.RollNoRollback
 		w.mayRoll, w.noRollback = true, w.noRollback || a.Kind == history.RollNoRollback
 	}
 	index, edits, began := len(w.Commands), w.edits, time.Now()

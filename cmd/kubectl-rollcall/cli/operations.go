@@ -36,19 +36,19 @@ func (o *options) operationCommand(operations []operation.Operation) *cobra.Comm
 	}
 	flags := addRunFlags(cmd, op)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		a, err := o.aimOf(cmd, op, args)
+		t, err := o.targetOf(cmd, op, args)
 		if err != nil {
 			return err
 		}
 		values := flags.values()
-		values[a.parameter] = a.value
+		values[t.parameter] = t.value
 		if !isDryRun(values) || op.Command.PlanInCluster {
-			return a.submit(cmd, flags.runner, values)
+			return t.submit(cmd, flags.runner, values)
 		}
-		if err := step.Assign(&a.planned, values); err != nil {
+		if err := step.Assign(&t.planned, values); err != nil {
 			return err
 		}
-		return a.plan(cmd, flags.runner, values)
+		return t.plan(cmd, flags.runner, values)
 	}
 	return cmd
 }

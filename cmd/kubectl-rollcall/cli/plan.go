@@ -34,7 +34,7 @@ for that, a dry run in the cluster computes the same plan, which takes a few sec
 	flags.flag(cmd)
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		a, err := o.aim(cmd, args[0])
+		t, err := o.countTarget(cmd, args[0])
 		if err != nil {
 			return err
 		}
@@ -42,14 +42,14 @@ for that, a dry run in the cluster computes the same plan, which takes a few sec
 		if output.structured() {
 			cmd.SetOut(cmd.ErrOrStderr()) // for the progress
 		}
-		if err := a.plan(cmd, flags, operation.Values{}); err != nil || !output.structured() {
+		if err := t.plan(cmd, flags, operation.Values{}); err != nil || !output.structured() {
 			return err
 		}
-		if a.results.Plan == "" {
+		if t.results.Plan == "" {
 			return missingResult("plan")
 		}
 		var result planResult
-		if err := json.Unmarshal([]byte(a.results.Plan), &result); err != nil {
+		if err := json.Unmarshal([]byte(t.results.Plan), &result); err != nil {
 			return fmt.Errorf("cannot decode the plan: %w", err)
 		}
 		return output.print(out, result)
@@ -63,44 +63,44 @@ type planResult struct{ plan.Plan }
 func (r planResult) writeText(w io.Writer) error { return r.Write(w) }
 
 // plan prints the plan. If this process cannot compute it, a dry run with the given values does.
-func (a *aim) plan(cmd *cobra.Command, flags runner, values operation.Values) error {
-	if why := a.whyNotLocal(cmd.Context()); why != "" {
+func (t *target) plan(cmd *cobra.Command, flags runner, values operation.Values) error {
+	if why := t.whyNotLocal(cmd.Context()); why != "" {
 		fmt.Fprintf(cmd.ErrOrStderr(), "planning with a dry run in the cluster: %s\n", why)
 		values[operation.ParamDryRun] = "true"
-		return a.submit(cmd, flags, values)
+		return t.submit(cmd, flags, values)
 	}
-	return a.planLocally(cmd.Context(), cmd.OutOrStdout())
+	return t.planLocally(cmd.Context(), cmd.OutOrStdout())
 }
 
 // planLocally runs the steps of a dry run in this process.
-func (a *aim) planLocally(ctx context.Context, out io.Writer) error {
-	s := a.session
+func (t *target) planLocally(ctx context.Context, out io.Writer) error {
+	s := t.session
 	s.Common.DryRun = true
-	s.Way, s.Out = newPodProxy(s.Clients, a.network), out
+	s.Way, s.Out = newPodProxy(s.Clients, t.network), out
 	s.LogTo(slog.New(slog.DiscardHandler)) // the steps' results are enough
-	for _, next := range []step.Step{loadkeys.Step.With(loadkeys.Config{}), planstep.Step.With(a.planned)} {
+	for _, next := range []step.Step{loadkeys.Step.With(loadkeys.Config{}), planstep.Step.With(t.planned)} {
 		res, err := next.In(ctx, s)
 		if err != nil {
 			return err
 		}
 		fmt.Fprintln(out, stepLine(next.Name(), res.Message))
-		a.results.Plan = res.Outputs["plan"]
+		t.results.Plan = res.Outputs["plan"]
 	}
 	return nil
 }
 
 // whyNotLocal returns why this process cannot compute the plan, or "" if it can.
-func (a *aim) whyNotLocal(ctx context.Context) string {
-	if kind := a.network.Spec.Chain.Adapter; !adapters.OnCometBFT(kind) {
+func (t *target) whyNotLocal(ctx context.Context) string {
+	if kind := t.network.Spec.Chain.Adapter; !adapters.OnCometBFT(kind) {
 		return "the " + kind + " adapter can query nodes only from inside the cluster"
 	}
-	ns := a.network.Namespace
+	ns := t.network.Namespace
 	for _, r := range []authorizationv1.ResourceAttributes{
 		{Verb: "create", Resource: "pods", Subresource: "proxy"}, {Verb: "list", Resource: "pods"}, {Verb: "get", Resource: "secrets"},
 	} {
 		r.Namespace = ns
 		review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: &r}}
-		got, err := a.session.Clients.Kube.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, review, metav1.CreateOptions{})
+		got, err := t.session.Clients.Kube.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, review, metav1.CreateOptions{})
 		if err != nil || !got.Status.Allowed {
 			what := r.Resource
 			if r.Subresource != "" {

@@ -42,8 +42,8 @@ that they sign. The command can be repeated.
 			if err != nil {
 				return err
 			}
-			s.Common.Operation = step.ScaleUp
-			r := reinstatement{aim: aim{session: s, network: n, parameter: operation.ParamValidators}, names: names}
+			s.Common.Operation = operation.ScaleUp
+			r := reinstatement{target: target{session: s, network: n, parameter: operation.ParamValidators}, names: names}
 			if isDryRun(f.values()) {
 				return r.preview(cmd)
 			}
@@ -56,7 +56,7 @@ that they sign. The command can be repeated.
 
 // reinstatement is a scale-up that adds particular validators.
 type reinstatement struct {
-	aim
+	target
 	names []string
 }
 
@@ -71,7 +71,7 @@ func (r *reinstatement) decide(ctx context.Context, n *v1alpha1.ValidatorNetwork
 		return network.Request{}, err
 	}
 	r.network, r.session.Common.Wanted, r.value = n, step.Validators(request.Wanted), strconv.Itoa(int(request.Wanted))
-	r.what = fmt.Sprintf("reinstate %s: %s to %d", strings.Join(r.names, ", "), step.ScaleUp, request.Wanted)
+	r.what = fmt.Sprintf("reinstate %s: %s to %d", strings.Join(r.names, ", "), operation.ScaleUp, request.Wanted)
 	return request, nil
 }
 
@@ -94,7 +94,7 @@ func (r *reinstatement) preview(cmd *cobra.Command) error {
 	}
 	dry := *r.session // planLocally turns its session into that of a dry run
 	dry.Preview = request.Apply
-	return (&aim{session: &dry, network: n}).planLocally(ctx, cmd.OutOrStdout())
+	return (&target{session: &dry, network: n}).planLocally(ctx, cmd.OutOrStdout())
 }
 
 func (r *reinstatement) run(cmd *cobra.Command, f *runFlags) error {

@@ -20,16 +20,16 @@ import (
 const startTimeout = time.Minute
 
 // submit submits the operation, follows the run, and returns its error.
-func (a *aim) submit(cmd *cobra.Command, flags runner, values operation.Values) error {
+func (t *target) submit(cmd *cobra.Command, flags runner, values operation.Values) error {
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
-	by, run, err := a.start(ctx, flags.job, a.request(cmd, flags, values))
+	by, run, err := t.start(ctx, flags.job, t.request(cmd, flags, values))
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%s: %s\n", run, a.what)
-	logs := follow(ctx, a.session, run.Pods(), out, cmd.ErrOrStderr())
+	fmt.Fprintf(out, "%s: %s\n", run, t.what)
+	logs := follow(ctx, t.session, run.Pods(), out, cmd.ErrOrStderr())
 	end, err := by.Follow(ctx, run, runs.Watch{StartTimeout: startTimeout, Withdraw: true, Waiting: logs.waiting})
-	a.results = logs.stop(err == nil)
+	t.results = logs.stop(err == nil)
 	if ctx.Err() != nil {
 		return fault.New(fault.Transient, "stopped following %s, which continues", run).Hint("%s", run.Inspect())
 	}
@@ -37,14 +37,14 @@ func (a *aim) submit(cmd *cobra.Command, flags runner, values operation.Values) 
 		return err
 	}
 	if !isDryRun(values) {
-		n, err := a.session.Store.Get(ctx)
+		n, err := t.session.Store.Get(ctx)
 		if err != nil {
 			return fmt.Errorf("cannot read the result of %s: %w", run, err)
 		}
 		end = end.Recorded(n)
 	}
 	if !end.Succeeded && end.Busy() { // the step's message lists every field of the lock in one line
-		if err := currentHolder(ctx, a.session, a.network, run.String()+" could not acquire the lock; nothing was changed"); err != nil {
+		if err := currentHolder(ctx, t.session, t.network, run.String()+" could not acquire the lock; nothing was changed"); err != nil {
 			return err
 		}
 	}
@@ -54,29 +54,29 @@ func (a *aim) submit(cmd *cobra.Command, flags runner, values operation.Values) 
 	return end.Err(run)
 }
 
-func (a *aim) request(cmd *cobra.Command, flags runner, values operation.Values) runs.Request {
-	op := operation.Of(a.session.Common.Operation)
+func (t *target) request(cmd *cobra.Command, flags runner, values operation.Values) runs.Request {
+	op := operation.Of(t.session.Common.Operation)
 	parameters := map[string]string{}
 	// Each value becomes a container's variable, in which Kubernetes expands $(NAME) and $$.
 	set := func(name, value string) { parameters[name] = strings.ReplaceAll(value, "$", "$$") }
 	for name, value := range values {
 		set(name, value)
 	}
-	set(a.parameter, a.value)
+	set(t.parameter, t.value)
 	if u, err := user.Current(); err == nil {
 		set(operation.ParamUser, u.Username)
 	}
 	return runs.Request{
-		Name: string(op.Name) + "-" + rand.String(5), Template: string(op.Name), Network: a.network.Name,
+		Name: string(op.Name) + "-" + rand.String(5), Template: string(op.Name), Network: t.network.Name,
 		Parameters: parameters, Required: requested(cmd, op, values), Instance: flags.id(cmd),
 	}
 }
 
 // start submits a request to Argo. It creates a Job if asJob is true or Argo is not installed.
-func (a *aim) start(ctx context.Context, asJob bool, r runs.Request) (runs.Runner, runs.Run, error) {
-	clients := a.session.Clients
+func (t *target) start(ctx context.Context, asJob bool, r runs.Request) (runs.Runner, runs.Run, error) {
+	clients := t.session.Clients
 	if !asJob {
-		workflows, err := runs.Connect(a.session.Config, clients.Namespace)
+		workflows, err := runs.Connect(t.session.Config, clients.Namespace)
 		if err != nil {
 			return nil, runs.Run{}, err
 		}

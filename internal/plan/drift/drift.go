@@ -22,6 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -111,7 +112,7 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 	accepted := f.accepted()
 	f.decide()
 	// Accepted work comes first. A halted chain may need its pods back before anything can be proven.
-	if accepted != nil && (f.Repair == nil || !c.Halted() || accepted.Operation == plan.Upgrade) {
+	if accepted != nil && (f.Repair == nil || !c.Halted() || accepted.Operation == operation.Upgrade) {
 		f.Repair, f.Blocked = accepted, ""
 	}
 	// Last: a network with only these differences works as it should, and the first one is the reason.
@@ -180,14 +181,14 @@ func (f *finder) died(op *v1alpha1.Operation) {
 }
 
 // resumes reports whether an operation's run died, and its own kind is to finish it.
-func resumes(op *v1alpha1.Operation) bool { return network.Died(op) && plan.Resumes(op.Type) }
+func resumes(op *v1alpha1.Operation) bool { return network.Died(op) && operation.Of(op.Type).Resumes }
 
 // Resume reports the work that must continue although no census can be taken: at an upgrade's
 // height the previous binary may not even start, and a restarted validator may be the only node.
 // ok is false when there is none.
 func Resume(n *v1alpha1.ValidatorNetwork, o Options) (r Report, ok bool) {
 	f := &finder{n: n, o: o, Report: Report{Target: int(network.Target(n, network.Facts{}))}}
-	if op := n.Status.LastOperation; resumes(op) && op.Type == plan.Upgrade && n.Spec.Drift.Policy != v1alpha1.DriftReport {
+	if op := n.Status.LastOperation; resumes(op) && op.Type == operation.Upgrade && n.Spec.Drift.Policy != v1alpha1.DriftReport {
 		f.died(op)
 		f.Repair = rest(op)
 	}
@@ -212,15 +213,15 @@ func (f *finder) decide() {
 		f.Repair = rest(op)
 		return
 	}
-	r := &Repair{Operation: "scale-up", Wanted: f.Target, Changes: len(f.up)}
+	r := &Repair{Operation: operation.ScaleUp, Wanted: f.Target, Changes: len(f.up)}
 	is := f.c.Running()
 	if is > f.Target || is == f.Target && len(f.down) > 0 && len(f.up) == 0 {
-		r = &Repair{Operation: "scale-down", Wanted: f.Target, Changes: len(f.down)}
+		r = &Repair{Operation: operation.ScaleDown, Wanted: f.Target, Changes: len(f.down)}
 	}
 	switch {
 	case f.n.Spec.Drift.Policy == v1alpha1.DriftReport:
 		f.Blocked = "the drift policy is report"
-	case r.Operation == "scale-up" && len(f.stops) > 0:
+	case r.Operation == operation.ScaleUp && len(f.stops) > 0:
 		f.Blocked = strings.Join(f.stops, "; ")
 	case r.Changes > f.o.Budget:
 		f.Blocked = fmt.Sprintf("%d validators would change, which exceeds the budget of %d: run %s to %d manually", r.Changes, f.o.Budget, r.Operation, r.Wanted)
@@ -251,7 +252,7 @@ func (f *finder) template() {
 	switch {
 	case f.Repair != nil || f.needed: // the number of validators first
 	case rolls:
-		f.Repair, f.Blocked = &Repair{Operation: plan.Roll, Wanted: f.Target, Changes: pods}, ""
+		f.Repair, f.Blocked = &Repair{Operation: operation.Roll, Wanted: f.Target, Changes: pods}, ""
 	case f.n.Spec.Drift.Roll:
 		f.Blocked = cmp.Or(f.Blocked, answer)
 	}
@@ -291,7 +292,7 @@ func (f *finder) failed(waiting workload.Wanted) bool {
 	}
 	// Earlier releases recorded a failed template only in the last operation.
 	op, stalled := f.n.Status.LastOperation, meta.FindStatusCondition(f.n.Status.Conditions, v1alpha1.ConditionStalled)
-	if op == nil || op.Type != plan.Roll || op.Phase != v1alpha1.OperationFailed || stalled == nil || stalled.Reason != fault.TimedOut.String() {
+	if op == nil || op.Type != operation.Roll || op.Phase != v1alpha1.OperationFailed || stalled == nil || stalled.Reason != fault.TimedOut.String() {
 		return false
 	}
 	p, err := plan.Recorded(op)

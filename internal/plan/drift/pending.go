@@ -6,6 +6,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -26,8 +27,8 @@ type Upgrades struct {
 // run that continues it. Such work is finished under every drift policy.
 func (f *finder) accepted() (next *Repair) {
 	order, u := workload.OrderOf(f.n), f.o.Upgrades
-	resume := func(operation string) *Repair {
-		return &Repair{Operation: operation, Wanted: int(network.Target(f.n, network.Facts{})), Resume: true}
+	resume := func(name string) *Repair {
+		return &Repair{Operation: name, Wanted: int(network.Target(f.n, network.Facts{})), Resume: true}
 	}
 	for _, o := range network.InTransition(f.n) {
 		t := network.Transition(f.n, o)
@@ -54,10 +55,10 @@ func (f *finder) accepted() (next *Repair) {
 		f.add(UpgradeIncomplete, u.Started, "is incomplete: "+u.Remaining, answer)
 	}
 	if u.Due || u.Actionable {
-		return resume(plan.Upgrade)
+		return resume(operation.Upgrade)
 	}
 	if f.c != nil && f.strategies() && next == nil {
-		next = resume(plan.Roll)
+		next = resume(operation.Roll)
 	}
 	return next
 }

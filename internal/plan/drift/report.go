@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
@@ -37,7 +38,7 @@ func (r Repair) String() string {
 	if r.Resume {
 		return "resumption of an unfinished " + r.Operation
 	}
-	if r.Operation == plan.Roll {
+	if r.Operation == operation.Roll {
 		return "roll of " + plan.Count(r.Changes, "validator")
 	}
 	return fmt.Sprintf("%s to %d", r.Operation, r.Wanted)

@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // maxHistory is how many ended operations are kept; the CRD allows 20.
@@ -33,8 +33,8 @@ func Begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
 			// The facts alone don't tell whether a validator was restarted, or a key let go, nor,
 			// afterwards, at which height an upgrade was: the plan does.
 			// A run without a request of its own, as reconcile starts it, continues only a run that died.
-			continues := op.Plan != "" || !plan.Resumes(op.Type) || Died(last)
-			if plan.Restarts(op.Type) && last.Type == op.Type && last.Phase != v1alpha1.OperationSucceeded && continues {
+			continues := op.Plan != "" || !operation.Of(op.Type).Resumes || Died(last)
+			if operation.Of(op.Type).Restarts && last.Type == op.Type && last.Phase != v1alpha1.OperationSucceeded && continues {
 				op.Plan = last.Plan
 			}
 			archive(n, now, diedMessage(last.Step))

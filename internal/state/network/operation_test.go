@@ -22,7 +22,7 @@ import (
 
 var t0 = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-func operation(uid string) v1alpha1.Operation {
+func newOperation(uid string) v1alpha1.Operation {
 	return v1alpha1.Operation{Type: "scale-up", Validators: 5, Step: "acquire-lock", Run: v1alpha1.RunReference{UID: uid}, Token: 7}
 }
 
@@ -30,7 +30,7 @@ func operation(uid string) v1alpha1.Operation {
 func begun(uid string) *v1alpha1.ValidatorNetwork {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Generation = 3
-	network.Begin(n, operation(uid), t0)
+	network.Begin(n, newOperation(uid), t0)
 	return n
 }
 
@@ -60,7 +60,7 @@ func TestBeginAgainByTheSameRunGoesOn(t *testing.T) {
 	t.Parallel()
 	n := begun("a")
 	require.True(t, network.Fail(n, "a", "stake", "Transient", "no answer", t0.Add(time.Minute)))
-	network.Begin(n, operation("a"), t0.Add(time.Hour))
+	network.Begin(n, newOperation("a"), t0.Add(time.Hour))
 	require.Equal(t, v1alpha1.OperationRunning, n.Status.LastOperation.Phase)
 	require.True(t, n.Status.LastOperation.StartedAt.Time.Equal(t0), "the run began when it began")
 	require.Empty(t, n.Status.History, "one run is one operation")
@@ -81,7 +81,7 @@ func TestBeginArchivesTheOperationBefore(t *testing.T) {
 			t.Parallel()
 			n := begun("a")
 			c.end(n)
-			network.Begin(n, operation("b"), t0.Add(time.Hour))
+			network.Begin(n, newOperation("b"), t0.Add(time.Hour))
 			require.Equal(t, "b", n.Status.LastOperation.Run.UID)
 			require.True(t, n.Status.LastOperation.StartedAt.Time.Equal(t0.Add(time.Hour)))
 			require.Len(t, n.Status.History, 1)
@@ -98,7 +98,7 @@ func TestHistoryIsBoundedAndNewestFirst(t *testing.T) {
 	t.Parallel()
 	n := begun("run-0")
 	for i := 1; i <= 30; i++ {
-		network.Begin(n, operation(fmt.Sprintf("run-%d", i)), t0)
+		network.Begin(n, newOperation(fmt.Sprintf("run-%d", i)), t0)
 	}
 	require.Len(t, n.Status.History, 20, "the CRD allows no more")
 	require.Equal(t, "run-29", n.Status.History[0].Run.UID)
@@ -326,9 +326,9 @@ func TestThePlanIsKeptForTheLastOperationOnly(t *testing.T) {
 	require.False(t, network.Planned(n, "b", "{}"), "another run's")
 	require.True(t, network.Planned(n, "a", "{}"))
 	require.False(t, network.Planned(n, "a", "{}"), "known already")
-	network.Begin(n, operation("a"), t0)
+	network.Begin(n, newOperation("a"), t0)
 	require.Equal(t, "{}", n.Status.LastOperation.Plan, "the same run again")
-	network.Begin(n, operation("b"), t0)
+	network.Begin(n, newOperation("b"), t0)
 	require.Empty(t, n.Status.LastOperation.Plan)
 	require.Empty(t, n.Status.History[0].Plan, "the history stays small")
 }

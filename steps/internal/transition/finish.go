@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -62,10 +63,10 @@ func FinishPending(ctx context.Context, s *step.Session, p waitready.Patience) (
 func continues(s *step.Session, ordinal int) bool {
 	t := network.Transition(s.Network, ordinal)
 	if t.Kind == v1alpha1.TransitionUpgrade {
-		return s.Common.Operation == step.Upgrade
+		return s.Common.Operation == operation.Upgrade
 	}
 	op := step.Operation(plan.Finisher(t.Kind))
-	return op != step.Roll && op == s.Common.Operation && !s.Common.Resume && named(s, ordinal)
+	return op != operation.Roll && op == s.Common.Operation && !s.Common.Resume && named(s, ordinal)
 }
 
 func named(s *step.Session, ordinal int) bool {
@@ -165,20 +166,20 @@ func (g *Gate) finishHandover(ctx context.Context, ordinal int, unit workload.Un
 func blocks(s *step.Session, c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 	op := s.Common.Operation
 	switch {
-	case op == step.Upgrade: // the chain halts for it in any case
+	case op == operation.Upgrade: // the chain halts for it in any case
 		return false
 	case s.Common.Resume:
 		return true
-	case !s.Wanted.Has(ordinal), op == step.ScaleDown, op == step.Remove: // a silent validator keeps no other from leaving
+	case !s.Wanted.Has(ordinal), op == operation.ScaleDown, op == operation.Remove: // a silent validator keeps no other from leaving
 		return false
-	case op == step.ScaleUp, op == step.Replace: // on a halted chain they bring missing pods back
+	case op == operation.ScaleUp, op == operation.Replace: // on a halted chain they bring missing pods back
 		return c != nil && !c.Halted() && (t.Stalled != "" || t.Kind != v1alpha1.TransitionRestart)
-	case op == step.Roll && named(s, ordinal): // its restart supersedes the transition
+	case op == operation.Roll && named(s, ordinal): // its restart supersedes the transition
 		return false
-	case op == step.Handover && named(s, ordinal) && restartsOnly(t) && t.Stalled != "": // the pod may lack only a signer
+	case op == operation.Handover && named(s, ordinal) && restartsOnly(t) && t.Stalled != "": // the pod may lack only a signer
 		return false
 	}
-	return op != step.Roll || len(s.Common.Names) > 0 || plan.Finisher(t.Kind) != plan.Roll
+	return op != operation.Roll || len(s.Common.Names) > 0 || plan.Finisher(t.Kind) != operation.Roll
 }
 
 // obstacle is the error for a transition that is in the way of this run.

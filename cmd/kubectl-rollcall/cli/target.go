@@ -16,8 +16,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/plan"
 )
 
-// aim is the target of an operation: the network, and the value of the command's argument.
-type aim struct {
+// target is what an operation acts on: the network, and the value of the command's argument.
+type target struct {
 	session *step.Session // its Common has the operation
 	network *v1alpha1.ValidatorNetwork
 	// parameter is the name of the parameter that the command's argument sets.
@@ -27,26 +27,26 @@ type aim struct {
 	results          runResults  // of the run, or of the plan that was made in this process
 }
 
-// aimOf returns the target that a command's positional arguments specify.
-func (o *options) aimOf(cmd *cobra.Command, op operation.Operation, args []string) (*aim, error) {
+// targetOf returns the target that a command's positional arguments specify.
+func (o *options) targetOf(cmd *cobra.Command, op operation.Operation, args []string) (*target, error) {
 	switch op.Command.Argument {
 	case operation.ParamValidators:
-		return o.aim(cmd, args[0])
+		return o.countTarget(cmd, args[0])
 	case operation.ParamNames:
-		return o.aimAt(cmd, op.Name, args)
+		return o.namedTarget(cmd, op.Name, args)
 	}
-	a, err := o.aimAt(cmd, op.Name, nil)
+	t, err := o.namedTarget(cmd, op.Name, nil)
 	if err != nil {
 		return nil, err
 	}
-	if a.parameter, a.value = op.Command.Argument, strings.Join(args, ","); a.value != "" {
-		a.what += " to " + a.value
+	if t.parameter, t.value = op.Command.Argument, strings.Join(args, ","); t.value != "" {
+		t.what += " to " + t.value
 	}
-	return a, nil
+	return t, nil
 }
 
-// aim returns the scale-up or scale-down that leads to a validator count.
-func (o *options) aim(cmd *cobra.Command, number string) (*aim, error) {
+// countTarget returns the scale-up or scale-down that leads to a validator count.
+func (o *options) countTarget(cmd *cobra.Command, number string) (*target, error) {
 	var wanted step.Validators
 	if err := wanted.UnmarshalText([]byte(number)); err != nil {
 		return nil, fault.New(fault.Config, "number of validators: %w", err)
@@ -63,18 +63,18 @@ func (o *options) aim(cmd *cobra.Command, number string) (*aim, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.Common.Operation = step.ScaleUp
+	s.Common.Operation = operation.ScaleUp
 	if network.ScalesDown(n, units.Order, units.Set, int(wanted)) {
-		s.Common.Operation = step.ScaleDown
+		s.Common.Operation = operation.ScaleDown
 	}
-	return &aim{
+	return &target{
 		session: s, network: n, parameter: operation.ParamValidators, value: strconv.Itoa(int(wanted)),
 		what: operation.Of(s.Common.Operation).Headline(int(wanted)),
 	}, nil
 }
 
-// aimAt returns an operation on the named validators.
-func (o *options) aimAt(cmd *cobra.Command, op step.Operation, names []string) (*aim, error) {
+// namedTarget returns an operation on the named validators.
+func (o *options) namedTarget(cmd *cobra.Command, op step.Operation, names []string) (*target, error) {
 	s, n, err := o.read(cmd)
 	if err != nil {
 		return nil, err
@@ -90,5 +90,5 @@ func (o *options) aimAt(cmd *cobra.Command, op step.Operation, names []string) (
 		return nil, err
 	}
 	all := strings.Join(s.Common.Names, ",")
-	return &aim{session: s, network: n, parameter: operation.ParamNames, value: all, what: strings.TrimSpace(fmt.Sprintf("%s %s", op, strings.ReplaceAll(all, ",", ", ")))}, nil
+	return &target{session: s, network: n, parameter: operation.ParamNames, value: all, what: strings.TrimSpace(fmt.Sprintf("%s %s", op, strings.ReplaceAll(all, ",", ", ")))}, nil
 }
