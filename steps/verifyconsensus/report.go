@@ -31,7 +31,7 @@ func reportOf(c *census.Census) Report {
 	for _, v := range c.Validators {
 		r.Validators = append(r.Validators, ValidatorReport{
 			Name: c.Units.Order.Name(v.Ordinal), State: string(v.Record.Status), InSet: v.Member != nil,
-			Power: v.Power(), SignedBlocks: v.Signed, Address: string(v.Identity.Address),
+			Power: v.Power(), SignedBlocks: v.Signed, Address: v.Identity.Address,
 		})
 	}
 	return r
