@@ -291,9 +291,9 @@ func TestScaleSubresource(t *testing.T) {
 	require.NoError(t, a.patch(t, "demo", map[string]any{"spec": map[string]any{"replicas": 7}}, "scale"))
 	require.EqualValues(t, 7, get().Spec.Replicas)
 	err = a.patch(t, "demo", map[string]any{"spec": map[string]any{"replicas": 3}}, "scale")
-	require.ErrorContains(t, err, "validators must not be below safety.minValidators")
+	require.ErrorContains(t, err, "the desired count (spec.wanted) must not be below safety.minValidators")
 	err = a.patch(t, "demo", map[string]any{"spec": map[string]any{"replicas": 17}}, "scale")
-	require.ErrorContains(t, err, "validators must not be above safety.maxValidators")
+	require.ErrorContains(t, err, "the desired count (spec.wanted) must not be above safety.maxValidators")
 	require.EqualValues(t, 7, get().Spec.Replicas)
 }
 
