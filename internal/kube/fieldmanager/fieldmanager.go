@@ -88,6 +88,10 @@ func LastWithin(fields []metav1.ManagedFieldsEntry, path ...string) (name string
 
 // Has reports whether a field is in an entry.
 func Has(e metav1.ManagedFieldsEntry, path ...string) bool {
+	// Parsing is slow, and most entries do not even mention the field.
+	if raw := e.FieldsV1.GetRawString(); slices.ContainsFunc(path, func(name string) bool { return !strings.Contains(raw, `"f:`+name+`"`) }) {
+		return false
+	}
 	s, ok := fieldSet(e)
 	return ok && s.Has(fieldPath(path))
 }

@@ -48,8 +48,21 @@ func (s *Store) replica(ctx context.Context, cluster string, c *kube.Clients) re
 		r.err = err
 		return r
 	}
-	r.set(u, s.upgrades)
+	s.decode(&r, u)
 	return r
+}
+
+// decode is replica.set that reuses the previous result if the object has not changed: most reads
+// are polls. Only the typed network is copied, so the documents must not be modified.
+func (s *Store) decode(r *replica, u *unstructured.Unstructured) {
+	last := s.decoded.Load()
+	if last == nil || last.cluster != r.cluster || last.network.UID != u.GetUID() || last.network.ResourceVersion != u.GetResourceVersion() || u.GetResourceVersion() == "" {
+		last = &replica{cluster: r.cluster}
+		if last.set(u, s.upgrades); last.err == nil {
+			s.decoded.Store(last)
+		}
+	}
+	r.stored, r.current, r.network, r.err = last.stored, last.current, last.network.DeepCopy(), last.err
 }
 
 // set takes an answer of the API server.
@@ -424,6 +437,6 @@ func (s *Store) send(ctx context.Context, c *replica, patch []byte, sub ...strin
 	case err != nil:
 		return explain(err, "patch", s.clients.Namespace, s.name)
 	}
-	c.set(u, s.upgrades)
+	s.decode(c, u)
 	return c.err
 }

@@ -46,6 +46,7 @@ type Store struct {
 	now      func() time.Time
 	upgrades []Upgrade
 	order    atomic.Pointer[listOrder] // see KeepOrder
+	decoded  atomic.Pointer[replica]   // the last response; see decode
 
 	cluster string
 	members func() (map[string]*kube.Clients, error)
@@ -162,7 +163,7 @@ func (s *Store) Document(ctx context.Context) (map[string]any, *v1alpha1.Validat
 	if err != nil {
 		return nil, nil, err
 	}
-	return r.document, r.network, nil
+	return runtime.DeepCopyJSON(r.document), r.network, nil
 }
 
 // Create makes the network from its description, without a status, in this
