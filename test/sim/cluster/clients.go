@@ -91,11 +91,9 @@ func (c *connection) get(ctx context.Context, r Resource, name string) (o Object
 	return o, err
 }
 
-// items returns copies of the selected objects.
-func items[T any, P interface {
-	*T
-	DeepCopyInto(*T)
-}](ctx context.Context, c *connection, r Resource, opts metav1.ListOptions) (list []T, err error) {
+// items returns shallow copies of the selected objects. Like the user of an informer's cache, the
+// caller may replace their fields, and must not modify what the fields refer to.
+func items[T any](ctx context.Context, c *connection, r Resource, opts metav1.ListOptions) (list []T, err error) {
 	s, err := selecting(r, opts)
 	if err != nil {
 		return nil, err
@@ -104,8 +102,8 @@ func items[T any, P interface {
 		objects := c.cluster.list(s)
 		list = make([]T, len(objects))
 		for i, o := range objects {
-			if typed, ok := o.(P); ok {
-				typed.DeepCopyInto(&list[i])
+			if typed, ok := any(o).(*T); ok {
+				list[i] = *typed
 			}
 		}
 		return nil

@@ -36,8 +36,12 @@ func specDocument(o Object) (document, error) {
 	if o == nil {
 		return document{}, nil
 	}
-	doc, err := runtime.DefaultUnstructuredConverter.ToUnstructured(o)
-	return document{"spec": doc["spec"]}, err
+	spec := specOf(o)
+	if _, decoded := spec.(document); decoded || spec == nil {
+		return document{"spec": spec}, nil
+	}
+	doc, err := runtime.DefaultUnstructuredConverter.ToUnstructured(spec)
+	return document{"spec": doc}, err
 }
 
 func owned(e metav1.ManagedFieldsEntry) *fieldpath.Set {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -33,8 +32,8 @@ type setController struct {
 	templates map[string]*corev1.PodTemplateSpec // by revision
 
 	// The controller creates and deletes pods concurrently. The writes are sorted afterwards.
-	mu               sync.Mutex
-	created, deleted []*corev1.Pod
+	mu   sync.Mutex
+	last decision
 }
 
 func newSetController(c *Cluster) *setController {
@@ -73,17 +72,21 @@ func (s *setController) queue(name string) {
 }
 
 func (s *setController) sync(name string) error {
-	set := new(*s.c.StatefulSet(name))
-	set.ManagedFields = nil // the controller ignores them, and encodes the object several times
+	set := s.c.StatefulSet(name)
 	pods := slices.DeleteFunc(s.c.AllPods(), func(p *corev1.Pod) bool { return !metav1.IsControlledBy(p, set) })
-	s.created, s.deleted = nil, nil
-	_, err := s.control.UpdateStatefulSet(context.Background(), set, pods, time.Now())
-	byName := func(a, b *corev1.Pod) int { return strings.Compare(a.Name, b.Name) }
-	for _, p := range slices.SortedFunc(slices.Values(s.deleted), byName) {
-		s.c.ControllerDeletes(p)
-		err = errors.Join(err, s.c.DeletePod(p.Name, metav1.DeleteOptions{}))
+	d, err := s.decide(set, pods)
+	if d.status != nil {
+		updated := *s.c.StatefulSet(name)
+		updated.Status = *d.status.DeepCopy()
+		updated.Status.ObservedGeneration = updated.Generation
+		s.c.Put(StatefulSets, &updated)
 	}
-	for _, p := range slices.SortedFunc(slices.Values(s.created), byName) {
+	for _, name := range d.deleted {
+		s.c.ControllerDeletes(s.c.Pod(name))
+		err = errors.Join(err, s.c.DeletePod(name, metav1.DeleteOptions{}))
+	}
+	for _, p := range d.created {
+		p = p.DeepCopy()
 		s.c.schedule(p)
 		s.c.Put(Pods, p)
 	}
@@ -94,7 +97,7 @@ func (s *setController) sync(name string) error {
 func (s *setController) CreatePod(_ context.Context, p *corev1.Pod, _ *appsv1.StatefulSet) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.created = append(s.created, p.DeepCopy())
+	s.last.created = append(s.last.created, p.DeepCopy())
 	return nil
 }
 
@@ -102,7 +105,7 @@ func (s *setController) CreatePod(_ context.Context, p *corev1.Pod, _ *appsv1.St
 func (s *setController) DeletePod(p *corev1.Pod) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.deleted = append(s.deleted, p)
+	s.last.deleted = append(s.last.deleted, p.Name)
 	return nil
 }
 
@@ -135,10 +138,8 @@ func (s *setController) UpdateClaim(*corev1.PersistentVolumeClaim, *appsv1.State
 }
 
 // UpdateStatefulSetStatus implements statefulset.StatefulSetStatusUpdaterInterface.
-func (s *setController) UpdateStatefulSetStatus(_ context.Context, set *appsv1.StatefulSet, status *appsv1.StatefulSetStatus) error {
-	updated := *s.c.StatefulSet(set.Name)
-	updated.Status = *status.DeepCopy()
-	s.c.Put(StatefulSets, &updated) //nolint:contextcheck // the next sync is an event of its own
+func (s *setController) UpdateStatefulSetStatus(_ context.Context, _ *appsv1.StatefulSet, status *appsv1.StatefulSetStatus) error {
+	s.last.status = status.DeepCopy()
 	return nil
 }
 
