@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -37,6 +38,8 @@ type blame struct {
 	// visibleAt is when Rollcall can know of the fault, and faultEnds when the fault is over.
 	visibleAt, faultEnds time.Time
 	lastFault            time.Time
+	// deletedAt is when Rollcall has first deleted the pod in this outage; a rollback may follow.
+	deletedAt time.Time
 	// rotatedAt is when Rollcall has sent a rotation whose new key has not signed yet.
 	rotatedAt time.Time
 	// stoppedAt is the height of the last stop; a signature up to the next block predates it.
@@ -91,7 +94,7 @@ func (w *world) checkStop(v *validator, how string) {
 
 func (w *world) stoppedByRollcall(v *validator, verb string) {
 	w.checkStop(v, "Rollcall "+verb)
-	v.byRollcall, v.stoppedAt, v.deletedAt = true, w.chain.Height(), time.Now()
+	v.byRollcall, v.stoppedAt, v.deletedAt = true, w.chain.Height(), cmp.Or(v.deletedAt, time.Now())
 }
 
 // controllerDeletes blames Rollcall for a deletion by the StatefulSet controller, unless the user
@@ -190,7 +193,7 @@ func (w *world) account(produced bool) {
 		switch v := w.operatedBy(r.Operator); {
 		case commit.Signed(r.Key):
 			if v.container != nil && v.container.node.Key == r.Key {
-				v.container.signed = true
+				v.container.signed, v.shelved = true, false
 			}
 			if commit.Height > v.stoppedAt+1 && time.Now().After(v.faultEnds) {
 				v.blame = blame{lastFault: v.lastFault}

@@ -258,11 +258,12 @@ func (w *world) checkNextImages(settled bool) {
 
 // fits reports whether a pod may be recreated with a version of the binary. A node that has not
 // executed the upgrade needs the old binary until it reaches the height, and the new one from
-// then on. Only a StatefulSet of its own can give it the old one.
+// then on. Only a StatefulSet of its own can give it the old one, and only while it has a pod:
+// a validator that was removed returns with the binary for the chain's height.
 func (w *world) fits(v *validator, version int) bool {
 	upgrade := w.chain.Upgraded().Height
 	if w.Each && v.disk.Executed > 0 && v.disk.Executed < upgrade {
-		return version == 1 || v.disk.Executed == upgrade-1
+		return version == 1 || v.disk.Executed == upgrade-1 || v.shelved
 	}
 	return (version == 2) == (upgrade > 0)
 }

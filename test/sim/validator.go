@@ -32,11 +32,12 @@ type validator struct {
 	diskKey  string // that the volume belongs to
 	released bool   // the volume has run without its private key
 	// container is the running container, or the last one.
-	container     *container
-	isolatedUntil time.Time
-	// deletedAt is when Rollcall has deleted the pod last.
-	deletedAt, secretEditedAt time.Time
-	restart                   *restart // until the next pod exists
+	container      *container
+	isolatedUntil  time.Time
+	secretEditedAt time.Time
+	// shelved is true from a scale to zero of the validator's own StatefulSet until it signs again.
+	shelved bool
+	restart *restart // until the next pod exists
 
 	handover  bool             // the user has asked for one
 	signerKey string           // of the remote signer, once the user has started it

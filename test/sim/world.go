@@ -188,6 +188,9 @@ func (w *world) changed(c cluster.Change) {
 	case *appsv1.StatefulSet:
 		if old, ok := c.Old.(*appsv1.StatefulSet); ok && *old.Spec.Replicas != *o.Spec.Replicas {
 			w.scaledSet = w.writer == nil
+			if w.Each && *o.Spec.Replicas == 0 {
+				w.owner(workload.PodName(o.Name, 0)).shelved = true
+			}
 		}
 		w.editedOnDelete[o.Name] = w.editedOnDelete[o.Name] && onDelete(o)
 		w.checkNextImages(false)
