@@ -31,7 +31,7 @@ var (
 	generated = regexp.MustCompile(`\A(<!-- Code generated |---\napiVersion: apiextensions)`)
 
 	codeSpan      = regexp.MustCompile("`[^`\n]*(\n[^`\n]+)?`")
-	codeBlock     = regexp.MustCompile("(?ms)^ *```.*?^ *```")
+	codeBlock     = regexp.MustCompile("(?ms)^ *```.*?\\n *```")
 	shellComment  = regexp.MustCompile(`(?m)(^|\s)# .*$`)
 	linkTarget    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	commentMarker = regexp.MustCompile(`(?m)^[ \t]*(#|//)`)
