@@ -25,7 +25,7 @@ const (
 )
 
 // TestSoak plays the simulator's random histories, each on a new devnet, and checks the invariants
-// of docs/safety.md with the test's own chain reader. A seed determines the history, not the timing.
+// of docs/concepts/safety.md with the test's own chain reader. A seed determines the history, not the timing.
 //
 // The cluster has one Kubernetes node, so a lost node and an isolated validator are both a frozen
 // pod. A lost reply is a kill of the API server. The setups immutable, unguarded, exits-at-halt,
