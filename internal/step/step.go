@@ -140,7 +140,7 @@ func Line(err error) string { return termination.OneLine(err.Error()) }
 // tableOutput is where text for users goes. In a pod that is the log's stream: the container runtime
 // reads the two streams independently, and a log line could split a table.
 func tableOutput() io.Writer {
-	if os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
+	if os.Getenv("KUBERNETES_SERVICE_HOST") != "" && os.Getenv(Prefix+"_POD") != "" {
 		return os.Stderr
 	}
 	return os.Stdout

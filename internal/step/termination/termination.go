@@ -51,24 +51,25 @@ func OneLine(text string) string {
 }
 
 // Encode returns the message as JSON, and whether all of its text is included. What does not fit
-// is dropped in this order: the outputs, the repetitions, and the end of the text.
+// is dropped in this order: the outputs, the repetitions, and the end of the text. A text that is
+// cut ends with an ellipsis, and keeps its hints in Next.
 func (m Message) Encode() (encoded []byte, complete bool, err error) {
 	fits := func() bool {
 		encoded, err = json.Marshal(m)
 		return err != nil || len(encoded) <= maxSize
 	}
+	text, next := m.Text, m.Next
 	for _, shorten := range []func(){
 		func() {},
 		func() { m.Outputs = nil },
 		func() { m.Summary = "" },
-		func() { m.Text = m.withoutHints() },
+		func() { m.Next = "" },
 	} {
 		if shorten(); fits() {
 			return encoded, true, err
 		}
 	}
 	// JSON makes some characters up to six times as long.
-	text, next := m.Text, m.Next
 	for keep := maxSize; keep >= 0 && !fits(); keep -= maxSize / 32 {
 		m.Text, m.Next = clip(text, keep), clip(next, keep/2)
 	}

@@ -55,6 +55,15 @@ func TestAnErrorThatIsCutKeepsItsHint(t *testing.T) {
 func TestAHugeHintIsCutToo(t *testing.T) {
 	t.Parallel()
 	m, _ := roundTrip(t, fault.New(fault.Refused, "refused").Hint("%s", strings.Repeat("<", 5000)))
-	require.Equal(t, "refused", m.Text)
+	require.Regexp(t, `^refused; <+ \.\.\.$`, m.Text)
 	require.Equal(t, fault.Refused, m.ExitCode)
+}
+
+// Readers of earlier releases know only the text.
+func TestTheRepetitionsNeverDisplaceText(t *testing.T) {
+	t.Parallel()
+	err := fault.New(fault.Refused, "refused").Because("%s", strings.Repeat("a", 500)).Hint("%s", strings.Repeat("b", 400))
+	m, complete := roundTrip(t, err)
+	require.True(t, complete)
+	require.Equal(t, err.Error(), m.Text)
 }
