@@ -114,6 +114,6 @@ func TestEveryOperationHasAReferenceEntry(t *testing.T) {
 	reference, err := os.ReadFile("../../docs/reference/operations.md")
 	require.NoError(t, err)
 	for _, o := range operation.All {
-		require.True(t, strings.Contains(string(reference), "\n## "+string(o.Name)+"\n"), "%s has no entry: run make generate", o.Name)
+		require.Contains(t, string(reference), "\n## "+string(o.Name)+"\n", "%s has no entry: run make generate", o.Name)
 	}
 }

@@ -49,7 +49,7 @@ func TestAnErrorThatIsCutKeepsItsHint(t *testing.T) {
 	m, complete := roundTrip(t, fault.New(fault.TimedOut, "not ready").Because("%s", strings.Repeat("log ", 500)).Hint("read its log"))
 	require.False(t, complete)
 	require.Equal(t, "read its log", m.Report().Next)
-	require.Regexp(t, `^not ready: log log .* \.\.\.$`, m.Report().Summary)
+	require.Regexp(t, `^not ready: (log )+.* \.\.\.$`, m.Report().Summary)
 }
 
 func TestAHugeHintIsCutToo(t *testing.T) {
