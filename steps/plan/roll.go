@@ -41,6 +41,10 @@ func planRoll(ctx context.Context, s *step.Session, cfg Config) (step.Result, er
 		return step.Result{}, cmp.Or[error](reverted, fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
 			Hint("fix the pod template, then run: kubectl rollcall roll"))
 	}
+	if b := before.Rolling; continued && !s.Common.Resume && b.Fresh && b.Template != c.Units.Templates(b.Ordinals) && !control.Disabled("retry-keeps-template") {
+		return step.Result{}, fault.New(fault.Refused, "the pod template was changed after this run was planned, so no further validator is restarted").
+			Hint("to deploy the changed template, run: kubectl rollcall roll")
+	}
 	if len(left) > 0 {
 		planned, err := refuseNearUpgrade(ctx, s, c)
 		for _, o := range left {

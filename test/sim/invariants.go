@@ -224,7 +224,7 @@ func (w *world) checkCreated(p *corev1.Pod) {
 	case version(&p.Spec) == 1 && upgrade > 0 && v.disk.Executed >= upgrade:
 		w.violate(Restartable, "%s gives %s the binary from before the upgrade", r.job.name, v.name)
 	case !newer || upgrading:
-	case w.rolledBack && r.job.common.Operation == "" && editOf(&p.Spec) == w.template.edits:
+	case w.rolledBack && r.job.common.Operation == "" && editOf(&p.Spec) == w.template.edits && broken(&p.Spec):
 		w.violate(NoJail, "%s gives %s a template that was rolled back", r.job.name, v.name)
 	case !w.mayRoll && !w.DriftRoll && !w.exposed(w.setName(v.index)) && editOf(&p.Spec) == w.template.edits:
 		w.violate(Proven, "%s gives %s a template for which no roll was requested", r.job.name, v.name)

@@ -27,10 +27,12 @@ func scenario(s history.Setup, actions ...action) history.History {
 
 func on(kind history.Kind, validator int) action { return action{Kind: kind, Validator: validator} }
 
-func (a action) killedAfter(effect int) action {
-	a.Interruption, a.At = history.KillAfter, effect
+func (a action) interrupted(how history.Interruption, effect int) action {
+	a.Interruption, a.At = how, effect
 	return a
 }
+
+func (a action) killedAfter(effect int) action { return a.interrupted(history.KillAfter, effect) }
 
 func (a action) during(effect int, delay time.Duration) action {
 	a.During, a.Delay = effect, delay
@@ -39,49 +41,52 @@ func (a action) during(effect int, delay time.Duration) action {
 
 // scenarios are histories that have shown a fault. One with the name of a guard needs that guard.
 var scenarios = map[string]history.History{
-	"release-ended-run":            scenario(history.Setup{}, on(history.RollOne, 2).killedAfter(11)),
-	"surplus-stake":                scenario(history.Setup{}, on(history.Remove, 2).killedAfter(8), action{Kind: history.Scale, N: 5}),
-	"keyless-trial":                scenario(history.Setup{Each: true}, on(history.RollTemplate, 0), on(history.PrepareHandover, 0).during(9, 0), on(history.Handover, 0)),
-	"staged-copy":                  scenario(history.Setup{Each: true}, action{Kind: history.Scale, N: 6}, on(history.StageUpgrade, 0).during(7, 0)),
-	"stray-revision":               scenario(history.Setup{OnDelete: true}, on(history.Rotate, 2), on(history.BreakTemplate, 0).during(11, 0)),
-	"stray-revision-in-a-handover": scenario(history.Setup{OnDelete: true}, on(history.Handover, 2), on(history.BreakTemplate, 0).during(8, 0)),
-	"handover-in-upgrade":          scenario(history.Setup{}, on(history.Handover, 2), on(history.DeclareUpgrade, 0).during(8, 0)),
-	"keyless-restart":              scenario(history.Setup{}, on(history.RollOne, 2), on(history.PrepareHandover, 2).during(8, 0), on(history.Handover, 2)),
-	"cancelled-upgrade":            scenario(history.Setup{}, on(history.Upgrade, 0), on(history.CancelUpgrade, 0).during(1, 5*time.Second)),
-	"failed-revisions":             scenario(history.Setup{DriftRoll: true}, on(history.RollCrashing, 0), action{Kind: history.Scale, N: 5, Delay: 2 * time.Minute}),
-	"finish-transitions":           scenario(history.Setup{Watcher: true}, on(history.RollUnpullable, 0).killedAfter(13)),
-	"handover-silence":             scenario(history.Setup{Unguarded: true}, on(history.Handover, 2)),
-	"jail-deadline":                scenario(history.Setup{}, on(history.RollSilent, 0)),
-	"keep-revision":                scenario(history.Setup{}, on(history.Roll, 0).killedAfter(9), on(history.EditTemplate, 0)),
-	"rotation-without-its-key":     scenario(history.Setup{}, on(history.Rotate, 2).killedAfter(7), on(history.Handover, 2)),
-	"restart-after-a-pause":        scenario(history.Setup{}, on(history.DeletePod, 4), on(history.DeletePod, 2), on(history.RollTemplate, 0)),
-	"bystander-of-a-trial":         scenario(history.Setup{}, on(history.RollUnpullable, 0), on(history.DeletePod, 1).during(8, 50*time.Millisecond)),
-	"trial-on-a-new-pod":           scenario(history.Setup{}, on(history.DeletePod, 3), on(history.RollSilent, 0).during(0, 2*time.Second)),
-	"roll-during-a-drain":          scenario(history.Setup{}, on(history.Drain, 3), on(history.RollUnpullable, 0).during(0, 1400*time.Millisecond)),
-	"rollback-before-upgrade":      scenario(history.Setup{}, action{Kind: history.RollUnpullable, Interruption: history.Terminated, At: 13}, on(history.Upgrade, 0).during(4, 0)),
-	"scale-down-in-an-upgrade":     scenario(history.Setup{}, on(history.Upgrade, 0).killedAfter(16), action{Kind: history.Scale, N: 4}),
-	"second-broken-template":       scenario(history.Setup{}, on(history.RollCrashing, 0), on(history.RollCrashing, 0)),
-	"members-by-name":              scenario(history.Setup{Each: true}, action{Kind: history.Scale, N: 6}, action{Kind: history.Scale, N: 5}, on(history.MoveName, 0).during(8, 0)),
-	"cleared-retired":              scenario(history.Setup{Watcher: true}, on(history.Replace, 2), on(history.ClearRetired, 0)),
-	"node-container":               scenario(history.Setup{Sidecar: true}, on(history.Upgrade, 0)),
-	"only-handover-changes-signer": scenario(history.Setup{}, on(history.PrepareHandover, 2), action{Kind: history.Scale, N: 5}, on(history.RollOne, 2)),
-	"order-matches-chain":          scenario(history.Setup{Each: true}, on(history.ReorderAndForget, 0)),
-	"pin-revision":                 scenario(history.Setup{}, on(history.Remove, 2), on(history.Upgrade, 0), on(history.DeletePod, 0)),
-	"reconcile-upgrades":           scenario(history.Setup{Watcher: true}, on(history.DeclareUpgrade, 0)),
-	"replacement-first":            scenario(history.Setup{OnDelete: true}, action{Kind: history.Scale, N: 6}, on(history.BreakImage, 0), on(history.Replace, 2).killedAfter(9)),
-	"respect-on-delete":            scenario(history.Setup{OnDelete: true}, on(history.ResetManagers, 0), on(history.Upgrade, 0)),
-	"restart-jail-risk":            scenario(history.Setup{}, action{Kind: history.Isolate, Validator: 2, N: 60}, on(history.RollOne, 2).during(0, 70*time.Second)),
-	"restart-key":                  scenario(history.Setup{}, on(history.PrepareHandover, 2), on(history.RollOne, 2)),
-	"restart-proof":                scenario(history.Setup{}, on(history.RollSilent, 0)),
-	"restart-quorum":               scenario(history.Setup{}, on(history.DeletePod, 4), on(history.RollOne, 2)),
-	"restore-template":             scenario(history.Setup{Each: true}, on(history.RollSilent, 0)),
-	"roll-idle-pods":               scenario(history.Setup{}, on(history.Remove, 2), on(history.RollTemplate, 0)),
-	"rollback":                     scenario(history.Setup{}, on(history.RollCrashing, 0)),
-	"stale-key":                    scenario(history.Setup{Immutable: true, Unguarded: true}, on(history.Rotate, 2)),
-	"upgrade-evidence":             scenario(history.Setup{}, on(history.Upgrade, 0), on(history.PostponeUpgrade, 0).during(1, 5*time.Second)),
-	"upgrade-failed-template":      scenario(history.Setup{}, on(history.RollCrashing, 0), on(history.Upgrade, 0)),
-	"upgrade-reverted":             scenario(history.Setup{}, on(history.Upgrade, 0), on(history.Reapply, 0).during(12, 3*time.Second)),
-	"upgrade-revisions":            scenario(history.Setup{}, on(history.Upgrade, 0), on(history.Reapply, 0), on(history.RollOne, 2)),
+	"release-ended-run":             scenario(history.Setup{}, on(history.RollOne, 2).killedAfter(11)),
+	"surplus-stake":                 scenario(history.Setup{}, on(history.Remove, 2).killedAfter(8), action{Kind: history.Scale, N: 5}),
+	"keyless-trial":                 scenario(history.Setup{Each: true}, on(history.RollTemplate, 0), on(history.PrepareHandover, 0).during(9, 0), on(history.Handover, 0)),
+	"staged-copy":                   scenario(history.Setup{Each: true}, action{Kind: history.Scale, N: 6}, on(history.StageUpgrade, 0).during(7, 0)),
+	"stray-revision":                scenario(history.Setup{OnDelete: true}, on(history.Rotate, 2), on(history.BreakTemplate, 0).during(11, 0)),
+	"stray-revision-in-a-handover":  scenario(history.Setup{OnDelete: true}, on(history.Handover, 2), on(history.BreakTemplate, 0).during(8, 0)),
+	"handover-in-upgrade":           scenario(history.Setup{}, on(history.Handover, 2), on(history.DeclareUpgrade, 0).during(8, 0)),
+	"upgrade-keeps-running-pods":    scenario(history.Setup{}, on(history.Upgrade, 0).interrupted(history.Evicted, 18), on(history.Reapply, 0).during(11, 1900*time.Millisecond)),
+	"upgrade-retried-after-an-edit": scenario(history.Setup{}, on(history.Upgrade, 0).interrupted(history.Retried, 17), on(history.EditTemplate, 0).during(17, 5*time.Second)),
+	"retry-keeps-template":          scenario(history.Setup{}, on(history.RollTemplate, 0).interrupted(history.Retried, 11), on(history.EditTemplate, 0).during(12, 0)),
+	"keyless-restart":               scenario(history.Setup{}, on(history.RollOne, 2), on(history.PrepareHandover, 2).during(8, 0), on(history.Handover, 2)),
+	"cancelled-upgrade":             scenario(history.Setup{}, on(history.Upgrade, 0), on(history.CancelUpgrade, 0).during(1, 5*time.Second)),
+	"failed-revisions":              scenario(history.Setup{DriftRoll: true}, on(history.RollCrashing, 0), action{Kind: history.Scale, N: 5, Delay: 2 * time.Minute}),
+	"finish-transitions":            scenario(history.Setup{Watcher: true}, on(history.RollUnpullable, 0).killedAfter(13)),
+	"handover-silence":              scenario(history.Setup{Unguarded: true}, on(history.Handover, 2)),
+	"jail-deadline":                 scenario(history.Setup{}, on(history.RollSilent, 0)),
+	"keep-revision":                 scenario(history.Setup{}, on(history.Roll, 0).killedAfter(9), on(history.EditTemplate, 0)),
+	"rotation-without-its-key":      scenario(history.Setup{}, on(history.Rotate, 2).killedAfter(7), on(history.Handover, 2)),
+	"restart-after-a-pause":         scenario(history.Setup{}, on(history.DeletePod, 4), on(history.DeletePod, 2), on(history.RollTemplate, 0)),
+	"bystander-of-a-trial":          scenario(history.Setup{}, on(history.RollUnpullable, 0), on(history.DeletePod, 1).during(8, 50*time.Millisecond)),
+	"trial-on-a-new-pod":            scenario(history.Setup{}, on(history.DeletePod, 3), on(history.RollSilent, 0).during(0, 2*time.Second)),
+	"roll-during-a-drain":           scenario(history.Setup{}, on(history.Drain, 3), on(history.RollUnpullable, 0).during(0, 1400*time.Millisecond)),
+	"rollback-before-upgrade":       scenario(history.Setup{}, action{Kind: history.RollUnpullable, Interruption: history.Terminated, At: 13}, on(history.Upgrade, 0).during(4, 0)),
+	"scale-down-in-an-upgrade":      scenario(history.Setup{}, on(history.Upgrade, 0).killedAfter(16), action{Kind: history.Scale, N: 4}),
+	"second-broken-template":        scenario(history.Setup{}, on(history.RollCrashing, 0), on(history.RollCrashing, 0)),
+	"members-by-name":               scenario(history.Setup{Each: true}, action{Kind: history.Scale, N: 6}, action{Kind: history.Scale, N: 5}, on(history.MoveName, 0).during(8, 0)),
+	"cleared-retired":               scenario(history.Setup{Watcher: true}, on(history.Replace, 2), on(history.ClearRetired, 0)),
+	"node-container":                scenario(history.Setup{Sidecar: true}, on(history.Upgrade, 0)),
+	"only-handover-changes-signer":  scenario(history.Setup{}, on(history.PrepareHandover, 2), action{Kind: history.Scale, N: 5}, on(history.RollOne, 2)),
+	"order-matches-chain":           scenario(history.Setup{Each: true}, on(history.ReorderAndForget, 0)),
+	"pin-revision":                  scenario(history.Setup{}, on(history.Remove, 2), on(history.Upgrade, 0), on(history.DeletePod, 0)),
+	"reconcile-upgrades":            scenario(history.Setup{Watcher: true}, on(history.DeclareUpgrade, 0)),
+	"replacement-first":             scenario(history.Setup{OnDelete: true}, action{Kind: history.Scale, N: 6}, on(history.BreakImage, 0), on(history.Replace, 2).killedAfter(9)),
+	"respect-on-delete":             scenario(history.Setup{OnDelete: true}, on(history.ResetManagers, 0), on(history.Upgrade, 0)),
+	"restart-jail-risk":             scenario(history.Setup{}, action{Kind: history.Isolate, Validator: 2, N: 60}, on(history.RollOne, 2).during(0, 70*time.Second)),
+	"restart-key":                   scenario(history.Setup{}, on(history.PrepareHandover, 2), on(history.RollOne, 2)),
+	"restart-proof":                 scenario(history.Setup{}, on(history.RollSilent, 0)),
+	"restart-quorum":                scenario(history.Setup{}, on(history.DeletePod, 4), on(history.RollOne, 2)),
+	"restore-template":              scenario(history.Setup{Each: true}, on(history.RollSilent, 0)),
+	"roll-idle-pods":                scenario(history.Setup{}, on(history.Remove, 2), on(history.RollTemplate, 0)),
+	"rollback":                      scenario(history.Setup{}, on(history.RollCrashing, 0)),
+	"stale-key":                     scenario(history.Setup{Immutable: true, Unguarded: true}, on(history.Rotate, 2)),
+	"upgrade-evidence":              scenario(history.Setup{}, on(history.Upgrade, 0), on(history.PostponeUpgrade, 0).during(1, 5*time.Second)),
+	"upgrade-failed-template":       scenario(history.Setup{}, on(history.RollCrashing, 0), on(history.Upgrade, 0)),
+	"upgrade-reverted":              scenario(history.Setup{}, on(history.Upgrade, 0), on(history.Reapply, 0).during(12, 3*time.Second)),
+	"upgrade-revisions":             scenario(history.Setup{}, on(history.Upgrade, 0), on(history.Reapply, 0), on(history.RollOne, 2)),
 }
 
 func TestScenarios(t *testing.T) {

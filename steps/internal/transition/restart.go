@@ -71,6 +71,9 @@ func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted) error {
 			return err
 		}
 		if g.strayed(left[0], u.Each[left[0]]) {
+			if err := g.noteFailure(ctx, left, nil); err != nil {
+				return err
+			}
 			if err := g.restoreRevision(ctx, left[0]); err != nil {
 				return err
 			}

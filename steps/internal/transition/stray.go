@@ -51,7 +51,7 @@ func (g *Gate) restoreRevision(ctx context.Context, ordinal int) error {
 	if err != nil {
 		return err
 	}
-	g.s.Event(ctx, network.Warning, "PutBack", fmt.Sprintf("%s was rolled back: its new pod got a pod template that was edited during the %s; deploy that template with: kubectl rollcall roll",
+	g.s.Event(ctx, network.Warning, "RevisionRestored", fmt.Sprintf("%s was rolled back: its new pod got a pod template that was edited during the %s; deploy that template with: kubectl rollcall roll",
 		g.s.Order.Name(ordinal), plan.Noun(g.pending(ordinal).Kind)))
 	return g.edit(ctx, workload.Wanted{ordinal}, func(t *v1alpha1.Transition) {
 		// No deadline remains: nothing else could be tried.

@@ -60,14 +60,14 @@ func (d *deployment) await(ctx context.Context) (action, error) {
 		}
 		what, limit = "the upgrade height", step.Limit{Blocks: max(0, d.record.Height-d.head) + census.Window, Floor: d.patience.ReadyTimeout}
 	}
-	err := d.s.WaitBlocks(ctx, what, limit, d.patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
-		done, waiting, err := w.poll(ctx)
+	err := d.s.WaitBlocks(ctx, what, limit, d.patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+		done, waiting, err := w.poll(ctx, pulse)
 		return done || w.failure != nil, waiting, err
 	})
 	return w.next, cmp.Or(w.failure, err)
 }
 
-func (w *waiter) poll(ctx context.Context) (done bool, waiting string, err error) {
+func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting string, err error) {
 	changed, err := w.followEntry(ctx)
 	if err != nil {
 		return false, "", err
@@ -80,6 +80,9 @@ func (w *waiter) poll(ctx context.Context) (done bool, waiting string, err error
 		return false, "the StatefulSet controller", nil
 	}
 	w.next = action{units: f.Units}
+	w.following = slices.DeleteFunc(slices.Clone(w.scope), func(o int) bool {
+		return f.Nodes[o].Height <= w.record.Height || !workload.Ready(f.Units.Each[o].Pod) || pulse.Halted() || control.Disabled("upgrade-keeps-running-pods")
+	})
 	if !w.started {
 		applied, err := w.followPlan(ctx, f)
 		if err != nil || applied || w.next.moved || w.failure != nil {

@@ -81,8 +81,10 @@ type deployment struct {
 	retry    bool
 	head     int64 // the highest block seen
 	deadline time.Time
-	replaced map[int]int     // how often, by validator
-	released workload.Wanted // whose handovers this run has continued
+	replaced map[int]int // how often, by validator
+	// following are the validators whose ready nodes follow a running chain above the height.
+	following workload.Wanted
+	released  workload.Wanted // whose handovers this run has continued
 }
 
 func (d *deployment) upgrade() chain.Upgrade {
@@ -111,8 +113,11 @@ func (d *deployment) needs(ordinal int, u workload.Unit) bool {
 		return false
 	case !d.started:
 		return true
+	case d.following.Has(ordinal): // replacing all such pods at once would halt the chain again
+		return false
 	}
-	return d.pending(ordinal) && (d.retry || d.record.Image != "" && image != d.record.Image)
+	reverted := plan.Predates(d.s.Network, u.Template, u.Image) != nil && !control.Disabled("upgrade-keeps-running-pods")
+	return d.pending(ordinal) && (d.retry && !reverted || d.record.Image != "" && image != d.record.Image)
 }
 
 // notePrevious lists what has run up to the height. A pod with cosmovisor, or one whose node has
