@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -158,6 +159,12 @@ func (q *queue) pick(c *census.Census) (staking.Pick, error) {
 			starting = append(starting, v)
 			q.starting = append(q.starting, v.Ordinal)
 			late = append(late, fmt.Sprintf("%s to be staked with the others: the node %s", c.Title(v.Ordinal), why))
+		}
+	}
+	for _, v := range plan.Settling(c) {
+		// It still signs, but leaves the set within two blocks and must be staked again then.
+		if q.wanted.Has(v.Ordinal) && v.Record.Status == chain.Unstaking && !control.Disabled("stake-after-leaving") {
+			return staking.Pick{Left: []census.Validator{v}, WaitFor: fault.Several(waits)}, nil
 		}
 	}
 	left := slices.Concat(ready, behind)

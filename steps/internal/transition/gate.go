@@ -198,6 +198,10 @@ func (g *Gate) awaitSpare(ctx context.Context, ordinal int, skip func(context.Co
 		if err != nil {
 			return false, "", err
 		}
+		// The last commits of a halted chain still show the signatures of the previous pods.
+		if g.pending(ordinal).Kind == v1alpha1.TransitionRollback && c.Halted() && neverSigned(c, ordinal) {
+			return true, "", nil
+		}
 		if refusal = plan.RefuseRestart(g.s.Network, c, ordinal); refusal != nil {
 			return false, step.Line(refusal), nil //nolint:nilerr // a refusal may pass
 		}

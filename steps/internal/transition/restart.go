@@ -1,6 +1,7 @@
 package transition
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -58,8 +60,15 @@ func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted) error {
 			return err
 		}
 	}
-	if len(left) == 0 || errors.Is(cause, errInconclusive) {
+	if len(left) == 0 {
 		return cause
+	}
+	if errors.Is(cause, errInconclusive) {
+		// A trial that has reached other pods may itself be why the chain is halted.
+		spread, err := g.bystanders(ctx, left)
+		if err != nil || len(spread) == 0 {
+			return cmp.Or(err, cause)
+		}
 	}
 	if errors.Is(cause, errSyncing) {
 		return g.Stall(ctx, left, fault.New(fault.TimedOut, "%s is jailed and keeps its new pod: %w", g.names(left), cause).
@@ -118,26 +127,46 @@ func (g *Gate) remedy(ordinals workload.Wanted, err error, broken string) string
 	return fmt.Sprintf("fix %s, then run: kubectl rollcall roll %s", broken, names)
 }
 
-// adoptBystanders gives a transition to the pods that have the failed revision without one, and are
-// not ready. A pod that is lost while a shared StatefulSet has OnDelete comes back that way.
-func (g *Gate) adoptBystanders(ctx context.Context, failed workload.Wanted) (workload.Wanted, error) {
-	if len(failed) == 0 {
+// bystanders returns the validators that got a failed trial's revision without a transition, and do
+// not sign with it. A pod that is lost while a shared StatefulSet has OnDelete comes back that way.
+func (g *Gate) bystanders(ctx context.Context, failed workload.Wanted) (found workload.Wanted, err error) {
+	if len(failed) == 0 || !restartsOnly(g.pending(failed[0])) || !revertible(g.pending(failed[0])) {
 		return nil, nil
 	}
 	u, err := g.Units(ctx)
 	if err != nil {
 		return nil, err
 	}
-	trial, found := g.pending(failed[0]), map[int]*v1alpha1.Transition{}
-	for o, unit := range u.Each {
-		if unit.Revision == trial.ToRevision && !workload.Ready(unit.Pod) && g.s.Wanted.Has(o) && g.pending(o) == nil {
-			found[o] = &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: trial.Height, FromRevision: trial.FromRevision, ToRevision: trial.ToRevision}
+	c, _ := g.Census(ctx) // without a census, only readiness is evidence
+	for _, o := range g.s.Wanted {
+		unit := u.Each[o]
+		if unit.Revision == g.pending(failed[0]).ToRevision && g.pending(o) == nil && (!workload.Ready(unit.Pod) || neverSigned(c, o)) {
+			found = append(found, o)
 		}
 	}
-	if len(found) == 0 {
-		return nil, nil
+	return found, nil
+}
+
+// neverSigned reports whether a validator in the consensus set has not signed since its process started.
+func neverSigned(c *census.Census, ordinal int) bool {
+	if c == nil || control.Disabled("silent-bystander") {
+		return false
 	}
-	return slices.Sorted(maps.Keys(found)), g.Begin(ctx, found)
+	v := c.Get(ordinal)
+	return v != nil && v.Member != nil && v.Pod != nil && !c.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
+}
+
+// adoptBystanders gives the bystanders of a failed trial a transition, so that they are rolled back with it.
+func (g *Gate) adoptBystanders(ctx context.Context, failed workload.Wanted) (workload.Wanted, error) {
+	found, err := g.bystanders(ctx, failed)
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	trial, all := g.pending(failed[0]), map[int]*v1alpha1.Transition{}
+	for _, o := range found {
+		all[o] = &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: trial.Height, FromRevision: trial.FromRevision, ToRevision: trial.ToRevision}
+	}
+	return found, g.Begin(ctx, all)
 }
 
 // complete removes proven transitions. clean is false when another validator of the batch failed,

@@ -42,6 +42,7 @@ type waiter struct {
 	next     action
 	withheld workload.Wanted // halted, but a restart could double-sign
 	failure  error           // ends the wait, although its code is one that a wait retries
+	stopped  bool            // no block is being produced
 	first    time.Time       // when a halted node was first seen
 	rest     time.Time       // since when only stragglers are waited for
 	restAt   int64           // and the height then
@@ -80,8 +81,9 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waitin
 		return false, "the StatefulSet controller", nil
 	}
 	w.next = action{units: f.Units}
+	w.stopped = pulse.Halted() || f.Head == 0
 	w.following = slices.DeleteFunc(slices.Clone(w.scope), func(o int) bool {
-		return f.Nodes[o].Height <= w.record.Height || !workload.Ready(f.Units.Each[o].Pod) || pulse.Halted() || control.Disabled("upgrade-keeps-running-pods")
+		return f.Nodes[o].Height <= w.record.Height || !workload.Ready(f.Units.Each[o].Pod) || w.stopped || control.Disabled("upgrade-keeps-running-pods")
 	})
 	if !w.started {
 		applied, err := w.followPlan(ctx, f)
@@ -183,7 +185,7 @@ func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind workload.Wanted)
 			behind, w.withheld = append(behind, o), w.withheld.And(workload.Wanted{o})
 		case w.needs(o, unit):
 			w.next.halted = append(w.next.halted, o)
-		case slices.Contains(w.record.PreviousRevisions, unit.Current) && !w.pending(o) && f.early(ctx, o, w.upgrade()):
+		case !w.pending(o) && f.early(ctx, o, w.upgrade()) && mayDowngrade(w.record, f.Units, o, w.stopped):
 			w.next.early = append(w.next.early, o)
 		}
 	}

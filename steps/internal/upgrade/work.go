@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -76,6 +77,13 @@ func fixable(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus, u work
 	return plan.Predates(n, u.Template, u.Image) == nil || record.Image != "" && plan.Predates(n, "", u.Image) != nil
 }
 
+// mayDowngrade reports whether a pod that got the new binary too early may get the previous revision
+// again. Meanwhile a shared StatefulSet would give that revision to every other lost pod, which is
+// acceptable only if the chain has stopped and may need this validator.
+func mayDowngrade(record v1alpha1.UpgradeStatus, u *workload.Units, ordinal int, stopped bool) bool {
+	return slices.Contains(record.PreviousRevisions, u.Each[ordinal].Current) && (u.Set == nil || stopped || control.Disabled("shared-downgrade"))
+}
+
 // Remaining describes what the newest started upgrade still lacks; empty when nothing. actionable
 // is true if a run can do something about it now. c is nil when no census could be taken.
 func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, actionable bool) {
@@ -105,7 +113,10 @@ func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, a
 			}
 			what += ", and its pod template still has that binary"
 		case unit.Pod != nil && f.early(ctx, o, u) && slices.Contains(record.PreviousRevisions, unit.Current):
-			return title + " has the new binary below the height", true
+			if what = title + " has the new binary below the height"; mayDowngrade(record, f.Units, o, c == nil || c.Halted()) {
+				return what, true
+			}
+			what += fmt.Sprintf(", and needs a snapshot from above height %d", record.Height)
 		case plan.NextPredates(n, unit) != nil && (f.Units.Set != nil || plan.PodPredates(n, unit) == nil):
 			if what = "a lost pod of StatefulSet " + f.Units.Order.StatefulSet(o) + " would get the previous binary"; fixable(n, record, unit) {
 				return what, true
