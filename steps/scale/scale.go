@@ -25,11 +25,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/transition"
+	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
 
 // Config of the step.
 type Config struct {
 	step.Common
+	waitready.Patience
 	SilenceTimeout step.Limit `split_words:"true" default:"30 blocks, at least 2m" desc:"how long to wait, before restarting a recently removed validator, for its old pod to terminate and its key to stop signing"`
 }
 
@@ -78,7 +81,10 @@ func scale(ctx context.Context, s *step.Session, cfg Config) (step.Result, error
 		msg = fmt.Sprintf("scaled to %d validator pods at height %d, from %d", len(pods), c.Height, from)
 	}
 	s.Event(ctx, network.Normal, "Scaled", msg)
-	return step.Result{Message: msg}, nil
+	if s.Part() == operation.ScaleUp {
+		err = transition.FinishOnceRunning(ctx, s, cfg.Patience)
+	}
+	return step.Result{Message: msg}, err
 }
 
 // Start starts the pods of the wanted validators that have none, by the same rules, and stops

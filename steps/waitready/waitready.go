@@ -105,10 +105,23 @@ func goneOn(ctx context.Context, s *step.Session, c Patience, p plan.Plan) (step
 	switch {
 	case err != nil:
 		return step.Result{}, err
+	case halted && haltedForUpgrade(ctx, s): // restoring the count would stake the removed validators again
+		return step.Result{}, fault.New(fault.TimedOut, "the pods were removed, but the chain has halted for an upgrade since").
+			Hint("deploy the upgrade: kubectl rollcall upgrade IMAGE")
 	case halted:
 		return step.Result{}, bringBack(ctx, s, p)
 	}
 	return step.Result{Message: fmt.Sprintf("%d validators remain, and the chain is producing blocks", len(s.Wanted))}, nil
+}
+
+// haltedForUpgrade reports whether the chain has reached the height of its planned upgrade.
+func haltedForUpgrade(ctx context.Context, s *step.Session) bool {
+	a, ok := s.Adapter.(chain.Upgrader)
+	if !ok || control.Disabled("planned-halt") {
+		return false
+	}
+	u, err := a.PlannedUpgrade(ctx)
+	return err == nil && u.Height > 0 && u.Height <= highest(ctx, s)
 }
 
 // Await waits until the pods are as wanted and their nodes have caught up. Of the

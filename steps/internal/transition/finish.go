@@ -59,6 +59,26 @@ func FinishPending(ctx context.Context, s *step.Session, p waitready.Patience) (
 	return reverted, nil
 }
 
+// FinishOnceRunning finishes the restarts that a halted chain has kept pending, after a scale-up has
+// restored the pods that the chain needs. Their validators miss blocks again from then on.
+func FinishOnceRunning(ctx context.Context, s *step.Session, p waitready.Patience) error {
+	open := func(o int) bool {
+		t := network.Transition(s.Network, o)
+		return t != nil && t.Stalled == "" && restartsOnly(t)
+	}
+	if !slices.ContainsFunc(s.Wanted, open) || control.Disabled("finish-after-halt") {
+		return nil
+	}
+	limit := step.Limit{Blocks: 1, Floor: p.ReadyTimeout}
+	err := s.WaitBlocks(ctx, "the chain to resume", limit, p.ReadyPoll, func(_ context.Context, pulse *step.Pulse) (bool, string, error) {
+		return pulse.Blocks() > 0 || pulse.Idle(), "a block", nil
+	})
+	if err == nil {
+		_, err = FinishPending(ctx, s, p)
+	}
+	return err
+}
+
 // continues reports whether this run's own steps take over a validator's transition.
 func continues(s *step.Session, ordinal int) bool {
 	t := network.Transition(s.Network, ordinal)
