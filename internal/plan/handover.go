@@ -16,6 +16,9 @@ import (
 // Silence is for how many blocks a key signs nothing before another process may start with it.
 const Silence = 20
 
+// signerStart is the number of blocks that a new signer may take to start, sync and vote.
+const signerStart = 10
+
 // MaxLate is how many blocks after a key's place was seen to be gone its last signature may
 // still come: commits are looked at up to the one before the head, and a node that answers may
 // be behind.
@@ -61,7 +64,7 @@ func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old 
 	}
 	after := c.Power
 	if c.Alive(v.Identity.Address) && m.Floor == 0 {
-		if err := mayBeSilent(n, c, v, old.MayMiss, int64(Silence+n.Spec.Safety.SignedBlocks), "a handover"); err != nil {
+		if err := mayBeSilent(n, c, v, old.MayMiss, int64(Silence+max(signerStart, n.Spec.Safety.SignedBlocks)), "a handover"); err != nil {
 			return nil, err
 		}
 		after.Live -= v.Power()

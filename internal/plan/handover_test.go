@@ -27,7 +27,7 @@ func TestWhoseKeyMayBeHandedOver(t *testing.T) {
 		"silence isn't death":                   {facts: running(4).silent(1), moving: plan.Moving{Ordinal: 1}, old: plan.Old{Remote: true, MayMiss: -1}, refusal: "a remote signer has the key of validator 1, and Rollcall cannot verify that this signer has stopped"},
 		"three can't spare one":                 {facts: running(3), moving: plan.Moving{Ordinal: 1}, old: plan.Old{MayMiss: 100}, refusal: "restarting validator 1 (power 100) would halt the chain: without it 200 of 300 power signs, and more than 200 is needed"},
 		"another one is silent":                 {facts: running(7).silent(2), moving: plan.Moving{Ordinal: 1}, old: plan.Old{MayMiss: 100}, refusal: "a handover for validator 1 cannot start while other validators are not signing: waiting for validator 2 to sign"},
-		"the chain would jail it":               {facts: running(4), moving: plan.Moving{Ordinal: 1}, old: plan.Old{MayMiss: 24}, refusal: "validator 1 would be jailed: it may miss 24 more blocks, and a handover takes at least 25; wait until it has signed more blocks"},
+		"the chain would jail it":               {facts: running(4), moving: plan.Moving{Ordinal: 1}, old: plan.Old{MayMiss: 24}, refusal: "validator 1 would be jailed: it may miss 24 more blocks, and a handover takes at least 30; wait until it has signed more blocks"},
 		"nothing is signed with its key as yet": {facts: running(4).add(4, chain.Unstaked), moving: plan.Moving{Ordinal: 4}, refusal: "validator 4 is not in consensus, so it has no active key to hand over; start the new signer, then restart the validator: kubectl rollcall roll validator-4"},
 	} {
 		t.Run(name, func(t *testing.T) {

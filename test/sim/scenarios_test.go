@@ -56,6 +56,7 @@ var scenarios = map[string]history.History{
 	"shared-downgrade":              history.Generate(6005),
 	"planned-halt":                  scenario(history.Setup{}, action{Kind: history.LoseNode, Validator: 4, N: 70}, action{Kind: history.Scale, N: 4}, on(history.DeclareUpgrade, 0).during(11, 0)),
 	"finish-after-halt":             scenario(history.Setup{}, on(history.RollSilent, 0), action{Kind: history.ScaleSet, N: 4}.during(10, 20*time.Second)),
+	"handover-after-a-rollback":     history.Generate(7373),
 	"keyless-restart":               scenario(history.Setup{}, on(history.RollOne, 2), on(history.PrepareHandover, 2).during(8, 0), on(history.Handover, 2)),
 	"cancelled-upgrade":             scenario(history.Setup{}, on(history.Upgrade, 0), on(history.CancelUpgrade, 0).during(1, 5*time.Second)),
 	"failed-revisions":              scenario(history.Setup{DriftRoll: true}, on(history.RollCrashing, 0), action{Kind: history.Scale, N: 5, Delay: 2 * time.Minute}),

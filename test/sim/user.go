@@ -40,7 +40,8 @@ type user struct {
 	edits int
 	// scaledSet is true when the user changed a StatefulSet's replicas last.
 	scaledSet bool
-	// reverted is true once the user has applied the old image after the upgrade's block.
+	// reverted is true once the user has applied the old image after the upgrade's block, or a
+	// partition that makes the old revision reachable again.
 	reverted bool
 	// noRollback is true once the user has asked to keep a broken template.
 	noRollback bool
@@ -159,7 +160,8 @@ func (w *world) moveName() {
 
 // applyManifests applies the manifests, which keep their image until the user edits the template.
 func (w *world) applyManifests() {
-	w.reverted = w.reverted || w.chain.Upgraded().Height > 0 && !strings.HasPrefix(w.template.image, newImage)
+	pinned := !w.OnDelete && slices.ContainsFunc(w.cluster.AllStatefulSets(), onDelete)
+	w.reverted = w.reverted || w.chain.Upgraded().Height > 0 && (pinned || !strings.HasPrefix(w.template.image, newImage))
 	for i := range w.sets() {
 		if err := w.cluster.Apply(cluster.StatefulSets, w.statefulSet(i, w.template), gitOps); err != nil {
 			w.violate(Finished, "the manifests can no longer be applied: %v", err)
