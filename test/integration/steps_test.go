@@ -124,7 +124,7 @@ func TestBadParametersChangeNothing(t *testing.T) {
 		"an empty parameter": {map[string]string{"VALIDATORS": ""}, "ROLLCALL_VALIDATORS: must be a whole number"},
 		"above the limit":    {map[string]string{"VALIDATORS": "17"}, "17 validators are above the limit of 16; request fewer, or raise spec.safety.maxValidators"},
 		"below the minimum":  {map[string]string{"VALIDATORS": "3"}, "3 validators are below the safety minimum of 4"},
-		"no such network":    {map[string]string{"VALIDATORS": "5", "NETWORK": "nowhere"}, "ValidatorNetwork " + w.NS + "/nowhere doesn't exist; check ROLLCALL_NETWORK"},
+		"no such network":    {map[string]string{"VALIDATORS": "5", "NETWORK": "nowhere"}, "ValidatorNetwork " + w.NS + "/nowhere does not exist; check ROLLCALL_NETWORK"},
 		"a wrong operation":  {map[string]string{"OPERATION": "explode"}, "ROLLCALL_OPERATION: must be scale-up, scale-down, remove, replace, roll, upgrade, handover"},
 		"no run":             {map[string]string{"VALIDATORS": "5", "RUN_UID": ""}, "ROLLCALL_RUN_UID: is required"},
 	} {
