@@ -1,30 +1,32 @@
 package plan
 
 import (
-	"slices"
-
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// RefuseCopy returns why the missing StatefulSets of validators must not be copied from
-// spec.workload.template now: its image is staged for an upgrade, so a new node could not start.
+// RefuseCopy returns why a validator's own StatefulSet must not be started or copied from
+// spec.workload.template now: its image is staged for an upgrade, so the node could not start.
 func RefuseCopy(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals workload.Wanted) error {
-	missing := slices.ContainsFunc(ordinals, func(o int) bool { return u.Each[o].Image == "" })
-	if !missing || u.CopyImage == "" || control.Disabled("staged-copy") {
+	if u.CopyImage == "" || control.Disabled("staged-copy") {
 		return nil
 	}
+	running := map[string]bool{}
 	for _, pod := range u.Pods() {
-		if workload.NodeContainer(pod).Image == u.CopyImage {
-			return nil
-		}
+		running[workload.NodeContainer(pod).Image] = true
 	}
-	for _, entry := range FutureUpgrades(n) {
-		if entry.Image == "" || entry.Image == u.CopyImage {
-			return fault.New(fault.Refused, "StatefulSet %s cannot be copied: its image %s belongs to upgrade %q and cannot run before its height", n.Spec.Workload.Template, u.CopyImage, entry.Name).
-				Hint("wait for the upgrade, or restore the current image in that StatefulSet and name the new image in spec.upgrades")
+	for _, o := range ordinals {
+		set, image := u.Order.StatefulSet(o), u.Each[o].Image
+		if image == "" {
+			set, image = n.Spec.Workload.Template, u.CopyImage
+		}
+		for _, entry := range FutureUpgrades(n) {
+			if !u.Each[o].Asked && !running[image] && (entry.Image == "" || entry.Image == image) {
+				return fault.New(fault.Refused, "%s cannot be started: image %s of StatefulSet %s belongs to upgrade %q and cannot run before its height", u.Order.Title(o), image, set, entry.Name).
+					Hint("wait for the upgrade, or restore the current image in that StatefulSet and name the new image in spec.upgrades")
+			}
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -117,6 +118,8 @@ func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left workload.W
 		switch {
 		case v.Member == nil && left.Has(v.Ordinal):
 			outside = append(outside, v)
+		case v.Member == nil && v.Record.Status == chain.Bonded && !v.Record.Foreign && !control.Disabled("joining-member"):
+			unavailable = append(unavailable, v) // it enters the set within two blocks, and may not sign yet
 		case v.Member == nil:
 		case !c.Alive(v.Identity.Address) && left.Has(v.Ordinal):
 			silent = append(silent, v)
@@ -160,9 +163,10 @@ func justReady(c *census.Census, v census.Validator) bool {
 }
 
 // dependable reports whether a member is Available beyond doubt. While the chain pauses, its last
-// commits still show a validator whose node was lost, or whose new process has not voted yet.
+// commits still show a validator whose node was lost or has no peers, or whose new process has not voted yet.
 func dependable(c *census.Census, v census.Validator) bool {
-	return Available(c, v) && v.NodeErr == nil && c.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
+	isolated := v.Node != nil && v.Node.Peers == 0 && len(c.Set.Members) > 1 && !control.Disabled("isolated-member")
+	return Available(c, v) && v.NodeErr == nil && !isolated && c.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
 }
 
 // RefuseRestart returns why the chain cannot spare one validator now.

@@ -258,12 +258,16 @@ func (w *world) checkNextImages(settled bool) {
 
 // fits reports whether a pod may be recreated with a version of the binary. A node that has not
 // executed the upgrade needs the old binary until it reaches the height, and the new one from
-// then on. Only a StatefulSet of its own can give it the old one, and only while it has a pod:
-// a validator that was removed returns with the binary for the chain's height.
-func (w *world) fits(v *validator, version int) bool {
+// then on. Only a StatefulSet of its own can give it the old one.
+func (w *world) fits(v *validator, next int) bool {
 	upgrade := w.chain.Upgraded().Height
-	if w.Each && v.disk.Executed > 0 && v.disk.Executed < upgrade {
-		return version == 1 || v.disk.Executed == upgrade-1 || v.shelved
+	if upgrade == 0 {
+		return next == 1 || v.editedUnborn
 	}
-	return (version == 2) == (upgrade > 0)
+	if !w.Each || v.disk.Executed == 0 || v.disk.Executed >= upgrade {
+		return next == 2
+	}
+	// The old revision is gone once the validator was removed, or the user's template has reached it.
+	p := w.cluster.Pod(v.pod)
+	return next == 1 || v.disk.Executed == upgrade-1 || v.shelved || w.editedOnDelete[w.setName(v.index)] || p != nil && v.stranded && version(&p.Spec) == 2
 }

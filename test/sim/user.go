@@ -186,6 +186,9 @@ func (w *world) setTemplate(t template) {
 	w.mayRoll = slices.ContainsFunc(w.jobs, func(j *job) bool { return j.common.Operation == operation.Roll && len(j.restarted) == 0 })
 	for _, set := range w.cluster.AllStatefulSets() {
 		w.editedOnDelete[set.Name] = onDelete(set)
+		if set.Status.CurrentRevision == "" {
+			w.owner(workload.PodName(set.Name, 0)).editedUnborn = true
+		}
 		w.patch(cluster.StatefulSets, set.Name, cluster.Options{Manager: "kubectl-edit"}, `{"spec":{"template":{"spec":{"containers":%s}}}}`, containers)
 	}
 }

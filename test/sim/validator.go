@@ -37,7 +37,9 @@ type validator struct {
 	secretEditedAt time.Time
 	// shelved is true from a scale to zero of the validator's own StatefulSet until it signs again.
 	shelved bool
-	restart *restart // until the next pod exists
+	// editedUnborn is true if the user edited its new StatefulSet before that had a first revision.
+	editedUnborn bool
+	restart      *restart // until the next pod exists
 
 	handover  bool             // the user has asked for one
 	signerKey string           // of the remote signer, once the user has started it

@@ -11,9 +11,11 @@ import (
 	"github.com/sethvargo/go-retry"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apiequality "k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
@@ -134,8 +136,22 @@ func (w *statefulSet) recreate(ctx context.Context, pods []*corev1.Pod, revision
 		_, restored := w.setStrategy(ctx, after, c)
 		err = errors.Join(err, restored)
 	}()
-	if _, err := w.setStrategy(ctx, needed, c); err != nil {
+	// Under OnDelete, a template that was edited since the check above would reach every lost pod.
+	edited := func(now *appsv1.StatefulSet) bool {
+		return needed != "" && !apiequality.Semantic.DeepEqual(now.Spec.Template, s.Spec.Template) && !control.Disabled("recheck-template")
+	}
+	now, err := w.update(ctx, c, func(now *appsv1.StatefulSet) (map[string]any, map[string]string) {
+		if edited(now) {
+			return nil, nil
+		}
+		return strategyFor(now, needed)
+	})
+	if err != nil {
 		return err
+	}
+	if edited(now) {
+		return fault.New(fault.Refused, "the pod template of StatefulSet %s was changed during the restart, so no pod was deleted", w.name).
+			Hint("to deploy the changed template, run: kubectl rollcall roll")
 	}
 	return w.replace(ctx, pods, true, c)
 }

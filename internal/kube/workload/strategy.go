@@ -122,22 +122,25 @@ func (w *statefulSet) pin(ctx context.Context, c Change) error {
 // setStrategy sets OnDelete for a reason, or the partition when the reason is empty. It returns
 // the StatefulSet once its controller has observed the strategy.
 func (w *statefulSet) setStrategy(ctx context.Context, reason Override, c Change) (*appsv1.StatefulSet, error) {
-	return w.update(ctx, c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string) {
-		mark := map[string]string{OverrideAnnotation: string(reason)}
-		own := override(s)
-		switch {
-		case onDelete(s) && own == "" && !control.Disabled("respect-on-delete"), own == reason && paused(s):
-			if own == "" && s.Annotations[OverrideAnnotation] != "" {
-				return map[string]any{}, map[string]string{OverrideAnnotation: ""}
-			}
-			return nil, nil
-		case reason != "":
-			return map[string]any{"updateStrategy": map[string]any{"type": appsv1.OnDeleteStatefulSetStrategyType, "rollingUpdate": nil}}, mark
+	return w.update(ctx, c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string) { return strategyFor(s, reason) })
+}
+
+// strategyFor returns the spec fields and annotations that setStrategy writes; nil if there are none.
+func strategyFor(s *appsv1.StatefulSet, reason Override) (map[string]any, map[string]string) {
+	mark := map[string]string{OverrideAnnotation: string(reason)}
+	own := override(s)
+	switch {
+	case onDelete(s) && own == "" && !control.Disabled("respect-on-delete"), own == reason && paused(s):
+		if own == "" && s.Annotations[OverrideAnnotation] != "" {
+			return map[string]any{}, map[string]string{OverrideAnnotation: ""}
 		}
-		return map[string]any{"updateStrategy": map[string]any{
-			"type": appsv1.RollingUpdateStatefulSetStrategyType, "rollingUpdate": map[string]int{"partition": pausePartition},
-		}}, mark
-	})
+		return nil, nil
+	case reason != "":
+		return map[string]any{"updateStrategy": map[string]any{"type": appsv1.OnDeleteStatefulSetStrategyType, "rollingUpdate": nil}}, mark
+	}
+	return map[string]any{"updateStrategy": map[string]any{
+		"type": appsv1.RollingUpdateStatefulSetStrategyType, "rollingUpdate": map[string]int{"partition": pausePartition},
+	}}, mark
 }
 
 // update changes the strategy or the template, waits for the controller, and gives up the

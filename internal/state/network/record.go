@@ -101,8 +101,10 @@ func Changes(n *v1alpha1.ValidatorNetwork, c *census.Census) bool {
 // returns false when the status has that already. The first cause is kept: its wording varies
 // from one attempt to the next.
 func RecordUnreachable(n *v1alpha1.ValidatorNetwork, cause string) bool {
+	// A run that was killed has cleared the condition, and no drift report will restore it.
+	stalls := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && stallForTransitions(n)
 	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); c != nil && c.Reason == ReasonUnreachable && c.ObservedGeneration == n.Generation {
-		return false
+		return stalls
 	}
 	for i := range n.Status.Roster {
 		n.Status.Roster[i].Signing = false

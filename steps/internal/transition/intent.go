@@ -126,11 +126,14 @@ func CheckJailRisk(ctx context.Context, s *step.Session, c *census.Census, v cen
 	signs := c.Alive(v.Identity.Address)
 	// A pod is ready some blocks before its validator signs.
 	starting := v.Pod != nil && workload.Trouble(v.Pod) == "" && (!workload.Ready(v.Pod) || time.Since(workload.Started(v.Pod)) < plan.Outage)
-	if !signs && !starting {
+	// A synced node may have just recovered, and a rollback would then save its validator.
+	synced, _ := c.Synced(&v)
+	recovering := synced && revertible(t) && !control.Disabled("recovering-deadline")
+	if !signs && !starting && !recovering {
 		return nil // the restart is its only chance, however long it takes
 	}
 	blocks := MayMiss(ctx, s, &v)
-	if blocks < 0 {
+	if blocks < 0 || !signs && !starting && time.Duration(blocks)*c.Interval < 2*plan.Outage {
 		return nil
 	}
 	need, what := plan.Outage, "a restart takes"

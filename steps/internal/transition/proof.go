@@ -123,6 +123,7 @@ var errKeyless = errors.New("the Secret no longer holds the private key")
 type prover struct {
 	*Gate
 	*Proof
+	all      workload.Wanted // the batch, and its bystanders
 	left     workload.Wanted // not proven yet
 	failure  error           // ends the wait
 	rejected error           // a node refused its changed settings
@@ -131,10 +132,11 @@ type prover struct {
 	blind    bool            // the last poll saw no running chain
 }
 
-// prove waits until the validators' new pods sign. It returns those that are not proven, and why.
-// The error may also be that of a node which is proven, but runs with its previous settings.
-func (g *Gate) prove(ctx context.Context, ordinals workload.Wanted) (left workload.Wanted, err error) {
-	p := &prover{Gate: g, Proof: NewProof(g.s, g.patience), left: ordinals}
+// prove waits until the validators' new pods sign. It returns the validators that are proven, those
+// that are not, and why. Both may include bystanders. The error may also be that of a node which is
+// proven, but runs with its previous settings.
+func (g *Gate) prove(ctx context.Context, ordinals workload.Wanted) (proven, left workload.Wanted, err error) {
+	p := &prover{Gate: g, Proof: NewProof(g.s, g.patience), all: ordinals, left: ordinals}
 	limit := step.Limit{Blocks: int64(3 * p.Blocks), Floor: g.patience.ReadyTimeout}
 	err = g.s.WaitBlocks(ctx, "restarted validators to sign again", limit, g.patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		waiting, err := p.poll(ctx, pulse)
@@ -148,9 +150,9 @@ func (g *Gate) prove(ctx context.Context, ordinals workload.Wanted) (left worklo
 	case fault.Is(err, fault.TimedOut) && p.jailed && p.troubles() == "":
 		err = fault.New(fault.TimedOut, "%w: %w", errSyncing, err)
 	case err == nil:
-		return nil, p.rejected
+		return p.all, nil, p.rejected
 	}
-	return p.left, g.s.AskForSigners(err, p.left)
+	return p.all.Without(p.left), p.left, g.s.AskForSigners(err, p.left)
 }
 
 func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, err error) {
@@ -176,6 +178,11 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 		}
 		return "", unheard
 	}
+	joined, err := p.extendTrial(ctx, c, p.left)
+	if err != nil {
+		return "", err
+	}
+	p.all, p.left = p.all.And(joined), p.left.And(joined)
 	var all []string
 	p.jailed = true
 	for _, o := range p.left {

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -51,11 +50,11 @@ func (g *Gate) names(ordinals workload.Wanted) string {
 
 // conclude proves validators whose pods were deleted, and rolls back or stalls the others.
 func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted) error {
-	left, cause := g.prove(ctx, ordinals)
+	proven, left, cause := g.prove(ctx, ordinals)
 	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
 		return cause // the next run continues
 	}
-	if proven := ordinals.Without(left); len(proven) > 0 {
+	if len(proven) > 0 {
 		if err := g.complete(ctx, proven, cause == nil); err != nil {
 			return err
 		}
@@ -127,48 +126,6 @@ func (g *Gate) remedy(ordinals workload.Wanted, err error, broken string) string
 	return fmt.Sprintf("fix %s, then run: kubectl rollcall roll %s", broken, names)
 }
 
-// bystanders returns the validators that got a failed trial's revision without a transition, and do
-// not sign with it. A pod that is lost while a shared StatefulSet has OnDelete comes back that way.
-func (g *Gate) bystanders(ctx context.Context, failed workload.Wanted) (found workload.Wanted, err error) {
-	if len(failed) == 0 || !restartsOnly(g.pending(failed[0])) || !revertible(g.pending(failed[0])) {
-		return nil, nil
-	}
-	u, err := g.Units(ctx)
-	if err != nil {
-		return nil, err
-	}
-	c, _ := g.Census(ctx) // without a census, only readiness is evidence
-	for _, o := range g.s.Wanted {
-		unit := u.Each[o]
-		if unit.Revision == g.pending(failed[0]).ToRevision && g.pending(o) == nil && (!workload.Ready(unit.Pod) || neverSigned(c, o)) {
-			found = append(found, o)
-		}
-	}
-	return found, nil
-}
-
-// neverSigned reports whether a validator in the consensus set has not signed since its process started.
-func neverSigned(c *census.Census, ordinal int) bool {
-	if c == nil || control.Disabled("silent-bystander") {
-		return false
-	}
-	v := c.Get(ordinal)
-	return v != nil && v.Member != nil && v.Pod != nil && !c.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
-}
-
-// adoptBystanders gives the bystanders of a failed trial a transition, so that they are rolled back with it.
-func (g *Gate) adoptBystanders(ctx context.Context, failed workload.Wanted) (workload.Wanted, error) {
-	found, err := g.bystanders(ctx, failed)
-	if err != nil || len(found) == 0 {
-		return nil, err
-	}
-	trial, all := g.pending(failed[0]), map[int]*v1alpha1.Transition{}
-	for _, o := range found {
-		all[o] = &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: trial.Height, FromRevision: trial.FromRevision, ToRevision: trial.ToRevision}
-	}
-	return found, g.Begin(ctx, all)
-}
-
 // complete removes proven transitions. clean is false when another validator of the batch failed,
 // or a node refused its settings: reconcile must not roll out the revision then.
 func (g *Gate) complete(ctx context.Context, ordinals workload.Wanted, clean bool) error {
@@ -237,7 +194,7 @@ func (g *Gate) rollBack(ctx context.Context, ordinals workload.Wanted, cause err
 	err := errWrongRevision
 	for attempt := 0; attempt < rollbackAttempts && errors.Is(err, errWrongRevision); attempt++ {
 		if err = g.revert(ctx, ordinals); err == nil {
-			_, err = g.prove(ctx, ordinals)
+			_, _, err = g.prove(ctx, ordinals)
 		}
 	}
 	switch {

@@ -21,7 +21,9 @@ var errStrayed = errors.New("the new pod has an unintended revision")
 // strayed reports whether a key transition's pod got such a template, and may be rolled back.
 func (g *Gate) strayed(ordinal int, unit workload.Unit) bool {
 	t := g.pending(ordinal)
-	return changesKey(t) && !t.NoRollback && t.FromRevision != "" && unit.Pod != nil && unit.Revision != t.FromRevision && !unit.Old &&
+	// An interrupted rollback may have restored the template already.
+	fromTemplate := !unit.Old || unit.Next == t.FromRevision
+	return changesKey(t) && !t.NoRollback && t.FromRevision != "" && unit.Pod != nil && unit.Revision != t.FromRevision && fromTemplate &&
 		plan.Predates(g.s.Network, t.FromRevision, "") == nil && !control.Disabled("stray-revision")
 }
 

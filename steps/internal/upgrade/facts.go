@@ -58,6 +58,14 @@ func Observe(ctx context.Context, s *step.Session) (*Facts, error) {
 			f.Head, f.Witness = n.Height, census.Endpoint(s.Network, o)
 		}
 	}
+	for _, o := range running {
+		// The nodes that still respond may be the ones that never reached the height.
+		if _, responds := f.Nodes[o]; !responds && !control.Disabled("stale-witness") {
+			if st := f.stop(ctx, o); st.kind == haltedFor && st.Height > f.Head+1 {
+				f.Head, f.Witness = 0, ""
+			}
+		}
+	}
 	if f.Head > 0 {
 		f.Planned, err = upgrader.PlannedUpgradeAt(ctx, f.Witness)
 		return f, err
