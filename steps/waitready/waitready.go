@@ -334,7 +334,7 @@ func rollBack(ctx context.Context, s *step.Session, ordinal int) error {
 	}
 	// The new validator replaces a retired one that still has its stake. A lower count would
 	// turn that replacement into a removal.
-	if !control.Disabled("replacement-first") && slices.ContainsFunc(c.Validators, func(v census.Validator) bool { return v.Member != nil && s.Order.IsRetired(v.Ordinal) }) {
+	if !control.Disabled("replacement-first") && slices.ContainsFunc(c.Validators, func(v census.Validator) bool { return v.Member != nil && !s.Wanted.Has(v.Ordinal) }) {
 		return nil
 	}
 	pods, members := c.Units.Asked().Below(ordinal), s.Wanted.Below(ordinal)

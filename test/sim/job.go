@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
@@ -91,6 +92,10 @@ func (w *world) startPod(j *job) {
 	p := &process{w: w, job: j, terminate: cancel}
 	j.process, w.abandoned = p, false
 	j.pods++
+	// Once another run has replaced its plan, the retry of a roll is planned like a new command.
+	if j.pods > 1 && j.common.Operation == operation.Roll && w.network().Status.LastOperation.Run.UID != j.name {
+		w.mayRoll = true
+	}
 	j.common.Pod = fmt.Sprintf("%s-%d", j.name, j.pods)
 	clients, config, err := w.cluster.Connect(p)
 	w.must(err)

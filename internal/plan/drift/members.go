@@ -65,7 +65,7 @@ func (f *finder) membership() {
 			f.stops = append(f.stops, name+" is missing from spec.workload.names")
 		}
 	}
-	leaving := func(v census.Validator) bool { return v.Member != nil && f.order.IsRetired(v.Ordinal) }
+	leaving := func(v census.Validator) bool { return v.Member != nil && !f.wanted.Has(v.Ordinal) }
 	if !slices.ContainsFunc(f.c.Validators, leaving) || control.Disabled("replacement-first") {
 		return
 	}

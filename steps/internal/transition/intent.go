@@ -44,6 +44,9 @@ func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v censu
 	switch problem, _ := census.PodProblem(unit.Pod, s.Now()); {
 	case problem == census.ReasonPodOverdue:
 		return nil, fault.New(fault.Refused, "%w", workload.StuckTerminating(unit.Pod))
+	case unit.Pod == nil && !unit.Asked:
+		return nil, fault.New(fault.Refused, "%s has no pod to restart, because it has not been started", c.Title(v.Ordinal)).
+			Hint("finish the scale-up first: kubectl rollcall scale %d", len(s.Wanted))
 	case unit.Pod == nil:
 		t.FromRevision, t.ToRevision = unit.Next, unit.Next
 	case fresh || control.Disabled("keep-revision") && unit.Old:
