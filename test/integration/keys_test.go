@@ -251,6 +251,7 @@ func TestRemoteSigners(t *testing.T) {
 	})
 
 	t.Run("from one signer to another, killed after each step", func(t *testing.T) {
+		n.WaitSigned(census.Window, 0, 1, 2, 3, 4)
 		e := w.run(t, "run", "unvouched", handover)
 		e.is(t, 5, "a remote signer has the key of validator 2")
 		handover["OLD_IS_STOPPED"] = "true"
