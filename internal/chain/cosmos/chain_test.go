@@ -62,6 +62,15 @@ func (l live) with(options map[string]string, endpoints ...chain.Endpoint) live 
 	return l
 }
 
+// shortOfGas returns an adapter whose transactions enter a block and run out of gas there. The
+// lowest gasAdjustment, 1, is sometimes enough, because the state changes after the simulation.
+func (l live) shortOfGas(endpoints ...chain.Endpoint) live {
+	l.t.Helper()
+	l = l.with(nil, endpoints...)
+	l.gasAdjustment = big.NewRat(4, 5)
+	return l
+}
+
 func (l live) identity(i int) chain.Identity {
 	l.t.Helper()
 	id, err := l.Identity(l.Validator(i))
@@ -551,7 +560,7 @@ func TestGasAndFees(t *testing.T) {
 		var hashes []string
 		r := l.stakeRequest(3)
 		r.Origin.Sending = func(hash string) { hashes = append(hashes, hash) }
-		receipt, err := l.with(map[string]string{"gasAdjustment": "1"}).Stake(ctx, r)
+		receipt, err := l.shortOfGas().Stake(ctx, r)
 		require.NoError(t, err)
 		require.Len(t, hashes, 2)
 		first := l.indexed(0, hashes[0])
@@ -603,7 +612,7 @@ func TestNodesThatFail(t *testing.T) {
 		var hashes []string
 		request := l.stakeRequest(4)
 		request.Origin.Sending = func(hash string) { hashes = append(hashes, hash) }
-		_, err := l.with(map[string]string{"gasAdjustment": "1"}, chain.Endpoint(l.RPC(5))).Stake(ctx, request)
+		_, err := l.shortOfGas(chain.Endpoint(l.RPC(5))).Stake(ctx, request)
 		require.True(t, fault.Is(err, fault.Chain), "%v", err)
 		require.ErrorContains(t, err, "the transaction had no effect, so it failed")
 		require.Len(t, hashes, 1)
