@@ -50,6 +50,12 @@ func (g *Gate) trial(batch workload.Wanted) *v1alpha1.Transition {
 	return nil
 }
 
+// joined reports whether a validator is on trial as a bystander, for which no pod was deleted.
+func (g *Gate) joined(ordinal int) bool {
+	t := g.pending(ordinal)
+	return restartsOnly(t) && revertible(t) && t.Pod == ""
+}
+
 // joining returns the transition of a trial's bystander.
 func joining(trial *v1alpha1.Transition) *v1alpha1.Transition {
 	return &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: trial.Height, FromRevision: trial.FromRevision, ToRevision: trial.ToRevision}

@@ -43,6 +43,9 @@ func FinishPending(ctx context.Context, s *step.Session, p waitready.Patience) (
 		case err == nil:
 		case ctx.Err() != nil || fault.Is(err, fault.LockLost):
 			return nil, err
+		// An upgrade would ignore the transition, and keep the lock from its repair until the height.
+		case s.Common.Operation == operation.Upgrade && fault.Is(err, fault.Transient) && c != nil && !c.Halted():
+			return nil, err
 		case errors.Is(err, ErrRolledBack) && !slices.ContainsFunc(batch, func(o int) bool { return g.pending(o) != nil }):
 			reverted = err
 		default:
