@@ -68,6 +68,7 @@ var scenarios = map[string]history.History{
 	"replacement-after-cleared-retired": scenario(history.Setup{Each: true}, on(history.Replace, 1).killedAfter(8), on(history.ClearRetired, 0)),
 	"halt-by-an-extended-trial":         history.Generate(15945),
 	"lost-reply-before-an-upgrade":      history.Generate(17082),
+	"trial-on-a-halted-chain":           history.Generate(17965),
 	"keyless-restart":                   scenario(history.Setup{}, on(history.RollOne, 2), on(history.PrepareHandover, 2).during(8, 0), on(history.Handover, 2)),
 	"cancelled-upgrade":                 scenario(history.Setup{}, on(history.Upgrade, 0), on(history.CancelUpgrade, 0).during(1, 5*time.Second)),
 	"failed-revisions":                  scenario(history.Setup{DriftRoll: true}, on(history.RollCrashing, 0), action{Kind: history.Scale, N: 5, Delay: 2 * time.Minute}),

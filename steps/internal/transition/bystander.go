@@ -50,6 +50,20 @@ func (g *Gate) trial(batch workload.Wanted) *v1alpha1.Transition {
 	return nil
 }
 
+// mayHaveHalted reports whether a trial may itself be why the chain is halted: it has reached
+// bystanders, or it includes several validators and no pod that is down explains the halt.
+func (g *Gate) mayHaveHalted(ctx context.Context, batch workload.Wanted) (bool, error) {
+	if g.trial(batch) == nil {
+		return false, nil
+	}
+	spread, err := g.bystanders(ctx, batch)
+	if err != nil || len(spread) > 0 || slices.ContainsFunc(batch, g.joined) {
+		return err == nil, err
+	}
+	u, err := g.Units(ctx)
+	return err == nil && len(batch) > 1 && !slices.ContainsFunc(g.s.Wanted, func(o int) bool { return !workload.Ready(u.Each[o].Pod) }), err
+}
+
 // joined reports whether a validator is on trial as a bystander, for which no pod was deleted.
 func (g *Gate) joined(ordinal int) bool {
 	t := g.pending(ordinal)

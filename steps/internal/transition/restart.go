@@ -63,9 +63,7 @@ func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted) error {
 		return cause
 	}
 	if errors.Is(cause, errInconclusive) {
-		// A trial that has reached other pods may itself be why the chain is halted.
-		spread, err := g.bystanders(ctx, left)
-		if err != nil || len(spread) == 0 && !slices.ContainsFunc(left, g.joined) {
+		if suspect, err := g.mayHaveHalted(ctx, left); err != nil || !suspect {
 			return cmp.Or(err, cause)
 		}
 	}
