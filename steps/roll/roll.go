@@ -85,13 +85,13 @@ type roller struct {
 	signed workload.Wanted // those that this run has seen sign
 	jailed []string        // restarted validators that cannot sign until they are unjailed
 	tried  bool            // a restarted member has signed
+	halted bool            // the last batch was chosen on a halted chain
 }
 
 func (r *roller) run(ctx context.Context) (step.Result, error) {
 	if _, err := r.gate.Pause(ctx); err != nil {
 		return step.Result{}, err
 	}
-	restarted := 0
 	for {
 		batch, members, err := r.next(ctx)
 		if err != nil {
@@ -103,10 +103,19 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 		for o := range batch {
 			r.times[o]++
 		}
-		if err := r.gate.Restart(ctx, batch); err != nil {
+		if r.halted {
+			err = r.gate.RestartWhileHalted(ctx, batch, r.failedSince)
+		} else {
+			err = r.gate.Restart(ctx, batch)
+		}
+		if err != nil {
 			return step.Result{}, err
 		}
-		restarted, r.tried = restarted+len(batch), r.tried || members
+		r.tried = r.tried || members
+	}
+	restarted := 0
+	for _, times := range r.times {
+		restarted += times
 	}
 	res := result(restarted, r.gate)
 	if len(r.jailed) > 0 {
@@ -140,6 +149,7 @@ func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, 
 		}
 		left := r.Left(c).And(r.fellSilent(c))
 		halted := c.Halted() || pulse.Halted()
+		r.halted = halted
 		// The proof of the previous restart has just seen blocks.
 		moves := len(r.times) > 0 || c.Height > first || pulse.Idle() || control.Disabled("restart-quorum")
 		var chosen []census.Validator
@@ -176,6 +186,25 @@ func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, 
 		return nil, false, refusal
 	}
 	return batch, members, err
+}
+
+// failedSince returns the transitions of the roll's other validators whose pods have become unready.
+func (r *roller) failedSince(ctx context.Context) (map[int]*v1alpha1.Transition, error) {
+	batch := map[int]*v1alpha1.Transition{}
+	c, err := r.gate.Census(ctx)
+	if fault.Is(err, fault.Transient) {
+		return batch, nil // the proof polls again
+	}
+	if err != nil || c.Units.Unobserved() || r.templateChanged(c) {
+		return batch, err
+	}
+	left := slices.DeleteFunc(r.Left(c), func(o int) bool { return r.times[o] > 0 })
+	chosen, _ := plan.RestartsWhileHalted(c, left) // it refuses only an empty batch
+	batch, err = r.transitions(ctx, c, chosen)
+	for o := range batch {
+		r.times[o]++
+	}
+	return batch, err
 }
 
 func lineOf(err error) string {

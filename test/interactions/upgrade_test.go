@@ -5,6 +5,7 @@ package interactions
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -145,7 +146,15 @@ func haltedChain(t *testing.T, n *network) {
 	n.audit.haltExpected = true
 	n.kubectl(t, "patch", "statefulset/validator", "--type=merge", "-p", `{"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": null}}}`)
 	n.setImage(t, early)
-	n.kubectl(t, "delete", "pods", "-l", validatorSelector)
+	// Two nodes fail on a block. The other two start afterwards, and stay ready until the next block.
+	n.kubectl(t, "delete", "pod", n.podName(0), n.podName(1))
+	for i := range 2 {
+		n.until(t, "the failure of "+n.podName(i), func() bool {
+			log, _ := tryExecute(t, "", "kubectl", "-n", n.namespace, "logs", n.podName(i)) // empty until it starts
+			return strings.Contains(log, "BINARY UPDATED BEFORE TRIGGER")
+		})
+	}
+	n.kubectl(t, "delete", "pod", n.podName(2), n.podName(3))
 	for i := range n.validators {
 		require.Equal(t, early, imageOf(n.pod(t, i)))
 	}

@@ -30,6 +30,8 @@ type Gate struct {
 	// inherited is true for transitions of an earlier run. No user follows them, so the gate
 	// does not wait for a user's action or for a halted chain.
 	inherited bool
+	// more extends the batch of the next proof, and not that of a rollback after it.
+	more MoreRestarts
 	// Gap is the longest time between two blocks that the gate has seen.
 	Gap time.Duration
 }

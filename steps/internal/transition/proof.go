@@ -130,13 +130,15 @@ type prover struct {
 	stuck    time.Time       // since when a pod fails while no block is produced
 	jailed   bool            // every validator that is left was jailed before its restart
 	blind    bool            // the last poll saw no running chain
+	extend   MoreRestarts    // nil unless the batch began on a halted chain
 }
 
 // prove waits until the validators' new pods sign. It returns the validators that are proven, those
 // that are not, and why. Both may include bystanders. The error may also be that of a node which is
 // proven, but runs with its previous settings.
 func (g *Gate) prove(ctx context.Context, ordinals workload.Wanted) (proven, left workload.Wanted, err error) {
-	p := &prover{Gate: g, Proof: NewProof(g.s, g.patience), all: ordinals, left: ordinals}
+	p := &prover{Gate: g, Proof: NewProof(g.s, g.patience), all: ordinals, left: ordinals, extend: g.more}
+	g.more = nil
 	limit := step.Limit{Blocks: int64(3 * p.Blocks), Floor: g.patience.ReadyTimeout}
 	err = g.s.WaitBlocks(ctx, "restarted validators to sign again", limit, g.patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		waiting, err := p.poll(ctx, pulse)
@@ -156,6 +158,11 @@ func (g *Gate) prove(ctx context.Context, ordinals workload.Wanted) (proven, lef
 }
 
 func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, err error) {
+	if p.extend != nil && pulse.Halted() {
+		if p.failure = p.restartMore(ctx); p.failure != nil {
+			return "", nil //nolint:nilerr // the wait would retry, although the transitions may be recorded
+		}
+	}
 	c, unheard := p.Census(ctx, p.left...)
 	var u *workload.Units
 	switch {
@@ -202,6 +209,17 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 		p.jailed = p.jailed && t.JailHeight == 0 && v != nil && v.Record.Status == chain.Jailed
 	}
 	return fault.Several(all), nil
+}
+
+// restartMore adds the validators that the halted chain also needs restarted to the batch.
+func (p *prover) restartMore(ctx context.Context) error {
+	batch, err := p.extend(ctx)
+	if err != nil || len(batch) == 0 {
+		return err
+	}
+	added, err := p.replacePods(ctx, batch)
+	p.all, p.left = p.all.And(added), p.left.And(added)
+	return err
 }
 
 // verdict returns why waiting longer for a validator would do harm or cannot help.

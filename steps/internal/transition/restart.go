@@ -24,20 +24,37 @@ var ErrRolledBack = errors.New("was rolled back")
 // Restart records the transitions of a batch that the chain can spare, replaces its pods, and
 // waits for the proof. A new revision that does not sign is rolled back.
 func (g *Gate) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition) error {
+	ordinals, err := g.replacePods(ctx, batch)
+	if err != nil {
+		return err
+	}
+	return g.conclude(ctx, ordinals)
+}
+
+// MoreRestarts returns further transitions for a batch whose proof waits for a halted chain.
+type MoreRestarts func(context.Context) (map[int]*v1alpha1.Transition, error)
+
+// RestartWhileHalted is Restart on a halted chain. Other nodes may fail only at the first block that
+// the batch makes possible, and no block can then prove the batch without them. So while the chain
+// is halted, the restarts that more returns join the batch.
+func (g *Gate) RestartWhileHalted(ctx context.Context, batch map[int]*v1alpha1.Transition, more MoreRestarts) error {
+	g.more = more
+	return g.Restart(ctx, batch)
+}
+
+// replacePods records the transitions of a batch and deletes its pods.
+func (g *Gate) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition) (workload.Wanted, error) {
 	ordinals := workload.Wanted(slices.Sorted(maps.Keys(batch)))
 	if err := g.Begin(ctx, batch); err != nil {
-		return err
+		return nil, err
 	}
 	// The previous binary must not open data that the new one may have migrated.
 	migrating := slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !batch[o].NoRollback || batch[o].FromRevision == batch[o].ToRevision })
 	if err := g.s.Workload.Pin(ctx, migrating, g.s.Change()); err != nil {
-		return err
+		return nil, err
 	}
 	g.s.Log.Info("restarting "+g.names(ordinals), "revision", batch[ordinals[0]].ToRevision)
-	if err := g.recreate(ctx, ordinals); err != nil {
-		return err
-	}
-	return g.conclude(ctx, ordinals)
+	return ordinals, g.recreate(ctx, ordinals)
 }
 
 func (g *Gate) names(ordinals workload.Wanted) string {
