@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the simulator (see doc.go). It needs neither a cluster nor root.
 #
-#   run.sh            1,000 random histories and all pairs of operations
+#   run.sh            1,000 random histories, 200 of each family, and all pairs of operations
 #   run.sh ci         fixed seeds and a sample of the pairs
 #   run.sh controls   disables each safety guard in turn; the simulator must notice (GUARDS=a,b: only these)
 #   run.sh bench      the time of the default suites against their target
@@ -9,6 +9,7 @@
 #   SEED=N run.sh     the trace of one history: a seed, a pair or a scenario. A failing history is
 #                     shrunk first, unless SHRINK=false. GUARD=NAME disables that guard.
 #   SEEDS=N run.sh    only N random histories, from seed FIRST (default 1)
+#   FAMILY=NAME       with SEEDS: the histories of that family (test/history); SEED=NAME-N replays one
 #   JOBS=N            number of processes (default: one for each core)
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -53,16 +54,18 @@ case $mode in
 all)
 	if [[ -n ${SEED:-} ]]; then
 		simulate -test.run='^TestReplay$' -replay="$SEED"
+	elif [[ -n ${SEEDS:-} && -n ${FAMILY:-} ]]; then
+		sharded Families -family="$FAMILY" -first="${FIRST:-1}" -seeds="$SEEDS" -failures=20
 	elif [[ -n ${SEEDS:-} ]]; then
 		sharded RandomHistories -first="${FIRST:-1}" -seeds="$SEEDS" -failures=20
 	else
 		check_simulator
-		sharded 'Scenarios|RandomHistories|Pairs'
+		sharded 'Scenarios|RandomHistories|Families|Pairs'
 	fi
 	;;
 ci)
 	check_simulator -seeds=10
-	sharded 'Scenarios|RandomHistories|Pairs' -seeds=200 -sample=23
+	sharded 'Scenarios|RandomHistories|Families|Pairs' -seeds=200 -sample=23
 	;;
 controls)
 	sharded Controls -guards="${GUARDS:-}" -seeds="${SEEDS:-1000}"

@@ -5,6 +5,7 @@ package sim
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -24,6 +25,7 @@ import (
 var (
 	firstSeed = flag.Uint64("first", 1, "first seed of the random histories")
 	seeds     = flag.Uint64("seeds", 1000, "number of random histories")
+	family    = flag.String("family", "", "play only the histories of this family")
 	sample    = flag.Int("sample", 1, "play every Nth of the pairs")
 	shard     = flag.Int("shard", 0, "index of this process")
 	shards    = flag.Int("shards", 1, "number of processes that share the histories")
@@ -116,6 +118,21 @@ func TestRandomHistories(t *testing.T) {
 	s.finish()
 }
 
+// TestFamilies plays a fifth as many histories of each family, or all of them for -family.
+func TestFamilies(t *testing.T) {
+	s, names, n := suite{t: t}, slices.Sorted(maps.Keys(history.Families)), *seeds/5
+	if *family != "" {
+		require.Contains(t, names, *family)
+		names, n = []string{*family}, *seeds
+	}
+	for _, name := range names {
+		for seed := range n {
+			s.check(fmt.Sprintf("%s-%d", name, *firstSeed+seed), history.Families[name](*firstSeed+seed))
+		}
+	}
+	s.finish()
+}
+
 var shapes = []history.Setup{{}, {Each: true}}
 
 // pair identifies a history of two operations, the first of which is killed after an effect; 0 for not at all.
@@ -189,9 +206,13 @@ func named(t *testing.T, name string) history.History {
 	if h, ok := scenarios[name]; ok {
 		return h
 	}
+	generate := history.Generate
+	if prefix, number, _ := strings.Cut(name, "-"); history.Families[prefix] != nil {
+		generate, name = history.Families[prefix], number
+	}
 	seed, err := strconv.ParseUint(name, 10, 64)
-	require.NoError(t, err, "SEED must be a number, or the name of a pair or a scenario")
-	return history.Generate(seed)
+	require.NoError(t, err, "SEED must be a number, FAMILY-NUMBER, or the name of a pair or a scenario")
+	return generate(seed)
 }
 
 // TestReplay prints the trace of the history that -replay names. A history with a violation is shrunk first.
