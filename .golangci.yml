@@ -5,7 +5,7 @@
 version: "2"
 run:
   # Files behind tags are code too.
-  build-tags: [bench, browser, chain, daemons, e2e, integration, long, record, sim, soak]
+  build-tags: [adopt, bench, browser, chain, daemons, e2e, integration, live, long, record, recovery, sim, soak]
   modules-download-mode: readonly
 linters:
   default: none

@@ -243,7 +243,7 @@ lint: docs-check lint-static ## all linters, and the overlays against a real API
 	@$(GO) test -tags integration -count=1 ./test/manifests
 
 # Every build tag of a test suite in this module. test/sim is a module of its own.
-LINT_TAGS = bench,browser,chain,daemons,e2e,integration,long,record,soak
+LINT_TAGS = adopt,bench,browser,chain,daemons,e2e,integration,live,long,record,recovery,soak
 lint-static: ### gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lint
 	$(call say,lint)
 	@test -z "$$(gofmt -l api cmd internal steps test images tools workflows)" || { gofmt -l api cmd internal steps test images tools workflows; exit 1; }

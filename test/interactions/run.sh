@@ -4,14 +4,21 @@
 # selects two short scenarios. NETWORKS is the number of networks that run at the same time.
 #
 # run.sh soak: plays random histories instead, from seed SEED (default 1) for the time SOAK (20m).
+# run.sh live|recovery|adopt [REGEXP]: runs the tests behind that build tag, whose names start with
+# TestLive, TestRecovery or TestAdopt. REGEXP selects some, as for "go test -run".
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export CGO_ENABLED=0 GOGC=400 GOFLAGS="-trimpath -buildvcs=false -gcflags=all=-dwarf=false"
 export ROLLCALL_CLUSTER=${ROLLCALL_CLUSTER:-rollcall-interactions}
 
 known=$(sed -n 's/^\t*scenario{"\([a-z-]*\)",.*/\1/p' test/interactions/suite_test.go)
-soak=
-[ "$*" != soak ] || { soak=yes && set --; }
+suite='' pattern=''
+case ${1:-} in
+soak | live | recovery | adopt)
+	suite=$1 pattern=${2:-^Test${1^}} known=''
+	set --
+	;;
+esac
 [ "$*" != sample ] || set -- replaced-secret copied-volume
 for name in "$@"; do
 	grep -qxF -- "$name" <<<"$known" || { echo "run.sh: unknown scenario $name; choose from: sample ${known//$'\n'/ }" >&2; exit 2; }
@@ -32,7 +39,7 @@ trap 'exit 130' INT TERM
 
 test/demo/demo.sh prepare
 test/demo/demo.sh build
-go test -tags "e2e${soak:+,soak}" -c -o "$out/interactions.test" ./test/interactions
+go test -tags "e2e${suite:+,$suite}" -c -o "$out/interactions.test" ./test/interactions
 # This build takes minutes the first time, and would starve a running chain.
 [[ " $selected " != *" killed-rotation "* ]] || go run ./test/daemons/cmd/daemon-binary demo-chain
 
@@ -44,5 +51,6 @@ cluster load $(bin/argo-testbed --kubeconfig "$KUBECONFIG" images) out/rollcall.
 bin/argo-testbed --kubeconfig "$KUBECONFIG" install
 kubectl apply --server-side -k manifests/crds
 flags=(-test.timeout 90m -test.parallel "${NETWORKS:-2}" -test.run "/^(${selected// /|})\$")
-[ -z "$soak" ] || flags=(-test.timeout 0 -test.run '^TestSoak$' -seed "${SEED:-1}" -duration "${SOAK:-20m}")
+[ -z "$suite" ] || flags+=(-test.run "$pattern")
+[ "$suite" != soak ] || flags+=(-test.timeout 0 -seed "${SEED:-1}" -duration "${SOAK:-20m}")
 (cd test/interactions && "$out/interactions.test" -test.v "${flags[@]}")
