@@ -336,6 +336,10 @@ type Operation struct {
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	Message string `json:"message,omitempty"`
+	// PodsRestored is true if the chain halted after the operation had stopped the pods of unstaked
+	// validators, and the operation started those pods again. Reconcile then leaves them running.
+	// +optional
+	PodsRestored bool `json:"podsRestored,omitempty"`
 }
 
 // ManifestNumbers is the validator count that a manifest tool last applied.

@@ -7,12 +7,14 @@
 package plan
 
 import (
+	"slices"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -156,14 +158,22 @@ func Budget(s v1alpha1.SafetySpec) int {
 	return int(*s.FaultBudget)
 }
 
-// Direction checks that the operation moves towards wanted.
-func Direction(op string, wanted, running int) error {
-	switch {
-	case op == operation.ScaleUp && wanted < running:
-		return fault.New(fault.Config, "scale-up to %d: %d validators are already running", wanted, running).
+// Replacing reports whether a retired validator still has its stake while its replacement has none.
+func Replacing(c *census.Census, wanted workload.Wanted) bool {
+	retired := func(v census.Validator) bool { return v.Member != nil && c.Units.Order.IsRetired(v.Ordinal) }
+	unstaked := func(v census.Validator) bool { return v.Record.Status == chain.Unstaked }
+	return slices.ContainsFunc(c.Validators, retired) && slices.ContainsFunc(Joining(c, wanted), unstaked) && !control.Disabled("replacement-first")
+}
+
+// Direction checks that a scale-up or a scale-down moves towards wanted. A scale-up stops no pod,
+// so it may stake a replacement although surplus pods are running.
+func Direction(op string, c *census.Census, wanted workload.Wanted) error {
+	switch count, running := len(wanted), c.Running(); {
+	case op == operation.ScaleUp && count < running && !Replacing(c, wanted):
+		return fault.New(fault.Config, "scale-up to %d: %d validators are already running", count, running).
 			Hint("use scale-down to lower the number")
-	case op == operation.ScaleDown && wanted > running:
-		return fault.New(fault.Config, "scale-down to %d: only %d validators are running", wanted, running).
+	case op == operation.ScaleDown && count > running:
+		return fault.New(fault.Config, "scale-down to %d: only %d validators are running", count, running).
 			Hint("use scale-up to raise the number")
 	}
 	return nil
@@ -172,7 +182,7 @@ func Direction(op string, wanted, running int) error {
 // Make plans an operation. power is the voting power of one new stake.
 func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted workload.Wanted, power int64) (*Plan, error) {
 	p := &Plan{Operation: op, Wanted: len(wanted), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String()}
-	if err := Direction(op, p.Wanted, p.Replicas); err != nil {
+	if err := Direction(op, c, wanted); err != nil {
 		return nil, err
 	}
 	if err := listed(c); err != nil {

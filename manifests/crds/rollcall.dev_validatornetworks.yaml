@@ -509,6 +509,11 @@ spec:
                         kept only for the last operation.
                       maxLength: 8192
                       type: string
+                    podsRestored:
+                      description: |-
+                        PodsRestored is true if the chain halted after the operation had stopped the pods of unstaked
+                        validators, and the operation started those pods again. Reconcile then leaves them running.
+                      type: boolean
                     run:
                       description: Run identifies the Workflow, Job or Pod that performs
                         the operation.
@@ -610,6 +615,11 @@ spec:
                       only for the last operation.
                     maxLength: 8192
                     type: string
+                  podsRestored:
+                    description: |-
+                      PodsRestored is true if the chain halted after the operation had stopped the pods of unstaked
+                      validators, and the operation started those pods again. Reconcile then leaves them running.
+                    type: boolean
                   run:
                     description: Run identifies the Workflow, Job or Pod that performs
                       the operation.

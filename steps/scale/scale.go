@@ -45,7 +45,7 @@ func scale(ctx context.Context, s *step.Session, cfg Config) (step.Result, error
 		return step.Result{}, err
 	}
 	from := c.Running()
-	if err := plan.Direction(string(s.Part()), len(s.Wanted), from); err != nil {
+	if err := direction(s, c); err != nil {
 		return step.Result{}, err
 	}
 	if c.Units.Foreign() {
@@ -85,6 +85,19 @@ func scale(ctx context.Context, s *step.Session, cfg Config) (step.Result, error
 		err = transition.FinishOnceRunning(ctx, s, cfg.Patience)
 	}
 	return step.Result{Message: msg}, err
+}
+
+// direction checks that the number of pods has not moved past the desired count since the plan.
+func direction(s *step.Session, c *census.Census) error {
+	err := plan.Direction(string(s.Part()), c, s.Wanted)
+	switch {
+	case err == nil || s.Part() == s.Common.Operation:
+		return err
+	case s.Part() == operation.ScaleUp: // a later step of the replacement stops the surplus pods
+		return nil
+	}
+	return fault.New(fault.Config, "%s needs %d running validators, but only %d are running", s.Common.Operation, len(s.Wanted), c.Running()).
+		Hint("start the missing pods: kubectl rollcall scale %d", len(s.Wanted))
 }
 
 // Start starts the pods of the wanted validators that have none, by the same rules, and stops

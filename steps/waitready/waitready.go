@@ -6,7 +6,8 @@
 // others while the first ones join.
 //
 // After a scale-down, the removed pods no longer exist and the chain has produced a block
-// without them. If the chain halts instead, the step restores the pods.
+// without them. If the chain halts instead, the step restores the pods, which may have connected
+// the other nodes. Their validators stay unstaked, and the desired count stays as requested.
 //
 // Startup errors are reported with the message from Kubernetes. The step waits for the full
 // timeout if an error can resolve itself, such as a late Kubernetes node or volume, or a
@@ -24,6 +25,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
@@ -105,11 +107,11 @@ func goneOn(ctx context.Context, s *step.Session, c Patience, p plan.Plan) (step
 	switch {
 	case err != nil:
 		return step.Result{}, err
-	case halted && haltedForUpgrade(ctx, s): // restoring the count would stake the removed validators again
+	case halted && haltedForUpgrade(ctx, s): // the removed pods are not the cause
 		return step.Result{}, fault.New(fault.TimedOut, "the pods were removed, but the chain has halted for an upgrade since").
 			Hint("deploy the upgrade: kubectl rollcall upgrade IMAGE")
 	case halted:
-		return step.Result{}, bringBack(ctx, s, p)
+		return step.Result{}, restorePods(ctx, s, p)
 	}
 	return step.Result{Message: fmt.Sprintf("%d validators remain, and the chain is producing blocks", len(s.Wanted))}, nil
 }
@@ -286,8 +288,8 @@ func nodesMissing(ctx context.Context, s *step.Session, missing map[int]string) 
 	return nil
 }
 
-// bringBack starts the pods again that this operation has taken away.
-func bringBack(ctx context.Context, s *step.Session, p plan.Plan) error {
+// restorePods starts the pods again that this operation has stopped.
+func restorePods(ctx context.Context, s *step.Session, p plan.Plan) error {
 	gone := "pods"
 	if len(p.Removed) > 0 { // a long plan is recorded without them
 		gone = fault.Several(p.Removed)
@@ -303,11 +305,13 @@ func bringBack(ctx context.Context, s *step.Session, p plan.Plan) error {
 	if _, err := s.Workload.Run(ctx, before, s.Change()); err != nil {
 		return errors.Join(halt, err)
 	}
-	if _, err := s.Store.SetWanted(ctx, s.Held.Token(), network.MembershipOf(order, before)); err != nil {
+	if _, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		return network.NotePodsRestored(n, s.Common.RunUID)
+	}); err != nil {
 		return errors.Join(halt, err)
 	}
-	s.Event(ctx, network.Warning, "BroughtBack", fmt.Sprintf("the chain halted: scaled back to %d", len(before)))
-	return halt.Hint("the pods were restored, %d in total; before you retry, check which validators are not signing: kubectl rollcall status", len(before))
+	s.Event(ctx, network.Warning, "BroughtBack", fmt.Sprintf("the chain halted: scaled back to %d pods, without a stake for the restored validators", len(before)))
+	return halt.Hint("the pods were restored without a stake; check which validators are not signing (kubectl rollcall status), then stop the pods: kubectl rollcall scale %d", len(s.Wanted))
 }
 
 func address(s *step.Session, ordinal int) string {

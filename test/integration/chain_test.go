@@ -224,7 +224,8 @@ func TestStepsOnARealChain(t *testing.T) {
 		e := p.wait(t)
 		e.is(t, int(fault.Refused), "the chain halted after the removal of validator-4")
 		require.Equal(t, 5, w.replicas(t))
-		require.EqualValues(t, 5, w.network(t).Spec.Validators)
+		require.EqualValues(t, 4, w.network(t).Status.Wanted, "a count of 5 would have validator 4 staked again")
+		require.True(t, w.network(t).Status.LastOperation.PodsRestored)
 		w.requireFreeLock(t)
 		for _, o := range []int{3, 4} { // the next run does without 2
 			n.StartNode(o)

@@ -215,7 +215,7 @@ func (f *finder) decide() {
 	}
 	r := &Repair{Operation: operation.ScaleUp, Wanted: f.Target, Changes: len(f.up)}
 	is := f.c.Running()
-	if is > f.Target || is == f.Target && len(f.down) > 0 && len(f.up) == 0 {
+	if is > f.Target && !plan.Replacing(f.c, f.wanted) || is == f.Target && len(f.down) > 0 && len(f.up) == 0 {
 		r = &Repair{Operation: operation.ScaleDown, Wanted: f.Target, Changes: len(f.down)}
 	}
 	switch {
@@ -223,6 +223,8 @@ func (f *finder) decide() {
 		f.Blocked = "the drift policy is report"
 	case r.Operation == operation.ScaleUp && len(f.stops) > 0:
 		f.Blocked = strings.Join(f.stops, "; ")
+	case is > f.Target && network.PodsRestored(f.n, f.Target):
+		f.Blocked = fmt.Sprintf("the chain halted when the surplus pods were last stopped: find the cause, then run kubectl rollcall scale %d", f.Target)
 	case r.Changes > f.o.Budget:
 		f.Blocked = fmt.Sprintf("%d validators would change, which exceeds the budget of %d: run %s to %d manually", r.Changes, f.o.Budget, r.Operation, r.Wanted)
 	default:

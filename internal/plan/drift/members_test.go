@@ -108,3 +108,17 @@ func TestOnlyANameOrACountMovesStake(t *testing.T) {
 		})
 	}
 }
+
+func TestRestoredPodsAreNeitherStakedNorStopped(t *testing.T) {
+	t.Parallel()
+	s := settled(5).out(4, chain.Unstaked).ended("scale-down", 4, v1alpha1.OperationFailed)
+	s.n.Spec.Validators, s.n.Status.Wanted = 4, 4
+	s.n.Spec.Drift.Policy = v1alpha1.DriftRestore
+	require.Equal(t, "scale-down", drift.Find(s.n, s.c, s.o).Repair.Operation)
+
+	s.n.Status.LastOperation.PodsRestored = true
+	s.ended("roll", 4, v1alpha1.OperationSucceeded)
+	r := drift.Find(s.n, s.c, s.o)
+	require.Nil(t, r.Repair, "stopping the pods may halt the chain again")
+	require.Contains(t, r.Blocked, "kubectl rollcall scale 4")
+}

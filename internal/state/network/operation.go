@@ -114,6 +114,28 @@ func Planned(n *v1alpha1.ValidatorNetwork, uid, text string) bool {
 	return true
 }
 
+// NotePodsRestored records that the run has started the pods again that it had stopped. It returns
+// false when the operation belongs to another run.
+func NotePodsRestored(n *v1alpha1.ValidatorNetwork, uid string) bool {
+	op := n.Status.LastOperation
+	if op == nil || op.Run.UID != uid {
+		return false
+	}
+	op.PodsRestored = true
+	return true
+}
+
+// PodsRestored reports whether the last attempt to reach a count had to restore the pods that it
+// had stopped. Operations that only restart validators do not count as an attempt.
+func PodsRestored(n *v1alpha1.ValidatorNetwork, count int) bool {
+	for _, op := range Operations(n) {
+		if !operation.Of(op.Type).Restarts {
+			return op.PodsRestored && op.Phase == v1alpha1.OperationFailed && int(op.Validators) == count
+		}
+	}
+	return false
+}
+
 // Fail records that the run's operation failed in step. It returns false when
 // the operation isn't this run's or has ended.
 func Fail(n *v1alpha1.ValidatorNetwork, uid, step, reason, message string, now time.Time) bool {
