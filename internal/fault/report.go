@@ -57,8 +57,13 @@ func (r Report) String() string {
 func split(err error) (summary, cause string) {
 	text := err.Error()
 	summary = text
+	shown := error.Error // returns an inner error as it appears in text
 	for e := err; e != nil; e = only(e) {
-		at := strings.LastIndex(text, e.Error())
+		if r, ok := e.(*rewrittenError); ok { //nolint:errorlint // the loop unwraps
+			shown = func(e error) string { return r.hints.Replace(e.Error()) }
+			continue
+		}
+		at := strings.LastIndex(text, shown(e))
 		if at < 0 {
 			break
 		}
@@ -66,7 +71,7 @@ func split(err error) (summary, cause string) {
 			if c.cause.Error() == "" {
 				return text, ""
 			}
-			at += len(c.what.Error())
+			at += len(shown(c.what))
 			return text[:at], text[at+len(": "):]
 		}
 		if head, ok := strings.CutSuffix(text[:at], ": "); ok && cause == "" && isStatement(head) {
@@ -108,6 +113,11 @@ func hints(err error) (all []string) {
 	}
 	for _, inner := range slices.Backward(wrapped(err)) {
 		all = append(all, hints(inner)...)
+	}
+	if r, ok := err.(*rewrittenError); ok { //nolint:errorlint // the whole tree is walked
+		for i, hint := range all {
+			all[i] = r.hints.Replace(hint)
+		}
 	}
 	return all
 }

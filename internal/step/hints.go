@@ -18,18 +18,8 @@ var spellings = map[string]*strings.Replacer{
 // AdaptHints replaces the variables that the hints in err name by the caller's parameters or
 // flags. The caller is the kind of the run, or Plugin. Other text is unchanged.
 func AdaptHints(caller string, err error) error {
-	r := spellings[caller]
-	if r == nil {
-		return err
-	}
-	switch e := err.(type) { //nolint:errorlint // the whole tree is walked
-	case *fault.Error:
-		e.Advice = r.Replace(e.Advice)
-		_ = AdaptHints(caller, e.Err)
-	case interface{ Unwrap() []error }:
-		for _, part := range e.Unwrap() {
-			_ = AdaptHints(caller, part)
-		}
+	if r := spellings[caller]; r != nil {
+		return fault.RewriteHints(err, r.Replace)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package step_test
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -24,4 +25,13 @@ func TestHintsNameTheCallersFlagOrParameter(t *testing.T) {
 	both := errors.Join(errors.New("a"), fault.New(fault.Config, "b ROLLCALL_NETWORK").Hint("check ROLLCALL_NETWORK and ROLLCALL_NAMESPACE"))
 	require.EqualError(t, step.AdaptHints(step.Plugin, both), "a\nb ROLLCALL_NETWORK; check --network NAME and -n NAMESPACE", "only advice is changed")
 	require.NoError(t, step.AdaptHints(step.Plugin, nil))
+}
+
+func TestAWrappedHintIsAdaptedAndStillReportedAsTheNextStep(t *testing.T) {
+	t.Parallel()
+	inner := fault.New(fault.Config, "no network is selected").Because("there are two").Hint("set ROLLCALL_NETWORK")
+	err := fmt.Errorf("plan: %w", step.AdaptHints(step.Plugin, fmt.Errorf("status: %w", inner)))
+	require.Equal(t, fault.Report{Summary: "plan: status: no network is selected", Cause: "there are two", Next: "set --network NAME"}, fault.Describe(err))
+	require.ErrorIs(t, err, inner)
+	require.Equal(t, fault.Config, fault.CodeOf(err))
 }
