@@ -1,0 +1,90 @@
+// Package nodeapi defines what Rollcall's steps request from rollcall-node, and what rollcall-node
+// reports in its log.
+//
+// A request reaches a pod through a ConfigMap, which a kubelet may serve from a stale cache, and an
+// older rollcall-node ignores it. Only a report proves that a request has arrived.
+package nodeapi
+
+import (
+	"encoding/json"
+	"regexp"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+const (
+	// HaltHeightVariable, in the node container's environment, sets the chain binary's halt-height.
+	HaltHeightVariable = "ROLLCALL_HALT_HEIGHT"
+	// ResyncVariable holds the encoded Resync for rollcall-node restore.
+	ResyncVariable = "ROLLCALL_RESYNC"
+)
+
+// Resync requests that a volume's chain data is replaced. The signing state stays.
+type Resync struct {
+	// ID identifies the request. A volume carries out each ID once.
+	ID string `json:"id"`
+	// Snapshot is the URL of an archive. Without it, the node uses state sync.
+	Snapshot string `json:"snapshot,omitempty"`
+	// SHA256 is the archive's digest in hex; optional.
+	SHA256 string `json:"sha256,omitempty"`
+	// KeepOld moves the previous data to old-data/ID on the volume instead of deleting it.
+	KeepOld bool `json:"keepOld,omitempty"`
+	// MinSigningHeight raises the signing state, so that the key signs only above this height. A
+	// volume whose signing state is lost or unreadable requires it.
+	MinSigningHeight int64 `json:"minSigningHeight,omitempty"`
+	// UpgradeHeight is the height of the chain's last upgrade. Older data is refused.
+	UpgradeHeight int64 `json:"upgradeHeight,omitempty"`
+	// ChainID is the chain that the archive must belong to. Only rollcall-node restore reads it.
+	ChainID string `json:"chainID,omitempty"`
+	// RPC are URLs of synced nodes that confirm the archive's last block; optional. Only
+	// rollcall-node restore reads them.
+	RPC []string `json:"rpc,omitempty"`
+}
+
+// ResyncEntry is the entry of the settings ConfigMap that holds a validator's request. name is the
+// value of POD_NAME in the validator's pod.
+func ResyncEntry(name string) string { return "resync." + name + ".json" }
+
+// Encode returns the request as ParseResync reads it.
+func (r Resync) Encode() string {
+	raw, _ := json.Marshal(r) // strings and numbers always encode
+	return string(raw)
+}
+
+var (
+	idForm     = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`)
+	digestForm = regexp.MustCompile(`^[0-9a-f]{64}$`)
+)
+
+// ParseResync decodes and validates a request. Errors are a fault.Config, and never quote the URL.
+func ParseResync(text string) (r Resync, err error) {
+	if err := json.Unmarshal([]byte(text), &r); err != nil {
+		return Resync{}, fault.New(fault.Config, "the resync request is not valid JSON: %w", err)
+	}
+	if r.SHA256, err = ParseDigest(r.SHA256); err != nil {
+		return Resync{}, err
+	}
+	switch {
+	case !idForm.MatchString(r.ID):
+		return Resync{}, fault.New(fault.Config, "the resync request's id must be 1 to 128 letters, digits, dots, dashes or underscores")
+	case r.SHA256 != "" && r.Snapshot == "":
+		return Resync{}, fault.New(fault.Config, "the resync request has a SHA-256 but no snapshot")
+	case r.MinSigningHeight < 0 || r.UpgradeHeight < 0:
+		return Resync{}, fault.New(fault.Config, "the resync request has a negative height")
+	}
+	return r, nil
+}
+
+// ParseDigest returns a SHA-256 in lowercase hex. It accepts the prefix "sha256:", a line of
+// sha256sum, and an empty text.
+func ParseDigest(text string) (string, error) {
+	words := strings.Fields(strings.ToLower(text))
+	if len(words) == 0 {
+		return "", nil
+	}
+	if digest := strings.TrimPrefix(words[0], "sha256:"); digestForm.MatchString(digest) {
+		return digest, nil
+	}
+	return "", fault.New(fault.Config, "%q is not a SHA-256", fault.Clip(text, 80)).Hint("specify 64 hex digits, as sha256sum prints them")
+}

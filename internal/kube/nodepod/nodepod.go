@@ -1,0 +1,79 @@
+// Package nodepod reads how a pod runs rollcall-node, and what rollcall-node reports there.
+package nodepod
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// Runs reports whether a container starts its chain binary through rollcall-node.
+func Runs(c corev1.Container) bool {
+	return strings.Contains(strings.Join(c.Command, " "), "rollcall-node")
+}
+
+// SettingsConfigMap returns the name of the ConfigMap from which rollcall-node in container c of
+// a pod reads its settings and requests.
+func SettingsConfigMap(pod corev1.PodSpec, c corev1.Container) (string, error) {
+	dir := "/settings"
+	args := slices.Concat(c.Command, c.Args)
+	for i, arg := range args {
+		if arg == "--" {
+			break
+		}
+		switch name, value, joined := strings.Cut(arg, "="); {
+		case name != "--settings" && name != "-settings":
+		case joined:
+			dir = value
+		case i+1 < len(args):
+			dir = args[i+1]
+		}
+	}
+	for _, m := range c.VolumeMounts {
+		for _, v := range pod.Volumes {
+			if m.MountPath == dir && m.SubPath == "" && v.Name == m.Name && v.ConfigMap != nil && len(v.ConfigMap.Items) == 0 {
+				return v.ConfigMap.Name, nil
+			}
+		}
+	}
+	return "", fmt.Errorf("container %s does not mount a whole ConfigMap at %s", c.Name, dir)
+}
+
+// RequireSnapshots returns a fault.Refused if the logs of the pods show that none of their nodes
+// offers state sync snapshots. A log that is unreadable, or rotated, shows nothing.
+func RequireSnapshots(ctx context.Context, c *kube.Clients, pods []*corev1.Pod) error {
+	var disabled, older []string
+	for _, p := range pods {
+		if !Runs(workload.NodeContainer(p)) {
+			return nil
+		}
+		log, _ := workload.LogHead(ctx, c, p)
+		switch prepared := nodeapi.ReadLog(log).Prepared; {
+		case prepared == nil || prepared.Joined:
+			return nil
+		case prepared.SnapshotInterval == nil:
+			older = append(older, p.Name)
+		case *prepared.SnapshotInterval == 0:
+			disabled = append(disabled, p.Name)
+		default:
+			return nil
+		}
+	}
+	switch {
+	case len(older) > 0:
+		return fault.New(fault.Refused, "no node offers state sync snapshots: the rollcall-node in %s is too old", strings.Join(older, ", ")).
+			Hint("update the rollcall-node image in the pod template, then run: kubectl rollcall roll")
+	case len(disabled) > 0:
+		return fault.New(fault.Refused, "no node offers state sync snapshots: the settings of %s disable them", strings.Join(disabled, ", ")).
+			Hint(`in app.toml of ConfigMap chain-settings, set state-sync.snapshot-interval above 0 and a pruning other than "everything", then run: kubectl rollcall roll`)
+	}
+	return nil
+}
