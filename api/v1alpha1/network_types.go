@@ -29,7 +29,9 @@ type ChainSpec struct {
 
 // WorkloadSpec identifies the objects that run the validators.
 //
-// +kubebuilder:validation:XValidation:rule="(has(self.statefulSet) && self.statefulSet.contains('{name}')) == (has(self.names) && size(self.names) > 0)",message="names must be set if and only if statefulSet contains {name}"
+// +kubebuilder:validation:XValidation:rule="(has(self.statefulSet) && self.statefulSet.contains('{name}')) == (has(self.names) && size(self.names) > 0) || has(self.names) && size(self.names) > 0 && has(self.nodes) && size(self.nodes) > 0",message="names must be set if and only if statefulSet contains {name}, unless nodes specifies the workloads"
+// +kubebuilder:validation:XValidation:rule="!has(self.nodes) || has(self.names) && size(self.names) > 0 || self.nodes.all(n, !has(n.statefulSet) && !has(n.selector))",message="statefulSet and selector in nodes require names"
+// +kubebuilder:validation:XValidation:rule="!has(self.nodes) || !has(self.template)",message="nodes and template are mutually exclusive"
 // +kubebuilder:validation:XValidation:rule="!has(self.template) || has(self.statefulSet) && self.statefulSet.contains('{name}')",message="template requires {name} in statefulSet"
 type WorkloadSpec struct {
 	// StatefulSet is the name of the StatefulSet whose pod <name>-<ordinal> runs validator
@@ -39,7 +41,7 @@ type WorkloadSpec struct {
 	// +kubebuilder:default=validator
 	StatefulSet string `json:"statefulSet,omitempty"`
 	// Names lists the current and future validators in the order in which they join. It requires
-	// {name} in statefulSet.
+	// {name} in statefulSet, or nodes.
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=63
 	// +kubebuilder:validation:items:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
@@ -52,6 +54,14 @@ type WorkloadSpec struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Template string `json:"template,omitempty"`
+	// Nodes specifies the workload, RPC endpoint and key of single validators that do not follow the
+	// name templates. If statefulSet has no {name}, a listed name without an entry is also the name of
+	// its StatefulSet.
+	// +kubebuilder:validation:MaxItems=1000
+	// +listType=map
+	// +listMapKey=name
+	// +optional
+	Nodes []NodeSpec `json:"nodes,omitempty"`
 }
 
 // KeysSpec specifies where each validator's keys are stored. The ValidatorNetwork never contains

@@ -210,6 +210,8 @@ func (f *Facts) trouble(ms []member) string {
 // inspect is the command that shows more about validators that do not sign.
 func (f *Facts) inspect(ms []member) string {
 	switch m, reason, _ := f.worst(ms); {
+	case reason == census.ReasonPodMissing && workload.OrderOf(f.Network).WatchOnly(m.ordinal):
+		return f.Kubectl + " events --types=Warning"
 	case reason == census.ReasonPodMissing:
 		return f.Kubectl + " describe statefulset " + workload.OrderOf(f.Network).StatefulSet(m.ordinal)
 	case reason == census.ReasonPodCrashing:

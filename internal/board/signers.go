@@ -63,6 +63,9 @@ func call(f *Facts) *roll {
 		o := int(e.Ordinal)
 		ours[e.Address], ready[e.Address] = true, workload.Ready(f.Pods[o])
 		m := member{name: order.Name(o), pod: order.Pod(o), ordinal: o, address: e.Address, votes: letters(commits, e.Address), entry: e}
+		if p := f.Pods[o]; p != nil && order.WatchOnly(o) {
+			m.pod = p.Name
+		}
 		m.place, m.power = r.place(e, order.IsRetired(o))
 		if halted && m.power > 0 {
 			m.place = map[bool]place{true: signs, false: silent}[ready[e.Address]]

@@ -70,7 +70,7 @@ func ThroughAPIServer(c *kube.Clients, n *v1alpha1.ValidatorNetwork, ordinals []
 		}
 		es = append(es, e)
 	}
-	a, err := adapters.New(n.Spec.Chain, es, comet.Through(kube.ToPods{Clients: c}))
+	a, err := adapters.New(n.Spec.Chain, es, comet.Through(workload.ToNodes(c, n)))
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +81,7 @@ func ThroughAPIServer(c *kube.Clients, n *v1alpha1.ValidatorNetwork, ordinals []
 	return &census.Taker{Clients: c, Network: n, Workload: workload.New(c, n), Order: workload.OrderOf(n), Adapter: a, Route: route}, nil
 }
 
-// throughPod is a validator's RPC as kube.ToPods takes it. A password is for a proxy in
+// throughPod is a validator's RPC as workload.ToNodes takes it. A password is for a proxy in
 // front of the node, where this doesn't lead.
 func throughPod(n *v1alpha1.ValidatorNetwork, ordinal int) (chain.Endpoint, error) {
 	u, err := comet.URL(chain.Endpoint(strings.ReplaceAll(string(census.Endpoint(n, ordinal)), chain.Password, "")))

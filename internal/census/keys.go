@@ -18,14 +18,14 @@ import (
 
 // SecretName returns the name of a validator's Secret.
 func SecretName(n *v1alpha1.ValidatorNetwork, ordinal int) string {
-	return workload.OrderOf(n).Expand(n.Spec.Keys.Secret, ordinal)
+	return workload.OrderOf(n).Secret(ordinal)
 }
 
 // entries are the names of a validator's entries in its Secret.
 func entries(n *v1alpha1.ValidatorNetwork, ordinal int) keys.Entries {
 	order, k := workload.OrderOf(n), n.Spec.Keys
 	return keys.Entries{
-		Consensus: order.Expand(k.ConsensusEntry, ordinal), Public: order.Expand(k.PublicEntry, ordinal),
+		Consensus: order.ConsensusEntry(ordinal), Public: order.Expand(k.PublicEntry, ordinal),
 		Operator: order.Expand(adapters.OperatorEntry(n.Spec), ordinal),
 	}
 }
@@ -46,6 +46,9 @@ func (t *Taker) Keys(ctx context.Context, ordinals []int) (map[int]keys.Validato
 }
 
 func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
+	if key := workload.OrderOf(t.Network).PublicKey(ordinal); key != nil {
+		return keys.Validator{Ordinal: ordinal, Consensus: key, Source: "spec.workload.nodes"}, nil
+	}
 	name, ns := SecretName(t.Network, ordinal), t.Clients.Namespace
 	s, err := t.Clients.Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {

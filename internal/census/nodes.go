@@ -23,7 +23,8 @@ const passwordVariable = "ROLLCALL_RPC_PASSWORD"
 // Endpoint returns the RPC of a validator. Without the variable, {password} stays, and
 // the endpoint is no URL.
 func Endpoint(n *v1alpha1.ValidatorNetwork, ordinal int) chain.Endpoint {
-	rpc := workload.OrderOf(n).Expand(n.Spec.Chain.RPC, ordinal)
+	order := workload.OrderOf(n)
+	rpc := order.Expand(cmp.Or(order.Node(ordinal).RPC, n.Spec.Chain.RPC), ordinal)
 	if p := os.Getenv(passwordVariable); p != "" {
 		rpc = strings.ReplaceAll(rpc, ":"+chain.Password+"@", url.UserPassword("", p).String()+"@")
 	}

@@ -76,6 +76,9 @@ func FailedBefore(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinals 
 // upgrade. planned is the chain's next upgrade; zero if there is none.
 func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal int, revision string, planned chain.Upgrade) error {
 	u, title := units.Each[ordinal], units.Order.Title(ordinal)
+	if err := units.Order.RefuseRestart(ordinal); err != nil {
+		return err
+	}
 	if !u.CanCreate(revision) {
 		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s: StatefulSet %s would create the pod from another pod template", title, revision, units.Order.StatefulSet(ordinal)).
 			Hint("deploy the pod template first: kubectl rollcall roll %s", units.Order.Name(ordinal))

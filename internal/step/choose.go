@@ -26,7 +26,9 @@ func (s *Session) Choose(ctx context.Context, f network.Facts) error {
 	if err := network.CheckCount(s.Network, count); err != nil {
 		return err
 	}
-	s.Wanted, err = s.Order.First(count)
+	if s.Wanted, err = s.Order.First(count); err == nil {
+		err = s.refuseRestarts()
+	}
 	if err != nil || s.Common.Operation != operation.Handover || s.Common.Side != In {
 		return err
 	}

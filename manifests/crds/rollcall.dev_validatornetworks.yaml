@@ -350,7 +350,7 @@ spec:
                   names:
                     description: |-
                       Names lists the current and future validators in the order in which they join. It requires
-                      {name} in statefulSet.
+                      {name} in statefulSet, or nodes.
                     items:
                       maxLength: 63
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -358,6 +358,80 @@ spec:
                     maxItems: 1000
                     type: array
                     x-kubernetes-list-type: set
+                  nodes:
+                    description: |-
+                      Nodes specifies the workload, RPC endpoint and key of single validators that do not follow the
+                      name templates. If statefulSet has no {name}, a listed name without an entry is also the name of
+                      its StatefulSet.
+                    items:
+                      description: |-
+                        NodeSpec replaces the network's name templates for one validator. Omitted fields follow the
+                        templates.
+                      properties:
+                        consensusEntry:
+                          description: ConsensusEntry is the Secret entry that holds
+                            the consensus key.
+                          maxLength: 253
+                          type: string
+                        name:
+                          description: |-
+                            Name of the validator: an entry of spec.workload.names, or the name of a pod of the shared
+                            StatefulSet.
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        podPort:
+                          description: |-
+                            PodPort is the RPC port of the pod, if it differs from the port in the URL. The plugin reaches
+                            the pod on it, through the API server.
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        publicKey:
+                          description: |-
+                            PublicKey is the public ed25519 consensus key in base64, as in validator_info.pub_key.value of
+                            the node's /status. Set it if the key is in no Secret, but in a ConfigMap, on a volume or with a
+                            signer. Rollcall cannot rotate or hand over such a key.
+                          maxLength: 44
+                          pattern: ^[A-Za-z0-9+/]{43}=$
+                          type: string
+                        rpc:
+                          description: RPC is the URL of the validator's RPC endpoint.
+                          maxLength: 512
+                          pattern: ^https?://[^\s]+$
+                          type: string
+                        secret:
+                          description: Secret is the name of the validator's Secret.
+                          maxLength: 253
+                          type: string
+                        selector:
+                          description: |-
+                            Selector is a label selector that matches only the validator's pod, for example
+                            app.kubernetes.io/instance=alice. Use it for a Deployment or an operator's pod. Rollcall never
+                            changes or restarts such a workload.
+                          maxLength: 1024
+                          minLength: 1
+                          type: string
+                        statefulSet:
+                          description: StatefulSet is the name of the validator's
+                            own StatefulSet, which has one pod.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: statefulSet and selector are mutually exclusive
+                        rule: '!has(self.statefulSet) || !has(self.selector)'
+                      - message: publicKey and consensusEntry are mutually exclusive
+                        rule: '!has(self.publicKey) || !has(self.consensusEntry)'
+                    maxItems: 1000
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
                   statefulSet:
                     default: validator
                     description: |-
@@ -375,9 +449,17 @@ spec:
                     type: string
                 type: object
                 x-kubernetes-validations:
-                - message: names must be set if and only if statefulSet contains {name}
+                - message: names must be set if and only if statefulSet contains {name},
+                    unless nodes specifies the workloads
                   rule: (has(self.statefulSet) && self.statefulSet.contains('{name}'))
-                    == (has(self.names) && size(self.names) > 0)
+                    == (has(self.names) && size(self.names) > 0) || has(self.names)
+                    && size(self.names) > 0 && has(self.nodes) && size(self.nodes)
+                    > 0
+                - message: statefulSet and selector in nodes require names
+                  rule: '!has(self.nodes) || has(self.names) && size(self.names) >
+                    0 || self.nodes.all(n, !has(n.statefulSet) && !has(n.selector))'
+                - message: nodes and template are mutually exclusive
+                  rule: '!has(self.nodes) || !has(self.template)'
                 - message: template requires {name} in statefulSet
                   rule: '!has(self.template) || has(self.statefulSet) && self.statefulSet.contains(''{name}'')'
             required:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -88,6 +89,9 @@ const (
 // unprepared returns why a planned upgrade would not be carried out; no reason if it would.
 func unprepared(ctx context.Context, s *step.Session, planned chain.Upgrade) (reason, message string, err error) {
 	what := describeUpgrade(planned.Name, planned.Height)
+	if i := slices.IndexFunc(s.Wanted, s.Order.WatchOnly); i >= 0 {
+		return reasonNoChange, "the chain plans " + what + ", but Rollcall cannot restart " + s.Order.Title(s.Wanted[i]) + "; deploy the upgrade with the tool that manages the pods", nil
+	}
 	entry := plan.UpgradeEntry(s.Network, planned.Name)
 	if entry == nil {
 		return reasonNoEntry, "the chain plans " + what + ", but spec.upgrades has no entry for it; run: kubectl rollcall upgrade IMAGE", nil

@@ -15,12 +15,12 @@ import (
 // proxy to their pods: the names of nodes are known inside of the cluster only.
 // What isn't addressed to such a node goes its own way.
 type podProxy struct {
-	clients *kube.Clients
-	pods    map[string]string // by the host and port that spec.chain.rpc gives them
+	nodes http.RoundTripper
+	pods  map[string]string // by the host and port that spec.chain.rpc gives them
 }
 
 func newPodProxy(c *kube.Clients, n *v1alpha1.ValidatorNetwork) *podProxy {
-	p := &podProxy{clients: c, pods: map[string]string{}}
+	p := &podProxy{nodes: workload.ToNodes(c, n), pods: map[string]string{}}
 	order := workload.OrderOf(n)
 	for o := range mostPods(n) {
 		if u, err := url.Parse(string(census.Endpoint(n, o))); err == nil {
@@ -48,7 +48,7 @@ func (p *podProxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	there := r.Clone(r.Context())
 	there.URL.Host = pod + ":" + r.URL.Port()
-	answer, err := kube.ToPods{Clients: p.clients}.RoundTrip(there)
+	answer, err := p.nodes.RoundTrip(there)
 	if err != nil {
 		return nil, fmt.Errorf("through the API server: %w", err)
 	}

@@ -23,9 +23,11 @@ func (o Order) StatefulSets() []string {
 	if !o.Named() {
 		return []string{o.set}
 	}
-	names := make([]string, len(o.names))
-	for ordinal := range names {
-		names[ordinal] = o.StatefulSet(ordinal)
+	names := make([]string, 0, len(o.names))
+	for ordinal := range o.names {
+		if !o.WatchOnly(ordinal) {
+			names = append(names, o.StatefulSet(ordinal))
+		}
 	}
 	return names
 }

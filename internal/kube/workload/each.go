@@ -16,8 +16,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
 )
 
-// each is a StatefulSet of one pod for every validator. Others make and stop them, as a
-// Helm release for each does, unless the network names a template.
+// each is a workload for every validator: a StatefulSet of one pod, or a pod that a selector
+// matches. Another tool creates and stops them, unless the network names a template.
 type each struct {
 	sets
 	clients  *kube.Clients
@@ -43,6 +43,8 @@ func (w *each) List(ctx context.Context) (*Units, error) {
 		name := w.order.StatefulSet(ordinal)
 		s := sets[name]
 		switch {
+		case w.order.WatchOnly(ordinal):
+			continue
 		case s == nil:
 			u.Each[ordinal] = Unit{Lacks: "StatefulSet " + name + " does not exist and must be installed"}
 			continue
@@ -50,14 +52,23 @@ func (w *each) List(ctx context.Context) (*Units, error) {
 			return nil, fault.New(fault.Refused, "StatefulSet %s/%s has %d replicas: two processes with the same consensus key would double-sign", w.clients.Namespace, name, Replicas(s)).
 				Hint("kubectl -n %s scale statefulset %s --replicas=1", w.clients.Namespace, name)
 		}
+		if other, taken := owner[s.UID]; taken {
+			return nil, fault.New(fault.Config, "StatefulSet %s is described as both %s and %s", name, w.order.Title(other), w.order.Title(ordinal)).
+				Hint("give each validator its own StatefulSet in spec.workload.nodes")
+		}
 		unit := unitOf(s, 0)
 		if !unit.Asked {
 			unit.Lacks = "StatefulSet " + name + " is scaled to 0"
 		}
 		u.Each[ordinal], owner[s.UID] = unit, ordinal
 	}
+	selected, err := newSelection(w.order, w.order.watched())
+	if err != nil {
+		return nil, err
+	}
 	// Pods of releases have no label in common.
-	return u, eachPod(ctx, w.clients, "", func(p *corev1.Pod) {
+	err = eachPod(ctx, w.clients, "", func(p *corev1.Pod) {
+		selected.see(p)
 		c := metav1.GetControllerOf(p)
 		if c == nil {
 			return
@@ -66,6 +77,10 @@ func (w *each) List(ctx context.Context) (*Units, error) {
 			u.has(ordinal, p)
 		}
 	})
+	if err != nil {
+		return nil, err
+	}
+	return u, selected.addTo(u)
 }
 
 // list returns the namespace's StatefulSets by name, with only the node container of each template.

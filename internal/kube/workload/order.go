@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -26,13 +27,18 @@ type Order struct {
 	members   []string // accepted by the last plan; see Members
 	preferred []string // candidates that join before the others
 	keys      v1alpha1.KeysSpec
-	first     int // lowest ordinal of the one StatefulSet
+	nodes     []v1alpha1.NodeSpec
+	pods      map[int]string // that the selectors match; known only in Units
+	first     int            // lowest ordinal of the one StatefulSet
 }
 
 // OrderOf returns the order that a network describes. Where one StatefulSet's ordinals
 // begin is known to Workloads only.
 func OrderOf(n *v1alpha1.ValidatorNetwork) Order {
-	o := Order{set: n.Spec.Workload.StatefulSet, namespace: n.Namespace, retired: Retired(n), keys: n.Spec.Keys}.withMembers(n)
+	o := Order{set: n.Spec.Workload.StatefulSet, namespace: n.Namespace, retired: Retired(n), keys: n.Spec.Keys, nodes: n.Spec.Workload.Nodes}.withMembers(n)
+	if !o.Named() && len(n.Spec.Workload.Names) > 0 && len(o.nodes) > 0 {
+		o.set = NamePlaceholder
+	}
 	if !strings.Contains(o.set, NamePlaceholder) {
 		return o
 	}
@@ -89,17 +95,24 @@ func (o Order) Ordinal(name string) (ordinal int, ok bool) {
 	return i, i >= 0
 }
 
-// StatefulSet returns the name of the one that runs a validator.
+// StatefulSet returns the name of the StatefulSet that runs a validator; empty if it is WatchOnly.
 func (o Order) StatefulSet(ordinal int) string {
-	if !o.Named() {
+	switch {
+	case !o.Named():
 		return o.set
+	case o.WatchOnly(ordinal):
+		return ""
 	}
-	return strings.ReplaceAll(o.set, NamePlaceholder, o.Name(ordinal))
+	return strings.ReplaceAll(cmp.Or(o.Node(ordinal).StatefulSet, o.set), NamePlaceholder, o.Name(ordinal))
 }
 
-// Pod returns the name of a validator's pod.
+// Pod returns the name of a validator's pod. Of a WatchOnly validator only the order in Units knows
+// the pod; otherwise the validator's name stands for it.
 func (o Order) Pod(ordinal int) string {
-	if o.Named() {
+	switch {
+	case o.WatchOnly(ordinal):
+		return cmp.Or(o.pods[ordinal], o.Name(ordinal))
+	case o.Named():
 		return PodName(o.StatefulSet(ordinal), 0)
 	}
 	return PodName(o.set, ordinal)
@@ -125,6 +138,9 @@ func (o Order) placeholder(p string, ordinal int) string {
 	case NamePlaceholder:
 		return o.Name(ordinal)
 	case "{pod}":
+		if o.WatchOnly(ordinal) { // its pod's name may change
+			return o.Name(ordinal)
+		}
 		return o.Pod(ordinal)
 	case "{ordinal}":
 		return strconv.Itoa(ordinal)

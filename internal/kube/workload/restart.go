@@ -66,7 +66,9 @@ func (w sets) forEach(names []string, do func(*statefulSet) error) error {
 
 func (w sets) namesOf(ordinals Wanted) (names []string) {
 	for _, o := range ordinals {
-		names = append(names, w.order.StatefulSet(o))
+		if !w.order.WatchOnly(o) {
+			names = append(names, w.order.StatefulSet(o))
+		}
 	}
 	return names
 }
@@ -85,7 +87,11 @@ func (w sets) Pin(ctx context.Context, ordinals Wanted, c Change) error {
 func (w sets) Recreate(ctx context.Context, all []Replacement, c Change) error {
 	pods := map[string]map[string][]*corev1.Pod{} // by StatefulSet and revision
 	for _, r := range all {
-		set := metav1.GetControllerOf(r.Pod).Name
+		owner := metav1.GetControllerOf(r.Pod)
+		if owner == nil || !slices.Contains(w.order.StatefulSets(), owner.Name) {
+			return fault.New(fault.Refused, "pod %s belongs to none of the network's StatefulSets, so Rollcall does not restart it", r.Pod.Name)
+		}
+		set := owner.Name
 		if pods[set] == nil {
 			pods[set] = map[string][]*corev1.Pod{}
 		}

@@ -1,5 +1,5 @@
 // Package workload reads, scales and updates the StatefulSets that run the validators: either
-// one shared StatefulSet or one for each validator.
+// one shared StatefulSet or one for each validator. It only reads the pods of other workloads.
 //
 // Every change carries the run's fencing token, applies only to the resource version that was
 // read, and is refused if a run with a higher token has changed the StatefulSet. The package

@@ -50,7 +50,9 @@ func Take(ctx context.Context, c *kube.Clients, store *network.Store, lk *lock.L
 	}
 	var names []string
 	for _, e := range n.Status.Roster {
-		names = append(names, census.SecretName(n, int(e.Ordinal)))
+		if workload.OrderOf(n).PublicKey(int(e.Ordinal)) == nil { // otherwise the key is in no Secret
+			names = append(names, census.SecretName(n, int(e.Ordinal)))
+		}
 	}
 	s, err := readSecrets(ctx, c, names)
 	if err != nil {

@@ -31,7 +31,7 @@ func withhold(all secrets, n *v1alpha1.ValidatorNetwork, now Present) map[string
 	}
 	for _, e := range n.Status.Roster {
 		ordinal := int(e.Ordinal)
-		name, entry := census.SecretName(n, ordinal), order.Expand(n.Spec.Keys.ConsensusEntry, ordinal)
+		name, entry := census.SecretName(n, ordinal), order.ConsensusEntry(ordinal)
 		public, err := keys.ParseConsensus(all[name][entry])
 		if err != nil { // no private key that a node could load
 			continue

@@ -1,0 +1,52 @@
+package v1alpha1
+
+// NodeSpec replaces the network's name templates for one validator. Omitted fields follow the
+// templates.
+//
+// +kubebuilder:validation:XValidation:rule="!has(self.statefulSet) || !has(self.selector)",message="statefulSet and selector are mutually exclusive"
+// +kubebuilder:validation:XValidation:rule="!has(self.publicKey) || !has(self.consensusEntry)",message="publicKey and consensusEntry are mutually exclusive"
+type NodeSpec struct {
+	// Name of the validator: an entry of spec.workload.names, or the name of a pod of the shared
+	// StatefulSet.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Name string `json:"name"`
+	// StatefulSet is the name of the validator's own StatefulSet, which has one pod.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	StatefulSet string `json:"statefulSet,omitempty"`
+	// Selector is a label selector that matches only the validator's pod, for example
+	// app.kubernetes.io/instance=alice. Use it for a Deployment or an operator's pod. Rollcall never
+	// changes or restarts such a workload.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=1024
+	// +optional
+	Selector string `json:"selector,omitempty"`
+	// RPC is the URL of the validator's RPC endpoint.
+	// +kubebuilder:validation:Pattern=`^https?://[^\s]+$`
+	// +kubebuilder:validation:MaxLength=512
+	// +optional
+	RPC string `json:"rpc,omitempty"`
+	// PodPort is the RPC port of the pod, if it differs from the port in the URL. The plugin reaches
+	// the pod on it, through the API server.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	// +optional
+	PodPort int32 `json:"podPort,omitempty"`
+	// Secret is the name of the validator's Secret.
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	Secret string `json:"secret,omitempty"`
+	// ConsensusEntry is the Secret entry that holds the consensus key.
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	ConsensusEntry string `json:"consensusEntry,omitempty"`
+	// PublicKey is the public ed25519 consensus key in base64, as in validator_info.pub_key.value of
+	// the node's /status. Set it if the key is in no Secret, but in a ConfigMap, on a volume or with a
+	// signer. Rollcall cannot rotate or hand over such a key.
+	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9+/]{43}=$`
+	// +kubebuilder:validation:MaxLength=44
+	// +optional
+	PublicKey string `json:"publicKey,omitempty"`
+}

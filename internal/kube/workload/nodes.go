@@ -1,0 +1,67 @@
+package workload
+
+import (
+	"cmp"
+	"crypto/ed25519"
+	"encoding/base64"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// Node returns a validator's entry of spec.workload.nodes; the zero value if it has none.
+func (o Order) Node(ordinal int) v1alpha1.NodeSpec {
+	if len(o.nodes) == 0 {
+		return v1alpha1.NodeSpec{}
+	}
+	name := o.Name(ordinal)
+	for i := range o.nodes {
+		if o.nodes[i].Name == name {
+			return o.nodes[i]
+		}
+	}
+	return v1alpha1.NodeSpec{}
+}
+
+// Secret returns the name of a validator's Secret.
+func (o Order) Secret(ordinal int) string {
+	return o.Expand(cmp.Or(o.Node(ordinal).Secret, o.keys.Secret), ordinal)
+}
+
+// ConsensusEntry returns the entry of a validator's Secret that holds its consensus key.
+func (o Order) ConsensusEntry(ordinal int) string {
+	return o.Expand(cmp.Or(o.Node(ordinal).ConsensusEntry, o.keys.ConsensusEntry), ordinal)
+}
+
+// PublicKey returns the consensus key that the spec states for a validator; nil if the key is in
+// its Secret.
+func (o Order) PublicKey(ordinal int) ed25519.PublicKey {
+	key, err := base64.StdEncoding.DecodeString(o.Node(ordinal).PublicKey)
+	if err != nil || len(key) != ed25519.PublicKeySize { // the CRD admits no other value
+		return nil
+	}
+	return key
+}
+
+// WatchOnly reports whether a validator's pod is found by a selector. Its workload is never changed.
+func (o Order) WatchOnly(ordinal int) bool { return o.Named() && o.Node(ordinal).Selector != "" }
+
+// RefuseRestart returns a fault.Refused error if a validator is WatchOnly.
+func (o Order) RefuseRestart(ordinal int) error {
+	if !o.WatchOnly(ordinal) {
+		return nil
+	}
+	return fault.New(fault.Refused, "Rollcall cannot restart %s", o.Title(ordinal)).
+		Because("its pod is found by the selector %s and has no StatefulSet of its own, so Rollcall controls neither when its next pod starts nor with which image and key", o.Node(ordinal).Selector).
+		Hint("use the tool that manages the pod, for one validator at a time, and after each run: kubectl rollcall verify")
+}
+
+// RefuseKeyChange returns a fault.Refused error if a validator's consensus key is in no Secret.
+func (o Order) RefuseKeyChange(ordinal int) error {
+	if o.PublicKey(ordinal) == nil {
+		return nil
+	}
+	return fault.New(fault.Refused, "Rollcall cannot change the consensus key or the signer of %s", o.Title(ordinal)).
+		Because("the key is in no Secret, so Rollcall cannot check which key its next pod gets").
+		Hint("mount the key from a Secret, and replace publicKey with secret in its entry of spec.workload.nodes")
+}

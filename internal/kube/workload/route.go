@@ -1,0 +1,74 @@
+package workload
+
+import (
+	"net"
+	"net/http"
+	"strconv"
+	"sync"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+)
+
+// ToNodes is kube.ToPods for the validators of a network. A request's host is what Order.Pod
+// returns. It goes to the pod that the validator's selector matches, and to its podPort.
+func ToNodes(c *kube.Clients, n *v1alpha1.ValidatorNetwork) http.RoundTripper {
+	r := &router{clients: c, order: OrderOf(n), ordinals: map[string]int{}, pods: map[int]string{}}
+	for _, node := range n.Spec.Workload.Nodes {
+		if ordinal, ok := r.order.Ordinal(node.Name); ok {
+			r.ordinals[r.order.Pod(ordinal)] = ordinal
+		}
+	}
+	return r
+}
+
+type router struct {
+	clients  *kube.Clients
+	order    Order
+	ordinals map[string]int // by host
+
+	mu   sync.Mutex
+	pods map[int]string // that the selectors matched; dropped when a request fails
+}
+
+// RoundTrip implements http.RoundTripper.
+func (r *router) RoundTrip(request *http.Request) (*http.Response, error) {
+	proxy := kube.ToPods{Clients: r.clients}
+	pod, port := request.URL.Hostname(), request.URL.Port()
+	ordinal, ok := r.ordinals[pod]
+	if !ok {
+		return proxy.RoundTrip(request)
+	}
+	if own := r.order.Node(ordinal).PodPort; own != 0 {
+		port = strconv.Itoa(int(own))
+	}
+	if r.order.WatchOnly(ordinal) {
+		if pod = r.known(ordinal); pod == "" {
+			p, err := r.order.selectPod(request.Context(), r.clients, ordinal)
+			if err != nil {
+				return nil, err
+			}
+			pod = p.Name
+			r.remember(ordinal, pod)
+		}
+	}
+	there := request.Clone(request.Context())
+	there.URL.Host = net.JoinHostPort(pod, port)
+	answer, err := proxy.RoundTrip(there)
+	if err != nil {
+		r.remember(ordinal, "")
+	}
+	return answer, err
+}
+
+func (r *router) known(ordinal int) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.pods[ordinal]
+}
+
+func (r *router) remember(ordinal int, pod string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.pods[ordinal] = pod
+}
