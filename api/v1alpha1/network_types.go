@@ -20,6 +20,16 @@ type ChainSpec struct {
 	// +kubebuilder:validation:Pattern=`^https?://[^\s]+$`
 	// +kubebuilder:validation:MaxLength=512
 	RPC string `json:"rpc"`
+	// Witnesses are RPC URLs of sentries or other nodes of the chain that are not validators of this
+	// network. Rollcall reads heights, commits and upgrade plans from them when its own nodes are
+	// down or behind. {ROLLCALL_RPC_NAME}, as the URL or a part of it, is replaced with that entry of
+	// Secret rollcall-settings.
+	// +kubebuilder:validation:MaxItems=8
+	// +kubebuilder:validation:items:MaxLength=512
+	// +kubebuilder:validation:items:Pattern=`^(https?://[^\s]+|\{ROLLCALL_RPC_[A-Z0-9_]+\}[^\s]*)$`
+	// +listType=set
+	// +optional
+	Witnesses []string `json:"witnesses,omitempty"`
 	// Options configure the adapter, for example bech32Prefix, denom and gasPrice. Each adapter
 	// documents its options. Do not put secrets here.
 	// +kubebuilder:validation:MaxProperties=64

@@ -3,6 +3,7 @@ package board
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"net/url"
 	"strings"
 
@@ -36,14 +37,16 @@ func Inside(s *step.Session) Source {
 		for _, o := range ordinals {
 			es = append(es, census.Endpoint(n, o))
 		}
-		a, err := adapters.New(n.Spec.Chain, es)
+		_, witnesses := census.WitnessesOf(n)
+		es = append(es, witnesses...)
+		a, err := adapters.New(n.Spec.Chain, es, comet.Witnesses(witnesses...))
 		return a, es, "", err
 	}
 	return all
 }
 
 // Outside is the source of a person's process. It reaches the nodes only through the API
-// server's proxy to their pods, so that it asks no address that somebody else wrote down.
+// server's proxy to their pods, and the witnesses only as kube.FromOutside allows.
 func Outside(s *step.Session) Source {
 	all := from(s)
 	all.Nodes = func(n *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
@@ -60,7 +63,8 @@ func Outside(s *step.Session) Source {
 }
 
 // ThroughAPIServer returns a census taker that reaches the nodes of a chain on CometBFT only
-// through the API server's proxy to their pods. Its adapter queries the nodes of the ordinals.
+// through the API server's proxy to their pods. Its adapter queries the nodes of the ordinals,
+// and the witnesses.
 func ThroughAPIServer(c *kube.Clients, n *v1alpha1.ValidatorNetwork, ordinals []int) (*census.Taker, error) {
 	var es []chain.Endpoint
 	for _, o := range ordinals {
@@ -70,7 +74,9 @@ func ThroughAPIServer(c *kube.Clients, n *v1alpha1.ValidatorNetwork, ordinals []
 		}
 		es = append(es, e)
 	}
-	a, err := adapters.New(n.Spec.Chain, es, comet.Through(workload.ToNodes(c, n)))
+	witnesses, usable := census.WitnessesOf(n)
+	way := outsideWay{nodes: workload.ToNodes(c, n), others: kube.FromOutside{Clients: c}, witnesses: usable}
+	a, err := adapters.New(n.Spec.Chain, append(es, usable...), comet.Through(way), comet.Witnesses(usable...))
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +84,23 @@ func ThroughAPIServer(c *kube.Clients, n *v1alpha1.ValidatorNetwork, ordinals []
 		e, _ := throughPod(n, ordinal) // the template is the one that was just parsed
 		return e
 	}
-	return &census.Taker{Clients: c, Network: n, Workload: workload.New(c, n), Order: workload.OrderOf(n), Adapter: a, Route: route}, nil
+	return &census.Taker{Clients: c, Network: n, Workload: workload.New(c, n), Order: workload.OrderOf(n), Adapter: a, Route: route, Witnesses: witnesses}, nil
+}
+
+// outsideWay separates the requests to witnesses from those to the validators' nodes.
+type outsideWay struct {
+	nodes, others http.RoundTripper
+	witnesses     []chain.Endpoint
+}
+
+// RoundTrip implements http.RoundTripper.
+func (w outsideWay) RoundTrip(r *http.Request) (*http.Response, error) {
+	for _, e := range w.witnesses {
+		if u, err := comet.URL(e); err == nil && u.Host == r.URL.Host {
+			return w.others.RoundTrip(r)
+		}
+	}
+	return w.nodes.RoundTrip(r)
 }
 
 // throughPod is a validator's RPC as workload.ToNodes takes it. A password is for a proxy in

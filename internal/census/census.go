@@ -3,7 +3,7 @@
 // and of the chain.
 //
 // All consensus data comes from one height of one chain. It is read from the most advanced
-// reachable node and cross-checked with a second node if there is one. A census can become
+// reachable node and cross-checked with a second node and with every witness. A census can become
 // outdated at any time, so a caller that acts on it must hold the lock and take a new census
 // after each change.
 package census
@@ -36,9 +36,9 @@ const (
 	parallel = 16
 	// maxLag is how many blocks a node may be behind the head and count as synced.
 	maxLag = 2
-	// maxWitnesses is how many nodes of validators that sign are asked about
+	// maxObservers is how many nodes of validators that sign are asked about
 	// themselves: they only tell of the others, and a few are enough for that.
-	maxWitnesses = 16
+	maxObservers = 16
 )
 
 // Validator is one validator of this deployment.
@@ -95,13 +95,15 @@ type Census struct {
 	Taken      time.Time      // when the nodes were queried, by the local clock
 	Progress   Progress       // see Halted
 	Interval   time.Duration  // average time between the last blocks
-	Set        chain.Set      // at the head of the witness, or, with Next, after it
+	Set        chain.Set      // at the head of the source, or, with Next, after it
 	Next       bool           // as in Options
 	Commits    []chain.Commit // the last canonical ones, oldest first
 	Power      quorum.Power
 	Validators []Validator // by ordinal
 	// Others are the addresses of members that aren't this deployment's.
 	Others []chain.Member
+	// Witnesses are those of spec.chain.witnesses, with their responses.
+	Witnesses []Witness
 }
 
 // Running is how many validators the network has now, those aside that are retired: the
@@ -144,6 +146,8 @@ type Taker struct {
 	Workload workload.Workloads
 	Order    workload.Order
 	Adapter  chain.Adapter
+	// Witnesses are queried besides the validators' nodes. The Adapter must be able to reach them.
+	Witnesses []Witness
 	// Route returns the endpoint of a validator's node; nil uses spec.chain.rpc.
 	Route func(ordinal int) chain.Endpoint
 }
@@ -234,9 +238,14 @@ func (e noWitnessError) Unwrap() error { return e.error }
 func (noWitnessError) Is(target error) bool { return target == ErrNoWitness }
 
 // observe adds what the nodes report about themselves and about consensus.
-func (t *Taker) observe(ctx context.Context, c *Census, o Options) error {
-	first, rest := t.witnesses(c.running())
+func (t *Taker) observe(ctx context.Context, c *Census, o Options) (err error) {
+	first, rest := t.interviewees(c.running())
 	c.Taken = time.Now() // before the queries: a node that times out must not age the others' blocks
+	// The witnesses come first, so that their latency never makes a validator's node seem behind.
+	if c.Witnesses, err = t.AskWitnesses(ctx); err != nil {
+		return err
+	}
+	c.rejectOwnWitnesses()
 	answered, err := t.interview(ctx, c, first)
 	if err == nil && answered == 0 {
 		answered, err = t.interview(ctx, c, rest)
@@ -244,7 +253,7 @@ func (t *Taker) observe(ctx context.Context, c *Census, o Options) error {
 	if err != nil {
 		return err
 	}
-	if answered == 0 {
+	if answered == 0 && !slices.ContainsFunc(c.Witnesses, func(w Witness) bool { return w.Node != nil }) {
 		return unreachable(c)
 	}
 	if err := t.sameChain(c); err != nil {
@@ -257,6 +266,7 @@ func (t *Taker) observe(ctx context.Context, c *Census, o Options) error {
 	if _, err := t.interview(ctx, c, rest); err != nil {
 		return err
 	}
+	t.steer(c)
 	c.Progress, err = t.progress(ctx, c)
 	return err
 }

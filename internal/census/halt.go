@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -31,8 +32,8 @@ const (
 	// haltBlocks is the halt threshold in block intervals: ten, and one more because a CometBFT
 	// block carries the time of the votes for its predecessor.
 	haltBlocks = 11
-	// haltWitnesses is how many nodes must confirm a halt, where there are as many.
-	haltWitnesses = 3
+	// haltSources is how many nodes must confirm a halt, where there are as many.
+	haltSources = 3
 	// The bounds of the pause before a suspected halt is checked again.
 	minRecheck, maxRecheck = 500 * time.Millisecond, 2 * time.Second
 )
@@ -42,6 +43,28 @@ const (
 // of a halted chain do not show who would sign now. A halt younger than the threshold is not
 // detected, and neither is a halt of a chain that reports no block times.
 func (c *Census) Halted() bool { return c.Progress == Stopped }
+
+// Stuck reports whether a validator's node has stopped following a chain that witnesses show to
+// have continued: the node does not report that it is catching up, and its last block is older than
+// the chain's by more than the halt threshold.
+func (c *Census) Stuck(v Validator) bool {
+	n := v.Node
+	return n != nil && !n.CatchingUp && n.Height > 0 && c.Height-n.Height > maxLag && c.Witnessed() &&
+		c.BlockTime.Sub(n.BlockTime) > max(haltFloor, haltBlocks*c.typicalInterval())
+}
+
+// haltDoubt qualifies a halt that only this network's nodes report, if the other validators could
+// continue without them.
+func (c *Census) haltDoubt() string {
+	others := quorum.Power{Total: c.Power.Total, Live: chain.Set{Members: c.Others}.Power()}
+	switch {
+	case c.Witnessed() || len(c.Others) == 0 || !others.OK():
+		return ""
+	case len(c.Witnesses) > 0:
+		return "; no witness confirms this, so this network's nodes may be stuck instead"
+	}
+	return "; without spec.chain.witnesses, this cannot be distinguished from stuck nodes of this network"
+}
 
 // typicalInterval is the median time between the last blocks. Unlike the average, it is not
 // raised by an earlier halt among them.
@@ -69,9 +92,9 @@ func (t *Taker) progress(ctx context.Context, c *Census) (Progress, error) {
 	if c.BlockTime.IsZero() || c.Taken.Sub(c.BlockTime) <= max(floor, haltBlocks*interval) {
 		return Producing, nil
 	}
-	witnesses := c.Observers()
-	witnesses = witnesses[:min(len(witnesses), haltWitnesses)]
-	if p := t.progressByPhase(ctx, c, witnesses); p != Stopped {
+	sources := t.Sources(c)
+	sources = sources[:min(len(sources), haltSources)]
+	if p := t.progressByPhase(ctx, c, sources); p != Stopped {
 		return p, nil
 	}
 	// An old block time alone is no proof: clocks differ, and the first block after a halt or
@@ -81,27 +104,24 @@ func (t *Taker) progress(ctx context.Context, c *Census) (Progress, error) {
 		return Producing, context.Cause(ctx)
 	case <-time.After(min(max(2*interval, minRecheck), maxRecheck)):
 	}
-	p := t.progressByPhase(ctx, c, witnesses)
-	nodes, _ := t.Nodes(ctx, witnesses) // a node that fails now has produced no block
-	for _, n := range nodes {
-		if n.Height > c.Height {
-			return Producing, nil
-		}
+	p := t.progressByPhase(ctx, c, sources)
+	if t.Advanced(ctx, c, haltSources) {
+		return Producing, nil
 	}
 	return p, context.Cause(ctx)
 }
 
-// progressByPhase follows the majority of the witnesses: a node that has just restarted pauses
+// progressByPhase follows the majority of the sources: a node that has just restarted pauses
 // even on a halted chain, and a node whose consensus has failed never does.
-func (t *Taker) progressByPhase(ctx context.Context, c *Census, witnesses []int) Progress {
+func (t *Taker) progressByPhase(ctx context.Context, c *Census, sources []Source) Progress {
 	phased, ok := t.Adapter.(chain.Phased)
 	if !ok {
 		return Stopped
 	}
-	phases, _ := askEach(witnesses, func(o int) (chain.Phase, error) {
+	phases, _ := askEach(indexes(sources), func(i int) (chain.Phase, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		return phased.Phase(ctx, t.endpoint(o))
+		return phased.Phase(ctx, sources[i].Endpoint)
 	})
 	count := map[chain.Phase]int{}
 	for _, p := range phases {

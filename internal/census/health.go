@@ -36,6 +36,7 @@ const (
 	ReasonSilent           Reason = "Silent"  // does not sign, and neither pod nor node shows why
 	ReasonWrongKey         Reason = "WrongKey"
 	ReasonNotSynced        Reason = "NotSynced"
+	ReasonStuck            Reason = "NodeStuck" // the chain continues without the node
 	ReasonNodeUnreachable  Reason = "NodeUnreachable"
 	ReasonPodMissing       Reason = "PodMissing"
 	ReasonPodOverdue       Reason = "PodOverdue" // still exists after its deletion time
@@ -84,6 +85,8 @@ func (c *Census) Health(v Validator) Verdict {
 		return Verdict{Healthy, ReasonSigning, ""}
 	case signs:
 		return Verdict{Degraded, reason, message}
+	case c.Stuck(v):
+		return Verdict{Down, ReasonStuck, "the node is stuck, while witnesses show that the chain continues"}
 	case reason != "":
 		return Verdict{Down, reason, message}
 	case c.Halted():
@@ -156,7 +159,7 @@ func PodProblem(p *corev1.Pod, now time.Time) (Reason, string) {
 func (c *Census) ChainHealth() Verdict {
 	switch {
 	case c.Halted():
-		return Verdict{Down, ReasonHalted, fmt.Sprintf("the chain is halted at height %d, whose block time is %s", c.Height, c.BlockTime.UTC().Format(time.RFC3339))}
+		return Verdict{Down, ReasonHalted, fmt.Sprintf("the chain is halted at height %d, whose block time is %s%s", c.Height, c.BlockTime.UTC().Format(time.RFC3339), c.haltDoubt())}
 	case c.Power.Live < c.Power.Total:
 		return Verdict{Degraded, ReasonMembersSilent, c.Power.String()}
 	case c.Progress == AwaitingTx:

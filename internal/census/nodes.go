@@ -71,8 +71,12 @@ func unreachable(c *Census) error {
 			errs[v.Ordinal] = v.NodeErr
 		}
 	}
+	witnesses := ""
+	if len(c.Witnesses) > 0 {
+		witnesses = "; no witness is available: " + fault.Several(c.WitnessProblems())
+	}
 	if len(errs) == 0 {
-		return fault.New(fault.Transient, "cannot query the chain: no validator pod is running").Hint("check the workloads: kubectl get statefulsets,pods")
+		return fault.New(fault.Transient, "cannot query the chain: no validator pod is running%s", witnesses).Hint("check the workloads: kubectl get statefulsets,pods")
 	}
 	// Garbage from every one of them: not the nodes' trouble, and no retry helps.
 	code := fault.Chain
@@ -85,7 +89,7 @@ func unreachable(c *Census) error {
 	for _, o := range slices.Sorted(maps.Keys(errs)) {
 		lines = append(lines, fmt.Sprintf("%s: %v", c.Title(o), errs[o]))
 	}
-	return fault.New(code, "no validator's RPC endpoint responded: %s", fault.Several(lines)).
+	return fault.New(code, "no validator's RPC endpoint responded: %s%s", fault.Several(lines), witnesses).
 		Hint("check the pods and spec.chain.rpc of the ValidatorNetwork: kubectl rollcall doctor")
 }
 

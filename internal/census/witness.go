@@ -1,220 +1,249 @@
 package census
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// witnesses are those of the ordinals whose nodes are asked first: all that aren't
-// known to sign, and some of the others.
-func (t *Taker) witnesses(ordinals []int) (first, rest []int) {
-	signs := map[int]bool{}
-	for _, r := range t.Network.Status.Roster {
-		signs[int(r.Ordinal)] = r.Signing
-	}
-	others := 0
-	for _, o := range ordinals {
-		if signs[o] {
-			others++
-		}
-		if signs[o] && others > maxWitnesses {
-			rest = append(rest, o)
-			continue
-		}
-		first = append(first, o)
-	}
-	return first, rest
+const (
+	// witnessTimeout bounds the query of one witness, including its retries.
+	witnessTimeout = 4 * time.Second
+	// witnessGrace is how long the other witnesses may take once one has reported a recent block.
+	witnessGrace = time.Second
+)
+
+var errSlowWitness = fault.New(fault.Transient, "no response in time")
+
+// Witness is an entry of spec.chain.witnesses: a node of the chain that is not a validator of this
+// network. In a census it has either a Node or an Err.
+type Witness struct {
+	Number   int            // its position in the list, from 1
+	Endpoint chain.Endpoint // empty if the address is unusable
+	Node     *chain.Node
+	Err      error // why it cannot be used
 }
 
-// consensus reads the set and the last commits from the most advanced node, and
-// has a second node confirm them.
-func (t *Taker) consensus(ctx context.Context, c *Census, o Options) error {
-	for _, v := range c.Validators {
-		if v.Node != nil && v.Node.Height > c.Height {
-			c.Height, c.BlockTime = v.Node.Height, v.Node.BlockTime
+// Title names the witness in a sentence, without its credentials.
+func (w Witness) Title() string {
+	if w.Endpoint == "" {
+		return fmt.Sprintf("witness %d", w.Number)
+	}
+	return fmt.Sprintf("witness %d (%s)", w.Number, w.Endpoint)
+}
+
+func (w *Witness) reject(err error) { w.Node, w.Err = nil, err }
+
+// WitnessesOf returns a network's witnesses, and the endpoints of those with a usable address. A
+// missing credential makes only that witness unavailable.
+func WitnessesOf(n *v1alpha1.ValidatorNetwork) (all []Witness, usable []chain.Endpoint) {
+	for i, address := range n.Spec.Chain.Witnesses {
+		filled, err := chain.FillCredentials(address)
+		if err == nil {
+			_, err = comet.URL(chain.Endpoint(filled))
 		}
+		w := Witness{Number: i + 1, Err: err}
+		if err == nil {
+			w.Endpoint = chain.Endpoint(filled)
+			usable = append(usable, w.Endpoint)
+		}
+		all = append(all, w)
 	}
-	if c.Height == 0 {
-		return fault.New(fault.Transient, "the chain has no block yet")
+	return all, usable
+}
+
+// AskWitnesses queries every witness for its latest block. A witness of another chain is an error;
+// any other failure is recorded in that witness.
+func (t *Taker) AskWitnesses(ctx context.Context) ([]Witness, error) {
+	if len(t.Witnesses) == 0 {
+		return nil, nil
 	}
-	witnesses := t.witnessesOf(ctx, c, o.Subjects)
-	if len(witnesses) == 0 {
-		return fault.New(fault.Transient, "no validator's node has caught up with the chain at height %d", c.Height)
-	}
-	if err := t.testify(ctx, c, witnesses, o.Next); err != nil {
-		return err
-	}
-	c.Interval = chain.Pace(c.Commits)
-	c.Power = quorum.Power{Total: c.Set.Power()}
-	own := map[string]bool{}
-	for i := range c.Validators {
-		v := &c.Validators[i]
-		own[v.Identity.Address] = true
-		if v.Elsewhere() {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	deadline := time.AfterFunc(witnessTimeout, func() { cancel(errSlowWitness) })
+	defer deadline.Stop()
+	hurry := sync.OnceFunc(func() { deadline.Reset(witnessGrace) })
+	all := slices.Clone(t.Witnesses)
+	foreign := make([]error, len(all))
+	var wg sync.WaitGroup
+	for i := range all {
+		w := &all[i]
+		if w.Err != nil {
 			continue
 		}
-		if m, ok := c.Set.Find(v.Identity.Address); ok {
-			v.Member = &m
-		}
-		for _, k := range c.Commits {
-			if k.Signed(v.Identity.Address) {
-				v.Signed++
+		wg.Go(func() {
+			switch n, err := t.Adapter.Node(ctx, w.Endpoint); {
+			case fault.Is(err, fault.Config):
+				foreign[i] = misconfigured(*w, err)
+			case err != nil:
+				w.Err = err
+			case n.CatchingUp || n.Height == 0:
+				w.Err = fault.New(fault.Transient, "it is catching up")
+			default:
+				if w.Node = &n; time.Since(n.BlockTime) < haltFloor {
+					hurry()
+				}
 			}
-		}
+		})
 	}
-	for _, m := range c.Set.Members {
-		if c.Alive(m.Address) {
-			c.Power.Live += m.Power
-		}
-		if !own[m.Address] {
-			c.Others = append(c.Others, m)
-		}
-	}
-	return nil
+	wg.Wait()
+	return all, errors.Join(foreign...)
 }
 
-// witnessesOf returns the ordinals of the nodes that tell of consensus, the best first:
-// synced ones, not the subjects' own if there are others. The only validator of a chain
-// has no peers, and is its own witness.
-func (t *Taker) witnessesOf(ctx context.Context, c *Census, subjects []int) []int {
-	if len(c.Observers()) == 0 {
+func misconfigured(w Witness, cause error) error {
+	return fault.New(fault.Config, "witness %d of spec.chain.witnesses is unusable: %w", w.Number, cause)
+}
+
+// rejectOwnWitnesses discards witnesses that are validators of this network, such as a Service in
+// front of them. They stop together with the validator that they are to observe.
+func (c *Census) rejectOwnWitnesses() {
+	for i := range c.Witnesses {
 		for _, v := range c.Validators {
-			if set, ok := t.Lone(ctx, v.Ordinal, v.Node); ok {
-				c.Set = set
+			if w := &c.Witnesses[i]; w.Node != nil && w.Node.Address != "" && w.Node.Address == v.Identity.Address && !v.Elsewhere() {
+				w.reject(fault.New(fault.Config, "it is the node of %s", c.Title(v.Ordinal)))
 			}
 		}
 	}
-	witnesses := c.Observers(subjects...)
-	if len(witnesses) == 0 {
-		witnesses = c.Observers()
-	}
-	return witnesses
 }
 
-// testify reads the set and the last commits from the first witness that has them all, and
-// has another one confirm them. One that was state-synced a moment ago has only the latest;
-// of a young chain nobody has more.
-func (t *Taker) testify(ctx context.Context, c *Census, witnesses []int, next bool) (err error) {
-	best := -1
-	for _, o := range witnesses {
-		e, at := t.endpoint(o), c.Get(o).Node.Height
-		commits, failed := t.Last(ctx, o, at-1, Window)
-		decides := at
-		if next {
-			decides++
-		}
-		var set chain.Set
-		if failed == nil {
-			set, failed = t.Adapter.Set(ctx, e, decides)
-		}
-		if failed != nil {
-			err = cmp.Or(err, failed)
-			if ctx.Err() != nil || fault.Is(failed, fault.Config) {
-				break
-			}
-			continue
-		}
-		if best < 0 || len(commits) > len(c.Commits) {
-			c.Set, c.Commits, best = set, commits, o
-		}
-		if len(commits) == Window || at <= Window {
-			break
-		}
+// Follows reports whether a witness has responded, is near the chain's head, and keeps enough
+// blocks for a census.
+func (c *Census) Follows(w Witness) bool { return c.WitnessProblem(w) == "" }
+
+// WitnessProblem is why a witness does not follow the chain; empty if it does.
+func (c *Census) WitnessProblem(w Witness) string {
+	switch n := w.Node; {
+	case n == nil:
+		return w.Err.Error()
+	case c.Height-n.Height > Window && c.BlockTime.Sub(n.BlockTime) > nodeTimeout+witnessTimeout: // the census itself may take that long
+		return fmt.Sprintf("it is %d blocks behind", c.Height-n.Height)
+	case n.Earliest > 1 && n.Height-n.Earliest < Window:
+		return fmt.Sprintf("it has fewer than %d blocks", Window)
 	}
-	if best < 0 {
-		return err
-	}
-	for _, o := range witnesses {
-		if o != best && len(c.Commits) > 0 {
-			return t.confirm(ctx, c, c.Get(o))
-		}
-	}
-	return nil
+	return ""
 }
 
-// Idle reports whether the chain waits for a transaction before it makes a block.
-func (t *Taker) Idle(ctx context.Context, c *Census) bool {
-	phased, ok := t.Adapter.(chain.Phased)
-	witnesses := c.Observers()
-	if !ok || len(witnesses) == 0 {
-		return false
+// WitnessProblems describes the witnesses that do not follow the chain.
+func (c *Census) WitnessProblems() (all []string) {
+	for _, w := range c.Witnesses {
+		if problem := c.WitnessProblem(w); problem != "" {
+			all = append(all, w.Title()+": "+problem)
+		}
 	}
-	p, err := phased.Phase(ctx, t.endpoint(witnesses[0]))
-	return err == nil && p == chain.Idle
+	return all
 }
 
-// Last returns the last n commits up to a height, or those of them that a validator's
-// node has.
-func (t *Taker) Last(ctx context.Context, ordinal int, to int64, n int) ([]chain.Commit, error) {
-	e, from := t.endpoint(ordinal), max(1, to-int64(n)+1)
-	if to < from {
-		return []chain.Commit{}, nil
+// Witnessed reports whether a witness follows the chain.
+func (c *Census) Witnessed() bool { return slices.ContainsFunc(c.Witnesses, c.Follows) }
+
+// RefuseUnobserved refuses work that stops a validator's node, if no other node could report what
+// its key signs meanwhile. proof completes "... can verify that".
+func (c *Census) RefuseUnobserved(ordinal int, proof string) error {
+	switch {
+	case len(c.Observers(ordinal)) > 0 || c.Witnessed() || control.Disabled("unobserved-key"):
+		return nil
+	case len(c.Witnesses) > 0:
+		return fault.New(fault.Refused, "no witness and no other synced node of this network can verify that %s", proof).
+			Because("%s", fault.Several(c.WitnessProblems())).Hint("fix or replace the entries of spec.chain.witnesses, and run again")
 	}
-	commits, err := t.Adapter.Commits(ctx, e, from, to)
-	var pruned chain.Pruned
-	if !errors.As(err, &pruned) {
-		return commits, err
-	}
-	if pruned.Lowest > to {
-		return []chain.Commit{}, nil
-	}
-	return t.Adapter.Commits(ctx, e, max(from, pruned.Lowest), to)
+	return fault.New(fault.Refused, "no other synced node of this network can verify that %s", proof).
+		Hint("list sentries or other RPC nodes of the chain in spec.chain.witnesses, and run again")
 }
 
-// Anew is how many blocks the record may be ahead of a chain whose nodes lag.
-const Anew = 10
-
-// sameChain checks that the chain is the one that the record tells of. An installation
-// that was begun anew under its old id has other keys and stakes.
-func (t *Taker) sameChain(c *Census) error {
-	var height int64
-	for _, v := range c.Validators {
-		if v.Node == nil {
-			continue
+// crossCheck compares the reference with every other witness, at the newest canonical commit that
+// both have. If the reference is a witness, it is also compared with the network's best node.
+func (t *Taker) crossCheck(ctx context.Context, c *Census, reference Source) error {
+	var others []Source
+	for _, w := range c.Witnesses {
+		if w.Node != nil && w.Endpoint != reference.Endpoint {
+			others = append(others, w.source())
 		}
-		if v.Node.CatchingUp {
-			return nil // its height tells nothing, and others may follow it
-		}
-		height = max(height, v.Node.Height)
 	}
-	if height == 0 || t.Network.Status.Height <= height+Anew {
+	if v := c.mostAdvanced(); v != nil && reference.Witness > 0 {
+		others = append(others, t.source(c, v))
+	}
+	if len(others) == 0 || control.Disabled("witness-agreement") {
 		return nil
 	}
-	return BeganAnew(t.Network, height)
+	limited, cancel := context.WithTimeoutCause(ctx, witnessTimeout, errSlowWitness)
+	defer cancel()
+	_, errs := askEach(indexes(others), func(i int) (struct{}, error) { return struct{}{}, t.compare(limited, reference, others[i]) })
+	for _, i := range slices.Sorted(maps.Keys(errs)) {
+		switch err, number := errs[i], others[i].Witness; {
+		case fault.Is(err, fault.Refused):
+			return err
+		case number == 0 || errors.Is(err, chain.ErrPruned):
+		case fault.Is(err, fault.Config):
+			return misconfigured(c.Witnesses[number-1], err)
+		default:
+			c.Witnesses[number-1].reject(err)
+		}
+	}
+	return context.Cause(ctx)
 }
 
-// BeganAnew is the error for a chain at a height that the network's record is far above.
-func BeganAnew(n *v1alpha1.ValidatorNetwork, height int64) error {
-	return fault.New(fault.Refused, "chain %s is at height %d, but the ValidatorNetwork's status records height %d: the chain was restarted with the same chain ID, or rolled back", n.Spec.Chain.ChainID, height, n.Status.Height).
-		Hint(`if this is intended, clear the recorded height and roster, then run the command again: kubectl -n %s patch validatornetwork %s --subresource=status --type=merge -p '{"status":{"height":null,"roster":null}}'`, n.Namespace, n.Name)
-}
-
-// confirm checks that a second node tells the same about the newest canonical
-// commit that both have.
-func (t *Taker) confirm(ctx context.Context, c *Census, second *Validator) error {
-	h := min(c.Commits[len(c.Commits)-1].Height, second.Node.Height-1)
-	i := slices.IndexFunc(c.Commits, func(k chain.Commit) bool { return k.Height == h })
-	if i < 0 {
-		return nil // too far behind to testify; Synced allows 2 blocks
+// compare returns a fault.Refused if two nodes report different blocks, or other's error.
+func (t *Taker) compare(ctx context.Context, reference, other Source) error {
+	h := min(reference.Height, other.Height) - 1
+	if h < 1 {
+		return nil
 	}
-	got, err := t.Adapter.Commits(ctx, t.endpoint(second.Ordinal), h, h)
-	if errors.Is(err, chain.ErrPruned) {
-		return nil // it was synced after that block
-	}
+	got, err := t.Adapter.Commits(ctx, other.Endpoint, h, h)
 	if err != nil {
 		return err
 	}
-	if len(got) != 1 || !maps.Equal(got[0].Votes, c.Commits[i].Votes) {
-		return fault.New(fault.Refused, "chain nodes disagree about the signatures of block %d: the node of %s differs from another node", h, c.Title(second.Ordinal)).
-			Hint("check for a fork by comparing the nodes' app hashes")
+	want, err := t.Adapter.Commits(ctx, reference.Endpoint, h, h)
+	if err != nil {
+		return nil //nolint:nilerr // the reference may have pruned a block that is far below its head
 	}
-	return nil
+	// Two chains with the same validators have the same signers, but not the same block times.
+	if len(got) == 1 && len(want) == 1 && got[0].Time.Equal(want[0].Time) && maps.Equal(got[0].Votes, want[0].Votes) {
+		return nil
+	}
+	return fault.New(fault.Refused, "chain nodes disagree about block %d: %s differs from %s", h, other.Title, reference.Title).
+		Hint("compare that block's hash with a source that you trust, and remove a wrong witness from spec.chain.witnesses")
+}
+
+// mostAdvanced returns the validator whose node has the highest block; nil if none has responded.
+func (c *Census) mostAdvanced() (best *Validator) {
+	for i := range c.Validators {
+		if v := &c.Validators[i]; v.Node != nil && (best == nil || v.Node.Height > best.Node.Height) {
+			best = v
+		}
+	}
+	return best
+}
+
+// steer keeps the adapter's queries, such as those for staking records, from nodes that are behind.
+func (t *Taker) steer(c *Census) {
+	a, ok := t.Adapter.(chain.Steerable)
+	if !ok || len(c.Witnesses) == 0 {
+		return
+	}
+	sources := t.Sources(c)
+	if len(sources) == 0 {
+		return
+	}
+	var outdated []chain.Endpoint
+	for _, v := range c.Validators {
+		if v.Node != nil && c.Height-v.Node.Height > maxLag {
+			outdated = append(outdated, t.endpoint(v.Ordinal))
+		}
+	}
+	for _, w := range c.Witnesses {
+		if w.Node != nil && c.Height-w.Node.Height > maxLag && !c.Follows(w) {
+			outdated = append(outdated, w.Endpoint)
+		}
+	}
+	a.Steer(sources[0].Endpoint, outdated)
 }

@@ -22,12 +22,16 @@ type ToPods struct{ Clients *Clients }
 
 // RoundTrip implements http.RoundTripper.
 func (t ToPods) RoundTrip(r *http.Request) (*http.Response, error) {
-	client, ok := t.Clients.Kube.CoreV1().RESTClient().(*rest.RESTClient)
+	return throughAPIServer(t.Clients, proxyTarget{t.Clients.Namespace, "pods", r.URL.Hostname()}, r)
+}
+
+func throughAPIServer(c *Clients, to proxyTarget, r *http.Request) (*http.Response, error) {
+	client, ok := c.Kube.CoreV1().RESTClient().(*rest.RESTClient)
 	if !ok || client.Client == nil {
 		return nil, errors.New("the Kubernetes client has no HTTP transport for pod proxy requests")
 	}
-	u := client.Verb(r.Method).Namespace(t.Clients.Namespace).Resource("pods").SubResource("proxy").
-		Name(utilnet.JoinSchemeNamePort(r.URL.Scheme, r.URL.Hostname(), r.URL.Port())).Suffix(r.URL.Path).URL()
+	u := client.Verb(r.Method).Namespace(to.namespace).Resource(to.resource).SubResource("proxy").
+		Name(utilnet.JoinSchemeNamePort(r.URL.Scheme, to.name, r.URL.Port())).Suffix(r.URL.Path).URL()
 	there, err := http.NewRequestWithContext(r.Context(), r.Method, u.String(), r.Body)
 	if err != nil {
 		return nil, err

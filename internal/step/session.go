@@ -161,15 +161,17 @@ func (s *Session) Use(n *v1alpha1.ValidatorNetwork) error {
 	for _, o := range speakers(n, int(s.Common.Wanted)) {
 		es = append(es, census.Endpoint(n, o))
 	}
-	var client []comet.Option
+	witnesses, usable := census.WitnessesOf(n)
+	client := []comet.Option{comet.Witnesses(usable...)}
 	if s.Way != nil {
 		client = append(client, comet.Through(s.Way))
 	}
-	a, err := s.adapter(n.Spec, es, client...)
+	a, err := s.adapter(n.Spec, append(es, usable...), client...)
 	if err != nil {
 		return err
 	}
 	s.Network, s.Adapter, s.Workload, s.Order = n, a, workload.New(s.Clients, n), workload.OrderOf(n)
+	s.Witnesses = witnesses
 	if s.Store != nil {
 		s.Store.KeepOrder(n)
 	}

@@ -112,6 +112,19 @@ spec:
                     maxLength: 512
                     pattern: ^https?://[^\s]+$
                     type: string
+                  witnesses:
+                    description: |-
+                      Witnesses are RPC URLs of sentries or other nodes of the chain that are not validators of this
+                      network. Rollcall reads heights, commits and upgrade plans from them when its own nodes are
+                      down or behind. {ROLLCALL_RPC_NAME}, as the URL or a part of it, is replaced with that entry of
+                      Secret rollcall-settings.
+                    items:
+                      maxLength: 512
+                      pattern: ^(https?://[^\s]+|\{ROLLCALL_RPC_[A-Z0-9_]+\}[^\s]*)$
+                      type: string
+                    maxItems: 8
+                    type: array
+                    x-kubernetes-list-type: set
                 required:
                 - chainID
                 - rpc

@@ -63,9 +63,9 @@ func planHandover(ctx context.Context, s *step.Session, cfg Config) (step.Result
 	if err == nil && !old.Remote && (pending == nil || pending.Kind != v1alpha1.TransitionHandover) {
 		err = refuseKeyRestart(ctx, s, c, o)
 	}
-	if err == nil && !old.Remote && len(c.Observers(o)) == 0 {
-		err = fault.New(fault.Refused, "no other synced node of this network can verify that the key of %s has stopped signing", c.Title(o)).
-			Hint("add a node without a stake to the network, and run again")
+	// A node whose remote signer is away hardly follows the chain, so it cannot observe its own key.
+	if err == nil && (!old.Remote || m.Floor == 0 && len(c.Others) > 0) {
+		err = c.RefuseUnobserved(o, "the key of "+c.Title(o)+" has stopped signing")
 	}
 	if err != nil {
 		return step.Result{}, err

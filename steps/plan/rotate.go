@@ -46,6 +46,12 @@ func planRotation(ctx context.Context, s *step.Session, _ Config) (step.Result, 
 	if err := refuseKeyRestart(ctx, s, c, o); err != nil {
 		return step.Result{}, err
 	}
+	// A node reports the key that it has started with, and does not start without its signer.
+	if ks[o].Remote {
+		if err := c.RefuseUnobserved(o, c.Title(o)+" signs with its new remote signer"); err != nil {
+			return step.Result{}, err
+		}
+	}
 	if err := rotator.PreflightRotate(ctx, chain.UnstakeRequest{Keys: ks[o]}); err != nil {
 		return step.Result{}, err
 	}

@@ -52,13 +52,15 @@ func planUpgrade(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 // carry out: the run could still hold the lock at the height. It returns the chain's next upgrade.
 func refuseNearUpgrade(ctx context.Context, s *step.Session, c *census.Census) (chain.Upgrade, error) {
 	a, ok := s.Adapter.(chain.Upgrader)
-	witnesses := c.Observers()
-	if !ok || len(plan.FutureUpgrades(s.Network)) == 0 || len(witnesses) == 0 {
+	sources := s.Sources(c)
+	if !ok || len(plan.FutureUpgrades(s.Network)) == 0 || len(sources) == 0 {
 		return chain.Upgrade{}, nil
 	}
-	u, err := a.PlannedUpgradeAt(ctx, census.Endpoint(s.Network, witnesses[0]))
+	u, err := a.PlannedUpgradeAt(ctx, sources[0].Endpoint)
 	switch {
 	case errors.Is(err, chain.ErrNoUpgrades):
+		return u, nil
+	case err == nil && sources[0].Witness > 0: // the network's nodes need a restart to reach the height at all
 		return u, nil
 	case err != nil || plan.UpgradeEntry(s.Network, u.Name) == nil || upgrade.Away(u.Height, c.Height, c.Interval) > upgrade.Near:
 		return u, err

@@ -11,7 +11,6 @@ package scale
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -181,24 +180,6 @@ type sightings struct {
 	gone map[int]int64
 }
 
-// lastCommits returns the last plan.Silence up to a height from the first node that has
-// them all, or as many as there are.
-func lastCommits(ctx context.Context, s *step.Session, c *census.Census, to int64) (most []chain.Commit, err error) {
-	for _, o := range c.Observers() {
-		commits, failed := s.Last(ctx, o, to, plan.Silence)
-		if len(commits) > len(most) {
-			most = commits
-		}
-		if err = errors.Join(err, failed); len(most) == plan.Silence || ctx.Err() != nil {
-			break
-		}
-	}
-	if len(most) > 0 {
-		return most, nil
-	}
-	return nil, err
-}
-
 // toSilence is how many blocks are left until a signature is plan.Silence old.
 func toSilence(signed, now int64) int { return int(signed + plan.Silence - now) }
 
@@ -228,7 +209,7 @@ func mayStart(ctx context.Context, s *step.Session, c *census.Census, pods workl
 		return "", fault.New(fault.Transient, "the chain has no commit yet to check for signatures").Hint("run the command again after the chain has produced a few blocks")
 	}
 	to := c.Commits[len(c.Commits)-1].Height
-	commits, err := lastCommits(ctx, s, c, to)
+	commits, err := s.Recent(ctx, c, to, plan.Silence)
 	if err != nil {
 		return "", err
 	}

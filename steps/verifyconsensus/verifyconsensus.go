@@ -36,6 +36,9 @@ type Config struct {
 	VerifyPoll    time.Duration `split_words:"true" default:"2s" desc:"how often to read the latest commits when no new block is observed"`
 }
 
+// fewNodes is how many nodes are asked whether the chain has produced another block.
+const fewNodes = 4
+
 // Step is verify-consensus.
 var Step = step.New("verify-consensus", "verify the consensus set from block signatures", verify,
 	step.UnderLock("nothing to verify"), step.ByHand)
@@ -55,7 +58,7 @@ func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 	var hopeless error           // its code would be waited out
 	err := s.WaitBlocks(ctx, "consensus to be verified", c.VerifyTimeout, c.VerifyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		if complete {
-			return pulse.Idle() || grown(ctx, s, found), fmt.Sprintf("a block after %d%s", found.Height, found.Takes(1)), nil
+			return pulse.Idle() || s.Advanced(ctx, found, fewNodes), fmt.Sprintf("a block after %d%s", found.Height, found.Takes(1)), nil
 		}
 		var err error
 		if found, err = s.Take(ctx, census.Options{Wanted: wanted, Subjects: subjects, Next: pulse.Idle()}); err != nil {
@@ -130,19 +133,6 @@ func ready(c *census.Census, wanted workload.Wanted) bool {
 		}
 	}
 	return true
-}
-
-// grown reports whether the chain has made a block since the census. A few nodes
-// are enough to tell that.
-func grown(ctx context.Context, s *step.Session, c *census.Census) bool {
-	witnesses := c.Observers()
-	nodes, _ := s.Nodes(ctx, witnesses[:min(4, len(witnesses))])
-	for _, n := range nodes {
-		if n.Height > c.Height {
-			return true
-		}
-	}
-	return false
 }
 
 // newcomers are the validators that weren't proven in consensus before: their

@@ -13,14 +13,15 @@ import (
 
 // podProxy carries requests for the validators' nodes through the API server's
 // proxy to their pods: the names of nodes are known inside of the cluster only.
-// What isn't addressed to such a node goes its own way.
+// Any other address is a witness's.
 type podProxy struct {
-	nodes http.RoundTripper
-	pods  map[string]string // by the host and port that spec.chain.rpc gives them
+	others http.RoundTripper
+	nodes  http.RoundTripper
+	pods   map[string]string // by the host and port that spec.chain.rpc gives them
 }
 
 func newPodProxy(c *kube.Clients, n *v1alpha1.ValidatorNetwork) *podProxy {
-	p := &podProxy{nodes: workload.ToNodes(c, n), pods: map[string]string{}}
+	p := &podProxy{others: kube.FromOutside{Clients: c}, nodes: workload.ToNodes(c, n), pods: map[string]string{}}
 	order := workload.OrderOf(n)
 	for o := range mostPods(n) {
 		if u, err := url.Parse(string(census.Endpoint(n, o))); err == nil {
@@ -44,7 +45,7 @@ func mostPods(n *v1alpha1.ValidatorNetwork) int {
 func (p *podProxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	pod, ok := p.pods[r.URL.Host]
 	if !ok {
-		return http.DefaultTransport.RoundTrip(r)
+		return p.others.RoundTrip(r)
 	}
 	there := r.Clone(r.Context())
 	there.URL.Host = pod + ":" + r.URL.Port()

@@ -28,6 +28,8 @@ const (
 	maxAnswer = 32 << 20
 	// quoted is how much of an answer that makes no sense an error shows.
 	quoted = 80
+	// methodNotFound is an error code of JSON-RPC.
+	methodNotFound = -32601
 )
 
 // Errors that callers decide on. They are always wrapped in a fault.Error.
@@ -53,9 +55,12 @@ var (
 type Client struct {
 	http    *http.Client
 	timeout time.Duration
-	sets    *cache[string, []member]                // by their Merkle root, which no two sets share
-	commits *cache[commitOf, chain.Commit]          // canonical ones, as their node told them
-	proven  *cache[[sha256.Size]byte, chain.Commit] // the same by the hash of the whole answer
+	// witnesses are as in Witnesses. chainID, if set, is the only chain whose commits they may return.
+	witnesses []chain.Endpoint
+	chainID   string
+	sets      *cache[string, []member]                // by their Merkle root, which no two sets share
+	commits   *cache[commitOf, chain.Commit]          // canonical ones, as their node told them
+	proven    *cache[[sha256.Size]byte, chain.Commit] // the same by the hash of the whole answer
 }
 
 // Option changes a Client.
@@ -125,6 +130,13 @@ func (e rpcError) text() string {
 // call asks one node and hands a successful result to parse, whose error means
 // that the result makes no sense.
 func (c *Client) call(ctx context.Context, e chain.Endpoint, method string, params map[string]any, parse func([]byte) error) error {
+	if strings.HasPrefix(method, "broadcast") { // the lock is checked before each broadcast
+		return c.callOnce(ctx, e, method, params, parse)
+	}
+	return c.retrying(ctx, e, ErrRateLimited, func() error { return c.callOnce(ctx, e, method, params, parse) })
+}
+
+func (c *Client) callOnce(ctx context.Context, e chain.Endpoint, method string, params map[string]any, parse func([]byte) error) error {
 	u, err := URL(e)
 	if err != nil {
 		return err
@@ -142,10 +154,12 @@ func (c *Client) call(ctx context.Context, e chain.Endpoint, method string, para
 	}
 	result, refusal, err := parseEnvelope(body)
 	switch {
-	case err != nil && status != http.StatusOK:
+	case err != nil && status != http.StatusOK, status == http.StatusTooManyRequests:
 		return proxy.Explain(statusError(e, method, status, err, body), u)
 	case err != nil:
 		return proxy.Explain(garbage(e, method, err, body), u)
+	case refusal != nil && refusal.Code == methodNotFound && c.isWitness(e): // another node may serve it
+		return fault.New(fault.Transient, "%s does not serve the RPC method %s", e, method)
 	case refusal != nil:
 		return refused(e, method, *refusal)
 	}
@@ -158,6 +172,9 @@ func (c *Client) call(ctx context.Context, e chain.Endpoint, method string, para
 // statusError is the error of an answer that isn't a node's and has an HTTP status that
 // tells why: mostly it is of a proxy in front of the node.
 func statusError(e fmt.Stringer, method string, status int, why error, body []byte) *fault.Error {
+	if status == http.StatusTooManyRequests {
+		return fault.New(fault.Transient, "query %s for %s: %w", e, method, ErrRateLimited)
+	}
 	if passing(status) {
 		return fault.New(fault.Transient, "query %s for %s: HTTP status %d", e, method, status)
 	}
@@ -171,11 +188,10 @@ func statusError(e fmt.Stringer, method string, status int, why error, body []by
 	return err
 }
 
-// passing reports whether an HTTP status tells of something that may pass: a
-// proxy's trouble, or too many requests.
+// passing reports whether an HTTP status tells of a proxy's trouble, which may pass.
 func passing(status int) bool {
 	switch status {
-	case http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout, http.StatusTooManyRequests:
+	case http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return true
 	}
 	return false
@@ -271,7 +287,7 @@ func refused(e fmt.Stringer, method string, r rpcError) error {
 		return fault.New(fault.Transient, "query %s for %s: %s", e, method, text)
 	case strings.Contains(text, "Tx too large"):
 		return fault.New(fault.Chain, "query %s for %s: %s", e, method, text)
-	case r.Code == -32601 || r.Code == -32602 || r.Code == -32600 || r.Code == -32700:
+	case r.Code == methodNotFound || r.Code == -32602 || r.Code == -32600 || r.Code == -32700:
 		return fault.New(fault.Chain, "%s rejected the RPC method %s: %s (%d)", e, method, text, r.Code).
 			Hint("check that the endpoint is a CometBFT node that serves this method")
 	}

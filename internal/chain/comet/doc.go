@@ -17,7 +17,7 @@
 //
 // Everything else is taken on trust. A header is not checked against the signed block ID, so a node
 // can misreport which set decides a block, or report a validator as absent. Query several nodes
-// that you operate. A Client does not retry.
+// that you operate. A Client retries only requests to Witnesses.
 package comet
 
 // ChangeDelay is how many blocks after its cause a change of the consensus set

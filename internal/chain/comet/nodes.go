@@ -39,11 +39,12 @@ type Nodes struct {
 	// nodes that don't tell it themselves.
 	OnDemand bool
 
-	chainID   string
 	endpoints []chain.Endpoint
 	preferred atomic.Int64 // index of the endpoint that answered last
 	mu        sync.Mutex
 	verified  map[chain.Endpoint]time.Time
+	outdated  []chain.Endpoint // as of steered
+	steered   time.Time
 }
 
 // NewNodes returns the nodes of the chain chainID. Nothing is asked of them; the
@@ -60,9 +61,11 @@ func NewNodes(chainID string, endpoints []chain.Endpoint, still time.Duration, o
 			return nil, err
 		}
 	}
+	client := New(options...)
+	client.chainID = chainID
 	return &Nodes{
-		Client: New(options...), Poll: 200 * time.Millisecond, Still: still,
-		chainID: chainID, endpoints: slices.Clone(endpoints), verified: map[chain.Endpoint]time.Time{},
+		Client: client, Poll: 200 * time.Millisecond, Still: still,
+		endpoints: slices.Clone(endpoints), verified: map[chain.Endpoint]time.Time{},
 	}, nil
 }
 
@@ -99,10 +102,14 @@ func (n *Nodes) Commits(ctx context.Context, e chain.Endpoint, from, to int64) (
 
 func (n *Nodes) sameChain(e chain.Endpoint, node chain.Node) error {
 	if node.ChainID != n.chainID {
-		return fault.New(fault.Config, "%s is a node of chain %q, but the network's chain is %q", e, node.ChainID, n.chainID).
-			Hint("correct the chain ID or the endpoint")
+		return otherChain(e, node.ChainID, n.chainID)
 	}
 	return nil
+}
+
+func otherChain(e chain.Endpoint, found, want string) error {
+	return fault.New(fault.Config, "%s is a node of chain %q, but the network's chain is %q", e, found, want).
+		Hint("correct the chain ID or the endpoint")
 }
 
 // verify asks an endpoint for its chain id, unless it has told lately. With
@@ -175,6 +182,10 @@ func (n *Nodes) round(ctx context.Context, f func(ctx context.Context, e chain.E
 	for i := range n.endpoints {
 		at := (first + i) % len(n.endpoints)
 		e := n.endpoints[at]
+		if n.isOutdated(e) {
+			failures = append(failures, fault.New(fault.Transient, "%s is behind the chain", e))
+			continue
+		}
 		err := n.verify(ctx, e, true)
 		if err == nil {
 			err = f(ctx, e)
@@ -185,6 +196,9 @@ func (n *Nodes) round(ctx context.Context, f func(ctx context.Context, e chain.E
 			return nil
 		case ctx.Err() != nil || !chain.Elsewhere(err):
 			return err
+		}
+		if n.isWitness(e) { // a provider's refusal must not end a wait for the network's own node
+			err = fault.New(fault.Transient, "%w", err)
 		}
 		n.distrust(e)
 		failures = append(failures, err)

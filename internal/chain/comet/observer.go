@@ -39,6 +39,9 @@ func (c *Client) Status(ctx context.Context, e chain.Endpoint) (n chain.Node, er
 
 // Node implements chain.Observer.
 func (c *Client) Node(ctx context.Context, e chain.Endpoint) (chain.Node, error) {
+	if c.isWitness(e) { // providers often block net_info
+		return c.Status(ctx, e)
+	}
 	var (
 		peers    int
 		peersErr error
@@ -81,7 +84,11 @@ func (c *Client) Set(ctx context.Context, e chain.Endpoint, height int64) (chain
 			return chain.Set{}, fault.New(fault.Transient, "query %s for the validator set: the node has no block yet", e)
 		}
 	}
-	members, err := c.members(ctx, e, height)
+	var members []member
+	err := c.retrying(ctx, e, ErrFutureHeight, func() (err error) {
+		members, err = c.members(ctx, e, height)
+		return err
+	})
 	if err != nil {
 		return chain.Set{}, err
 	}
@@ -170,7 +177,11 @@ func (c *Client) Commits(ctx context.Context, e chain.Endpoint, from, to int64) 
 	defer cancel(nil)
 	heights := make(chan int64)
 	var wg sync.WaitGroup
-	for range min(parallelCommits, to-from) {
+	workers := int64(parallelCommits)
+	if c.isWitness(e) {
+		workers = 1
+	}
+	for range min(workers, to-from) {
 		wg.Go(func() {
 			for h := range heights {
 				if err := c.commitInto(ctx, e, h, &out[h-from]); err != nil {
@@ -203,6 +214,10 @@ type commitOf struct {
 }
 
 func (c *Client) commitInto(ctx context.Context, e chain.Endpoint, height int64, into *chain.Commit) error {
+	return c.retrying(ctx, e, ErrFutureHeight, func() error { return c.readCommit(ctx, e, height, into) })
+}
+
+func (c *Client) readCommit(ctx context.Context, e chain.Endpoint, height int64, into *chain.Commit) error {
 	var known bool
 	if *into, known = c.commits.get(commitOf{e, height}); known {
 		return nil
@@ -210,6 +225,10 @@ func (c *Client) commitInto(ctx context.Context, e chain.Endpoint, height int64,
 	h, err := c.commit(ctx, e, height)
 	if err != nil {
 		return err
+	}
+	// Behind a load balancer, the status may have come from another node.
+	if c.isWitness(e) && c.chainID != "" && h.chainID != c.chainID {
+		return otherChain(e, h.chainID, c.chainID)
 	}
 	// A second node that says the very same needs no second look.
 	if *into, known = c.proven.get(h.digest); known {

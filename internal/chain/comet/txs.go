@@ -21,6 +21,18 @@ func Hash(tx []byte) string {
 // ABCIQuery asks the application; height 0 means its latest state. A refusal by
 // the application is a QueryResult with a Code other than 0, not an error.
 func (c *Client) ABCIQuery(ctx context.Context, e chain.Endpoint, path string, data []byte, height int64) (q QueryResult, err error) {
+	err = c.retrying(ctx, e, ErrFutureHeight, func() (err error) {
+		q, err = c.abciQuery(ctx, e, path, data, height)
+		// A load balancer may have chosen a backend that is behind the one that reported the height.
+		if err == nil && q.Code != 0 && c.isWitness(e) && strings.Contains(q.Log, "height in the future") {
+			return fault.New(fault.Transient, "query %s for %s at height %d: %w", e, path, height, ErrFutureHeight)
+		}
+		return err
+	})
+	return q, err
+}
+
+func (c *Client) abciQuery(ctx context.Context, e chain.Endpoint, path string, data []byte, height int64) (q QueryResult, err error) {
 	err = c.call(ctx, e, "abci_query", map[string]any{
 		"path": path, "data": hex.EncodeToString(data), "height": fmt.Sprint(height), "prove": false,
 	}, func(raw []byte) error {

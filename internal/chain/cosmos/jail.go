@@ -69,9 +69,15 @@ func parseMissed(raw []byte) (missed int64, err error) {
 // MayMiss implements chain.Jailer. Blocks that leave the window meanwhile aren't counted: the
 // chain may allow more.
 func (a *Adapter) MayMiss(ctx context.Context, id chain.Identity) (blocks int64, err error) {
+	d, err := a.Downtime(ctx, id)
+	return d.Left(), err
+}
+
+// Downtime implements chain.DowntimeReporter.
+func (a *Adapter) Downtime(ctx context.Context, id chain.Identity) (d chain.Downtime, err error) {
 	valcons, err := a.valcons(id.Address)
 	if err != nil {
-		return 0, err
+		return d, err
 	}
 	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
 		p, height, err := ask(ctx, a, e, pathSlashing, nil, 0, parsePatience)
@@ -79,8 +85,8 @@ func (a *Adapter) MayMiss(ctx context.Context, id chain.Identity) (blocks int64,
 			return err
 		}
 		missed, _, err := ask(ctx, a, e, pathSigning, message(nil).str(1, valcons), height, parseMissed)
-		blocks = max(0, p.most()-missed)
+		d = chain.Downtime{Missed: missed, Allowed: p.most()}
 		return unlessNotFound(err)
 	})
-	return blocks, err
+	return d, err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -65,10 +66,19 @@ func judge(n *v1alpha1.ValidatorNetwork, c *census.Census, f Facts) {
 		return
 	}
 	ready, reason, message := readiness(n, f)
+	var stuck []string
+	for _, v := range c.Validators {
+		if c.Health(v).Reason == census.ReasonStuck {
+			stuck = append(stuck, c.Title(v.Ordinal))
+		}
+	}
+	if reason == ReasonNotAllSigning && len(stuck) > 0 {
+		reason, message = string(census.ReasonStuck), "the chain continues, but the node of "+fault.Several(stuck)+" is stuck; "+message
+	}
 	SetReady(n, ready, reason, message)
 }
 
-// Reasons of the Ready condition, besides census.ReasonHalted.
+// Reasons of the Ready condition, besides census.ReasonHalted and census.ReasonStuck.
 const (
 	ReasonAllSigning        = "AllSigning"
 	ReasonNotAllSigning     = "NotAllSigning"

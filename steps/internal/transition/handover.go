@@ -97,6 +97,9 @@ func (g *Gate) awaitSilence(ctx context.Context, ordinal int, limit step.Limit) 
 		if t.Pod != "" && g.strayed(ordinal, c.Units.Each[ordinal]) {
 			return false, "", errStrayed
 		}
+		if len(c.Observers()) == 0 && !control.Disabled("witness-lag") {
+			q.discountLag(c.Commits, c.Height, g.s.Now())
+		}
 		q.hear(c.Commits, v.Identity.Address, c.Height)
 		if !keyless {
 			report := g.keyReport(ctx, v.Pod)
@@ -113,6 +116,9 @@ func (g *Gate) awaitSilence(ctx context.Context, ordinal int, limit step.Limit) 
 		height = c.Height
 		if left := plan.Silence - q.blocks(); left > 0 && !control.Disabled("handover-silence") {
 			return false, fmt.Sprintf("the key of %s to be silent for %d blocks (%d so far)%s", title, plan.Silence, q.blocks(), c.Takes(left)), nil
+		}
+		if q.lagging() {
+			return false, "a witness to report a block from after the previous signer stopped", nil
 		}
 		return keyless, "the new pod of " + title + " to report that it has no private key", nil
 	})
@@ -171,7 +177,25 @@ type quiet struct {
 	voted  int64 // the last block that the key voted for
 	missed int64 // the last commit that was not read
 	seen   int64 // the last commit that was read
+	// goneAt is the time when that was first seen, if only witnesses reported the height.
+	goneAt time.Time
 }
+
+// discountLag moves gone up to the last block that was produced before the signer was gone. A
+// witness may be behind, and then reports votes later that the previous signer has cast in time.
+func (q *quiet) discountLag(commits []chain.Commit, height int64, now time.Time) {
+	if q.gone == 0 {
+		q.gone, q.goneAt = height, now
+	}
+	for _, k := range commits {
+		if !k.Time.IsZero() && k.Time.Before(q.goneAt) {
+			q.gone = max(q.gone, k.Height)
+		}
+	}
+}
+
+// lagging reports whether the witnesses may still lack blocks that the previous signer has signed.
+func (q *quiet) lagging() bool { return !q.goneAt.IsZero() && q.seen <= q.gone+plan.MaxLate }
 
 // hear takes in the latest commits.
 func (q *quiet) hear(commits []chain.Commit, address string, height int64) {

@@ -100,11 +100,10 @@ func secretKey(ctx context.Context, s *step.Session, ordinal int) (address strin
 // Silent reports whether a key voted for none of the last blocks, according to a node that has
 // all of them.
 func Silent(ctx context.Context, s *step.Session, c *census.Census, address string, blocks int) bool {
-	witnesses := c.Observers()
-	if len(witnesses) == 0 || len(c.Commits) == 0 {
+	if len(s.Sources(c)) == 0 || len(c.Commits) == 0 {
 		return false
 	}
-	commits, err := s.Last(ctx, witnesses[0], c.Commits[len(c.Commits)-1].Height, blocks)
+	commits, err := s.Recent(ctx, c, c.Commits[len(c.Commits)-1].Height, blocks)
 	return err == nil && len(commits) == blocks && !slices.ContainsFunc(commits, func(k chain.Commit) bool { return k.Voted(address) })
 }
 

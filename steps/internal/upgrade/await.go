@@ -42,7 +42,7 @@ type waiter struct {
 	next     action
 	withheld workload.Wanted // halted, but a restart could double-sign
 	failure  error           // ends the wait, although its code is one that a wait retries
-	stopped  bool            // no block is being produced
+	stopped  bool            // the network's nodes get no blocks
 	first    time.Time       // when a halted node was first seen
 	rest     time.Time       // since when only stragglers are waited for
 	restAt   int64           // and the height then
@@ -81,16 +81,20 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waitin
 		return false, "the StatefulSet controller", nil
 	}
 	w.next = action{units: f.Units}
-	w.stopped = pulse.Halted() || f.Head == 0
+	w.stopped = pulse.Halted() || f.Head == 0 || f.Outside
 	w.following = slices.DeleteFunc(slices.Clone(w.scope), func(o int) bool {
 		return f.Nodes[o].Height <= w.record.Height || !workload.Ready(f.Units.Each[o].Pod) || w.stopped || control.Disabled("upgrade-keeps-running-pods")
 	})
 	if !w.started {
 		applied, err := w.followPlan(ctx, f)
-		if err != nil || applied || w.next.moved || w.failure != nil {
-			if applied {
-				w.sortOut(ctx, f)
+		if applied {
+			// With the image in its template, a node below the height would not survive a restart.
+			behind := w.sortOut(ctx, f)
+			if f.Outside && len(w.next.halted)+len(w.next.passed) == 0 && !control.Disabled("upgrade-own-evidence") {
+				return false, fault.Several(w.describe(f, behind)) + "; the chain has applied the upgrade", nil
 			}
+		}
+		if err != nil || applied || w.next.moved || w.failure != nil {
 			return err == nil, "", err
 		}
 	}

@@ -7,6 +7,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"regexp"
@@ -28,19 +29,54 @@ type Facts struct {
 	Units *workload.Units
 	Nodes map[int]chain.Node
 	// Head is the height of the most advanced synced node, and Witness is its endpoint. Head is 0
-	// when no such node responds.
+	// when no such node responds. It is a node of the network, unless Outside is true.
 	Head    int64
 	Witness chain.Endpoint
 	// Planned is the witness's plan or, without a witness, one that a crashed node has halted for.
 	Planned chain.Upgrade
+	// Outside is true when Head and Planned come from one of spec.chain.witnesses, because the
+	// network's nodes are down or behind.
+	Outside bool
 
 	s        *step.Session
 	upgrader chain.Upgrader
 	stops    map[int]stop
 }
 
-// Observe gathers the facts.
+// Observe gathers the facts. The view of a node that has halted for an upgrade takes precedence
+// over the witnesses, which no longer report the plan once the other validators have applied it.
 func Observe(ctx context.Context, s *step.Session) (*Facts, error) {
+	f, err := observeNodes(ctx, s)
+	if halted := err == nil && f.Planned.Height > 0 && (f.Head == 0 || f.Head >= f.Planned.Height); err != nil || halted {
+		return f, err
+	}
+	return f, f.consultWitnesses(ctx)
+}
+
+// consultWitnesses takes the head and the plan from the most advanced witness that reports a plan,
+// if it is far ahead of the network's nodes.
+func (f *Facts) consultWitnesses(ctx context.Context) error {
+	all, err := f.s.AskWitnesses(ctx)
+	if err != nil {
+		return err
+	}
+	least := f.s.Network.Status.Height - census.Anew
+	if f.Head > 0 {
+		least = max(least, f.Head+census.Window)
+	}
+	all = slices.DeleteFunc(all, func(w census.Witness) bool { return w.Node == nil || w.Node.Height < least })
+	slices.SortStableFunc(all, func(a, b census.Witness) int { return cmp.Compare(b.Node.Height, a.Node.Height) })
+	for _, w := range all {
+		if planned, err := f.upgrader.PlannedUpgradeAt(ctx, w.Endpoint); err == nil {
+			f.Head, f.Witness, f.Planned, f.Outside = w.Node.Height, w.Endpoint, planned, true
+			break
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// observeNodes gathers the facts from the network's own pods and nodes.
+func observeNodes(ctx context.Context, s *step.Session) (*Facts, error) {
 	upgrader, ok := s.Adapter.(chain.Upgrader)
 	if !ok {
 		return nil, fault.New(fault.Config, "adapter %s does not report upgrade plans", s.Network.Spec.Chain.Adapter).

@@ -113,7 +113,7 @@ func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, a
 			}
 			what += ", and its pod template still has that binary"
 		case unit.Pod != nil && f.early(ctx, o, u) && slices.Contains(record.PreviousRevisions, unit.Current):
-			if what = title + " has the new binary below the height"; mayDowngrade(record, f.Units, o, c == nil || c.Halted()) {
+			if what = title + " has the new binary below the height"; mayDowngrade(record, f.Units, o, c == nil || c.Halted() || len(c.Observers()) == 0) {
 				return what, true
 			}
 			what += fmt.Sprintf(", and needs a snapshot from above height %d", record.Height)

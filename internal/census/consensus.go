@@ -1,0 +1,227 @@
+package census
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// interviewees are those of the ordinals whose nodes are asked first: all that aren't
+// known to sign, and some of the others.
+func (t *Taker) interviewees(ordinals []int) (first, rest []int) {
+	signs := map[int]bool{}
+	for _, r := range t.Network.Status.Roster {
+		signs[int(r.Ordinal)] = r.Signing
+	}
+	others := 0
+	for _, o := range ordinals {
+		if signs[o] {
+			others++
+		}
+		if signs[o] && others > maxObservers {
+			rest = append(rest, o)
+			continue
+		}
+		first = append(first, o)
+	}
+	return first, rest
+}
+
+// consensus reads the set and the last commits from the most advanced node, and
+// has a second node confirm them.
+func (t *Taker) consensus(ctx context.Context, c *Census, o Options) error {
+	for _, v := range c.Validators {
+		if v.Node != nil && v.Node.Height > c.Height {
+			c.Height, c.BlockTime = v.Node.Height, v.Node.BlockTime
+		}
+	}
+	for _, w := range c.Witnesses {
+		if w.Node != nil && w.Node.Height > c.Height {
+			c.Height, c.BlockTime = w.Node.Height, w.Node.BlockTime
+		}
+	}
+	if c.Height == 0 {
+		return fault.New(fault.Transient, "the chain has no block yet")
+	}
+	sources := t.sourcesFor(ctx, c, o.Subjects)
+	if len(sources) == 0 {
+		return fault.New(fault.Transient, "no validator's node has caught up with the chain at height %d", c.Height)
+	}
+	if err := t.testify(ctx, c, sources, o.Next); err != nil {
+		return err
+	}
+	c.Interval = chain.Pace(c.Commits)
+	c.Power = quorum.Power{Total: c.Set.Power()}
+	own := map[string]bool{}
+	for i := range c.Validators {
+		v := &c.Validators[i]
+		own[v.Identity.Address] = true
+		if v.Elsewhere() {
+			continue
+		}
+		if m, ok := c.Set.Find(v.Identity.Address); ok {
+			v.Member = &m
+		}
+		for _, k := range c.Commits {
+			if k.Signed(v.Identity.Address) {
+				v.Signed++
+			}
+		}
+	}
+	for _, m := range c.Set.Members {
+		if c.Alive(m.Address) {
+			c.Power.Live += m.Power
+		}
+		if !own[m.Address] {
+			c.Others = append(c.Others, m)
+		}
+	}
+	return nil
+}
+
+// sourcesFor returns the nodes from which consensus is read, the best first. The subjects' own
+// nodes count only if no other node of the network does, and then after the witnesses. The only
+// validator of a chain has no peers, and is its own source.
+func (t *Taker) sourcesFor(ctx context.Context, c *Census, subjects []int) []Source {
+	if len(c.Observers()) == 0 {
+		for _, v := range c.Validators {
+			if set, ok := t.Lone(ctx, v.Ordinal, v.Node); ok {
+				c.Set = set
+			}
+		}
+	}
+	sources := t.Sources(c, subjects...)
+	if len(c.Observers(subjects...)) == 0 {
+		for _, o := range c.Observers() {
+			sources = append(sources, t.source(c, c.Get(o)))
+		}
+	}
+	return sources
+}
+
+// testify reads the set and the last commits from the first source that has them all, and
+// has others confirm them. A node that was state-synced a moment ago has only the latest
+// commits; of a young chain no node has more.
+func (t *Taker) testify(ctx context.Context, c *Census, sources []Source, next bool) (err error) {
+	var best Source
+	for _, s := range sources {
+		commits, failed := t.last(ctx, s.Endpoint, s.Height-1, Window)
+		decides := s.Height
+		if next {
+			decides++
+		}
+		var set chain.Set
+		if failed == nil {
+			set, failed = t.Adapter.Set(ctx, s.Endpoint, decides)
+		}
+		if s.Witness > 0 && fault.Is(failed, fault.Config) {
+			return misconfigured(c.Witnesses[s.Witness-1], failed)
+		}
+		if s.Witness > 0 && failed != nil { // whatever a provider answers, a later attempt may succeed
+			c.Witnesses[s.Witness-1].reject(failed)
+			failed = fault.New(fault.Transient, "witness %d is unavailable: %w", s.Witness, failed)
+		}
+		if failed != nil {
+			err = cmp.Or(err, failed)
+			if ctx.Err() != nil || fault.Is(failed, fault.Config) {
+				break
+			}
+			continue
+		}
+		if best.Endpoint == "" || len(commits) > len(c.Commits) {
+			c.Set, c.Commits, best = set, commits, s
+		}
+		if len(commits) == Window || s.Height <= Window {
+			break
+		}
+	}
+	if best.Endpoint == "" {
+		return err
+	}
+	second := slices.IndexFunc(sources, func(s Source) bool { return s != best && s.Witness == 0 })
+	if second >= 0 && best.Witness == 0 && len(c.Commits) > 0 {
+		if err := t.confirm(ctx, c, sources[second]); err != nil {
+			return err
+		}
+	}
+	return t.crossCheck(ctx, c, best)
+}
+
+// Idle reports whether the chain waits for a transaction before it makes a block.
+func (t *Taker) Idle(ctx context.Context, c *Census) bool {
+	phased, ok := t.Adapter.(chain.Phased)
+	sources := t.Sources(c)
+	if !ok || len(sources) == 0 {
+		return false
+	}
+	p, err := phased.Phase(ctx, sources[0].Endpoint)
+	return err == nil && p == chain.Idle
+}
+
+// Anew is how many blocks the record may be ahead of a chain whose nodes lag.
+const Anew = 10
+
+// sameChain checks that the chain is the one that the record tells of. An installation
+// that was begun anew under its old id has other keys and stakes.
+func (t *Taker) sameChain(c *Census) error {
+	var height int64
+	for _, v := range c.Validators {
+		if v.Node == nil {
+			continue
+		}
+		if !v.Node.CatchingUp {
+			height = max(height, v.Node.Height)
+		} else if len(c.Witnesses) == 0 {
+			return nil // its height tells nothing, and others may follow it
+		}
+	}
+	complete := height > 0 // a validator's node and every witness have responded
+	for _, w := range c.Witnesses {
+		if complete = complete && w.Node != nil; w.Node != nil {
+			height = max(height, w.Node.Height)
+		}
+	}
+	if height == 0 || t.Network.Status.Height <= height+Anew {
+		return nil
+	}
+	if !complete { // the recorded height may be that of a node which is unavailable now
+		return fault.New(fault.Transient, "the nodes that respond are behind the chain: the best is at height %d, but the ValidatorNetwork's status records height %d", height, t.Network.Status.Height).
+			Hint("check the validators' nodes and spec.chain.witnesses: kubectl rollcall doctor")
+	}
+	return BeganAnew(t.Network, height)
+}
+
+// BeganAnew is the error for a chain at a height that the network's record is far above.
+func BeganAnew(n *v1alpha1.ValidatorNetwork, height int64) error {
+	return fault.New(fault.Refused, "chain %s is at height %d, but the ValidatorNetwork's status records height %d: the chain was restarted with the same chain ID, or rolled back", n.Spec.Chain.ChainID, height, n.Status.Height).
+		Hint(`if this is intended, clear the recorded height and roster, then run the command again: kubectl -n %s patch validatornetwork %s --subresource=status --type=merge -p '{"status":{"height":null,"roster":null}}'`, n.Namespace, n.Name)
+}
+
+// confirm checks that a second node tells the same about the newest canonical
+// commit that both have.
+func (t *Taker) confirm(ctx context.Context, c *Census, second Source) error {
+	h := min(c.Commits[len(c.Commits)-1].Height, second.Height-1)
+	i := slices.IndexFunc(c.Commits, func(k chain.Commit) bool { return k.Height == h })
+	if i < 0 {
+		return nil // too far behind to testify; Synced allows 2 blocks
+	}
+	got, err := t.Adapter.Commits(ctx, second.Endpoint, h, h)
+	if errors.Is(err, chain.ErrPruned) {
+		return nil // it was synced after that block
+	}
+	if err != nil {
+		return err
+	}
+	if len(got) != 1 || !maps.Equal(got[0].Votes, c.Commits[i].Votes) {
+		return fault.New(fault.Refused, "chain nodes disagree about the signatures of block %d: %s differs from another node", h, second.Title).
+			Hint("check for a fork by comparing the nodes' app hashes")
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+package census
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+)
+
+// Source is a node that is at the chain's head, so that its blocks and state count as the chain's.
+type Source struct {
+	Title    string
+	Endpoint chain.Endpoint
+	Height   int64
+	Witness  int // its Witness.Number; 0 for a validator's node
+}
+
+func (w Witness) source() Source {
+	return Source{Title: w.Title(), Endpoint: w.Endpoint, Height: w.Node.Height, Witness: w.Number}
+}
+
+func (t *Taker) source(c *Census, v *Validator) Source {
+	return Source{Title: "the node of " + c.Title(v.Ordinal), Endpoint: t.endpoint(v.Ordinal), Height: v.Node.Height}
+}
+
+// Sources returns the synced nodes other than the subjects': the network's own nodes, which have
+// no rate limit, and then the witnesses. In each group the most advanced node is first.
+func (t *Taker) Sources(c *Census, subjects ...int) (all []Source) {
+	for _, o := range c.Observers(subjects...) {
+		all = append(all, t.source(c, c.Get(o)))
+	}
+	own := len(all)
+	for _, w := range c.Witnesses {
+		if w.Node != nil && c.Height-w.Node.Height <= maxLag {
+			all = append(all, w.source())
+		}
+	}
+	slices.SortStableFunc(all[own:], func(a, b Source) int { return cmp.Compare(b.Height, a.Height) })
+	return all
+}
+
+// Advanced reports whether one of the first few sources has a block above the census.
+func (t *Taker) Advanced(ctx context.Context, c *Census, few int) bool {
+	sources := t.Sources(c)
+	sources = sources[:min(len(sources), few)]
+	nodes, _ := askEach(indexes(sources), func(i int) (chain.Node, error) { // a node that fails shows no block
+		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+		defer cancel()
+		return t.Adapter.Node(ctx, sources[i].Endpoint)
+	})
+	for _, n := range nodes {
+		if n.Height > c.Height {
+			return true
+		}
+	}
+	return false
+}
+
+// Recent returns the last n commits up to a height, from the first source that has them all, or
+// as many as any source has.
+func (t *Taker) Recent(ctx context.Context, c *Census, to int64, n int) (most []chain.Commit, err error) {
+	for _, s := range t.Sources(c) {
+		commits, failed := t.last(ctx, s.Endpoint, to, n)
+		if len(commits) > len(most) {
+			most = commits
+		}
+		if err = errors.Join(err, failed); failed == nil && len(most) == n || ctx.Err() != nil {
+			break
+		}
+	}
+	if len(most) > 0 {
+		return most, nil
+	}
+	return nil, err
+}
+
+// last returns the last n commits up to a height, or those of them that a node has.
+func (t *Taker) last(ctx context.Context, e chain.Endpoint, to int64, n int) ([]chain.Commit, error) {
+	from := max(1, to-int64(n)+1)
+	if to < from {
+		return []chain.Commit{}, nil
+	}
+	commits, err := t.Adapter.Commits(ctx, e, from, to)
+	var pruned chain.Pruned
+	if !errors.As(err, &pruned) {
+		return commits, err
+	}
+	if pruned.Lowest > to {
+		return []chain.Commit{}, nil
+	}
+	return t.Adapter.Commits(ctx, e, max(from, pruned.Lowest), to)
+}
+
+func indexes(sources []Source) []int {
+	all := make([]int, len(sources))
+	for i := range all {
+		all[i] = i
+	}
+	return all
+}

@@ -1,0 +1,54 @@
+package kube
+
+import (
+	"errors"
+	"net/http"
+	"net/netip"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/kube/proxy"
+)
+
+// ErrInsideOnly is why FromOutside does not send a request.
+var ErrInsideOnly = errors.New("outside the cluster, only Service names and HTTPS addresses are queried")
+
+// FromOutside carries a user's requests to an address that an object of the cluster specifies.
+// The name of a Service or of its pod is reached through the API server, and any other name only
+// by HTTPS. So the object's author cannot direct requests at plain services on the user's network.
+type FromOutside struct{ Clients *Clients }
+
+var direct = proxy.Transport()
+
+// RoundTrip implements http.RoundTripper.
+func (t FromOutside) RoundTrip(r *http.Request) (*http.Response, error) {
+	if to, ok := clusterName(r.URL.Scheme, r.URL.Hostname(), t.Clients.Namespace); ok {
+		return throughAPIServer(t.Clients, to, r)
+	}
+	if r.URL.Scheme != "https" {
+		return nil, ErrInsideOnly
+	}
+	return direct.RoundTrip(r)
+}
+
+// proxyTarget is a pod or a Service to which the API server forwards requests.
+type proxyTarget struct{ namespace, resource, name string }
+
+// clusterName returns what a host name means to a pod in a namespace. A name without the suffix
+// .svc may also be a public one, which HTTPS is taken to indicate.
+func clusterName(scheme, host, namespace string) (proxyTarget, bool) {
+	host, qualified := strings.CutSuffix(strings.TrimSuffix(strings.TrimSuffix(host, "."), ".cluster.local"), ".svc")
+	_, notIP := netip.ParseAddr(host)
+	switch labels := strings.Split(host, "."); {
+	case notIP == nil:
+	case len(labels) == 1:
+		return proxyTarget{namespace, "services", host}, true
+	case !qualified && scheme == "https":
+	case len(labels) == 2 && !qualified && strings.HasPrefix(labels[0], labels[1]+"-"): // sentry-0.sentry
+		return proxyTarget{namespace, "pods", labels[0]}, true
+	case len(labels) == 2:
+		return proxyTarget{labels[1], "services", labels[0]}, true
+	case len(labels) == 3:
+		return proxyTarget{labels[2], "pods", labels[0]}, true
+	}
+	return proxyTarget{}, false
+}
