@@ -3,7 +3,7 @@ package rollcall
 
 import "embed"
 
-// Manifests are the custom resource definitions, and what a network's namespace needs.
+// Manifests are the CRDs, the base, the permissions of the components, and the WorkflowTemplates.
 //
-//go:embed manifests/crds/*.yaml manifests/base/*.yaml manifests/components/own-workloads/*.yaml workflows/templates/*.yaml
+//go:embed manifests/crds/*.yaml manifests/base/*.yaml manifests/components/*/rbac.yaml workflows/templates/*.yaml
 var Manifests embed.FS

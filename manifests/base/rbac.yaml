@@ -1,4 +1,5 @@
-# The minimum permissions for Rollcall's steps: one namespace, and Secrets only by name.
+# The permissions of Rollcall's steps; see docs/reference/rbac.md. The rules with resourceNames and the patch of
+# every StatefulSet serve networks without a Role of their own. The chart and the component network-roles omit them.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -27,8 +28,7 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch]
-  # Key Secrets, by name. If the network uses other names or has more than 16 validators, patch this list to
-  # match its spec.keys.secret.
+  # Key Secrets with the default names. For other names, run kubectl rollcall rbac --apply.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get]
@@ -64,7 +64,7 @@ rules:
   - apiGroups: [argoproj.io]
     resources: [workflowtaskresults]
     verbs: [create, patch]
-  # To restart validators, by pod name. Patch this list together with the list of Secrets.
+  # To restart validators, by their default pod names.
   - apiGroups: [""]
     resources: [pods]
     verbs: [delete]
@@ -85,7 +85,7 @@ rules:
       - validator-13
       - validator-14
       - validator-15
-  # New rules go last: documented JSON patches address the rules by index.
+  # New rules go last: users' JSON patches address the rules by index.
   # A rollback restores the pod template of an earlier revision.
   - apiGroups: [apps]
     resources: [controllerrevisions]

@@ -1,0 +1,73 @@
+package rbac
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/yaml"
+
+	"github.com/rollcall-dev/rollcall"
+)
+
+// Manifest is the content of an rbac.yaml of this version.
+type Manifest struct {
+	// Roles are the rules of each Role, by name.
+	Roles map[string][]rbacv1.PolicyRule
+	// Bound are the names of the Roles that are bound to each ServiceAccount.
+	Bound map[string][]string
+}
+
+// Read returns the permissions that a directory below manifests declares, such as "base" or
+// "components/watcher".
+func Read(dir string) (Manifest, error) {
+	file, err := rollcall.Manifests.Open("manifests/" + dir + "/rbac.yaml")
+	if err != nil {
+		return Manifest{}, err
+	}
+	defer func() { _ = file.Close() }()
+	m := Manifest{Roles: map[string][]rbacv1.PolicyRule{}, Bound: map[string][]string{}}
+	documents := yaml.NewYAMLToJSONDecoder(file)
+	for {
+		var o struct {
+			Kind     string
+			Metadata metav1.ObjectMeta
+			Rules    []rbacv1.PolicyRule
+			RoleRef  rbacv1.RoleRef
+			Subjects []rbacv1.Subject
+		}
+		switch err := documents.Decode(&o); {
+		case errors.Is(err, io.EOF):
+			return m, nil
+		case err != nil:
+			return Manifest{}, fmt.Errorf("read the permissions of manifests/%s: %w", dir, err)
+		case o.Kind == "Role":
+			m.Roles[o.Metadata.Name] = o.Rules
+		}
+		for _, s := range o.Subjects {
+			m.Bound[s.Name] = append(m.Bound[s.Name], o.RoleRef.Name)
+		}
+	}
+}
+
+// SharedRules returns the rules of the base's Role rollcall without those that the Role of a network
+// replaces: the default names, and the permission to change every StatefulSet.
+func SharedRules() ([]rbacv1.PolicyRule, error) {
+	base, err := Read("base")
+	if err != nil {
+		return nil, err
+	}
+	var shared []rbacv1.PolicyRule
+	for _, r := range base.Roles[Accounts[0]] {
+		if slices.Contains(r.Resources, "statefulsets") {
+			r.Verbs = slices.DeleteFunc(r.Verbs, func(verb string) bool { return verb == "patch" })
+		}
+		if len(r.ResourceNames) == 0 {
+			shared = append(shared, r)
+		}
+	}
+	return shared, nil
+}

@@ -1,0 +1,158 @@
+// Package rbac builds the Role that gives Rollcall access to one network's StatefulSets, pods and
+// Secrets by name, and reads the permissions that the installation manifests declare.
+//
+// No installation file contains a network's Role, so installing another version cannot reset it.
+// The Role does not follow the network: it must be applied again when validators get new names.
+package rbac
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/yaml"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// Accounts are the ServiceAccounts whose pods run steps. The first one runs the operations.
+var Accounts = []string{"rollcall", "rollcall-reconcile", "rollcall-watch", "rollcall-restore"}
+
+// defaultMaxValidators is the CRD's default of spec.safety.maxValidators.
+const defaultMaxValidators = 16
+
+// RoleName returns the name of a network's Role and of its RoleBinding.
+func RoleName(network string) string { return "rollcall-network-" + network }
+
+// Grant is a network's Role, with the RoleBinding that gives it to Rollcall's ServiceAccounts.
+type Grant struct {
+	Role    *rbacv1.Role
+	Binding *rbacv1.RoleBinding
+}
+
+// ForNetwork returns the grant for all current, retired and future validators of a network.
+func ForNetwork(n *v1alpha1.ValidatorNetwork, order workload.Order) Grant {
+	// Without the label app.kubernetes.io/name, an uninstall keeps both objects with the network.
+	meta := metav1.ObjectMeta{Name: RoleName(n.Name), Namespace: n.Namespace, Labels: map[string]string{"app.kubernetes.io/part-of": "rollcall"}}
+	kind := func(name string) metav1.TypeMeta {
+		return metav1.TypeMeta{APIVersion: rbacv1.SchemeGroupVersion.String(), Kind: name}
+	}
+	g := Grant{
+		Role: &rbacv1.Role{TypeMeta: kind("Role"), ObjectMeta: meta, Rules: Rules(n, order, validators(n, order))},
+		Binding: &rbacv1.RoleBinding{
+			TypeMeta: kind("RoleBinding"), ObjectMeta: *meta.DeepCopy(),
+			RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: meta.Name},
+		},
+	}
+	for _, account := range Accounts {
+		g.Binding.Subjects = append(g.Binding.Subjects, rbacv1.Subject{Kind: rbacv1.ServiceAccountKind, Name: account, Namespace: n.Namespace})
+	}
+	return g
+}
+
+// validators returns every validator that an operation can reach without an edit of the network's
+// names or limits.
+func validators(n *v1alpha1.ValidatorNetwork, order workload.Order) workload.Wanted {
+	// A replacement starts before the validator that it replaces is retired.
+	all, _ := order.First(cmp.Or(int(n.Spec.Safety.MaxValidators), defaultMaxValidators) + 1) // a list may have fewer names
+	for _, e := range n.Status.Roster {
+		all = append(all, int(e.Ordinal))
+	}
+	for _, name := range order.RetiredNames() {
+		if ordinal, ok := order.Ordinal(name); ok {
+			all = append(all, ordinal)
+		}
+	}
+	return all.And(order.Listed())
+}
+
+// Rules returns the permissions that operations need for some validators of a network.
+func Rules(n *v1alpha1.ValidatorNetwork, order workload.Order, ordinals []int) []rbacv1.PolicyRule {
+	var sets, pods, secrets []string
+	for _, o := range ordinals {
+		if order.PublicKey(o) == nil || order.Node(o).Secret != "" {
+			secrets = append(secrets, census.SecretName(n, o))
+		}
+		if set := order.StatefulSet(o); set != "" {
+			sets, pods = append(sets, set), append(pods, order.Pod(o))
+		}
+	}
+	return slices.Concat(
+		byName("apps", "statefulsets", sets, "patch"),
+		byName("", "pods", pods, "delete"),
+		byName("", "secrets", secrets, "get"),
+	)
+}
+
+// byName returns one rule, or none without names: a rule without resourceNames applies to all objects.
+func byName(group, resource string, names []string, verbs ...string) []rbacv1.PolicyRule {
+	var distinct []string
+	for _, name := range names {
+		if name != "" && !slices.Contains(distinct, name) {
+			distinct = append(distinct, name)
+		}
+	}
+	if len(distinct) == 0 {
+		return nil
+	}
+	return []rbacv1.PolicyRule{{APIGroups: []string{group}, Resources: []string{resource}, ResourceNames: distinct, Verbs: verbs}}
+}
+
+// YAML returns the Role and the RoleBinding as two documents.
+func (g Grant) YAML() ([]byte, error) {
+	role, err := yaml.Marshal(g.Role)
+	if err != nil {
+		return nil, err
+	}
+	binding, err := yaml.Marshal(g.Binding)
+	if err != nil {
+		return nil, err
+	}
+	return bytes.Join([][]byte{role, binding}, []byte("---\n")), nil
+}
+
+// Apply creates or replaces the Role and the RoleBinding. With dryRun, the API server only checks
+// that it would accept them.
+func (g Grant) Apply(ctx context.Context, c *kube.Clients, dryRun bool) error {
+	options := metav1.PatchOptions{FieldManager: "kubectl-rollcall", Force: ptr.To(true)}
+	if dryRun {
+		options.DryRun = []string{metav1.DryRunAll}
+	}
+	name := g.Role.Name
+	role, err := json.Marshal(g.Role)
+	if err != nil {
+		return err
+	}
+	binding, err := json.Marshal(g.Binding)
+	if err != nil {
+		return err
+	}
+	if _, err := c.Kube.RbacV1().Roles(c.Namespace).Patch(ctx, name, types.ApplyPatchType, role, options); err != nil {
+		return explain(err, "roles", c.Namespace, name)
+	}
+	_, err = c.Kube.RbacV1().RoleBindings(c.Namespace).Patch(ctx, name, types.ApplyPatchType, binding, options)
+	// To prevent privilege escalation, the API server reads the Role, which a dry run has not stored.
+	if dryRun && apierrors.IsNotFound(err) {
+		return nil
+	}
+	return explain(err, "rolebindings", c.Namespace, name)
+}
+
+func explain(err error, resource, namespace, name string) error {
+	if apierrors.IsForbidden(err) {
+		return fault.New(fault.Config, "cannot apply %s %s/%s", resource, namespace, name).Because("%w", err).
+			Hint("run the command as an administrator of namespace %s: Kubernetes lets you grant only permissions that you have", namespace)
+	}
+	return kube.Explain(err, "apply", resource, namespace, name)
+}

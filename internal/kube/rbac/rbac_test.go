@@ -1,0 +1,88 @@
+package rbac
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+func network(set, secret string, names ...string) *v1alpha1.ValidatorNetwork {
+	return &v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{Name: "net", Namespace: "ns"}, Spec: v1alpha1.ValidatorNetworkSpec{
+		Workload: v1alpha1.WorkloadSpec{StatefulSet: set, Names: names}, Keys: v1alpha1.KeysSpec{Secret: secret},
+		Safety: v1alpha1.SafetySpec{MaxValidators: 2},
+	}}
+}
+
+// namesFor returns the names of the objects on which the rules allow a verb.
+func namesFor(rules []rbacv1.PolicyRule, verb, resource string) (names []string) {
+	for _, r := range rules {
+		if slices.Contains(r.Verbs, verb) && slices.Contains(r.Resources, resource) {
+			names = append(names, r.ResourceNames...)
+		}
+	}
+	return names
+}
+
+func TestTheRoleNamesEveryListedValidator(t *testing.T) {
+	t.Parallel()
+	n := network("{name}-node", "keys", "a", "b", "c", "d")
+	g := ForNetwork(n, workload.OrderOf(n))
+	require.Equal(t, []string{"a-node", "b-node", "c-node", "d-node"}, namesFor(g.Role.Rules, "patch", "statefulsets"))
+	require.Equal(t, []string{"a-node-0", "b-node-0", "c-node-0", "d-node-0"}, namesFor(g.Role.Rules, "delete", "pods"))
+	require.Equal(t, []string{"keys"}, namesFor(g.Role.Rules, "get", "secrets"))
+	require.Equal(t, "rollcall-network-net", g.Binding.RoleRef.Name)
+	require.Contains(t, g.Binding.Subjects, rbacv1.Subject{Kind: "ServiceAccount", Name: "rollcall-watch", Namespace: "ns"})
+}
+
+func TestTheRoleOfASharedStatefulSetCoversRetiredValidatorsAndAReplacement(t *testing.T) {
+	t.Parallel()
+	n := network("node", "{pod}-keys")
+	n.Spec.Retired = []string{"node-1"}
+	rules := ForNetwork(n, workload.OrderOf(n)).Role.Rules
+	require.Equal(t, []string{"node"}, namesFor(rules, "patch", "statefulsets"))
+	require.Equal(t, []string{"node-0", "node-1", "node-2", "node-3"}, namesFor(rules, "delete", "pods"))
+}
+
+func TestNoRuleOfANetworkAppliesToAllObjects(t *testing.T) {
+	t.Parallel()
+	n := network("node", "")
+	require.Empty(t, Rules(n, workload.OrderOf(n), nil))
+	for _, r := range ForNetwork(n, workload.OrderOf(n)).Role.Rules {
+		require.NotEmpty(t, r.ResourceNames, r.Resources)
+		require.NotContains(t, r.ResourceNames, "")
+	}
+}
+
+func TestTheSharedRulesReachNoKeyAndChangeNoWorkload(t *testing.T) {
+	t.Parallel()
+	shared, err := SharedRules()
+	require.NoError(t, err)
+	require.NotEmpty(t, shared)
+	for _, r := range shared {
+		require.NotContains(t, r.Resources, "secrets")
+		if slices.Contains(r.APIGroups, "apps") || slices.Contains(r.Resources, "pods") {
+			require.Subset(t, []string{"get", "list", "watch"}, r.Verbs, r.Resources)
+		}
+	}
+}
+
+// An installation with the chart has only the network's Role for these permissions.
+func TestTheRoleOfANetworkReplacesEveryDefaultName(t *testing.T) {
+	t.Parallel()
+	base, err := Read("base")
+	require.NoError(t, err)
+	n := network("validator", "{pod}-keys")
+	n.Spec.Safety.MaxValidators = defaultMaxValidators
+	rules := ForNetwork(n, workload.OrderOf(n)).Role.Rules
+	for _, r := range base.Roles["rollcall"] {
+		for _, verb := range r.Verbs {
+			require.Subset(t, namesFor(rules, verb, r.Resources[0]), r.ResourceNames, "%s %s", verb, r.Resources)
+		}
+	}
+}
