@@ -1,0 +1,92 @@
+// Package hazard finds settings of a validator's workload with which another tool could halt the
+// chain or delete a signing state, and returns the command that fixes each.
+//
+// It recognizes Helm, Argo CD and Flux by their labels and annotations, and operators by owner
+// references. It cannot see what a script or a plain kubectl delete would remove.
+package hazard
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+)
+
+// Finding is a hazard, with the command that removes it.
+type Finding struct{ Message, Fix string }
+
+// Strategy reports a StatefulSet whose controller restarts validators when the pod template
+// changes. The controller waits for readiness, not for signatures, and not for other StatefulSets.
+func Strategy(set *appsv1.StatefulSet) (Finding, bool) {
+	strategy := set.Spec.UpdateStrategy
+	if strategy.Type == appsv1.OnDeleteStatefulSetStrategyType {
+		return Finding{}, false
+	}
+	if r := strategy.RollingUpdate; r != nil && ptr.Deref(r.Partition, 0) >= max(ptr.Deref(set.Spec.Replicas, 1), 1) {
+		return Finding{}, false
+	}
+	return Finding{
+		Message: fmt.Sprintf("a change of the pod template of StatefulSet %s restarts its pods without a quorum check", set.Name),
+		Fix: fmt.Sprintf(`kubectl -n %s patch statefulset %s -p '{"spec":{"updateStrategy":{"rollingUpdate":{"partition":1000}}}}'`,
+			set.Namespace, set.Name),
+	}, true
+}
+
+// Claim reports a PersistentVolumeClaim that is deleted together with the validator's workload. set
+// is nil for a workload of another kind. The data survives if the volume's reclaim policy is Retain.
+func Claim(claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) (Finding, bool) {
+	deletes := func(what, fix string, args ...any) (Finding, bool) {
+		return Finding{fmt.Sprintf("%s deletes PersistentVolumeClaim %s with the signing state", what, claim.Name), fmt.Sprintf(fix, args...)}, true
+	}
+	const retain = `kubectl patch persistentvolume %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`
+	const annotate = "kubectl -n %s annotate --overwrite persistentvolumeclaim %s %s"
+	if deletesWithPod(set, claim) {
+		return deletes("deleting or scaling down StatefulSet "+set.Name,
+			`kubectl -n %s patch statefulset %s -p '{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenDeleted":"Retain","whenScaled":"Retain"}}}'`, set.Namespace, set.Name)
+	}
+	if owners := claim.OwnerReferences; len(owners) > 0 {
+		return deletes("deleting "+owners[0].Kind+" "+owners[0].Name, retain, claim.Spec.VolumeName)
+	}
+	if release := claim.Annotations["meta.helm.sh/release-name"]; release != "" && !keptByHelm(claim) {
+		return deletes("helm uninstall "+release, retain, claim.Spec.VolumeName)
+	}
+	const argoOptions, fluxPrune = "argocd.argoproj.io/sync-options", "kustomize.toolkit.fluxcd.io/prune"
+	if options := claim.Annotations[argoOptions]; claim.Annotations["argocd.argoproj.io/tracking-id"] != "" &&
+		!strings.Contains(options, "Delete=false") && claim.Annotations[helmPolicy] != "keep" {
+		return deletes("deleting the Argo CD application", annotate, claim.Namespace, claim.Name,
+			argoOptions+"="+strings.TrimPrefix(options+",Delete=false,Prune=false", ","))
+	}
+	if name := claim.Labels["kustomize.toolkit.fluxcd.io/name"]; name != "" && claim.Annotations[fluxPrune] != "disabled" && claim.Labels[fluxPrune] != "disabled" {
+		return deletes("pruning the Flux Kustomization "+name, annotate, claim.Namespace, claim.Name, fluxPrune+"=disabled")
+	}
+	return Finding{}, false
+}
+
+func deletesWithPod(set *appsv1.StatefulSet, claim *corev1.PersistentVolumeClaim) bool {
+	if set == nil || set.Spec.PersistentVolumeClaimRetentionPolicy == nil {
+		return false
+	}
+	const remove = appsv1.DeletePersistentVolumeClaimRetentionPolicyType
+	policy := set.Spec.PersistentVolumeClaimRetentionPolicy
+	return (policy.WhenDeleted == remove || policy.WhenScaled == remove) &&
+		slices.ContainsFunc(set.Spec.VolumeClaimTemplates, func(t corev1.PersistentVolumeClaim) bool {
+			return strings.HasPrefix(claim.Name, t.Name+"-"+set.Name+"-")
+		})
+}
+
+const helmPolicy = "helm.sh/resource-policy"
+
+// keptByHelm reports whether the chart itself sets the policy. helm uninstall reads it from the
+// release's manifest, so an annotation added with kubectl has no effect.
+func keptByHelm(claim *corev1.PersistentVolumeClaim) bool {
+	writers := fieldmanager.Writers(claim.ManagedFields, "metadata", "annotations", helmPolicy)
+	byChart := func(w fieldmanager.Writer) bool {
+		return w.Kind == fieldmanager.Manifest && !strings.HasPrefix(w.Name, "kubectl")
+	}
+	return claim.Annotations[helmPolicy] == "keep" && (len(writers) == 0 || slices.ContainsFunc(writers, byChart))
+}
