@@ -154,7 +154,13 @@ spec:
             - weight: 100
               preference:
                 matchFields: [{key: metadata.name, operator: In, values: ["{{inputs.parameters.machine}}"]}]
-      podSpecPatch: "{{inputs.parameters.pod}}"
+      # A user can submit this template with any input, so only two fields are taken from it. Argo
+      # expands the result again, so double braces are removed.
+      podSpecPatch: >-
+        {{=replace(toJson({
+        tolerations: fromJSON(inputs.parameters.pod).tolerations ?? [],
+        imagePullSecrets: fromJSON(inputs.parameters.pod).imagePullSecrets ?? []
+        }), '{' + '{', '')}}
       activeDeadlineSeconds: 900
       retryStrategy: *retry
       containerSet:
