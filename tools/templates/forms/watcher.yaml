@@ -4,7 +4,7 @@ metadata:
   name: rollcall-watch
   labels: {app.kubernetes.io/name: rollcall}
 spec:
-  replicas: 1 # more replicas are safe: they elect a leader
+  # replicas is omitted, so that applying this file keeps a higher count. The replicas elect a leader.
   selector:
     matchLabels:
       rollcall.dev/component: watch
