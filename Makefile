@@ -228,11 +228,12 @@ test-fuzz: ### every parser of outside input for FUZZTIME each
 dist: ## make what a release consists of, in dist/
 	@tools/dist/dist.sh
 
-generate: ## make the CRDs, deep copies, workflow templates and the reference from the code
+generate: ## make the CRDs, deep copies, workflow templates, the Helm chart and the reference from the code
 	@$(GO) -C tools/controller-gen build -o $(CURDIR)/bin/controller-gen sigs.k8s.io/controller-tools/cmd/controller-gen
 	@bin/controller-gen object crd paths=./api/... output:crd:dir=manifests/crds
 	@$(GO) run ./tools/templates .
 	@manifests/components/monitoring/operator.sh
+	@$(GO) run ./tools/chart .
 	@$(GO) run ./tools/docgen
 
 docs-check: ### check that the reference is current, that links resolve, and that user-facing text uses standard terms

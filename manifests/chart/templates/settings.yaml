@@ -1,0 +1,11 @@
+{{- with .Values.settings }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: rollcall-settings
+  namespace: {{ quote $.Release.Namespace }}
+  labels:
+    app.kubernetes.io/name: rollcall
+    app.kubernetes.io/part-of: rollcall
+data: {{ toJson . }}
+{{- end }}

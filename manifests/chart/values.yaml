@@ -1,0 +1,73 @@
+image:
+  repository: ghcr.io/rollcall-dev/rollcall
+  # Without a tag or a digest, a packaged chart uses the digest of its release, and a checkout the tag "dev".
+  tag: ""
+  digest: ""
+  pullPolicy: ""
+# Names of Secrets with registry credentials, as in [{name: registry}].
+imagePullSecrets: []
+
+argo:
+  # true installs the WorkflowTemplates. With false, operations run as Jobs. auto detects Argo Workflows.
+  enabled: auto
+  # The instance ID of the Argo controller, if it has one.
+  instanceID: ""
+
+# Environment variables for all of Rollcall's pods, such as HTTPS_PROXY. Put passwords into the Secret rollcall-settings.
+settings: {}
+# Resources of each container that runs a step.
+resources:
+  requests: {cpu: 10m, memory: 24Mi}
+  limits: {memory: 128Mi}
+# Scheduling of Rollcall's pods. An upgrade's image trial runs on the validators' Kubernetes nodes regardless.
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+
+# Detects drift on a schedule, and finishes interrupted operations.
+cronjob:
+  enabled: true
+  schedule: "*/5 * * * *"
+# Detects drift within seconds, and serves the metrics and the board.
+watcher:
+  enabled: true
+  # 0 means one replica, or two with drainGuard.
+  replicas: 0
+  resources:
+    requests: {cpu: 10m, memory: 32Mi}
+    limits: {memory: 128Mi}
+# The workflows backup-state and restore-state. They need Argo; the plugin's backup and restore do not.
+backup:
+  enabled: true
+# Closes the PodDisruptionBudgets while the chain cannot spare a validator. Requires cronjob and watcher.
+drainGuard:
+  enabled: false
+  budgets: [validator]
+# ConfigMaps with alert rules, a Grafana dashboard and a kube-state-metrics configuration.
+monitoring:
+  enabled: false
+# A PodMonitor for the watcher and a PrometheusRule. Requires watcher.
+prometheusOperator:
+  enabled: false
+  # The labels by which your Prometheus selects both, such as {release: kube-prometheus-stack}.
+  labels: {}
+# Permission to create StatefulSets, for a network with spec.workload.template.
+ownWorkloads:
+  enabled: false
+# The Roles rollcall-viewer, rollcall-operator and rollcall-job-runner, without bindings.
+userRoles:
+  enabled: true
+# Omits the fixed user and group IDs, which OpenShift assigns itself.
+openshift:
+  enabled: false
+
+# These admission policies are cluster-scoped. Enable each in only one release of a cluster.
+# Only Rollcall may reduce the replicas of a validator StatefulSet.
+admissionPolicy:
+  enabled: false
+# Denies deleting the StatefulSet of a validator that is in consensus.
+deleteGuard:
+  enabled: false
+# Applying a manifest keeps the replicas that Rollcall set. Requires Kubernetes 1.36.
+keepReplicas:
+  enabled: false
