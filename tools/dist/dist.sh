@@ -1,10 +1,13 @@
 #!/usr/bin/env bash
 # Makes what a release consists of, in dist/:
 #
-#   install.yaml                              namespace, CRDs, base, backup, cronjob, watcher
+#   rollcall-VERSION.tgz                      the Helm chart
+#   crds.yaml                                 the CRDs
+#   install-namespaced.yaml                   base, backup, cronjob, watcher and user-roles
+#   install.yaml                              both, the namespace, and permissions for the default names
 #   install-argo.yaml                         the workflow templates, for a cluster with Argo Workflows
 #   rollcall-image.tar                        the image as an OCI archive, for linux/amd64 and linux/arm64;
-#                                             both files name it by its digest
+#                                             the chart and the manifests name it by its digest
 #   rollcall-node-image.tar                   that of rollcall-node, for the pods of new devnets
 #   kubectl-rollcall-OS-ARCH.tar.gz           the plugin and its completion script
 #   rollcall.yaml                             its manifest for krew
@@ -12,7 +15,7 @@
 #   SHA256SUMS
 #
 # The same sources give the same bytes. IMAGE names the image in a registry, URL is
-# where the archives will be, NAMESPACE is the one in the two files. PLUGINS limits the
+# where the archives will be, NAMESPACE is the one in the manifests. PLUGINS limits the
 # plugin to some platforms.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -55,8 +58,8 @@ CGO_ENABLED=0 go -C images/build build -trimpath -buildvcs=false -o "$tmp/image"
 "$tmp/image" index --tag "$IMAGE:$VERSION" --oci "$OUT/rollcall-image.tar" "$tmp/amd64/image" "$tmp/arm64/image" | tee "$tmp/index"
 "$tmp/image" index --tag "$IMAGE-node:$VERSION" --oci "$OUT/rollcall-node-image.tar" "$tmp/amd64/node-image" "$tmp/arm64/node-image"
 
-say "install.yaml and install-argo.yaml"
-go run ./tools/dist -image "$IMAGE" -digest "$(sed -n 's/^digest=//p' "$tmp/index")" -namespace "$NAMESPACE" -output "$OUT"
+say "the chart and the manifests"
+go run ./tools/dist -image "$IMAGE" -digest "$(sed -n 's/^digest=//p' "$tmp/index")" -version "$VERSION" -namespace "$NAMESPACE" -output "$OUT"
 
 platforms=
 for platform in $PLUGINS; do

@@ -1,16 +1,16 @@
-// Command dist renders the installation files: install.yaml holds the namespace, the
-// definitions, the base and the components that a network needs; install-argo.yaml
-// the workflow templates, which a cluster without Argo Workflows doesn't know. Both
-// name one image by its digest.
+// Command dist writes the installation files of a release: the Helm chart and the plain manifests
+// that tools/dist/dist.sh describes. All name one image by its digest.
 package main
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 
 	"sigs.k8s.io/kustomize/api/krusty"
 	"sigs.k8s.io/kustomize/api/types"
@@ -19,9 +19,10 @@ import (
 )
 
 func main() {
-	var s source
+	s := source{manifests: "manifests"}
 	flag.StringVar(&s.image, "image", "rollcall", "name of the image")
 	flag.StringVar(&s.digest, "digest", "", "its digest, sha256:... (required)")
+	flag.StringVar(&s.version, "version", "v0.0.0-dev", "version of the release")
 	flag.StringVar(&s.namespace, "namespace", "rollcall", "namespace of the network")
 	out := flag.String("output", "dist", "output directory")
 	flag.Parse()
@@ -35,62 +36,89 @@ func main() {
 	}
 }
 
-// source is what an installation is made of, besides the manifests.
+// source is what an installation is made of.
 type source struct {
-	manifests                string // the folder of that name; empty for the one here
-	image, digest, namespace string
+	manifests                         string // the path of that directory
+	image, digest, version, namespace string
 }
 
 func write(s source, dir string) error {
-	install, argo, err := render(s)
+	files, err := render(s)
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(dir, "install.yaml"), install, 0o644); err != nil {
+	if files[s.chartFile()], err = packageChart(s); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, "install-argo.yaml"), argo, 0o644)
+	for name, content := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-const installHead = `# Rollcall in the namespace %[1]s. The namespace and the custom resource definitions
-# require a cluster administrator. To install into another namespace:
+const crdsHead = `# Rollcall's CRDs. A cluster administrator applies them once for all namespaces:
+#   kubectl apply --server-side -f crds.yaml
+# Deleting them deletes every ValidatorNetwork with its status.
+`
+
+const namespacedHead = `# Rollcall in the existing namespace %[1]s. Apply crds.yaml first. To install into another namespace:
+#   sed 's/%[1]s # namespace/my-chain/' install-namespaced.yaml | kubectl apply -f -
+# "kubectl delete -f" of this file removes Rollcall, and keeps the validators and their data.
+`
+
+const installHead = `# Rollcall with its CRDs and the namespace %[1]s. To install into another namespace:
 #   sed 's/%[1]s # namespace/my-chain/' install.yaml | kubectl apply -f -
 # Never "kubectl delete -f" this file: that deletes the namespace, including the
-# validators' keys and volumes.
+# validators' keys and volumes. To uninstall, delete install-namespaced.yaml instead.
 apiVersion: v1
 kind: Namespace
 metadata:
   name: %[1]s # namespace
   labels:
     app.kubernetes.io/part-of: rollcall
+  annotations:
+    argocd.argoproj.io/sync-options: Delete=false,Prune=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 ---
 `
 
-const argoHead = `# Rollcall's WorkflowTemplates, for a cluster with Argo Workflows. Apply install.yaml first.
+const argoHead = `# Rollcall's WorkflowTemplates, for a cluster with Argo Workflows. Install Rollcall first.
 # To install into another namespace:
 #   sed 's/%[1]s # namespace/my-chain/' install-argo.yaml | kubectl apply -f -
 `
 
-// render returns what every cluster takes, and what only one with Argo does. Every
-// line that names the namespace is marked, so that one replacement changes it.
-func render(s source) (install, argo []byte, err error) {
-	if s.manifests == "" {
-		s.manifests = "manifests"
+// render returns the plain manifests by file name. Every line that names the namespace is marked,
+// so that one replacement changes it.
+func render(s source) (map[string][]byte, error) {
+	components := []string{"../components/backup", "../components/cronjob", "../components/watcher", "../components/user-roles"}
+	crds, _, crdsErr := build(s, []string{"../crds"}, nil)
+	install, argo, installErr := build(s, []string{"../crds", "../base"}, components)
+	namespaced, _, namespacedErr := build(s, []string{"../base"}, slices.Concat(components, []string{"../components/network-roles"}))
+	named := regexp.MustCompile(`(?m)^( *(?:- )?namespace: ` + regexp.QuoteMeta(s.namespace) + `)$`)
+	finish := func(head string, body []byte) []byte {
+		return append(fmt.Appendf(nil, head, s.namespace), named.ReplaceAll(body, []byte("$1 # namespace"))...)
 	}
-	dir, err := os.MkdirTemp(s.manifests, ".dist-") // kustomize wants paths below a folder
+	return map[string][]byte{
+		"crds.yaml": append([]byte(crdsHead), crds...), "install-namespaced.yaml": finish(namespacedHead, namespaced),
+		"install.yaml": finish(installHead, install), "install-argo.yaml": finish(argoHead, argo),
+	}, errors.Join(crdsErr, installErr, namespacedErr)
+}
+
+// build returns the objects that every cluster accepts, and those that need Argo.
+func build(s source, resources, components []string) (plain, argo []byte, err error) {
+	dir, err := os.MkdirTemp(s.manifests, ".dist-") // kustomize needs relative paths
 	if err != nil {
 		return nil, nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	k := types.Kustomization{
-		TypeMeta:   types.TypeMeta{APIVersion: types.KustomizationVersion, Kind: types.KustomizationKind},
-		Namespace:  s.namespace,
-		Resources:  []string{"../crds", "../base"},
-		Components: []string{"../components/backup", "../components/cronjob", "../components/watcher"},
-		Images:     []types.Image{{Name: "rollcall", NewName: s.image, Digest: s.digest}},
-		Labels:     []types.Label{{Pairs: map[string]string{"app.kubernetes.io/part-of": "rollcall"}}},
-	}
-	raw, err := yaml.Marshal(k)
+	raw, err := yaml.Marshal(types.Kustomization{
+		TypeMeta:  types.TypeMeta{APIVersion: types.KustomizationVersion, Kind: types.KustomizationKind},
+		Namespace: s.namespace, Resources: resources, Components: components,
+		Images: []types.Image{{Name: "rollcall", NewName: s.image, Digest: s.digest}},
+		Labels: []types.Label{{Pairs: map[string]string{"app.kubernetes.io/part-of": "rollcall"}}},
+	})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -101,21 +129,17 @@ func render(s source) (install, argo []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	files := map[bool]*bytes.Buffer{false: {}, true: {}} // by: is it Argo's?
+	var others, argos [][]byte
 	for _, o := range objects.Resources() {
 		text, err := o.AsYAML()
 		if err != nil {
 			return nil, nil, err
 		}
-		b := files[o.GetGvk().Group == "argoproj.io"]
-		if b.Len() > 0 {
-			b.WriteString("---\n")
+		if o.GetGvk().Group == "argoproj.io" {
+			argos = append(argos, text)
+		} else {
+			others = append(others, text)
 		}
-		b.Write(text)
 	}
-	named := regexp.MustCompile(`(?m)^( *(?:- )?namespace: ` + regexp.QuoteMeta(s.namespace) + `)$`)
-	finish := func(head string, body []byte) []byte {
-		return append(fmt.Appendf(nil, head, s.namespace), named.ReplaceAll(body, []byte("$1 # namespace"))...)
-	}
-	return finish(installHead, files[false].Bytes()), finish(argoHead, files[true].Bytes()), nil
+	return bytes.Join(others, []byte("---\n")), bytes.Join(argos, []byte("---\n")), nil
 }

@@ -1,9 +1,14 @@
 package main
 
 import (
+	"archive/tar"
 	"bytes"
+	"compress/gzip"
+	"errors"
+	"io"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,14 +18,24 @@ import (
 
 const digest = "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
-// files renders the two files from the manifests of this checkout.
+var release = source{
+	manifests: filepath.Join("..", "..", "manifests"), image: "registry.example/rollcall", digest: digest, version: "v1.2.3", namespace: "rollcall",
+}
+
+// rendered are the plain manifests of this checkout.
+var rendered = sync.OnceValues(func() (map[string][]byte, error) { return render(release) })
+
+func file(t *testing.T, name string) []byte {
+	t.Helper()
+	all, err := rendered()
+	require.NoError(t, err)
+	require.Contains(t, all, name)
+	return all[name]
+}
+
 func files(t *testing.T) (install, argo []byte) {
 	t.Helper()
-	install, argo, err := render(source{
-		manifests: filepath.Join("..", "..", "manifests"), image: "registry.example/rollcall", digest: digest, namespace: "rollcall",
-	})
-	require.NoError(t, err)
-	return install, argo
+	return file(t, "install.yaml"), file(t, "install-argo.yaml")
 }
 
 func objects(t *testing.T, raw []byte) (out []unstructured.Unstructured) {
@@ -58,7 +73,7 @@ func TestOnlyOneOfTheFilesNeedsArgo(t *testing.T) {
 func TestOneReplacementChangesTheNamespace(t *testing.T) {
 	t.Parallel()
 	install, argo := files(t)
-	for _, raw := range [][]byte{install, argo} {
+	for _, raw := range [][]byte{install, argo, file(t, "install-namespaced.yaml")} {
 		require.Contains(t, string(raw), "sed 's/rollcall # namespace/my-chain/'")
 		for _, o := range objects(t, bytes.ReplaceAll(raw, []byte("rollcall # namespace"), []byte("my-chain"))) {
 			switch o.GetKind() {
@@ -94,11 +109,54 @@ func TestEveryObjectFitsIntoTheAnnotationOfKubectlApply(t *testing.T) {
 func TestFilesAreWrittenBesideEachOther(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	require.NoError(t, write(source{manifests: filepath.Join("..", "..", "manifests"), image: "x", digest: digest, namespace: "net"}, dir))
-	for _, name := range []string{"install.yaml", "install-argo.yaml"} {
+	require.NoError(t, write(source{manifests: filepath.Join("..", "..", "manifests"), image: "x", digest: digest, version: "v1.2.3", namespace: "net"}, dir))
+	require.FileExists(t, filepath.Join(dir, "rollcall-1.2.3.tgz"))
+	for _, name := range []string{"install.yaml", "install-namespaced.yaml", "install-argo.yaml"} {
 		raw, err := os.ReadFile(filepath.Join(dir, name))
 		require.NoError(t, err)
 		require.Contains(t, string(raw), "namespace: net # namespace\n")
 		require.NotContains(t, string(raw), "%!", "a broken format")
 	}
+}
+
+func TestDeletingTheNamespacedFileRemovesAllOfRollcallAndNoData(t *testing.T) {
+	t.Parallel()
+	var want, got []string
+	for _, o := range objects(t, file(t, "install.yaml")) {
+		if kind := o.GetKind(); kind == "Namespace" || kind == "CustomResourceDefinition" {
+			require.Equal(t, "disabled", o.GetAnnotations()["kustomize.toolkit.fluxcd.io/prune"], o.GetName())
+			require.Contains(t, o.GetAnnotations()["argocd.argoproj.io/sync-options"], "Delete=false", o.GetName())
+			continue
+		}
+		want = append(want, o.GetKind()+" "+o.GetName())
+	}
+	for _, o := range objects(t, file(t, "install-namespaced.yaml")) {
+		got = append(got, o.GetKind()+" "+o.GetName())
+	}
+	require.ElementsMatch(t, want, got)
+	require.NotContains(t, string(file(t, "install-namespaced.yaml")), "validator-0-keys")
+}
+
+func TestThePackagedChartHasTheVersionAndTheImageOfTheRelease(t *testing.T) {
+	t.Parallel()
+	archive, err := packageChart(release)
+	require.NoError(t, err)
+	uncompressed, err := gzip.NewReader(bytes.NewReader(archive))
+	require.NoError(t, err)
+	content := map[string]string{}
+	for r := tar.NewReader(uncompressed); ; {
+		header, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		require.NoError(t, err)
+		require.Zero(t, header.ModTime.Unix(), "the archive must be reproducible")
+		text, err := io.ReadAll(r)
+		require.NoError(t, err)
+		content[header.Name] = string(text)
+	}
+	require.Contains(t, content["rollcall/Chart.yaml"], "\nversion: 1.2.3\nappVersion: v1.2.3\n")
+	require.Contains(t, content["rollcall/Chart.yaml"], digest)
+	require.Contains(t, content["rollcall/values.yaml"], "  repository: registry.example/rollcall\n")
+	require.Contains(t, content, "rollcall/crds/validatornetworks.rollcall.dev.yaml")
 }
