@@ -128,7 +128,7 @@ func noImage(p profile.Profile) error {
 // Advice is what the person should know of a network that can be had.
 func (o *Options) Advice() (all []string) {
 	if o.Join != nil {
-		return nil
+		return o.credentialAdvice()
 	}
 	if o.Validators < sturdy {
 		are := "validators: the chain halts if one validator is down"
@@ -177,12 +177,16 @@ func (o *Options) network() ([]*yamlnode.Node, error) {
 	if o.NodeImage != "" {
 		t.is = append(t.is, install)
 	}
+	all = t.documents(all)
 	workloads := 0
 	for _, d := range all {
 		switch kind(d) {
 		case "StatefulSet":
 			maps.Copy(t.values, o.workload(workloads))
 			workloads++
+			if err := o.Join.addCredentials(d); err != nil {
+				return nil, err
+			}
 		case "Job":
 			if t.values["digest"], err = t.digest(d); err != nil {
 				return nil, err
@@ -227,7 +231,7 @@ func (o *Options) values() (map[string]any, error) {
 		"image": o.Image, "rollcallImage": o.RollcallImage, "nodeImage": o.NodeImage,
 		"run": o.run(), "init": append([]string{o.starter(), "init", "--chain-id=" + o.ChainID, "--", p.Binary}, p.Init...),
 		"configTOML":  fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime),
-		"appTOML":     appTOML("0" + denom),
+		"appTOML":     gasPriceSetting("0"+denom) + "api.enable = true\napi.address = \"tcp://0.0.0.0:1317\"\ngrpc.address = \"0.0.0.0:9090\"\n",
 		"genesisYAML": settings, "storage": "2Gi",
 	}
 	if o.Join != nil {

@@ -26,13 +26,9 @@ func (j *Join) flags(chainID string) []string {
 	if j == nil {
 		return nil
 	}
-	var nodes []string
-	for _, e := range j.RPC {
-		nodes = append(nodes, string(e))
-	}
-	all := []string{"--join=" + chainID, "--genesis-url=" + j.Genesis, "--genesis-sha256=" + j.SHA256, "--rpc=" + strings.Join(nodes, ",")}
+	all := []string{"--join=" + chainID, "--genesis-url=" + j.public(j.Genesis), "--genesis-sha256=" + j.SHA256, "--rpc=" + strings.Join(j.publicRPC(), ",")}
 	if j.Snapshot != "" {
-		all = append(all, "--snapshot="+j.Snapshot)
+		all = append(all, "--snapshot="+j.public(j.Snapshot))
 	}
 	return all
 }
@@ -43,12 +39,23 @@ func (j *Join) values(p profile.Profile) map[string]any {
 	denom := p.Options["denom"]
 	return map[string]any{
 		"stake": cmp.Or(j.Stake, p.Options["powerReduction"]+denom), "minValidators": 1, "faultBudget": 1,
-		"configTOML": "# p2p.seeds = \"ID@HOST:26656\"\n", "appTOML": appTOML(cmp.Or(p.Options["gasPrice"], "0"+denom)),
-		"storage": "200Gi",
+		"configTOML": joinedConfig, "appTOML": gasPriceSetting(cmp.Or(p.Options["gasPrice"], "0"+denom)) + closedAPIs,
+		"witnesses": j.publicRPC()[:min(len(j.RPC), maxWitnesses)],
+		"storage":   "200Gi",
 	}
 }
 
-// appTOML are settings of the application, with the least price of gas that a node takes.
-func appTOML(price string) string {
-	return fmt.Sprintf("minimum-gas-prices = %q\napi.enable = true\napi.address = \"tcp://0.0.0.0:1317\"\ngrpc.address = \"0.0.0.0:9090\"\n", price)
-}
+// maxWitnesses is the limit of spec.chain.witnesses.
+const maxWitnesses = 8
+
+const joinedConfig = `# p2p.seeds = "ID@HOST:26656"
+# Behind sentries, the node dials only these peers:
+# p2p.persistent_peers = "ID@SENTRY-0:26656,ID@SENTRY-1:26656"
+# p2p.pex = false
+`
+
+// closedAPIs keeps gRPC on the loopback interface, because some chains' binaries query themselves.
+const closedAPIs = "api.enable = false\ngrpc.address = \"127.0.0.1:9090\"\ngrpc-web.enable = false\n"
+
+// gasPriceSetting is the line of app.toml with the lowest gas price that a node accepts.
+func gasPriceSetting(price string) string { return fmt.Sprintf("minimum-gas-prices = %q\n", price) }

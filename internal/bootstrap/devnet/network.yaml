@@ -33,6 +33,7 @@ spec:
     adapter: cosmos
     chainID: <chainID>
     rpc: "http://{pod}.validator.{namespace}:26657"
+    witnesses: !existing <witnesses>
     options: <options>
   workload: {statefulSet: <statefulSet>, names: !own <names>, template: !own <workload>}
   keys: {secret: <secret>}
@@ -53,10 +54,39 @@ spec:
   ports:
     - {name: p2p, port: 26656}
     - {name: rpc, port: 26657}
-    - {name: rest, port: 1317}
-    - {name: grpc, port: 9090}
+    - !new {name: rest, port: 1317}
+    - !new {name: grpc, port: 9090}
     - {name: metrics, port: 26660}
----
+--- !existing
+# Restricts incoming connections to the validators, if the cluster's network plugin enforces policies.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: validator
+  namespace: <name>
+  labels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}
+  policyTypes: [Ingress]
+  ingress:
+    # Peers. With sentries, add a "from" that lists only the sentries.
+    - ports: [{port: 26656}]
+    # Rollcall, and the API server's proxy for status, doctor and board. If the API server does not
+    # connect from kube-system, add an ipBlock with its addresses.
+    - from:
+        - podSelector: {}
+        - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: kube-system}}
+      ports: [{port: 26657}, {port: 26670}]
+    # A remote signer. CometBFT accepts any client on this port as its signer.
+    - from:
+        - podSelector: {matchLabels: {rollcall.dev/signer: "true"}}
+      ports: [{port: 26659}]
+    # Prometheus, from any namespace.
+    - from:
+        - namespaceSelector: {}
+      ports: [{port: 26660}]
+--- !new
 # A single address for clients, which routes to any synced node.
 apiVersion: v1
 kind: Service
@@ -154,8 +184,8 @@ spec:
           ports:
             - {name: p2p, containerPort: 26656}
             - {name: rpc, containerPort: 26657}
-            - {name: rest, containerPort: 1317}
-            - {name: grpc, containerPort: 9090}
+            - !new {name: rest, containerPort: 1317}
+            - !new {name: grpc, containerPort: 9090}
             - {name: signer, containerPort: 26659} # open only if a remote signer holds the key
             - {name: metrics, containerPort: 26660}
             - {name: ready, containerPort: 26670}

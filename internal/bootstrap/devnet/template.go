@@ -144,6 +144,14 @@ func (t template) choose(n *yaml.Node, entry int) {
 	n.Content = all
 }
 
+// documents leaves out the documents that are for another kind of network.
+func (t template) documents(all []*yaml.Node) []*yaml.Node {
+	return slices.DeleteFunc(all, func(d *yaml.Node) bool {
+		t.choose(d, 1)
+		return len(d.Content) == 0
+	})
+}
+
 func untag(n *yaml.Node) { n.Tag, n.Style = "", n.Style&^yaml.TaggedStyle }
 
 // repeat the items that are there for each validator.

@@ -34,14 +34,24 @@ type Join struct {
 // Flags adds those that say it.
 func (j *Join) Flags(f *flag.FlagSet) {
 	f.StringVar(&j.ChainID, "join", "", "run: ID of an existing chain to join; the ConfigMap then has no genesis")
-	f.StringVar(&j.Genesis, "genesis-url", "", "run: URL of that chain's genesis.json, which is downloaded once")
+	f.Func("genesis-url", "run: URL of that chain's genesis.json, which is downloaded once", withCredentials(&j.Genesis))
 	f.StringVar(&j.SHA256, "genesis-sha256", "", "run: expected SHA-256 of the genesis file, in hex")
-	f.StringVar(&j.Snapshot, "snapshot", "", "run: URL of an archive of another node's data directory, "+
-		"to fill an empty volume; without it, the node uses state sync")
+	f.Func("snapshot", "run: URL of an archive of another node's data directory, "+
+		"to fill an empty volume; without it, the node uses state sync", withCredentials(&j.Snapshot))
 	f.Func("rpc", "run: comma-separated RPC addresses of at least two nodes of that chain", func(list string) (err error) {
-		j.RPC, err = join.Endpoints(list)
+		if list, err = chains.FillCredentials(list); err == nil {
+			j.RPC, err = join.Endpoints(list)
+		}
 		return err
 	})
+}
+
+// withCredentials parses an address that may refer to variables, so that no argument holds a secret.
+func withCredentials(into *string) func(string) error {
+	return func(address string) (err error) {
+		*into, err = chains.FillCredentials(address)
+		return err
+	}
 }
 
 // followed reports whether the volume's node has ever followed its chain: consensus begins

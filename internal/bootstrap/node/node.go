@@ -108,6 +108,7 @@ func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) 
 	if err := own.copyTo(c.keysDir()); err != nil {
 		return 0, err
 	}
+	chain.peers = c.choosePeers(settings.files(), chain.peers)
 	if err := c.awaitPeers(ctx, chain, log); err != nil {
 		return 0, err
 	}

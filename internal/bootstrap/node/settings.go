@@ -45,7 +45,7 @@ func (c Config) configure(user settingsFiles, peers []string, remoteSigner bool)
 		}
 		over := []map[string]any{own}
 		if name == "config.toml" {
-			over = []map[string]any{preferred(), own, c.decided(peers, remoteSigner)}
+			over = []map[string]any{preferred(), own, c.decided(c.choosePeers(user, peers), remoteSigner), user.keptAddress()}
 		}
 		for _, settings := range over {
 			put(all, settings)
@@ -61,7 +61,7 @@ func (c Config) configure(user settingsFiles, peers []string, remoteSigner bool)
 	return nil
 }
 
-// decided are the settings of CometBFT that people can't choose.
+// decided are the settings of CometBFT that override the user's.
 func (c Config) decided(peers []string, remoteSigner bool) map[string]any {
 	at := func(port int) string { return fmt.Sprintf("%s:%d", c.Listen, port) }
 	all := map[string]any{
