@@ -42,7 +42,7 @@ func register(p *Picture, f *Facts, r *roll, s state) {
 		p.More = fmt.Sprintf("Show %d more, which signed every block", rest)
 	}
 	if r.others > 0 && len(r.members) > 0 {
-		p.Others = r.strangers()
+		p.Others = r.strangers() + r.ranks()
 	}
 }
 

@@ -32,6 +32,8 @@ type metrics struct {
 	waits      prometheus.Gauge
 	halted     prometheus.Gauge
 	unprepared prometheus.Gauge
+	validators *validatorMetrics
+	leads      atomic.Bool
 	judged     atomic.Bool // this leader has taken a census, or found that no node responds
 	told       atomic.Bool // this leader has looked at the network
 }
@@ -55,6 +57,7 @@ func (f fact) Collect(to chan<- prometheus.Metric) {
 func (m *metrics) lead(leads bool) {
 	m.told.Store(false)
 	m.judged.Store(false)
+	m.leads.Store(leads)
 	m.leader.Set(one(leads))
 }
 
@@ -70,9 +73,10 @@ func newMetrics() *metrics {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "rollcall", Name: name, Help: help})
 	}
 	m := &metrics{
-		registry: prometheus.NewRegistry(),
-		leader:   gauge("watch_leader", "1 while this process is the leader, 0 otherwise."),
-		events:   prometheus.NewCounter(prometheus.CounterOpts{Namespace: "rollcall", Name: "watch_events_total", Help: "Number of Kubernetes events that could indicate drift."}),
+		registry:   prometheus.NewRegistry(),
+		validators: &validatorMetrics{},
+		leader:     gauge("watch_leader", "1 while this process is the leader, 0 otherwise."),
+		events:     prometheus.NewCounter(prometheus.CounterOpts{Namespace: "rollcall", Name: "watch_events_total", Help: "Number of Kubernetes events that could indicate drift."}),
 		looks: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "rollcall", Name: "watch_looks_total",
 			Help: "Number of reconciliations by result: as-wanted, busy, reported, repaired, failed or error."}, []string{"ending"}),
 		repairs: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "rollcall", Name: "watch_repairs_total",
@@ -101,7 +105,7 @@ func newMetrics() *metrics {
 
 // own are the metrics that tell about the network and the watcher.
 func (m *metrics) own() []prometheus.Collector {
-	all := []prometheus.Collector{m.leader, m.events, m.looks, m.repairs, m.took, m.lastGood, fact{m.halted, &m.judged}}
+	all := []prometheus.Collector{m.leader, m.events, m.looks, m.repairs, m.took, m.lastGood, fact{m.halted, &m.judged}, fact{m.validators, &m.leads}}
 	for _, c := range []prometheus.Collector{m.drift, m.height, m.power, m.faults, m.wanted, m.waits, m.unprepared} {
 		all = append(all, fact{c, &m.told})
 	}

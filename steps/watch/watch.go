@@ -62,6 +62,7 @@ func watch(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	w := newWatcher(s, c, func(ctx context.Context, o reconcile.Options) (reconcile.Outcome, error) {
 		return reconcile.Once(ctx, s, o)
 	})
+	w.metrics.validators.current = newSampler(ctx, s).current
 	stop, err := w.serve(ctx)
 	if err != nil {
 		return step.Result{}, err

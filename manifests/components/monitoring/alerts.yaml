@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. The first group needs kube-state-metrics with kube-state-metrics.yaml, the
-# second group needs the watcher, and the third group works with either.
+# next two groups need the watcher, and the last group works with either.
 groups:
   - name: rollcall-record
     rules:
@@ -64,6 +64,65 @@ groups:
         annotations:
           summary: "Node drains have been blocked by the validators for {{ $value | humanizeDuration }}."
           runbook: kubectl get pdb -o yaml shows the cause; docs/guides/node-drains.md
+  - name: rollcall-validators
+    rules:
+      - alert: RollcallValidatorNotSigning
+        expr: rollcall_validator_signing == 0 unless ignoring (validator) rollcall_chain_halted == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Validator {{ $labels.validator }} is not signing."
+          runbook: kubectl rollcall status; docs/guides/troubleshooting.md
+      - alert: RollcallValidatorNearJail
+        # The validator is silent, and at the current pace the chain jails it within half an hour.
+        expr: >-
+          rollcall_validator_blocks_until_jail
+          and rollcall_validator_blocks_until_jail * ignoring (validator) group_left rollcall_chain_block_interval_seconds < 1800
+          and rollcall_validator_signing == 0
+          unless ignoring (validator) rollcall_chain_halted == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Validator {{ $labels.validator }} is jailed if it misses {{ $value }} more blocks."
+          runbook: kubectl rollcall status; docs/guides/troubleshooting.md
+      - alert: RollcallValidatorMissesBlocks
+        expr: rollcall_validator_missed_blocks > rollcall_validator_blocks_until_jail
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Validator {{ $labels.validator }} has missed {{ $value }} blocks, over half of what the chain allows."
+          runbook: kubectl rollcall board; postpone restarts until the count falls
+      - alert: RollcallNodeStuck
+        expr: rollcall_validator_node_stuck == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The node of {{ $labels.validator }} is stuck, while the chain continues."
+          runbook: kubectl logs shows the cause; docs/guides/witnesses.md
+      - alert: RollcallNodeLagging
+        expr: rollcall_validator_lag_blocks > 10 unless rollcall_validator_node_stuck == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The node of {{ $labels.validator }} is {{ $value }} blocks behind the chain."
+          runbook: check the node's peers, CPU and disk
+      - alert: RollcallLastBlockOld
+        # Unlike RollcallChainHalted, this also fires while a run holds the lock.
+        expr: >-
+          rollcall_chain_last_block_age_seconds > 60 + 11 * rollcall_chain_block_interval_seconds
+          unless rollcall_chain_idle == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last known block is {{ $value | humanizeDuration }} old."
+          runbook: kubectl rollcall status; kubectl rollcall doctor
+      - alert: RollcallWitnessDown
+        expr: rollcall_witness_up == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Witness {{ $labels.witness }} of spec.chain.witnesses does not follow the chain."
+          runbook: kubectl rollcall doctor; docs/guides/witnesses.md
   - name: rollcall-chain
     rules:
       - alert: RollcallChainHalted

@@ -60,6 +60,7 @@ func (x *examination) nodes(ctx context.Context) {
 		}
 	}
 	x.addProblems(checkNodes, fmt.Sprintf("%d nodes respond, at height %d", synced, c.Height), fixNodes, problems)
+	x.witnesses(c)
 	x.consensus(c)
 }
 

@@ -96,6 +96,64 @@ spec:
       expr: time() - (rollcall_drains_wait_timestamp_seconds > 0) > 1800
       labels:
         severity: warning
+  - name: rollcall-validators
+    rules:
+    - alert: RollcallValidatorNotSigning
+      annotations:
+        runbook: kubectl rollcall status; docs/guides/troubleshooting.md
+        summary: Validator {{"{{"}} $labels.validator }} is not signing.
+      expr: rollcall_validator_signing == 0 unless ignoring (validator) rollcall_chain_halted == 1
+      for: 2m
+      labels:
+        severity: critical
+    - alert: RollcallValidatorNearJail
+      annotations:
+        runbook: kubectl rollcall status; docs/guides/troubleshooting.md
+        summary: Validator {{"{{"}} $labels.validator }} is jailed if it misses {{"{{"}} $value }} more blocks.
+      expr: rollcall_validator_blocks_until_jail and rollcall_validator_blocks_until_jail * ignoring (validator) group_left rollcall_chain_block_interval_seconds < 1800 and rollcall_validator_signing == 0 unless ignoring (validator) rollcall_chain_halted == 1
+      for: 1m
+      labels:
+        severity: critical
+    - alert: RollcallValidatorMissesBlocks
+      annotations:
+        runbook: kubectl rollcall board; postpone restarts until the count falls
+        summary: Validator {{"{{"}} $labels.validator }} has missed {{"{{"}} $value }} blocks, over half of what the chain allows.
+      expr: rollcall_validator_missed_blocks > rollcall_validator_blocks_until_jail
+      for: 5m
+      labels:
+        severity: warning
+    - alert: RollcallNodeStuck
+      annotations:
+        runbook: kubectl logs shows the cause; docs/guides/witnesses.md
+        summary: The node of {{"{{"}} $labels.validator }} is stuck, while the chain continues.
+      expr: rollcall_validator_node_stuck == 1
+      for: 1m
+      labels:
+        severity: critical
+    - alert: RollcallNodeLagging
+      annotations:
+        runbook: check the node's peers, CPU and disk
+        summary: The node of {{"{{"}} $labels.validator }} is {{"{{"}} $value }} blocks behind the chain.
+      expr: rollcall_validator_lag_blocks > 10 unless rollcall_validator_node_stuck == 1
+      for: 10m
+      labels:
+        severity: warning
+    - alert: RollcallLastBlockOld
+      annotations:
+        runbook: kubectl rollcall status; kubectl rollcall doctor
+        summary: The last known block is {{"{{"}} $value | humanizeDuration }} old.
+      expr: rollcall_chain_last_block_age_seconds > 60 + 11 * rollcall_chain_block_interval_seconds unless rollcall_chain_idle == 1
+      for: 2m
+      labels:
+        severity: warning
+    - alert: RollcallWitnessDown
+      annotations:
+        runbook: kubectl rollcall doctor; docs/guides/witnesses.md
+        summary: Witness {{"{{"}} $labels.witness }} of spec.chain.witnesses does not follow the chain.
+      expr: rollcall_witness_up == 0
+      for: 15m
+      labels:
+        severity: warning
   - name: rollcall-chain
     rules:
     - alert: RollcallChainHalted

@@ -1,0 +1,33 @@
+package doctor
+
+import (
+	"errors"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+)
+
+const checkWitnesses = "witnesses"
+
+// witnesses reports the entries of spec.chain.witnesses, if there are any.
+func (x *examination) witnesses(c *census.Census) {
+	var problems, unqueried []string
+	for _, w := range c.Witnesses {
+		switch problem := c.WitnessProblem(w); {
+		case problem == "":
+		case w.Endpoint == "" || errors.Is(w.Err, kube.ErrInsideOnly): // its credentials, or its address, work only in the cluster
+			unqueried = append(unqueried, w.Title())
+		default:
+			problems = append(problems, w.Title()+": "+problem)
+		}
+	}
+	switch {
+	case len(c.Witnesses) == 0:
+	case len(problems) == 0 && len(unqueried) > 0:
+		x.add(checkWitnesses, Unknown, "", "cannot be queried from here: %s; see the metric rollcall_witness_up", fault.Several(unqueried))
+	default:
+		x.addProblems(checkWitnesses, "the chain is followed by "+plan.Count(len(c.Witnesses), "witness node"), "fix or replace these entries of spec.chain.witnesses", problems)
+	}
+}

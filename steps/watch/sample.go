@@ -1,0 +1,142 @@
+package watch
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+const (
+	// sampleEvery is the shortest time between two samples, however often /metrics is read.
+	sampleEvery = 10 * time.Second
+	// sampleTimeout bounds one sample, and scrapeWait the time for which a scrape waits for it.
+	// Prometheus gives up after ten seconds by default.
+	sampleTimeout = 30 * time.Second
+	scrapeWait    = 5 * time.Second
+	// sampleLife is the age from which a sample is no longer exported.
+	sampleLife = 2 * time.Minute
+	// downtimeQueries bounds the queries for missed blocks that are in flight.
+	downtimeQueries = 8
+)
+
+// sample is the state of the validators at one moment.
+type sample struct {
+	*census.Census
+	downtime map[int]chain.Downtime // by ordinal, where the chain reports it
+}
+
+// sampler takes samples on demand. It is independent of reconciliation, which takes no census
+// while a run holds the lock, and that is when a validator is most likely to miss blocks.
+type sampler struct {
+	take func() (*sample, error)
+	log  *slog.Logger
+
+	mu      sync.Mutex
+	last    *sample
+	started time.Time     // of the last attempt
+	running chan struct{} // closed when that attempt has ended
+}
+
+// newSampler returns a sampler with a session of its own, which it opens for the first sample.
+func newSampler(ctx context.Context, s *step.Session) *sampler {
+	common, config, namespace, log := s.Common, s.Config, s.Clients.Namespace, s.LogOf(s.Step)
+	var own *step.Session
+	return &sampler{log: log, take: func() (_ *sample, err error) {
+		ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+		defer cancel()
+		if own == nil {
+			if own, err = step.Connect("watch", common, config, namespace, slog.New(slog.DiscardHandler)); err != nil {
+				return nil, err
+			}
+		}
+		if own.Store == nil {
+			if err := own.Find(ctx); err != nil {
+				return nil, err
+			}
+		}
+		return takeSample(ctx, own)
+	}}
+}
+
+func takeSample(ctx context.Context, s *step.Session) (*sample, error) {
+	if err := s.Read(ctx); err != nil {
+		return nil, err
+	}
+	c, err := s.Taker.Take(ctx, census.Options{})
+	if err != nil {
+		return nil, err
+	}
+	found := &sample{Census: c, downtime: map[int]chain.Downtime{}}
+	reporter, ok := s.Adapter.(chain.DowntimeReporter)
+	if !ok {
+		return found, nil
+	}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, downtimeQueries)
+	for _, v := range c.Validators {
+		if v.Member == nil {
+			continue
+		}
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			if d, err := reporter.Downtime(ctx, v.Identity); err == nil { // otherwise its series are absent
+				mu.Lock()
+				defer mu.Unlock()
+				found.downtime[v.Ordinal] = d
+			}
+		})
+	}
+	wg.Wait()
+	return found, nil
+}
+
+// current returns a recent sample; nil if there is none.
+func (s *sampler) current() *sample {
+	select {
+	case <-s.refresh():
+	case <-time.After(scrapeWait):
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.last == nil || time.Since(s.last.Taken) > sampleLife {
+		return nil
+	}
+	return s.last
+}
+
+// refresh starts an attempt if one is due, and returns the channel of the last attempt.
+func (s *sampler) refresh() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running != nil {
+		select {
+		case <-s.running:
+		default:
+			return s.running
+		}
+		if time.Since(s.started) < sampleEvery {
+			return s.running
+		}
+	}
+	done := make(chan struct{})
+	s.started, s.running = time.Now(), done
+	go func() {
+		defer close(done)
+		found, err := s.take()
+		if err != nil {
+			s.log.Debug("the validators' metrics are not updated", "error", step.Line(err))
+			return
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.last = found
+	}()
+	return done
+}

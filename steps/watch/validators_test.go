@@ -1,0 +1,80 @@
+package watch
+
+import (
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+func TestAFrozenValidatorIsInTheMetricsWhileARunHoldsTheLock(t *testing.T) {
+	t.Parallel()
+	n := &v1alpha1.ValidatorNetwork{}
+	n.Spec.Workload.StatefulSet = "validator"
+	now := time.Now()
+	c := &census.Census{
+		Units: &workload.Units{Order: workload.OrderOf(n)}, Height: 200, Taken: now, BlockTime: now.Add(-2 * time.Second), Interval: time.Second,
+		Commits:   []chain.Commit{{Height: 199, Votes: map[string]chain.Vote{"A": chain.Absent}}},
+		Witnesses: []census.Witness{{Number: 1, Node: &chain.Node{Height: 200}}, {Number: 2, Err: errors.New("down")}},
+		Validators: []census.Validator{
+			{Identity: chain.Identity{Address: "A"}, Member: &chain.Member{Power: 1}, Node: &chain.Node{Height: 160, BlockTime: now.Add(-42 * time.Second)}},
+			{Ordinal: 1}, // neither staked nor running
+		},
+	}
+	m := newMetrics()
+	m.validators.current = func() *sample {
+		return &sample{Census: c, downtime: map[int]chain.Downtime{0: {Missed: 40, Allowed: 50}}}
+	}
+	require.NotContains(t, exported(t, m), "rollcall_validator_signing", "a standby")
+	m.lead(true)
+	families, err := m.registry.Gather()
+	require.NoError(t, err)
+	values := map[string]float64{}
+	for _, f := range families {
+		for _, metric := range f.GetMetric() {
+			name := f.GetName()
+			for _, l := range metric.GetLabel() {
+				name += " " + l.GetValue()
+			}
+			values[name] = metric.GetGauge().GetValue()
+		}
+	}
+	require.Subset(t, values, map[string]float64{
+		"rollcall_validator_signing validator-0": 0, "rollcall_validator_missed_blocks validator-0": 40, "rollcall_validator_blocks_until_jail validator-0": 10,
+		"rollcall_validator_lag_blocks validator-0": 40, "rollcall_validator_node_stuck validator-0": 1,
+		"rollcall_chain_last_block_age_seconds": 2, "rollcall_witness_up 1": 1, "rollcall_witness_up 2": 0,
+	})
+	require.NotContains(t, values, "rollcall_validator_signing validator-1")
+}
+
+func TestScrapesShareASampleAndNeverGetAnOldOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var taken atomic.Int64
+		var failing atomic.Bool
+		s := &sampler{log: slog.New(slog.DiscardHandler), take: func() (*sample, error) {
+			if taken.Add(1); failing.Load() {
+				return nil, errors.New("no node responds")
+			}
+			return &sample{Census: &census.Census{Taken: time.Now()}}, nil
+		}}
+		first := s.current()
+		require.Same(t, first, s.current())
+		require.EqualValues(t, 1, taken.Load())
+		failing.Store(true)
+		time.Sleep(sampleEvery)
+		require.Same(t, first, s.current(), "one failure leaves no gap")
+		require.EqualValues(t, 2, taken.Load())
+		time.Sleep(sampleLife)
+		require.Nil(t, s.current())
+	})
+}
