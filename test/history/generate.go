@@ -25,7 +25,7 @@ var (
 func (k Kind) IsCommand() bool { return slices.Contains(commands, k) }
 
 // IsFault reports whether the kind is a fault, and not an action of the user.
-func (k Kind) IsFault() bool { return slices.Contains(faults, k) }
+func (k Kind) IsFault() bool { return slices.Contains(faults, k) || k.IsLiveFault() }
 
 // Commands returns the kinds that run an operation.
 func Commands() []Kind { return slices.Compact(slices.Clone(commands)) }

@@ -31,6 +31,8 @@ type Setup struct {
 	ExitsAtHalt bool // the node process ends at the upgrade height
 	Sidecar     bool // another container precedes the node's
 	ByOrdinal   bool // spec.keys.secret uses {ordinal}
+	Sole        bool // the network manages only the first validator; the other four are external
+	Witnesses   bool // spec.chain.witnesses has two entries
 }
 
 // Options returns the fields of a setup with their names.
@@ -38,7 +40,7 @@ func (s *Setup) Options() []Option {
 	return []Option{
 		{"each", &s.Each}, {"watcher", &s.Watcher}, {"on-delete", &s.OnDelete}, {"drift.roll", &s.DriftRoll}, {"unjail", &s.Unjail},
 		{"immutable", &s.Immutable}, {"unguarded", &s.Unguarded}, {"exits-at-halt", &s.ExitsAtHalt}, {"sidecar", &s.Sidecar},
-		{"by-ordinal", &s.ByOrdinal},
+		{"by-ordinal", &s.ByOrdinal}, {"sole", &s.Sole}, {"witnesses", &s.Witnesses},
 	}
 }
 

@@ -216,6 +216,8 @@ func (w *world) jailed(r chainmodel.Validator) {
 	w.tracef("the chain jails %s", v.name)
 	switch {
 	case v.faulted, v.stranded, v.unattended > unattendedLimit:
+	// External validators have continued after an upgrade for which Rollcall has accepted no image.
+	case w.Sole && v.disk.Executed < w.chain.Upgraded().Height && len(w.network().Spec.Upgrades) == 0:
 	// The validator had little left of its window, and Rollcall did not choose the time: a fault
 	// stopped it, or the upgrade did.
 	case v.missed < chainmodel.MaxMissed/2 && (!v.byRollcall || w.chain.Height() < w.chain.Upgraded().Height+chainmodel.MaxMissed/2):

@@ -16,6 +16,8 @@ const (
 func (w *world) inject(a history.Action, v *validator) {
 	p, length := w.cluster.Pod(v.pod), time.Duration(a.N)*time.Second
 	switch {
+	case a.Kind.IsLiveFault():
+		w.injectLive(a, v)
 	case a.Kind == history.KillWatcher:
 		if w.watcher != nil {
 			w.watcher.process.kill()

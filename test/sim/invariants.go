@@ -264,7 +264,7 @@ func (w *world) fits(v *validator, next int) bool {
 	if upgrade == 0 {
 		return next == 1 || v.editedUnborn
 	}
-	if !w.Each || v.disk.Executed == 0 || v.disk.Executed >= upgrade {
+	if !w.Each && !w.Sole || v.disk.Executed == 0 || v.disk.Executed >= upgrade {
 		return next == 2
 	}
 	// The old revision is gone once the validator was removed, or the user's template has reached it.

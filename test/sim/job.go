@@ -264,6 +264,9 @@ func (p *process) query(ctx context.Context, e chain.Endpoint, q chainmodel.Quer
 }
 
 func (w *world) serve(e chain.Endpoint, q chainmodel.Query) (chainmodel.Answer, error) {
+	if i := slices.Index(witnessEndpoints, e); i >= 0 {
+		return w.serveWitness(&w.witnesses[i], q)
+	}
 	a, listens := w.chain.Serve(strings.TrimPrefix(string(e), "http://"), q)
 	if !listens {
 		return a, errRefused

@@ -157,7 +157,7 @@ func (w *world) statefulSet(i int, t template) *appsv1.StatefulSet {
 // sets returns the number of StatefulSets that have a manifest.
 func (w *world) sets() int {
 	if w.Each {
-		return initialValidators
+		return w.managed()
 	}
 	return 1
 }
@@ -188,6 +188,7 @@ func (w *world) networkManifest(names []string) *unstructured.Unstructured {
 	if w.ByOrdinal {
 		spec["keys"] = map[string]any{"secret": "validator-{ordinal}-keys"}
 	}
+	w.addLiveSpec(spec)
 	n := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
 	n.SetGroupVersionKind(v1alpha1.NetworkKind)
 	n.SetName(networkName)

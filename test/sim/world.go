@@ -58,6 +58,7 @@ type world struct {
 	verbose bool
 
 	validators []*validator
+	witnesses  [2]witness
 	user
 	jobs    []*job
 	watcher *job
@@ -150,11 +151,12 @@ func (w *world) install() {
 	w.chain = chainmodel.New(chainID, genesis, initialHeight, w.began)
 	w.chain.Jailed, w.chain.DoubleSigned = w.jailed, w.doubleSigned
 	w.lastBlock = w.began
+	w.startStrangers()
 	w.must(w.cluster.Apply(cluster.Budgets, budget(), gitOps))
 	w.applyManifests()
 	if !w.Each {
 		w.patch(cluster.StatefulSets, sharedSet, cluster.Options{Manager: fieldmanager.Rollcall},
-			`{"metadata":{"annotations":{%q:"%d"}},"spec":{"replicas":%[2]d}}`, workload.OrderAnnotation, initialValidators)
+			`{"metadata":{"annotations":{%q:"%d"}},"spec":{"replicas":%[2]d}}`, workload.OrderAnnotation, w.managed())
 	}
 	w.clock.Every(time.Second, w.tick)
 	w.sleep(4*time.Second + time.Second/2)

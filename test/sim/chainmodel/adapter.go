@@ -30,6 +30,8 @@ type Adapter struct {
 	Transport Transport
 	// Poll is the pause between two queries while a transaction is pending.
 	Poll time.Duration
+
+	steering
 }
 
 var (
@@ -74,7 +76,7 @@ func (a *Adapter) Endpoints() []chain.Endpoint { return a.Nodes }
 
 // Ask implements chain.Nodes.
 func (a *Adapter) Ask(ctx context.Context, f func(chain.Endpoint, chain.Node) error) error {
-	return chain.Ask(ctx, a, f)
+	return chain.Ask(ctx, steered{a}, f)
 }
 
 // Patience implements chain.Nodes.
