@@ -158,11 +158,14 @@ func Budget(s v1alpha1.SafetySpec) int {
 	return int(*s.FaultBudget)
 }
 
-// Replacing reports whether a retired validator still has its stake while its replacement has none.
+// Replacing reports whether a former member still has its stake while its replacement has none.
 func Replacing(c *census.Census, wanted workload.Wanted) bool {
-	retired := func(v census.Validator) bool { return v.Member != nil && c.Units.Order.IsRetired(v.Ordinal) }
+	order, members := c.Units.Order, c.Units.Order.Members()
+	former := func(v census.Validator) bool {
+		return v.Member != nil && (order.IsRetired(v.Ordinal) || order.HasMembers() && !members.Has(v.Ordinal))
+	}
 	unstaked := func(v census.Validator) bool { return v.Record.Status == chain.Unstaked }
-	return slices.ContainsFunc(c.Validators, retired) && slices.ContainsFunc(Joining(c, wanted), unstaked) && !control.Disabled("replacement-first")
+	return slices.ContainsFunc(c.Validators, former) && slices.ContainsFunc(Joining(c, wanted), unstaked) && !control.Disabled("replacement-first")
 }
 
 // Direction checks that a scale-up or a scale-down moves towards wanted. A scale-up stops no pod,

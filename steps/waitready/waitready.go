@@ -183,6 +183,13 @@ func several(missing map[int]string) string {
 	return fault.Several(all)
 }
 
+// plannedSurplus reports whether the pods above the desired count were already running when a
+// replacement was planned. Its scale-up leaves them alone.
+func plannedSurplus(s *step.Session, running int) bool {
+	p, err := plan.Recorded(s.Network.Status.LastOperation)
+	return err == nil && s.Part() == operation.ScaleUp && len(s.Wanted) < running && running <= p.Replicas
+}
+
 // list returns what runs the validators, unless somebody else has changed that since this
 // run did.
 func list(ctx context.Context, s *step.Session) (*workload.Units, error) {
@@ -191,7 +198,7 @@ func list(ctx context.Context, s *step.Session) (*workload.Units, error) {
 		return u, err
 	}
 	if u.Set != nil {
-		if is := u.Order.Count(workload.Replicas(u.Set)); is != len(s.Wanted) {
+		if is := u.Order.Count(workload.Replicas(u.Set)); is != len(s.Wanted) && !plannedSurplus(s, is) {
 			return nil, fault.New(fault.Refused, "StatefulSet %s was scaled to %d by another client while this run was scaling it to %d", u.Set.Name, is, len(s.Wanted)).
 				Hint("find out which client scaled it, then run the command again with the intended count")
 		}
@@ -322,7 +329,7 @@ func address(s *step.Session, ordinal int) string {
 }
 
 // rollBack takes away the stuck new pod and those above it, if none of them
-// ever had a stake, and takes the wish back with them.
+// ever had a stake, and lowers the desired count accordingly.
 func rollBack(ctx context.Context, s *step.Session, ordinal int) error {
 	if s.Common.Operation != operation.ScaleUp {
 		return nil
@@ -351,8 +358,8 @@ func rollBack(ctx context.Context, s *step.Session, ordinal int) error {
 		return err
 	}
 	msg := fmt.Sprintf("scaled back to %d: the new pods never started, and nothing was staked for them", left)
-	if wish := s.Network.Status.Wanted; network.Says(s.Network, wish) {
-		msg += fmt.Sprintf("; the desired count remains %d, because a manifest specifies it", wish)
+	if desired := s.Network.Status.Wanted; network.Says(s.Network, desired) {
+		msg += fmt.Sprintf("; the desired count remains %d, because a manifest specifies it", desired)
 	} else if _, err := s.Store.SetWanted(ctx, s.Held.Token(), network.MembershipOf(s.Order, members)); err != nil {
 		return err
 	}

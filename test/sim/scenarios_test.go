@@ -72,6 +72,7 @@ var scenarios = map[string]history.History{
 	"replacement-with-surplus-pods":        scenario(history.Setup{}, action{Kind: history.ScaleSet, N: 7}, on(history.Replace, 1)),
 	"replacement-killed-with-surplus-pods": scenario(history.Setup{}, action{Kind: history.ScaleSet, N: 7}, on(history.Replace, 1).killedAfter(8)),
 	"halt-after-a-scale-down":              scenario(history.Setup{}, action{Kind: history.Scale, N: 4}, action{Kind: history.Isolate, Validator: 0, N: 45}.during(14, 0), action{Kind: history.Isolate, Validator: 1, N: 45}.during(14, 0)),
+	"cleared-retired-with-surplus-pods":    history.Generate(19550),
 	"keyless-restart":                      scenario(history.Setup{}, on(history.RollOne, 2), on(history.PrepareHandover, 2).during(8, 0), on(history.Handover, 2)),
 	"cancelled-upgrade":                    scenario(history.Setup{}, on(history.Upgrade, 0), on(history.CancelUpgrade, 0).during(1, 5*time.Second)),
 	"failed-revisions":                     scenario(history.Setup{DriftRoll: true}, on(history.RollCrashing, 0), action{Kind: history.Scale, N: 5, Delay: 2 * time.Minute}),
@@ -118,9 +119,10 @@ func TestScenarios(t *testing.T) {
 	s.finish()
 }
 
-// A refusal violates no invariant, but these commands are the documented way out of a stall.
+// A refusal violates no invariant, but these commands must succeed: most are the documented way
+// out of a stall.
 func TestRemedies(t *testing.T) {
-	for _, name := range []string{"keyless-restart", "keyless-trial"} {
+	for _, name := range []string{"keyless-restart", "keyless-trial", "replacement-with-surplus-pods"} {
 		r := play(t, scenarios[name], false)
 		require.NoError(t, r.Commands[len(r.Commands)-1].Err, "%s:\n%s", name, strings.Join(r.Trace, "\n"))
 	}
