@@ -3,12 +3,14 @@ package plan
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/awaitheight"
@@ -57,10 +59,12 @@ func refuseNearUpgrade(ctx context.Context, s *step.Session, c *census.Census) (
 		return chain.Upgrade{}, nil
 	}
 	u, err := a.PlannedUpgradeAt(ctx, sources[0].Endpoint)
+	// Such a node needs a restart to reach the height at all.
+	broken := func(v census.Validator) bool { return c.Stuck(v) || v.Pod != nil && workload.Trouble(v.Pod) != "" }
 	switch {
 	case errors.Is(err, chain.ErrNoUpgrades):
 		return u, nil
-	case err == nil && sources[0].Witness > 0: // the network's nodes need a restart to reach the height at all
+	case err == nil && sources[0].Witness > 0 && slices.ContainsFunc(c.Validators, broken):
 		return u, nil
 	case err != nil || plan.UpgradeEntry(s.Network, u.Name) == nil || upgrade.Away(u.Height, c.Height, c.Interval) > upgrade.Near:
 		return u, err

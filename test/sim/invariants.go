@@ -202,7 +202,7 @@ func (w *world) checkHealthy() {
 		w.violate(Proven, "Ready is true on a halted chain")
 	}
 	for _, v := range w.validators {
-		if w.mustSign(v) && v.missed > recentBlocks && !w.available(v, w.chain.Validator(v.operator).Key) {
+		if w.mustSign(v) && v.missed > w.unnoticedBlocks() && !w.available(v, w.chain.Validator(v.operator).Key) {
 			w.violate(Proven, "Ready is true, but %s has missed the last %d blocks", v.name, v.missed)
 		}
 	}

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -79,11 +78,24 @@ func (w *world) injectLive(a history.Action, v *validator) {
 	w.extendFaults(length)
 	// These faults leave no evidence, or stop every run by design. A sole validator whose node is
 	// down meanwhile may be jailed. Rollcall must cope with all other faults of witnesses.
-	if slices.Contains([]history.Kind{history.WitnessesDown, history.WitnessForked, history.WitnessOtherChain}, a.Kind) || w.witnesses[1].fault == history.WitnessesDown && time.Now().Before(w.witnesses[1].until) {
+	if w.witnessesDown() || a.Kind == history.WitnessForked || a.Kind == history.WitnessOtherChain {
 		if v.faulted = true; broken.until.After(v.faultEnds) {
 			v.faultEnds = broken.until
 		}
 	}
+}
+
+// unnoticedBlocks is how many missed blocks Ready may overlook. Without a witness, a sole validator's
+// frozen node is a halt to Rollcall, which takes longer to recognize.
+func (w *world) unnoticedBlocks() int {
+	if w.Sole && (!w.Witnesses || w.witnessesDown()) {
+		return int(haltVisible / time.Second)
+	}
+	return recentBlocks
+}
+
+func (w *world) witnessesDown() bool {
+	return w.witnesses[1].fault == history.WitnessesDown && time.Now().Before(w.witnesses[1].until)
 }
 
 // serveWitness answers a query to a witness.

@@ -46,7 +46,7 @@ func FinishPending(ctx context.Context, s *step.Session, p waitready.Patience) (
 		// An upgrade would ignore the transition, and keep the lock from its repair until the height.
 		case s.Common.Operation == operation.Upgrade && fault.Is(err, fault.Transient) && c != nil && !c.Halted():
 			return nil, err
-		case errors.Is(err, ErrRolledBack) && !slices.ContainsFunc(batch, func(o int) bool { return g.pending(o) != nil }):
+		case (errors.Is(err, ErrRolledBack) || errors.Is(err, errPreviousSettings)) && !slices.ContainsFunc(batch, func(o int) bool { return g.pending(o) != nil }):
 			reverted = err
 		default:
 			for _, o := range batch {

@@ -235,6 +235,7 @@ func (g *Gate) AwaitSigner(ctx context.Context, ordinal int) error {
 	t, title, one := g.pending(ordinal), g.s.Order.Title(ordinal), workload.Wanted{ordinal}
 	if t.RemoteSigner {
 		action := fmt.Sprintf("%s to sign: give its new signer the key and the signing state %s, and start it", title, SigningState(t.MinSigningHeight))
+		var overtaken error
 		err := g.awaitUser(ctx, ordinal, action, func(ctx context.Context) (bool, error) {
 			c, err := g.Census(ctx, ordinal)
 			if err != nil {
@@ -246,9 +247,10 @@ func (g *Gate) AwaitSigner(ctx context.Context, ordinal int) error {
 					Hint("give the signer this validator's key, then run: kubectl rollcall handover %s", g.s.Order.Name(ordinal)))
 			}
 			synced, _ := c.Synced(v)
-			return c.SignedSince(t.ToKey, t.MinSigningHeight) > 0 || v.Member == nil && synced, nil
+			overtaken = g.overtaken(ctx, c, ordinal)
+			return c.SignedSince(t.ToKey, t.MinSigningHeight) > 0 || v.Member == nil && synced || overtaken != nil, nil
 		})
-		if err != nil {
+		if err := errors.Join(err, overtaken); err != nil {
 			return err
 		}
 	}

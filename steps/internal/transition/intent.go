@@ -147,5 +147,5 @@ func CheckJailRisk(ctx context.Context, s *step.Session, c *census.Census, v cen
 			Hint("run the command again after the validator has signed more blocks")
 	}
 	t.JailHeight = c.Height + blocks
-	return nil
+	return refuseBlindTrial(c, v.Ordinal, t, blocks)
 }

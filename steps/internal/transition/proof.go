@@ -105,6 +105,9 @@ func remaining(t *v1alpha1.Transition, height int64) string {
 // exitSettings is the exit code of rollcall-node after the node failed with changed settings.
 const exitSettings = 78
 
+// errPreviousSettings is in the error of a restart whose node has returned to its previous settings.
+var errPreviousSettings = errors.New("runs with the previous ones")
+
 // errInconclusive is in the error of a proof that failed without evidence against the new pod.
 var errInconclusive = errors.New("the restart is not proven yet")
 
@@ -205,6 +208,9 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 			p.left = p.left.Without(workload.Wanted{o})
 			continue
 		}
+		if p.failure = p.overtaken(ctx, c, o); p.failure != nil {
+			return "", nil //nolint:nilerr // the wait would retry an error with this code
+		}
 		all = append(all, c.Title(o)+" "+missing)
 		p.jailed = p.jailed && t.JailHeight == 0 && v != nil && v.Record.Status == chain.Jailed
 	}
@@ -251,7 +257,7 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 			continue
 		}
 		if exit := workload.LastExit(unit.Pod); exit != nil && exit.ExitCode == exitSettings && t.Kind == v1alpha1.TransitionRestart {
-			p.rejected = fault.New(fault.TimedOut, "the node of %s failed with its changed settings, and runs with the previous ones: %s", u.Order.Title(o), lastLine(exit.Message)).
+			p.rejected = fault.New(fault.TimedOut, "the node of %s failed with its changed settings, and %w: %s", u.Order.Title(o), errPreviousSettings, lastLine(exit.Message)).
 				Hint("fix the settings, then run: kubectl rollcall roll %s", u.Order.Name(o))
 		}
 		switch {
