@@ -10,11 +10,13 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/node"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/version"
 )
@@ -24,10 +26,12 @@ const usage = `rollcall-node runs a chain binary as a validator node.
 Usage:
   rollcall-node install DIR                       copy rollcall-node into a directory
   rollcall-node init [FLAGS] -- BINARY INIT...    generate a new chain's default genesis with the chain binary
+  rollcall-node validate [FLAGS] -- BINARY        validate a new chain's complete genesis with the chain binary
   rollcall-node run [FLAGS] -- BINARY START...    prepare the volume and run the chain binary
   rollcall-node version
 
-Set POD_NAME and POD_IP to the pod's name and IP address. Flags of init and run:
+Set POD_NAME and POD_IP to the pod's name and IP address. ROLLCALL_HALT_HEIGHT sets the chain binary's
+halt-height. Flags:
 `
 
 func main() {
@@ -59,7 +63,8 @@ func realMain(args []string) (code int, err error) {
 		"disable only if no other process has the key")
 	writes := f.String("init", "init", "run: subcommand of the chain binary that writes its default files")
 	chainID := f.String("chain-id", "", "init: ID of the new chain")
-	out := f.String("output", "/work", "init: directory to write genesis.json to")
+	out := f.String("output", "/work", "init, validate: directory with the genesis files")
+	validates := f.String("validate", "", "validate: subcommand of the chain binary that validates a genesis file, or "+node.SkipValidation+"; by default the usual ones are tried")
 	if len(args) == 0 {
 		args = []string{"--help"}
 	}
@@ -77,14 +82,14 @@ func realMain(args []string) (code int, err error) {
 			return 0, fault.New(fault.Config, "install requires exactly one directory")
 		}
 		return 0, node.Install(rest[0])
-	case "init", "run":
+	case "init", "validate", "run":
 	default:
 		return 0, fault.New(fault.Config, "unknown command %q", command).Hint("run: rollcall-node --help")
 	}
 	if err := f.Parse(rest); err != nil {
 		return 0, fault.New(fault.Config, "%w", err)
 	}
-	if f.NArg() < 2 {
+	if f.NArg() == 0 || f.NArg() == 1 && command != "validate" {
 		return 0, fault.New(fault.Config, "specify the chain binary and its subcommand after --").Hint("for example: rollcall-node run -- gaiad start")
 	}
 	c.Program, c.Start, c.Init, c.Unguarded = f.Arg(0), f.Args()[1:], strings.Fields(*writes), !*guard
@@ -94,5 +99,14 @@ func realMain(args []string) (code int, err error) {
 		c.Init = f.Args()[1:]
 		return 0, node.DefaultGenesis(ctx, c, *chainID, *out)
 	}
-	return node.Run(ctx, c, slog.New(slog.NewJSONHandler(os.Stderr, nil)))
+	log := slog.New(slog.NewJSONHandler(os.Stderr, nil))
+	if command == "validate" {
+		return 0, node.ValidateGenesis(ctx, c, *validates, *out, log)
+	}
+	if text := strings.TrimSpace(os.Getenv(nodeapi.HaltHeightVariable)); text != "" {
+		if c.HaltHeight, err = strconv.ParseInt(text, 10, 64); err != nil || c.HaltHeight < 0 {
+			return 0, fault.New(fault.Config, "%s is %q, which is not a block height", nodeapi.HaltHeightVariable, text)
+		}
+	}
+	return node.Run(ctx, c, log)
 }

@@ -3,6 +3,6 @@
 // binary's `init` command writes.
 //
 // It edits the genesis JSON of the Cosmos SDK modules auth, bank, staking and genutil, and needs
-// neither the SDK nor the chain's code. It does not validate other modules, so it does not
-// guarantee that the chain starts from the result.
+// neither the SDK nor the chain's code. It does not validate other modules; the genesis Job has the
+// chain binary do that.
 package genesis

@@ -1,12 +1,17 @@
 package join
 
 import (
+	"archive/tar"
+	"bufio"
 	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"io"
+	"path"
+	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -18,8 +23,8 @@ const (
 	loadTimeout = 10 * time.Minute
 )
 
-// Genesis loads a chain's genesis.json from where its people publish it. Errors are a
-// fault.Config, or a fault.Transient where another try may help.
+// Genesis downloads a chain's genesis.json, and unpacks it if it is compressed or in a tar archive.
+// Errors are a fault.Config, or a fault.Transient where another try may help.
 func Genesis(ctx context.Context, from, chainID string) (text []byte, err error) {
 	return load(ctx, from, chainID, maxGenesis)
 }
@@ -27,28 +32,65 @@ func Genesis(ctx context.Context, from, chainID string) (text []byte, err error)
 func load(ctx context.Context, from, chainID string, most int64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
-	body, at, err := open(ctx, "genesis", from)
+	d, err := open(ctx, "genesis", from, usualPatience)
 	if err != nil {
 		return nil, err
 	}
-	defer body.Close()
-	text, err := io.ReadAll(io.LimitReader(body, most+1))
-	if err != nil {
-		return nil, fault.New(fault.Transient, "download the genesis from %s: %w", at, err)
-	}
-	if int64(len(text)) > most {
-		return nil, fault.New(fault.Config, "the file at %s is larger than %d MiB, the limit for a genesis", at, most>>20).Hint("check the URL")
+	text, err := unpackGenesis(d, most)
+	d.close()
+	switch {
+	case int64(len(text)) > most:
+		return nil, fault.New(fault.Config, "the file at %s is larger than %d MiB, the limit for a genesis", d.at, most>>20).Hint("check the URL")
+	case d.err != nil && errors.Is(err, d.err):
+		return nil, d.err
+	case err != nil:
+		return nil, fault.New(fault.Config, "unpack the genesis from %s: %w", d.at, err).
+			Hint("use an intact JSON file or a tar archive with one, plain or compressed with gzip, zstd or lz4")
 	}
 	if err := check(text, chainID); err != nil {
-		return nil, fault.New(fault.Config, "the file at %s is not the genesis of %s: %w", at, chainID, err)
+		return nil, fault.New(fault.Config, "the file at %s is not the genesis of %s: %w", d.at, chainID, err)
 	}
 	return text, nil
 }
 
+// unpackGenesis returns at most one byte more than most.
+func unpackGenesis(d *download, most int64) ([]byte, error) {
+	plain, stop, err := decompress(bufio.NewReader(d))
+	defer stop()
+	defer d.cancel() // the decoder may be waiting for the network
+	if err != nil {
+		return nil, err
+	}
+	text, err := io.ReadAll(io.LimitReader(plain, most+1))
+	const magicAt = 257
+	if err != nil || int64(len(text)) > most || len(text) < magicAt || text[0] == '{' || !bytes.HasPrefix(text[magicAt:], []byte("ustar")) {
+		return text, err
+	}
+	var found []byte
+	for files := tar.NewReader(bytes.NewReader(text)); ; {
+		h, err := files.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		// macOS adds a hidden file with the extended attributes.
+		if name := path.Base(h.Name); h.Typeflag != tar.TypeReg || path.Ext(name) != ".json" || name[0] == '.' || found != nil && !strings.Contains(name, "genesis") {
+			continue
+		}
+		if found, err = io.ReadAll(io.LimitReader(files, most+1)); err != nil {
+			return nil, err
+		}
+	}
+	if found == nil {
+		return nil, errors.New("the archive contains no JSON file")
+	}
+	return found, nil
+}
+
 // forms are what is often found in place of a genesis, by how it begins.
 var forms = []struct{ begins, is, do string }{
-	{"\x1f\x8b", "compressed with gzip", "specify the URL of the uncompressed file; host the file yourself if none is published"},
-	{"PK\x03\x04", "a zip archive", "specify the URL of the uncompressed file; host the file yourself if none is published"},
 	{"<", "a web page", "specify the URL of the raw file; on GitHub, use the Raw button"},
 	{"\ufeff", "saved with a byte order mark, which chain nodes cannot read", "use the unmodified file that the chain's maintainers published"},
 	{"\xff\xfe", "saved as UTF-16, which chain nodes cannot read", "use the unmodified file that the chain's maintainers published"},

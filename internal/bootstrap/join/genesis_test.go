@@ -20,8 +20,15 @@ func TestGenesis(t *testing.T) {
 		code   fault.Code
 		want   string
 	}{
-		"the file": {body: plain},
-		"packed":   {"\x1f\x8b\x08\x00rest", 0, fault.Config, "the file is compressed with gzip; specify the URL of the uncompressed file"},
+		"the file":                 {body: plain},
+		"gzip":                     {body: string(compress(t, "gzip", []byte(plain)))},
+		"zstd":                     {body: string(compress(t, "zstd", []byte(plain)))},
+		"lz4":                      {body: string(compress(t, "lz4", []byte(plain)))},
+		"tar.gz":                   {body: string(compress(t, "gzip", pack(t, "._genesis.json", "x", "net/genesis.json", plain, "peers.json", "[]")))},
+		"a tar archive without it": {string(pack(t, "README", "x")), 0, fault.Config, "the archive contains no JSON file"},
+		"damaged gzip":             {string(flip(compress(t, "gzip", []byte(plain)), -6)), 0, fault.Config, "gzip: invalid checksum"},
+		"too large once unpacked":  {string(compress(t, "gzip", make([]byte, 2<<20))), 0, fault.Config, "is larger than 1 MiB"},
+		"zip":                      {"PK\x03\x04rest", 0, fault.Config, "unsupported format zip"},
 		"a web page": {
 			"\n<!DOCTYPE html><html>", 0, fault.Config, "is not the genesis of test-1: the file is a web page; specify the URL of the raw file; on GitHub, use the Raw button",
 		},

@@ -3,126 +3,166 @@ package join
 import (
 	"archive/tar"
 	"bufio"
-	"compress/gzip"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
-	"fmt"
+	"hash"
 	"io"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
+
+	"github.com/klauspost/compress/zstd"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// strange are files of the node that a snapshot was taken of. A key or a signing state of
-// another one must never get onto a volume.
-var strange = []string{"priv_validator_key.json", "priv_validator_state.json", "node_key.json", "identity.json"}
+// Archive is a published snapshot: a tar archive of a node's data directory, plain or compressed
+// with lz4, zstd or gzip.
+type Archive struct {
+	URL string
+	// SHA256 is the digest of the published file in lowercase hex; optional.
+	SHA256 string
+	// Progress, if set, is called after each read. size is negative if it is unknown.
+	Progress func(read, size int64)
 
-const form = "a snapshot must be a tar archive of a node's data directory, optionally compressed with gzip"
-
-// snapshot opens an archive: tar, which may be packed by gzip.
-func snapshot(ctx context.Context, from string) (all *tar.Reader, body io.Closer, at string, err error) {
-	raw, at, err := open(ctx, "snapshot", from)
-	if err != nil {
-		return nil, nil, at, err
-	}
-	text := bufio.NewReader(raw)
-	const gzipped = "\x1f\x8b"
-	if begins, _ := text.Peek(len(gzipped)); string(begins) != gzipped {
-		return tar.NewReader(text), raw, at, nil
-	}
-	unpacked, err := gzip.NewReader(text)
-	if err != nil {
-		_ = raw.Close()
-		return nil, nil, at, fault.New(fault.Config, "read the snapshot from %s: %w", at, err)
-	}
-	return tar.NewReader(unpacked), raw, at, nil
+	patience *patience // for tests
 }
 
-// place returns where a file of a snapshot belongs below the node's home; empty if it doesn't.
-func place(h *tar.Header) string {
-	name := filepath.Clean(h.Name)
-	top, _, _ := strings.Cut(name, string(filepath.Separator))
-	if h.Typeflag != tar.TypeReg || !filepath.IsLocal(name) || top != "data" && top != "wasm" || slices.Contains(strange, filepath.Base(name)) {
-		return ""
-	}
-	return name
+const form = "a snapshot must be a tar archive of a node's data directory, plain or compressed with lz4, zstd or gzip"
+
+// stream is an archive that is being read.
+type stream struct {
+	Archive
+	source *download
+	digest hash.Hash
+	raw    *bufio.Reader
+	plain  io.Reader
+	stop   func()
+	files  *tar.Reader
+	// entries counts the headers so far, and exhausted is true once plain has reached its end.
+	entries   int
+	exhausted bool
 }
 
-// IsSnapshot returns an error unless an address has an archive that begins as a snapshot does.
-func IsSnapshot(ctx context.Context, from string) error {
-	all, body, at, err := snapshot(ctx, from)
-	if err != nil {
-		return err
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
+
+func (a Archive) open(ctx context.Context) (s *stream, err error) {
+	s, p := &stream{Archive: a, digest: sha256.New()}, usualPatience
+	if a.patience != nil {
+		p = *a.patience
 	}
-	defer func() { _ = body.Close() }()
-	const some = 100 // files that come before the node's data
-	for range some {
-		h, err := all.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return fault.New(fault.Config, "the file at %s is not a snapshot: %w", at, err).Hint(form)
-		}
-		if place(h) != "" {
-			return nil
-		}
+	if s.source, err = open(ctx, "snapshot", a.URL, p); err != nil {
+		return nil, err
 	}
-	return fault.New(fault.Config, "the snapshot from %s has no top-level data directory", at).
+	s.raw = bufio.NewReaderSize(readerFunc(s.readRaw), readBuffer)
+	if s.plain, s.stop, err = decompress(s.raw); err != nil {
+		return nil, s.fail(err)
+	}
+	s.files = tar.NewReader(readerFunc(s.readPlain))
+	return s, nil
+}
+
+func (s *stream) readRaw(p []byte) (int, error) {
+	n, err := s.source.Read(p)
+	if s.SHA256 != "" {
+		s.digest.Write(p[:n])
+	}
+	if s.Progress != nil {
+		s.Progress(s.source.offset, s.source.size)
+	}
+	return n, err
+}
+
+func (s *stream) readPlain(p []byte) (int, error) {
+	n, err := s.plain.Read(p)
+	s.exhausted = s.exhausted || n == 0 && errors.Is(err, io.EOF)
+	return n, err
+}
+
+// next returns the next header, and nil at the end of the archive.
+func (s *stream) next() (*tar.Header, error) {
+	h, err := s.files.Next()
+	switch {
+	case !errors.Is(err, io.EOF):
+		if h != nil {
+			s.entries++
+		}
+		return h, err
+	case s.exhausted: // archive/tar accepts a file that is cut between two entries
+		return nil, io.ErrUnexpectedEOF
+	}
+	return nil, nil
+}
+
+// verify reads the file to its end, and compares the checksums.
+func (s *stream) verify() error {
+	if err := readToEnd(s.plain); err != nil {
+		return s.fail(err)
+	}
+	s.stopDecoder()
+	if _, err := io.Copy(io.Discard, s.raw); err != nil {
+		return s.fail(err)
+	}
+	if is := hex.EncodeToString(s.digest.Sum(nil)); s.SHA256 != "" && is != s.SHA256 {
+		return fault.New(fault.Config, "the snapshot from %s has SHA-256 %s, expected %s", s.source.at, is, s.SHA256).
+			Hint("check that the digest belongs to this version of the file")
+	}
+	return nil
+}
+
+func (s *stream) stopDecoder() {
+	s.stop()
+	s.stop = func() {}
+}
+
+func (s *stream) close() {
+	s.source.cancel() // a decoder may be waiting for the network
+	s.stopDecoder()
+	s.source.close()
+}
+
+// fail closes the stream, and explains an error of its decoders.
+func (s *stream) fail(err error) error {
+	s.close()
+	at := s.source.at
+	switch failed := s.source.err; {
+	case failed != nil && (errors.Is(err, failed) || !errors.Is(failed, context.Canceled)):
+		return failed
+	case errors.Is(err, zstd.ErrWindowSizeExceeded):
+		return fault.New(fault.Config, "the snapshot from %s needs a zstd window above %s", at, Size(maxWindow)).Hint("compress the archive without --long")
+	case errors.Is(err, errFormat), s.entries == 0 && (errors.Is(err, tar.ErrHeader) || s.plain == io.Reader(s.raw)):
+		return fault.New(fault.Config, "the file at %s is not a snapshot: %w", at, err).Hint(form)
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return fault.New(fault.Config, "the snapshot from %s is truncated after %s", at, Size(s.source.offset)).Hint("wait until its upload is complete, or use another snapshot")
+	}
+	return fault.New(fault.Config, "the snapshot from %s is damaged: %w", at, err).Hint("use another snapshot")
+}
+
+func (s *stream) noData() error {
+	return fault.New(fault.Config, "the snapshot from %s has no top-level data directory", s.source.at).
 		Hint("create the archive in the node's home directory: tar -czf snapshot.tar.gz data")
 }
 
-// Unpack puts another node's data into an empty home. The home has all of it or nothing.
-func Unpack(ctx context.Context, from, home string) error {
-	all, body, at, err := snapshot(ctx, from)
+// IsSnapshot returns an error unless the file at a URL begins as a snapshot does.
+func IsSnapshot(ctx context.Context, from string) error {
+	s, err := Archive{URL: from}.open(ctx)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = body.Close() }()
-	part := filepath.Join(home, "snapshot.part")
-	if err := os.RemoveAll(part); err != nil {
-		return fmt.Errorf("remove the partially extracted snapshot: %w", err)
-	}
-	for {
-		h, err := all.Next()
-		if errors.Is(err, io.EOF) {
+	defer s.close()
+	const some = 100 // files that come before the node's data
+	for range some {
+		h, err := s.next()
+		if err != nil {
+			return s.fail(err)
+		}
+		if h == nil {
 			break
 		}
-		if errors.Is(err, tar.ErrHeader) {
-			return fault.New(fault.Config, "the file at %s is not a snapshot: %w", at, err).Hint(form)
-		}
-		if err != nil {
-			return fault.New(fault.Transient, "read the snapshot from %s: %w", at, err)
-		}
-		to := place(h)
-		if to == "" {
-			continue
-		}
-		if err := save(all, filepath.Join(part, to)); err != nil {
-			return fault.New(fault.Transient, "extract %s from the snapshot at %s: %w", to, at, err)
+		if place(h.Name) != "" {
+			return nil
 		}
 	}
-	for _, top := range []string{"wasm", "data"} { // who finds data finds all
-		err := os.Rename(filepath.Join(part, top), filepath.Join(home, top))
-		if err != nil && (top == "data" || !errors.Is(err, os.ErrNotExist)) {
-			return fault.New(fault.Config, "use the snapshot from %s: %w", at, err).
-				Hint("the snapshot must have a top-level data directory, and the volume must not have a data directory yet")
-		}
-	}
-	return os.RemoveAll(part)
-}
-
-func save(from io.Reader, path string) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(f, from)
-	return errors.Join(err, f.Close())
+	return s.noData()
 }

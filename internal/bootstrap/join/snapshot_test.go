@@ -4,96 +4,193 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"crypto/rand"
+	"io"
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// archive packs files, each of which has its name for content.
-func archive(t *testing.T, names ...string) []byte {
+// pack returns a tar archive of pairs of a name and a content. A content "-> x" is a symbolic
+// link, and "=> x" a hard link.
+func pack(t *testing.T, files ...string) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
-	for _, name := range names {
-		require.NoError(t, w.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: 0o644, Size: int64(len(name))}))
-		_, err := w.Write([]byte(name))
+	for file := range slices.Chunk(files, 2) {
+		h, content := &tar.Header{Typeflag: tar.TypeReg, Name: file[0], Mode: 0o644}, file[1]
+		for prefix, kind := range map[string]byte{"-> ": tar.TypeSymlink, "=> ": tar.TypeLink} {
+			if target, is := strings.CutPrefix(content, prefix); is {
+				h.Typeflag, h.Linkname, content = kind, target, ""
+			}
+		}
+		h.Size = int64(len(content))
+		require.NoError(t, w.WriteHeader(h))
+		_, err := io.WriteString(w, content)
 		require.NoError(t, err)
 	}
-	require.NoError(t, w.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: "data/link", Linkname: "/"}))
 	require.NoError(t, w.Close())
 	return b.Bytes()
 }
 
-func zipped(t *testing.T, text []byte) []byte {
+func compress(t *testing.T, format string, plain []byte) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	z := gzip.NewWriter(&b)
-	_, err := z.Write(text)
+	var w io.WriteCloser
+	switch format {
+	case "gzip":
+		w = gzip.NewWriter(&b)
+	case "lz4":
+		w = lz4.NewWriter(&b)
+	case "zstd":
+		var err error
+		w, err = zstd.NewWriter(&b)
+		require.NoError(t, err)
+	default:
+		return plain
+	}
+	_, err := w.Write(plain)
 	require.NoError(t, err)
-	require.NoError(t, z.Close())
+	require.NoError(t, w.Close())
 	return b.Bytes()
 }
 
-func TestASnapshotBringsDataAndNoKeys(t *testing.T) {
+// flip changes one byte; a negative offset counts from the end.
+func flip(data []byte, offset int) []byte {
+	data = slices.Clone(data)
+	data[(offset+len(data))%len(data)] ^= 0xff
+	return data
+}
+
+// noise is content that compression stores unchanged.
+func noise(size int) string {
+	b := make([]byte, size)
+	_, _ = rand.Read(b)
+	return string(b)
+}
+
+func publish(t *testing.T, body []byte) string {
+	t.Helper()
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(body) }))
+	t.Cleanup(s.Close)
+	return s.URL + "/snapshot?token=hidden"
+}
+
+var plenty = Room{Free: 1 << 40, Most: 1 << 40}
+
+// extract returns the files that an archive leaves in and beside its directory.
+func extract(t *testing.T, a Archive, room Room) (map[string]string, Extracted, error) {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "home")
+	x, failure := a.Extract(t.Context(), dir, room)
+	files := map[string]string{}
+	require.NoError(t, filepath.WalkDir(filepath.Dir(dir), func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		files[strings.TrimPrefix(path, dir+"/")] = string(content)
+		return err
+	}))
+	return files, x, failure
+}
+
+func TestASnapshotBringsChainDataAndNoKeys(t *testing.T) {
 	t.Parallel()
-	whole := archive(t, "README", "./data/state.db/1.ldb", "data/priv_validator_state.json", "data/x/node_key.json", "wasm/code", "config/config.toml", "../outside", "data/../../outside", "/data/root")
-	for name, scene := range map[string]struct {
-		body []byte
-		code fault.Code
-		want string
-	}{
-		"tar":         {body: whole},
-		"packed":      {body: zipped(t, whole)},
-		"cut":         {whole[:1540], fault.Transient, "unexpected EOF"},
-		"cut, packed": {zipped(t, whole)[:200], fault.Transient, "unexpected EOF"},
-		"no data":     {archive(t, "config/config.toml"), fault.Config, "the snapshot must have a top-level data directory, and the volume must not have a data directory yet"},
-		"a web page":  {bytes.Repeat([]byte("<html>"), 1000), fault.Config, "a snapshot must be a tar archive of a node's data directory, optionally compressed with gzip"},
-	} {
-		t.Run(name, func(t *testing.T) {
+	whole := pack(t, "README", "x", "./data/state.db/1.ldb", "a", "data/state.db/2.ldb", "=> ./data/state.db/1.ldb", "wasm/code", "b", "ibc_08-wasm/code", "c",
+		"data/upgrade-info.json", "d", "blockstore.db/1.ldb", "e",
+		"data/priv_validator_state.json", "x", "data/identity.json", "x", "data/released_key.json", "x", "data/x/node_key.json", "x", "config/config.toml", "x",
+		"cosmovisor/current/bin/d", "x", "keyring-test/a.info", "x", "../outside", "x", "data/../../outside", "x", "/data/root", "x", "data/link", "-> /")
+	for _, format := range []string{"tar", "gzip", "zstd", "lz4"} {
+		t.Run(format, func(t *testing.T) {
 			t.Parallel()
-			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(scene.body) }))
-			t.Cleanup(s.Close)
-			home := filepath.Join(t.TempDir(), "home")
-			err := Unpack(t.Context(), s.URL, home)
-			var found []string
-			require.NoError(t, filepath.WalkDir(filepath.Dir(home), func(path string, d fs.DirEntry, err error) error {
-				if err == nil && !d.IsDir() {
-					found = append(found, path)
-				}
-				return err
-			}))
-			if scene.want != "" {
-				require.ErrorContains(t, err, scene.want)
-				require.Equal(t, scene.code, fault.CodeOf(err))
-				require.NoDirExists(t, home+"/data", "all or nothing")
-				return
-			}
+			body := compress(t, format, whole)
+			var read int64
+			a := Archive{URL: publish(t, body), SHA256: Digest(body), Progress: func(bytes, _ int64) { read = bytes }}
+			files, x, err := extract(t, a, plenty)
 			require.NoError(t, err)
-			require.Equal(t, []string{home + "/data/state.db/1.ldb", home + "/wasm/code"}, found)
-			text, err := os.ReadFile(found[1])
-			require.NoError(t, err)
-			require.Equal(t, "wasm/code", string(text))
-			require.NoError(t, IsSnapshot(t.Context(), s.URL))
+			require.True(t, x.Complete)
+			require.Equal(t, map[string]string{
+				"data/state.db/1.ldb": "a", "data/state.db/2.ldb": "a", "wasm/code": "b", "ibc_08-wasm/code": "c", "data/upgrade-info.json": "d", "data/blockstore.db/1.ldb": "e",
+			}, files)
+			require.EqualValues(t, len(body), read)
+			require.NoError(t, IsSnapshot(t.Context(), a.URL))
 		})
 	}
 }
 
-func TestWhatIsNoSnapshotIsToldBeforeItIsLoaded(t *testing.T) {
+func TestBadArchivesAreRefused(t *testing.T) {
 	t.Parallel()
-	for want, body := range map[string][]byte{
-		"is not a snapshot: ": []byte("{}"),
-		"has no top-level data directory; create the archive in the node's home directory": archive(t, "osmosisd/data/x"),
-	} {
-		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(body) }))
-		err := IsSnapshot(t.Context(), s.URL)
-		s.Close()
+	const size = 200 << 10
+	whole := pack(t, "data/state.db/1.ldb", noise(size), "data/application.db/1.ldb", noise(size))
+	type scene struct {
+		body         []byte
+		sha256, want string
+	}
+	scenes := map[string]scene{
+		"cut between two files": {body: whole[:512+size], want: "is truncated"},
+		"cut within a file":     {body: whole[:size], want: "is truncated"},
+		"another digest":        {body: flip(whole, size), sha256: Digest(whole), want: "expected " + Digest(whole)},
+		"no data":               {body: pack(t, "osmosisd/data/x", "x"), want: "has no top-level data directory; create the archive in the node's home directory"},
+		"a web page":            {body: bytes.Repeat([]byte("<html>"), 1000), want: "is not a snapshot: archive/tar: invalid tar header; " + form},
+		"an empty file":         {want: "is not a snapshot"},
+		"xz":                    {body: []byte("\xfd7zXZ\x00rest"), want: "unsupported format xz"},
+	}
+	for _, format := range []string{"gzip", "zstd", "lz4"} {
+		body := compress(t, format, whole)
+		scenes["a changed byte in "+format] = scene{body: flip(body, size/2), want: "is damaged"}
+		scenes["half of "+format] = scene{body: body[:len(body)/2], want: "is truncated"}
+		scenes["no checksum in "+format] = scene{body: body[:len(body)-4], want: "is truncated"}
+	}
+	for name, scene := range scenes {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			// An archive that does not fit yet is verified like any other.
+			for _, room := range []Room{plenty, {Most: plenty.Most}} {
+				_, _, err := extract(t, Archive{URL: publish(t, scene.body), SHA256: scene.sha256}, room)
+				require.ErrorContains(t, err, scene.want)
+				require.Equal(t, fault.Config, fault.CodeOf(err))
+				require.NotContains(t, err.Error(), "hidden")
+			}
+		})
+	}
+}
+
+func TestAnArchiveIsWrittenOnlyAsFarAsThereIsRoom(t *testing.T) {
+	t.Parallel()
+	large := strings.Repeat("x", 1<<20)
+	a := Archive{URL: publish(t, compress(t, "lz4", pack(t, "data/application.db/1", "a", "wasm/1", "b", "data/application.db/2", large, "data/state.db/1", "c")))}
+
+	files, x, err := extract(t, a, Room{Free: 64 << 10, Most: 2 << 20})
+	require.NoError(t, err)
+	require.Equal(t, Extracted{Size: 1<<20 + 3*blockSize, HasState: true}, x)
+	require.Equal(t, map[string]string{"data/state.db/1": "c"}, files, "the state database identifies the chain")
+
+	files, x, err = extract(t, a, Room{Most: 2 << 20})
+	require.NoError(t, err)
+	require.False(t, x.HasState)
+	require.Empty(t, files)
+
+	_, _, err = extract(t, a, Room{Free: 64 << 10, Most: 512 << 10})
+	require.ErrorIs(t, err, ErrTooLarge)
+	require.ErrorContains(t, err, "it needs at least 1.0 MiB, and 512.0 KiB is available")
+}
+
+func TestWhatIsNoSnapshotIsReportedBeforeItIsDownloaded(t *testing.T) {
+	t.Parallel()
+	for want, body := range map[string][]byte{"is not a snapshot: ": []byte("{}"), "has no top-level data directory": pack(t, "osmosisd/data/x", "x")} {
+		err := IsSnapshot(t.Context(), publish(t, body))
 		require.ErrorContains(t, err, want)
 		require.Equal(t, fault.Config, fault.CodeOf(err))
 	}

@@ -52,5 +52,8 @@ func (c Config) takeVolume(ctx context.Context, s subject, id identity, floor si
 	if err := record(c.Home); err != nil {
 		return err
 	}
+	if err := c.raiseForRequest(ctx, s); err != nil {
+		return err
+	}
 	return raiseState(c.Home, floor)
 }

@@ -10,6 +10,8 @@
 //     state, or with a key that the volume has handed over.
 //   - Settings come from the pod. If the node fails with changed settings, the next start in the
 //     same pod uses the last settings that worked.
+//   - Chain data is deleted only on request (see internal/bootstrap/resync). Data that is too old to
+//     catch up is set aside, and the node state-syncs from its siblings.
 //   - Keys are kept only in memory.
 //   - rollcall-node exits when the binary exits, with the binary's exit code.
 //

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -103,5 +104,5 @@ func raiseState(home string, floor signingState) error {
 	if raw, err = json.Marshal(state); err != nil {
 		return fmt.Errorf("encode signing state: %w", err)
 	}
-	return writeFile(stateFile(home), raw)
+	return atomicfile.Write(stateFile(home), raw)
 }

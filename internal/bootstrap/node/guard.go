@@ -12,6 +12,7 @@ import (
 
 	"github.com/sethvargo/go-retry"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	chains "github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
@@ -38,6 +39,10 @@ type subject struct {
 	inGenesis bool
 	// hosts are peers' names, or whole URLs of nodes that others run.
 	hosts []string
+	// initialHeight is the height of the chain's first block.
+	initialHeight int64
+	// request is the resync whose minimum signing height applies; the zero value if there is none.
+	request nodeapi.Resync
 }
 
 // peer is a node of the same chain that has reported its status.

@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 )
 
 // DefaultGenesis has a chain's program write the default genesis of a new chain, and puts it
@@ -28,7 +30,7 @@ func DefaultGenesis(ctx context.Context, c Config, chainID, out string) error {
 	if err != nil {
 		return fmt.Errorf("read the genesis that %s generated: %w", c.Program, err)
 	}
-	return writeFile(filepath.Join(out, "genesis.json"), text)
+	return atomicfile.Write(filepath.Join(out, "genesis.json"), text)
 }
 
 // authorities are the public ones, for who is asked by https. Many chains' images have none.

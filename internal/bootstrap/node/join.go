@@ -6,14 +6,15 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	chains "github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -27,6 +28,8 @@ type Join struct {
 	Genesis, SHA256 string
 	// Snapshot is where another node's data is loaded from, in place of state sync.
 	Snapshot string
+	// SnapshotSHA256 is that archive's digest in lowercase hex; optional.
+	SnapshotSHA256 string
 	// RPC are nodes of the chain that tell a block to trust, peers, and whether a key is in use.
 	RPC []chains.Endpoint
 }
@@ -38,6 +41,10 @@ func (j *Join) Flags(f *flag.FlagSet) {
 	f.StringVar(&j.SHA256, "genesis-sha256", "", "run: expected SHA-256 of the genesis file, in hex")
 	f.Func("snapshot", "run: URL of an archive of another node's data directory, "+
 		"to fill an empty volume; without it, the node uses state sync", withCredentials(&j.Snapshot))
+	f.Func("snapshot-sha256", "run: expected SHA-256 of that archive, in hex", func(text string) (err error) {
+		j.SnapshotSHA256, err = nodeapi.ParseDigest(text)
+		return err
+	})
 	f.Func("rpc", "run: comma-separated RPC addresses of at least two nodes of that chain", func(list string) (err error) {
 		if list, err = chains.FillCredentials(list); err == nil {
 			j.RPC, err = join.Endpoints(list)
@@ -54,16 +61,9 @@ func withCredentials(into *string) func(string) error {
 	}
 }
 
-// followed reports whether the volume's node has ever followed its chain: consensus begins
-// its log only then. Such a node needs nobody's help to go on.
-func followed(home string) bool {
-	_, err := os.Stat(filepath.Join(home, "data", "cs.wal"))
-	return err == nil
-}
-
 // findChain returns the network's public side: of a new one from its ConfigMap, of one that
 // exists from its genesis and its nodes.
-func (c Config) findChain(ctx context.Context, ownID string, log *slog.Logger) (to chain, err error) {
+func (c Config) findChain(ctx context.Context, ownID string) (to chain, err error) {
 	if c.Join.ChainID == "" {
 		return readChain(c.Genesis, ownID)
 	}
@@ -87,40 +87,7 @@ func (c Config) findChain(ctx context.Context, ownID string, log *slog.Logger) (
 			to.peers = append(to.peers, p)
 		}
 	}
-	if followed(c.Home) {
-		return to, nil
-	}
-	if c.Join.Snapshot != "" {
-		return to, c.Join.unpack(ctx, c.Home, log)
-	}
-	trusted, err := nodes.Trust(ctx)
-	if err != nil {
-		return chain{}, fmt.Errorf("find a trusted block: %w", err)
-	}
-	log.Info("joining by state sync", "trustedHeight", trusted.Height, "trustedHash", trusted.Hash)
-	// Pieces of the state may be more than the folder in memory holds.
-	pieces := filepath.Join(c.Home, "statesync")
-	if err := errors.Join(os.RemoveAll(pieces), os.MkdirAll(pieces, 0o700)); err != nil {
-		return chain{}, fmt.Errorf("create the state sync directory: %w", err)
-	}
-	to.sync = map[string]any{"statesync": map[string]any{
-		"enable": true, "rpc_servers": strings.Join(to.witnesses, ","), "trust_height": trusted.Height, "trust_hash": trusted.Hash, "temp_dir": pieces,
-	}}
 	return to, nil
-}
-
-// unpack puts the snapshot onto a volume that has no data yet.
-func (j Join) unpack(ctx context.Context, home string, log *slog.Logger) error {
-	_, err := os.Stat(filepath.Join(home, "data"))
-	if err == nil {
-		log.Info("skipping the snapshot: the volume already has data")
-		return nil
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("check the volume for data: %w", err)
-	}
-	log.Info("downloading the snapshot")
-	return join.Unpack(ctx, j.Snapshot, home)
 }
 
 // genesis returns the chain's, from the volume if it is there already.
@@ -138,17 +105,20 @@ func (j Join) genesis(ctx context.Context, home string) ([]byte, error) {
 	return text, join.Same(text, j.SHA256)
 }
 
-// makeDefaults has the program write its default files, and adds to them what brings a node to
-// a chain that exists. Some programs load their live network's genesis when they see its id, so
-// they get another one.
-func (c Config) makeDefaults(ctx context.Context, program string, to chain) error {
-	if c.Join.ChainID == "" {
-		return makeFiles(ctx, program, c.Init, c.Name, to.id, c.defaultsDir())
+// makeDefaults has the program write its default files, and adds the settings of a state sync.
+// Some programs load their live network's genesis when they see its id, so they get another one.
+func (c Config) makeDefaults(ctx context.Context, program, chainID string, restoring *stateSync) error {
+	initID, more := chainID, map[string]map[string]any{}
+	if c.Join.ChainID != "" {
+		initID, more["client.toml"] = chainID+"0", map[string]any{"chain-id": chainID}
 	}
-	if err := makeFiles(ctx, program, c.Init, c.Name, to.id+"0", c.defaultsDir()); err != nil {
+	if restoring != nil {
+		more["config.toml"] = restoring.settings
+	}
+	if err := makeFiles(ctx, program, c.Init, c.Name, initID, c.defaultsDir()); err != nil {
 		return err
 	}
-	for name, settings := range map[string]map[string]any{"config.toml": to.sync, "client.toml": {"chain-id": to.id}} {
+	for name, settings := range more {
 		path := filepath.Join(c.defaultsDir(), "config", name)
 		all, err := readSettings(path, "the default file "+name)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -162,7 +132,7 @@ func (c Config) makeDefaults(ctx context.Context, program string, to chain) erro
 		if err != nil {
 			return fmt.Errorf("encode %s: %w", name, err)
 		}
-		if err := writeFile(path, text); err != nil {
+		if err := atomicfile.Write(path, text); err != nil {
 			return err
 		}
 	}

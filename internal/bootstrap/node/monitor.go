@@ -8,14 +8,18 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
 	chains "github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 const (
 	monitorEvery = 500 * time.Millisecond
 	// peerEvery limits the requests to peers, which may be public RPC nodes.
 	peerEvery = 2 * time.Second
+	// outdatedEvery limits how often a stalled node asks whether it can catch up at all.
+	outdatedEvery = 10 * time.Second
 )
 
 // monitor follows a running node. It supplies the readiness probe, and decides the trial of the
@@ -28,6 +32,12 @@ type monitor struct {
 	output output
 	log    *slog.Logger
 
+	// Only run uses these fields until it has returned.
+	restoring     *stateSync // nil once the node has a block
+	failure       error      // why run has stopped the daemon, apart from its settings
+	haltNoted     bool
+	askedSiblings time.Time
+
 	mu       sync.Mutex
 	progress progress
 	head     int64
@@ -35,7 +45,8 @@ type monitor struct {
 	stall    string
 }
 
-// run polls until ctx ends. It calls stop if the node stalls while its settings are on trial.
+// run polls until ctx ends. It calls stop if the node stalls while its settings are on trial, or
+// cannot continue with its data.
 func (m *monitor) run(ctx context.Context, stop func()) {
 	client := comet.New(comet.WithTimeout(askTimeout))
 	var peers sync.WaitGroup
@@ -56,9 +67,78 @@ func (m *monitor) run(ctx context.Context, stop func()) {
 				symptomsAt = 0
 			}
 		}
-		if m.record(s, seen) {
+		m.noteHalt(seen)
+		if m.failure = m.checkData(ctx, s, seen); m.failure != nil || m.record(s, seen) {
 			stop()
 		}
+	}
+}
+
+// checkData returns why the daemon cannot continue with its chain data; nil if it can.
+func (m *monitor) checkData(ctx context.Context, s sample, seen symptoms) error {
+	c := m.trial.c
+	if s.own != nil && s.own.ChainID != m.peers.chainID { // CometBFT prefers the genesis in its database
+		return fault.New(fault.Refused, "the chain data of %s belongs to chain %q, not to %q", c.Name, s.own.ChainID, m.peers.chainID).
+			Hint("replace the data: kubectl rollcall resync %s", c.Name)
+	}
+	if m.restoring != nil {
+		done, err := m.restoring.observe(s, seen, c.Name)
+		if done {
+			m.restoring = nil
+		}
+		return err
+	}
+	m.mu.Lock()
+	stalled := !m.proven && m.progress.startup > 0 && m.progress.stalled() != ""
+	m.mu.Unlock()
+	if !stalled || s.own == nil || s.at.Sub(m.askedSiblings) < outdatedEvery {
+		return nil
+	}
+	m.askedSiblings = s.at
+	if old := m.outdated(ctx, s.own.Height, seen); old != nil {
+		return old
+	}
+	return nil
+}
+
+// outdated returns why a node that has failed or stalled at a height needs a state sync; nil if it
+// does not. The data of a node on a live network is replaced only on request.
+func (m *monitor) outdated(ctx context.Context, height int64, seen symptoms) *outdatedError {
+	if m.trial.c.Join.ChainID != "" || seen.migrating || seen.kind == causeHalt || seen.kind == causeSigner {
+		return nil
+	}
+	return m.peers.history(ctx).outdates(height)
+}
+
+// outdatedAfter is outdated for a daemon that has exited.
+func (m *monitor) outdatedAfter(ctx context.Context, e exit) *outdatedError {
+	seen := m.output.symptoms()
+	// Changed settings are the likelier cause of an unexplained failure, and are tried first.
+	if e.code == 0 || e.signaled || m.proven || m.restoring != nil || ctx.Err() != nil || m.trial.changed && !m.trial.fallback && m.verdict(e) != "" {
+		return nil
+	}
+	height := m.progress.height
+	if head, err := resync.ReadHead(m.trial.c.Home); err == nil {
+		height = head.Height
+	} else if height == 0 {
+		return nil
+	}
+	return m.outdated(ctx, height, seen)
+}
+
+// planned reports whether the daemon has halted at the height that the pod specifies.
+func (m *monitor) planned(seen symptoms) bool {
+	return seen.kind == causeHalt && m.trial.c.HaltHeight > 0
+}
+
+// noteHalt records a planned halt for siblings that start later.
+func (m *monitor) noteHalt(seen symptoms) {
+	if m.haltNoted || !m.planned(seen) {
+		return
+	}
+	m.haltNoted = true
+	if err := recordHalt(m.trial.c.Home, m.trial.c.HaltHeight); err != nil {
+		m.log.Warn("failed to record the halt on the volume", "error", err)
 	}
 }
 
@@ -82,7 +162,7 @@ func (m *monitor) record(s sample, seen symptoms) bool {
 		}
 		return false
 	}
-	if m.trial.changed && !seen.migrating && !m.unrelated(seen) {
+	if m.trial.changed && m.restoring == nil && !seen.migrating && !m.unrelated(seen) {
 		m.stall = m.progress.stalled()
 	}
 	return m.stall != ""
@@ -120,6 +200,9 @@ var haltHeight = regexp.MustCompile(`halt per configuration height (\d+)`)
 // unrelated reports whether a failure has a known cause other than the settings. The caller
 // holds mu.
 func (m *monitor) unrelated(seen symptoms) bool {
+	if m.planned(seen) {
+		return true
+	}
 	if seen.kind == causeHalt { // a halt is intended unless the chain has continued
 		var height int64
 		if match := haltHeight.FindStringSubmatch(seen.cause); match != nil {
@@ -147,7 +230,7 @@ func (m *monitor) verdict(e exit) string {
 // unready returns why a node that answers RPC is not ready; empty if it is. A node that has
 // halted for an upgrade stays ready until its peers continue, so that Services still reach it.
 func (m *monitor) unready() string {
-	if seen := m.output.symptoms(); seen.consensusFailed && seen.kind != causeUpgrade {
+	if seen := m.output.symptoms(); seen.consensusFailed && seen.kind != causeUpgrade && !m.planned(seen) {
 		return "consensus has failed: " + seen.cause
 	}
 	m.mu.Lock()

@@ -11,11 +11,15 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
 	chains "github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
@@ -27,6 +31,7 @@ const (
 	RPCPort     = 26657
 	SignerPort  = 26659 // open only where a remote signer has the key
 	MetricsPort = 26660
+	ReadyPort   = 26670 // rollcall-node's own, where siblings ask for snapshots
 )
 
 // Config is where everything is, and how the node is to run.
@@ -54,11 +59,25 @@ type Config struct {
 	Wait, Settle time.Duration
 	// Unguarded starts the node without asking peers whether its key signs elsewhere.
 	Unguarded bool
+	// HaltHeight, unless 0, is the halt-height of an upgrade without a vote.
+	HaltHeight int64
 }
 
 // Run prepares the volume and runs the program until it ends. It returns its exit code, or an
 // error if it wasn't started or has failed with changed settings (BadSettings).
 func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) {
+	code, err = c.start(ctx, nil, log)
+	// Only a failure shows that the binary is too new for old data: an old binary can still catch up
+	// to the upgrade.
+	if old := (*outdatedError)(nil); errors.As(err, &old) {
+		log.Warn("setting the chain data aside for a state sync", "reason", old.Error())
+		return c.start(ctx, old, log)
+	}
+	return code, err
+}
+
+// start is one attempt of Run. old is why the previous attempt has failed.
+func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger) (code int, err error) {
 	program, err := findProgram(c.Program)
 	if err != nil {
 		return 0, err
@@ -71,16 +90,21 @@ func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) 
 	if err != nil {
 		return 0, err
 	}
-	chain, err := c.findChain(ctx, own.nodeID, log)
+	chain, err := c.findChain(ctx, own.nodeID)
 	if err != nil {
 		return 0, err
 	}
-	volume, err := checkVolume(c.Home, c.Name, chain.digest)
+	data, err := resync.Open(c.Home, log)
+	if err != nil {
+		return 0, err
+	}
+	request := c.readRequest(log)
+	volume, err := c.checkVolumeFor(request, data, chain.digest)
 	if err != nil {
 		return 0, err
 	}
 	peers := slices.Concat(chain.peers, joined(ctx, chain.later))
-	s := subject{name: c.Name, address: own.address, chainID: chain.id, inGenesis: chain.inGenesis, hosts: hostsOf(peers)}
+	s := subject{name: c.Name, address: own.address, chainID: chain.id, inGenesis: chain.inGenesis, hosts: hostsOf(peers), initialHeight: chain.initialHeight}
 	if chain.witnesses != nil {
 		s.hosts = chain.witnesses
 	}
@@ -89,7 +113,17 @@ func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) 
 			return 0, err
 		}
 	}
-	if err := c.makeDefaults(ctx, program, chain); err != nil {
+	if volume.stateLost { // the guard must find the key silent, as for a new volume
+		s.lastSigned, s.inGenesis = 0, false
+	}
+	restoring, err := supplier{c: c, volume: data, peers: s, log: log}.supply(ctx, request, old)
+	if err != nil {
+		return 0, err
+	}
+	if end, _ := data.Result(request.ID); end.Phase != nodeapi.Refused || s.lastSigned == 0 {
+		s.request = request
+	}
+	if err := c.makeDefaults(ctx, program, chain.id, restoring); err != nil {
 		return 0, err
 	}
 	settings, err := c.chooseSettings(log)
@@ -102,7 +136,7 @@ func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) 
 		}
 		return 0, err
 	}
-	if err := writeFile(filepath.Join(c.Home, "config", "genesis.json"), chain.genesis); err != nil {
+	if err := atomicfile.Write(filepath.Join(c.Home, "config", "genesis.json"), chain.genesis); err != nil {
 		return 0, err
 	}
 	if err := own.copyTo(c.keysDir()); err != nil {
@@ -115,13 +149,14 @@ func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) 
 	if err := c.takeVolume(ctx, s, identity{ConsensusAddress: own.address, GenesisSHA256: chain.digest}, floor, log); err != nil {
 		return 0, err
 	}
-	log.Info("node prepared", "validator", c.Name, "chain", chain.id, "address", own.address, "remoteSigner", own.remote(), "inGenesis", chain.inGenesis,
-		"hasSigned", volume.lastSigned > 0 && (own.remote() || s.lastSigned > 0), "peers", len(peers), "previousSettings", settings.fallback)
+	log.Info(nodeapi.PreparedMessage, "validator", c.Name, "chain", chain.id, "address", own.address, "remoteSigner", own.remote(), "inGenesis", chain.inGenesis,
+		"hasSigned", volume.lastSigned > 0 && (own.remote() || s.lastSigned > 0), "peers", len(peers), "previousSettings", settings.fallback,
+		"resync", request.ID, "snapshotInterval", c.configuredInterval(), "haltHeight", c.HaltHeight, "joined", c.Join.ChainID != "")
 	if ctx.Err() != nil { // told to end meanwhile
 		return 0, fmt.Errorf("start %s: %w", c.Program, context.Cause(ctx))
 	}
 	return c.runDaemon(ctx, program, &monitor{
-		rpc: chains.Endpoint(fmt.Sprintf("http://%s:%d", c.Listen, RPCPort)), peers: s, remote: own.remote(), trial: settings, log: log,
+		rpc: chains.Endpoint(fmt.Sprintf("http://%s:%d", c.Listen, RPCPort)), peers: s, remote: own.remote(), trial: settings, restoring: restoring, log: log,
 		progress: progress{started: time.Now(), usualStartup: settings.working.Startup},
 	})
 }
@@ -138,6 +173,13 @@ func (c Config) runDaemon(ctx context.Context, program string, m *monitor) (int,
 	background.Wait()
 	if err != nil {
 		return 0, err
+	}
+	m.noteHalt(m.output.symptoms())
+	if m.failure != nil && ctx.Err() == nil {
+		return 0, m.failure
+	}
+	if old := m.outdatedAfter(ctx, e); old != nil {
+		return 0, old
 	}
 	if cause := m.verdict(e); cause != "" && ctx.Err() == nil {
 		if err := m.trial.fail(cause); err != nil {
@@ -205,37 +247,22 @@ func (k keyFiles) copyTo(dir string) error {
 		return fmt.Errorf("copy keys to memory: %w", err)
 	}
 	for name, content := range k.files {
-		if err := writeFile(filepath.Join(dir, name), content); err != nil {
+		if err := atomicfile.Write(filepath.Join(dir, name), content); err != nil {
 			return fmt.Errorf("copy keys to memory: %w", err)
 		}
 	}
 	return nil
 }
 
-// writeFile writes a file so that readers see the old or the new content, never a part.
-func writeFile(path string, content []byte) error {
-	tmp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-") // mode 0600
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	_, err = tmp.Write(content)
-	err = errors.Join(err, tmp.Sync(), tmp.Close())
-	if err == nil {
-		err = os.Rename(tmp.Name(), path)
-	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path, errors.Join(err, os.Remove(tmp.Name())))
-	}
-	return nil
-}
-
-// chainIDOf reads the chain's id out of a genesis.
-func chainIDOf(text []byte) (string, error) {
+// readHeader reads the chain's ID and first height out of a genesis.
+func readHeader(text []byte) (id string, initialHeight int64, err error) {
 	var doc struct {
-		ChainID string `json:"chain_id"`
+		ChainID       string          `json:"chain_id"`
+		InitialHeight json.RawMessage `json:"initial_height"` // a number or a string
 	}
 	if err := json.Unmarshal(text, &doc); err != nil || strings.TrimSpace(doc.ChainID) == "" {
-		return "", fault.New(fault.Config, "ConfigMap chain-genesis: genesis.json has no chain_id")
+		return "", 0, fault.New(fault.Config, "ConfigMap chain-genesis: genesis.json has no chain_id")
 	}
-	return doc.ChainID, nil
+	initialHeight, _ = strconv.ParseInt(strings.Trim(string(doc.InitialHeight), `"`), 10, 64)
+	return doc.ChainID, initialHeight, nil
 }

@@ -160,7 +160,7 @@ func TestAVolumeOfAnotherKeyOrNetwork(t *testing.T) {
 		"signed by who knows": {func(t *testing.T, c Config) {
 			sign(t, c)
 			require.NoError(t, os.Remove(identityFile(c.Home)))
-		}, "has signed with an unknown key before; use an empty volume"},
+		}, "has signed with an unknown key before; run: kubectl rollcall resync validator-0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

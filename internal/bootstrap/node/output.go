@@ -25,6 +25,7 @@ const (
 	causeError
 	causePanic
 	causeConsensus   // consensus has stopped, but the process continues
+	causeStateSync   // state sync has failed, but the process continues
 	causeSigner      // the remote signer did not connect
 	causeHalt        // halt-height or halt-time
 	causeWrongBinary // the binary is too old or too new for the chain's height
@@ -40,6 +41,7 @@ var causeForms = []struct {
 	{causeWrongBinary, regexp.MustCompile(`BINARY UPDATED BEFORE TRIGGER|(wrong app version \d+, )?upgrade handler is missing`)},
 	{causeHalt, regexp.MustCompile(`halt(ing node)? per configuration`)},
 	{causeSigner, regexp.MustCompile(`can't get pubkey|error with private validator socket client`)},
+	{causeStateSync, regexp.MustCompile(`State sync failed|Failed to (bootstrap node with new state|store last seen commit|switch to block sync)`)},
 	{causeConsensus, regexp.MustCompile(`CONSENSUS FAILURE`)},
 	{causePanic, regexp.MustCompile(`^(panic|fatal error): `)},
 	{causeError, regexp.MustCompile(`^Error: `)},
@@ -49,7 +51,7 @@ var (
 	colorCodes = regexp.MustCompile("\x1b\\[[0-9;]*m")
 	stackField = regexp.MustCompile(`[ ,]"?stack"?[=:].*`)
 	// causeWords spares the regular expressions for nearly all lines of a busy node.
-	causeWords = []string{"UPGRADE", "BINARY", "upgrade", "per configuration", "pubkey", "socket client", "FAILURE", "panic: ", "fatal error: ", "Error: "}
+	causeWords = []string{"UPGRADE", "BINARY", "upgrade", "per configuration", "pubkey", "socket client", "FAILURE", "sync failed", "Failed to ", "panic: ", "fatal error: ", "Error: "}
 )
 
 // symptoms are what the daemon has logged since it last committed a block.
@@ -61,6 +63,7 @@ type symptoms struct {
 	consensusFailed bool
 	// migrating is true while x/upgrade runs an upgrade handler.
 	migrating bool
+	sync      syncEvents
 }
 
 // explain returns the line that best explains why the daemon has failed.
@@ -100,6 +103,7 @@ func (o *output) scan(line string) {
 	if o.seen.last == "" || !routine(line) || routine(o.seen.last) {
 		o.seen.last = line
 	}
+	o.seen.sync.scan(line)
 	if !containsAny(line, causeWords) {
 		return
 	}

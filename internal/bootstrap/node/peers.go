@@ -32,17 +32,16 @@ const (
 
 // chain is the network's public side as one node sees it.
 type chain struct {
-	id      string
-	genesis []byte
-	digest  string
+	id            string
+	initialHeight int64
+	genesis       []byte
+	digest        string
 	// peers are id@host:port of the nodes that the network started with, later those of
 	// nodes that may have joined since; both without this node.
 	peers, later []string
 	inGenesis    bool // this node is one of the first
-	// witnesses are URLs of RPC nodes of a chain that exists, which know who signs there, and
-	// sync are the settings by which a new node gets its state.
+	// witnesses are URLs of RPC nodes of a chain that exists, which know who signs there.
 	witnesses []string
-	sync      map[string]any
 }
 
 // readChain reads what the ConfigMap chain-genesis has.
@@ -50,7 +49,7 @@ func readChain(dir, ownID string) (c chain, err error) {
 	if c.genesis, err = readGenesis(dir); err != nil {
 		return chain{}, fault.New(fault.Config, "read genesis: %w", err).Hint("check that ConfigMap chain-genesis is mounted")
 	}
-	if c.id, err = chainIDOf(c.genesis); err != nil {
+	if c.id, c.initialHeight, err = readHeader(c.genesis); err != nil {
 		return chain{}, err
 	}
 	sum := sha256.Sum256(c.genesis)

@@ -14,10 +14,12 @@ const readyTimeout = 1500 * time.Millisecond
 
 // serveReady answers /readyz with 200 while the node has blocks, is not catching up, is not
 // behind its peers, and its consensus has not failed. On a chain that lacks a quorum all nodes
-// stay ready, so that nothing cuts off validators that are needed to resume.
+// stay ready, so that nothing cuts off validators that are needed to resume. It also serves the
+// node's offer of snapshots.
 func serveReady(ctx context.Context, address string, m *monitor) {
 	mux := http.NewServeMux()
 	mux.Handle("GET /readyz", ready(m))
+	mux.Handle("GET "+offerPath, serveOffer(m.trial.c.Home, m.trial.c.configuredInterval()))
 	s := &http.Server{Addr: address, Handler: mux, ReadHeaderTimeout: time.Second}
 	stop := context.AfterFunc(ctx, func() { _ = s.Close() })
 	defer stop()

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -42,7 +43,7 @@ func (r release) write(home string) error {
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", releaseFile(home), err)
 	}
-	return writeFile(releaseFile(home), raw)
+	return atomicfile.Write(releaseFile(home), raw)
 }
 
 // releaseKey marks the volume's key as handed over, if the volume has one.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
@@ -47,6 +48,9 @@ func (c Config) configure(user settingsFiles, peers []string, remoteSigner bool)
 		if name == "config.toml" {
 			over = []map[string]any{preferred(), own, c.decided(c.choosePeers(user, peers), remoteSigner), user.keptAddress()}
 		}
+		if name == "app.toml" {
+			over = []map[string]any{c.snapshotDefaults(all, own), own, c.plannedHalt()}
+		}
 		for _, settings := range over {
 			put(all, settings)
 		}
@@ -54,7 +58,7 @@ func (c Config) configure(user settingsFiles, peers []string, remoteSigner bool)
 		if err != nil {
 			return fmt.Errorf("encode %s: %w", name, err)
 		}
-		if err := writeFile(filepath.Join(c.Home, "config", name), text); err != nil {
+		if err := atomicfile.Write(filepath.Join(c.Home, "config", name), text); err != nil {
 			return err
 		}
 	}
@@ -87,6 +91,14 @@ func (c Config) decided(peers []string, remoteSigner bool) map[string]any {
 		all["priv_validator_state_file"] = filepath.Join(c.keysDir(), "unused_state.json")
 	}
 	return all
+}
+
+// plannedHalt is the setting of app.toml for an upgrade without a vote.
+func (c Config) plannedHalt() map[string]any {
+	if c.HaltHeight == 0 {
+		return nil
+	}
+	return map[string]any{"halt-height": c.HaltHeight}
 }
 
 // CheckSettings refuses settings that can't be read.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -132,5 +133,5 @@ func saveSettings(path string, s savedSettings) error {
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", path, err)
 	}
-	return writeFile(path, raw)
+	return atomicfile.Write(path, raw)
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -54,7 +55,7 @@ func lastSigned(home string) (height int64, hasSignature bool, err error) {
 	}
 	if err != nil {
 		return 0, false, fault.New(fault.Refused, "read signing state %s: %w", stateFile(home), err).
-			Hint("the key must not sign without its signing state: restore the volume, or give the validator a new key")
+			Hint("the key must not sign without its signing state: restore the file, or run kubectl rollcall resync for this validator")
 	}
 	return state.Height, state.Signature != "", nil
 }
@@ -64,30 +65,31 @@ type volume struct {
 	owner        string // the key's address; empty if the volume never had a private key
 	lastSigned   int64
 	hasSignature bool
+	// stateLost is true if the signing state is missing, unreadable, or of an unknown key.
+	stateLost bool
 }
 
 // checkVolume refuses a volume that belongs to another chain or is damaged.
 func checkVolume(home, name, genesisSHA256 string) (v volume, err error) {
-	if v.lastSigned, v.hasSignature, err = lastSigned(home); err != nil {
+	have, claimed, err := readIdentity(home)
+	if err != nil {
 		return v, err
 	}
-	have, claimed, err := readIdentity(home)
-	switch {
-	case err != nil:
-		return v, err
-	case !claimed && v.lastSigned > 0:
-		return v, fault.New(fault.Refused, "the volume of %s has signed with an unknown key before", name).Hint("use an empty volume")
-	case !claimed:
-		return v, nil
-	case have.GenesisSHA256 != genesisSHA256:
+	if claimed && have.GenesisSHA256 != genesisSHA256 {
 		return v, fault.New(fault.Refused, "the volume of %s belongs to another network (genesis %.12s, not %.12s)", name, have.GenesisSHA256, genesisSHA256).
 			Hint("delete the PersistentVolumeClaim to join the new network")
 	}
-	if _, err := os.Stat(stateFile(home)); err != nil {
-		return v, fault.New(fault.Refused, "the signing state of %s is lost: %w", name, err).Hint("restore the volume, or give the validator a new key")
-	}
 	v.owner = have.ConsensusAddress
-	return v, nil
+	v.lastSigned, v.hasSignature, err = lastSigned(home)
+	switch _, missing := os.Stat(stateFile(home)); {
+	case err != nil:
+	case !claimed && v.lastSigned > 0:
+		err = fault.New(fault.Refused, "the volume of %s has signed with an unknown key before", name).Hint("run: kubectl rollcall resync %s", name)
+	case claimed && missing != nil:
+		err = fault.New(fault.Refused, "the signing state of %s is lost: %w", name, missing).Hint("restore the volume, or run: kubectl rollcall resync %s", name)
+	}
+	v.stateLost = err != nil
+	return v, err
 }
 
 // claimVolume records the volume's owner and makes its signing state. The state goes first: a
@@ -102,7 +104,7 @@ func claimVolume(home string, id identity) error {
 		return fmt.Errorf("create the data directory: %w", err)
 	}
 	if _, err := os.Stat(stateFile(home)); errors.Is(err, fs.ErrNotExist) {
-		if err := writeFile(stateFile(home), []byte("{\n  \"height\": \"0\",\n  \"round\": 0,\n  \"step\": 0\n}\n")); err != nil {
+		if err := atomicfile.Write(stateFile(home), []byte("{\n  \"height\": \"0\",\n  \"round\": 0,\n  \"step\": 0\n}\n")); err != nil {
 			return err
 		}
 	}
@@ -110,5 +112,5 @@ func claimVolume(home string, id identity) error {
 	if err != nil {
 		return fmt.Errorf("encode the volume's identity: %w", err)
 	}
-	return writeFile(identityFile(home), raw)
+	return atomicfile.Write(identityFile(home), raw)
 }

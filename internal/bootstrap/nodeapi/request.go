@@ -16,7 +16,7 @@ import (
 const (
 	// HaltHeightVariable, in the node container's environment, sets the chain binary's halt-height.
 	HaltHeightVariable = "ROLLCALL_HALT_HEIGHT"
-	// ResyncVariable holds the encoded Resync for rollcall-node restore.
+	// ResyncVariable holds the encoded Resync for the Job that restores a volume.
 	ResyncVariable = "ROLLCALL_RESYNC"
 )
 
@@ -35,10 +35,10 @@ type Resync struct {
 	MinSigningHeight int64 `json:"minSigningHeight,omitempty"`
 	// UpgradeHeight is the height of the chain's last upgrade. Older data is refused.
 	UpgradeHeight int64 `json:"upgradeHeight,omitempty"`
-	// ChainID is the chain that the archive must belong to. Only rollcall-node restore reads it.
+	// ChainID is the chain that the archive must belong to. Only that Job reads it.
 	ChainID string `json:"chainID,omitempty"`
-	// RPC are URLs of synced nodes that confirm the archive's last block; optional. Only
-	// rollcall-node restore reads them.
+	// RPC are URLs of synced nodes that confirm the archive's last block; optional. Only that Job
+	// reads them.
 	RPC []string `json:"rpc,omitempty"`
 }
 

@@ -1,0 +1,64 @@
+package join
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
+)
+
+const (
+	// readBuffer is the size of reads from the network and of writes to the volume.
+	readBuffer = 1 << 20
+	// maxDecoders bounds the blocks that are decoded concurrently, and with them the memory.
+	maxDecoders = 3
+	// maxWindow is the default limit of the zstd command, too.
+	maxWindow = 128 << 20
+)
+
+// errFormat is the error for a compression format that is recognized but not supported.
+var errFormat = errors.New("unsupported format")
+
+// decompress detects the compression by the first bytes, because URLs often have no extension.
+// After stop, the decoder no longer reads from raw.
+func decompress(raw *bufio.Reader) (plain io.Reader, stop func(), err error) {
+	head, _ := raw.Peek(6) // a shorter file is not compressed
+	begins := func(magic string) bool { return bytes.HasPrefix(head, []byte(magic)) }
+	decoders := min(runtime.GOMAXPROCS(0), maxDecoders)
+	switch {
+	case begins("\x1f\x8b"):
+		z, err := gzip.NewReader(raw)
+		return z, func() {}, err
+	case begins("\x04\x22\x4d\x18"), begins("\x02\x21\x4c\x18"): // the second is the legacy frame
+		z := lz4.NewReader(raw)
+		return z, func() { z.Reset(nil) }, z.Apply(lz4.ConcurrencyOption(decoders))
+	case begins("\x28\xb5\x2f\xfd"), begins("\x50\x2a\x4d\x18"): // pzstd begins with a skippable frame
+		z, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(decoders), zstd.WithDecoderMaxWindow(maxWindow))
+		if err != nil {
+			return nil, func() {}, err
+		}
+		return z, z.Close, nil
+	}
+	for name, magic := range map[string]string{"xz": "\xfd7zXZ", "bzip2": "BZh", "zip": "PK\x03\x04", "7z": "7z\xbc\xaf"} {
+		if begins(magic) {
+			return nil, func() {}, fmt.Errorf("%w %s", errFormat, name)
+		}
+	}
+	return raw, func() {}, nil
+}
+
+// readToEnd reads the rest of a decoder's stream, where the checksum is.
+func readToEnd(plain io.Reader) error {
+	// Without the wrapper, io.Copy would use the decoder's WriteTo in the middle of the stream.
+	_, err := io.Copy(io.Discard, struct{ io.Reader }{plain})
+	if errors.Is(err, gzip.ErrHeader) { // padding after a member whose checksum has matched
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,193 @@
+package join
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/proxy"
+)
+
+// patience bounds the waits of a download.
+type patience struct {
+	answer time.Duration // for the response headers
+	stall  time.Duration // for the next byte
+	pause  time.Duration // before the first attempt to resume; it doubles with each further one
+}
+
+var usualPatience = patience{answer: 20 * time.Second, stall: time.Minute, pause: time.Second}
+
+// resumeAttempts is how often a download may fail in a row without receiving a new byte.
+const resumeAttempts = 6
+
+// download reads a published file, and resumes where a connection breaks or stalls.
+type download struct {
+	what, url string
+	at        string // the URL without its credentials
+	patience  patience
+	client    *http.Client
+	ctx       context.Context
+	cancel    context.CancelFunc
+
+	body  io.ReadCloser
+	abort context.CancelCauseFunc // ends the current request
+	skip  int64                   // bytes that a server without range requests sends again
+
+	offset, size int64  // size is negative if the server does not report it
+	version      string // the ETag or modification time of the first response
+	failures     int
+	// err is why the download has failed. Decoders report such a failure as damaged data.
+	err error
+}
+
+// open starts a download. what names the file in errors.
+func open(ctx context.Context, what, from string, p patience) (*download, error) {
+	transport := proxy.Transport()
+	// Offsets and digests refer to the file as it is published.
+	transport.ResponseHeaderTimeout, transport.DisableCompression = p.answer, true
+	d := &download{what: what, url: from, at: chain.Endpoint(from).String(), patience: p, client: &http.Client{Transport: transport}}
+	d.ctx, d.cancel = context.WithCancel(ctx)
+	if err := d.request(); err != nil {
+		d.close()
+		return nil, err
+	}
+	return d, nil
+}
+
+// request asks for the file from offset on.
+func (d *download) request() error {
+	d.disconnect()
+	ctx, abort := context.WithCancelCause(d.ctx)
+	d.abort = abort
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, d.url, http.NoBody)
+	if err != nil || request.URL.Scheme != "http" && request.URL.Scheme != "https" || request.URL.Host == "" {
+		return fault.New(fault.Config, "the %s URL is not an HTTP or HTTPS URL", d.what).Hint("use the form https://example.com/%s", d.what)
+	}
+	if d.offset > 0 {
+		request.Header.Set("Range", fmt.Sprintf("bytes=%d-", d.offset))
+	}
+	answer, err := d.client.Do(request) //nolint:bodyclose // disconnect closes it
+	if err != nil {
+		var wrapped *url.Error // it repeats the URL
+		if errors.As(err, &wrapped) {
+			err = wrapped.Err
+		}
+		return proxy.Explain(fault.New(fault.Transient, "download the %s from %s: %w", d.what, d.at, err), request.URL)
+	}
+	d.body = answer.Body
+	return d.accept(answer)
+}
+
+// accept checks that a response continues the same file.
+func (d *download) accept(answer *http.Response) error {
+	version, size, first := cmp.Or(answer.Header.Get("ETag"), answer.Header.Get("Last-Modified")), answer.ContentLength, int64(0)
+	version = strings.TrimPrefix(version, "W/")
+	switch status := answer.StatusCode; {
+	case status == http.StatusOK:
+	case status == http.StatusPartialContent && d.offset > 0:
+		var last int64
+		size = -1 // a server may send "*"
+		_, _ = fmt.Sscanf(answer.Header.Get("Content-Range"), "bytes %d-%d/%d", &first, &last, &size)
+	case status >= http.StatusInternalServerError || status == http.StatusTooManyRequests:
+		return fault.New(fault.Transient, "download the %s from %s: HTTP status %s", d.what, d.at, answer.Status).Hint("check the URL")
+	default:
+		return fault.New(fault.Config, "download the %s from %s: HTTP status %s", d.what, d.at, answer.Status).Hint("check the URL")
+	}
+	if d.offset == 0 {
+		d.version, d.size = version, size
+	}
+	if version != d.version || size >= 0 && d.size >= 0 && size != d.size || first > d.offset {
+		return fault.New(fault.Config, "the %s at %s was replaced during the download", d.what, d.at).Hint("use the URL of one fixed version")
+	}
+	d.skip = d.offset - first
+	return nil
+}
+
+func (d *download) Read(p []byte) (int, error) {
+	for d.err == nil && len(p) > 0 {
+		n, err := d.receive(p)
+		if n > 0 {
+			d.offset, d.failures = d.offset+int64(n), 0
+			return n, nil // the next read meets an error again
+		}
+		switch {
+		case err == nil:
+		case errors.Is(err, io.EOF) && d.skip == 0 && d.offset >= d.size:
+			return 0, io.EOF
+		default:
+			d.err = d.resume(err)
+		}
+	}
+	return 0, d.err
+}
+
+// receive reads from the current connection, for at most the stall limit.
+func (d *download) receive(p []byte) (int, error) {
+	abort := d.abort
+	watchdog := time.AfterFunc(d.patience.stall, func() { abort(nil) })
+	if d.skip > 0 {
+		p = p[:min(int64(len(p)), d.skip)]
+	}
+	n, err := d.body.Read(p)
+	if !watchdog.Stop() {
+		err = fmt.Errorf("no data for %s", d.patience.stall)
+	}
+	if d.skip > 0 {
+		d.skip -= int64(n)
+		return 0, err
+	}
+	return n, err
+}
+
+// resume connects again after a failed read.
+func (d *download) resume(cause error) error {
+	err := error(fault.New(fault.Transient, "the download of the %s from %s stopped after %s: %w", d.what, d.at, Size(d.offset), cause).
+		Hint("check the server, or use a mirror"))
+	for d.failures < resumeAttempts && fault.Is(err, fault.Transient) {
+		select {
+		case <-d.ctx.Done():
+			return fault.New(fault.Transient, "download the %s from %s: %w", d.what, d.at, context.Cause(d.ctx))
+		case <-time.After(d.patience.pause << d.failures):
+		}
+		d.failures++
+		if err = d.request(); err == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+func (d *download) disconnect() {
+	if d.abort != nil {
+		d.abort(nil)
+	}
+	if d.body != nil {
+		_ = d.body.Close()
+	}
+}
+
+// close releases the connection. No read may be in progress.
+func (d *download) close() {
+	d.cancel()
+	d.disconnect()
+	d.client.CloseIdleConnections()
+}
+
+// Size formats a number of bytes.
+func Size(bytes int64) string {
+	switch {
+	case bytes >= 1<<30:
+		return fmt.Sprintf("%.1f GiB", float64(bytes)/(1<<30))
+	case bytes >= 1<<20:
+		return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20))
+	}
+	return fmt.Sprintf("%.1f KiB", float64(bytes)/(1<<10))
+}

@@ -1,0 +1,102 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
+	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+)
+
+// supplier gets a volume the chain data that its node can start from.
+type supplier struct {
+	c      Config
+	volume *resync.Volume
+	peers  subject
+	log    *slog.Logger
+}
+
+// supply carries out a pending request, and otherwise fills an empty volume or replaces outdated
+// data. It returns the state sync that the chain binary must do; nil if there is none.
+func (d supplier) supply(ctx context.Context, r nodeapi.Resync, old *outdatedError) (*stateSync, error) {
+	if end, finished := d.volume.Result(r.ID); finished {
+		d.volume.Report(end)
+	} else if r.ID != "" {
+		sync, err := d.replace(ctx, r, resync.KeepAs(r))
+		if err == nil || ctx.Err() != nil {
+			return sync, err
+		}
+		if err := d.volume.Refuse(r.ID, err); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case old != nil: // nobody has asked for a deletion, so the data is set aside
+		sync, err := d.replace(ctx, nodeapi.Resync{}, fmt.Sprint("height-", old.height))
+		if err != nil {
+			err = fmt.Errorf("%w, and state sync is impossible: %w", old, err)
+		}
+		return sync, err
+	case !d.volume.Empty():
+	case d.c.Join.ChainID != "":
+		return d.replace(ctx, nodeapi.Resync{Snapshot: d.c.Join.Snapshot, SHA256: d.c.Join.SnapshotSHA256}, "")
+	case d.peers.history(ctx).outdates(0) != nil:
+		sync, err := d.replace(ctx, nodeapi.Resync{}, "")
+		if err == nil || ctx.Err() != nil {
+			return sync, err
+		}
+		// Some binaries contain all their earlier versions.
+		d.log.Warn("state sync is impossible: replaying the chain from its genesis", "error", err)
+	}
+	return nil, d.volume.KeepData()
+}
+
+// replace installs the request's archive, or prepares a state sync. The previous data stays until
+// a source for the new data is known.
+func (d supplier) replace(ctx context.Context, r nodeapi.Resync, keepAs string) (*stateSync, error) {
+	if r.Snapshot != "" {
+		d.log.Info("downloading the snapshot")
+		of := resync.Chain{ID: d.peers.chainID}
+		for _, host := range d.peers.hosts {
+			of.Nodes = append(of.Nodes, rpcOf(host))
+		}
+		return nil, d.volume.FromArchive(ctx, r, of)
+	}
+	from, err := d.findSource(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	chunks, err := d.volume.BeginStateSync(r.ID, keepAs) // they may exceed the directory in memory
+	if err != nil {
+		return nil, err
+	}
+	d.log.Info("joining by state sync", "trustedHeight", from.trusted.Height, "trustedHash", from.trusted.Hash)
+	settings := map[string]any{
+		"enable": true, "rpc_servers": strings.Join(from.rpc, ","), "trust_height": from.trusted.Height, "trust_hash": from.trusted.Hash, "temp_dir": chunks,
+	}
+	if d.c.Join.ChainID == "" {
+		settings["discovery_time"] = "5s" // CometBFT's minimum; siblings answer at once
+	}
+	return &stateSync{volume: d.volume, id: r.ID, settings: map[string]any{"statesync": settings}, patience: 2 * d.c.Wait}, nil
+}
+
+// source is what CometBFT's light client verifies a snapshot with.
+type source struct {
+	trusted join.Block
+	rpc     []string
+}
+
+func (d supplier) findSource(ctx context.Context, r nodeapi.Resync) (source, error) {
+	if d.c.Join.ChainID == "" {
+		return d.awaitSnapshot(ctx, r)
+	}
+	trusted, err := join.Nodes{ChainID: d.c.Join.ChainID, Endpoints: d.c.Join.RPC, Client: comet.New()}.Trust(ctx)
+	if err != nil {
+		return source{}, fmt.Errorf("find a trusted block: %w", err)
+	}
+	return source{trusted: trusted, rpc: d.peers.hosts}, nil
+}

@@ -1,0 +1,154 @@
+package node
+
+import (
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
+	chains "github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+func runAndRead(t *testing.T, c Config) (nodeapi.Log, error) {
+	t.Helper()
+	var log strings.Builder
+	_, err := Run(t.Context(), c, slog.New(slog.NewJSONHandler(&log, nil)))
+	return nodeapi.ReadLog(log.String()), err
+}
+
+func request(t *testing.T, c Config, r nodeapi.Resync) {
+	t.Helper()
+	write(t, c.Settings+"/"+nodeapi.ResyncEntry(c.Name), r.Encode())
+}
+
+func TestAfterARefusedRequestTheNodeStartsOnItsData(t *testing.T) {
+	t.Parallel()
+	c := site(t)
+	_, err := run(t, c)
+	require.NoError(t, err)
+	const signed = `{"height":"7","round":0,"step":3}`
+	write(t, stateFile(c.Home), signed)
+	require.NoError(t, os.Mkdir(c.Home+"/data/application.db", 0o700))
+
+	request(t, c, nodeapi.Resync{ID: "x", MinSigningHeight: 50})
+	for range 2 {
+		log, err := runAndRead(t, c)
+		require.NoError(t, err)
+		require.Equal(t, "x", log.Prepared.Resync)
+		require.Equal(t, nodeapi.Refused, log.Sync.Phase)
+		require.Contains(t, log.Sync.Detail, "no synced peer reports its state sync snapshots")
+		require.False(t, log.Sync.DataLost)
+	}
+	require.DirExists(t, c.Home+"/data/application.db")
+	require.Equal(t, signed, string(read(t, stateFile(c.Home))))
+}
+
+func TestALostSigningStateNeedsAMinimumHeightAndASilentKey(t *testing.T) {
+	t.Parallel()
+	c := site(t)
+	_, err := run(t, c)
+	require.NoError(t, err)
+	write(t, stateFile(c.Home), `{"hei`)
+
+	request(t, c, nodeapi.Resync{ID: "without"})
+	log, err := runAndRead(t, c)
+	require.Equal(t, fault.Refused, fault.CodeOf(err))
+	require.Contains(t, log.Sync.Detail, "the request has no minimum signing height")
+
+	request(t, c, nodeapi.Resync{ID: "with", MinSigningHeight: 50})
+	_, err = run(t, c)
+	require.ErrorContains(t, err, "no peer can report whether the key of validator-0 signs elsewhere")
+	require.Equal(t, `{"hei`, string(read(t, stateFile(c.Home))))
+
+	c.Unguarded = true
+	_, err = run(t, c)
+	require.NoError(t, err)
+	require.JSONEq(t, `{"height":"50","round":0,"step":3}`, string(read(t, stateFile(c.Home))))
+}
+
+func TestAPlannedHalt(t *testing.T) {
+	t.Parallel()
+	c := site(t)
+	c.HaltHeight = 120
+	write(t, c.Settings+"/app.toml", "halt-height = 0\n")
+	write(t, c.Home+"/last-words", "Error: halt per configuration height 120 time 0")
+	log, err := runAndRead(t, c)
+	require.NoError(t, err)
+	require.EqualValues(t, 120, log.Prepared.HaltHeight)
+	require.EqualValues(t, 120, settings(t, c.Home, "saw-app.toml")["halt-height"])
+	require.Equal(t, "120", string(read(t, haltFile(c.Home))))
+
+	m := &monitor{trial: trial{c: c}}
+	m.output.scan(`ERR CONSENSUS FAILURE!!! err="halt per configuration height 120 time 0"`)
+	require.Empty(t, m.unready(), "Services must still reach the node")
+}
+
+func TestNodesOfferSnapshotsUnlessTheyCannot(t *testing.T) {
+	t.Parallel()
+	defaults := map[string]any{"pruning": "default", "state-sync": map[string]any{"snapshot-interval": 0}}
+	require.NotNil(t, Config{}.snapshotDefaults(defaults, nil))
+	require.Nil(t, Config{}.snapshotDefaults(defaults, map[string]any{"pruning": "everything"}))
+	require.Nil(t, Config{Start: []string{"start", "--pruning", "everything"}}.snapshotDefaults(defaults, nil))
+	require.Nil(t, Config{Join: Join{ChainID: "live-1"}}.snapshotDefaults(defaults, nil))
+}
+
+func TestWhichDataAndSnapshotsAreUsable(t *testing.T) {
+	t.Parallel()
+	upgraded := history{head: 310, upgrade: 150}
+	require.NotNil(t, upgraded.outdates(148))
+	require.Nil(t, upgraded.outdates(149), "it has halted for the upgrade")
+	require.NotNil(t, history{earliest: 101}.outdates(99))
+	require.Nil(t, history{earliest: 101}.outdates(100))
+
+	node := func(earliest, height int64, offers ...int64) sibling {
+		return sibling{peer{Node: chains.Node{Earliest: earliest, Height: height}}, &offer{Heights: offers}}
+	}
+	for name, scene := range map[string]struct {
+		siblings []sibling
+		height   int64
+		servers  int
+	}{
+		"the newest":                     {[]sibling{node(1, 310, 200, 300), node(201, 310), node(301, 310, 300)}, 300, 2},
+		"not one before the upgrade":     {[]sibling{node(1, 310, 100)}, 0, 0},
+		"not one without later blocks":   {[]sibling{node(1, 310, 200, 308)}, 200, 1},
+		"not that of a node that stalls": {[]sibling{node(1, 310), node(1, 250, 200)}, 0, 0},
+	} {
+		upgraded.siblings = scene.siblings
+		height, servers := upgraded.snapshot()
+		require.Equal(t, scene.height, height, name)
+		require.Len(t, servers, scene.servers, name)
+	}
+}
+
+func TestAStateSyncThatGetsNowhereIsReported(t *testing.T) {
+	t.Parallel()
+	const searching = "INF Discovering snapshots discoverTime=15000 module=statesync\n"
+	for log, want := range map[string]string{
+		searching: "no peer has offered a state sync snapshot within 2m0s",
+		searching + "INF Discovered new snapshot\nINF Snapshot rejected\n" + searching: "snapshot that this node can verify and restore",
+		searching + `ERR State sync failed err="state sync aborted"`:                   `State sync failed err="state sync aborted"`,
+		searching + "INF Discovered new snapshot\nINF Snapshot accepted, restoring":    "",
+	} {
+		v, err := resync.Open(t.TempDir(), slog.New(slog.DiscardHandler))
+		require.NoError(t, err)
+		var out output
+		for line := range strings.Lines(log) {
+			out.scan(line)
+		}
+		y := stateSync{volume: v, patience: 2 * time.Minute}
+		for minute := range int64(4) {
+			_, err = y.observe(sample{at: time.Unix(60*minute, 0)}, out.symptoms(), "validator-0")
+		}
+		if want == "" {
+			require.NoError(t, err)
+		} else {
+			require.ErrorContains(t, err, want)
+		}
+	}
+}

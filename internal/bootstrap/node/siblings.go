@@ -1,0 +1,177 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
+	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+const (
+	// verifyBlocks must follow a snapshot: the light client reads two more headers and their commits.
+	verifyBlocks = 3
+	// lightServers bounds the nodes that the light client compares.
+	lightServers = 3
+)
+
+// sibling is a synced node of the same network.
+type sibling struct {
+	peer
+	offer *offer // nil if its rollcall-node did not answer
+}
+
+// history is what the siblings report about the chain's past.
+type history struct {
+	siblings []sibling // the most advanced first
+	head     int64     // 0 if no synced sibling has answered
+	upgrade  int64     // the height of the last upgrade; 0 if there was none
+	earliest int64     // the lowest block that a peer has; 0 if one has all blocks
+}
+
+func (s subject) history(ctx context.Context) (h history) {
+	client := comet.New(comet.WithTimeout(askTimeout))
+	peers, _ := s.survey(ctx, client) // without an answer nothing is known to be missing
+	peers = slices.DeleteFunc(peers, func(p peer) bool { return p.Height == 0 })
+	for _, p := range peers {
+		if !p.CatchingUp {
+			h.siblings = append(h.siblings, sibling{peer: p})
+		}
+	}
+	if len(h.siblings) == 0 {
+		return h
+	}
+	var asked sync.WaitGroup
+	for i := range h.siblings {
+		asked.Go(func() { h.siblings[i].offer = askOffer(ctx, h.siblings[i].name) })
+	}
+	h.head, h.upgrade = h.siblings[0].Height, resync.LastUpgrade(ctx, client, h.siblings[0].rpc)
+	asked.Wait()
+	for _, p := range h.siblings {
+		if p.offer != nil && p.offer.HaltedAt < h.head {
+			h.upgrade = max(h.upgrade, p.offer.HaltedAt)
+		}
+	}
+	if lowest := slices.MinFunc(peers, func(a, b peer) int { return cmp.Compare(a.Earliest, b.Earliest) }); lowest.Earliest > max(1, s.initialHeight) {
+		h.earliest = lowest.Earliest
+	}
+	return h
+}
+
+// outdatedError is why a node cannot catch up block by block.
+type outdatedError struct {
+	height int64
+	why    string
+}
+
+func (e *outdatedError) Error() string {
+	return fmt.Sprintf("the chain data ends at height %d, but %s", e.height, e.why)
+}
+
+// outdates returns nil if a node at a height can catch up block by block.
+func (h history) outdates(height int64) *outdatedError {
+	switch {
+	case resync.Predates(height, h.upgrade):
+		return &outdatedError{height, fmt.Sprintf("the chain was upgraded at height %d", h.upgrade)}
+	case h.earliest > height+1:
+		return &outdatedError{height, fmt.Sprintf("no peer has the blocks below height %d", h.earliest)}
+	}
+	return nil
+}
+
+// snapshot returns the height of the newest snapshot that the current binary can restore, and the
+// siblings that can verify it; 0 if there is none.
+func (h history) snapshot() (height int64, servers []sibling) {
+	verifies := func(p sibling, height int64) bool {
+		return p.Earliest <= height && height+verifyBlocks <= p.Height && p.Height+maxLag >= h.head
+	}
+	for _, p := range h.siblings {
+		if p.offer == nil {
+			continue
+		}
+		for _, offered := range p.offer.Heights {
+			if offered >= h.upgrade && verifies(p, offered) {
+				height = max(height, offered)
+			}
+		}
+	}
+	for _, p := range h.siblings {
+		if height > 0 && verifies(p, height) && len(servers) < lightServers {
+			servers = append(servers, p)
+		}
+	}
+	return height, servers
+}
+
+// interval returns the shortest snapshot interval of the siblings, and whether any has answered.
+func (h history) interval() (blocks int64, known bool) {
+	for _, p := range h.siblings {
+		if p.offer == nil {
+			continue
+		}
+		if known = true; p.offer.Interval > 0 && (blocks == 0 || p.offer.Interval < blocks) {
+			blocks = p.offer.Interval
+		}
+	}
+	return blocks, known
+}
+
+// awaitSnapshot waits until a sibling offers a snapshot from after the last upgrade. The siblings
+// belong to the same owner, so the block of one of them is trusted.
+func (d supplier) awaitSnapshot(ctx context.Context, r nodeapi.Resync) (source, error) {
+	const archive = "or use an archive: kubectl rollcall resync %s --snapshot URL"
+	var first int64
+	var reported time.Time
+	answered := time.Now()
+	for range ticks(ctx, askEvery) {
+		h := d.peers.history(ctx)
+		h.upgrade = max(h.upgrade, r.UpgradeHeight)
+		if from, found := trust(ctx, h); found {
+			return from, nil
+		}
+		interval, known := h.interval()
+		detail := "waiting for a synced peer to report its snapshots"
+		switch first = cmp.Or(first, h.head); {
+		case !known && (len(d.peers.hosts) == 0 || time.Since(answered) > d.c.Wait):
+			return source{}, fault.New(fault.Transient, "no synced peer reports its state sync snapshots on port %d", ReadyPort).
+				Hint("check the other nodes with kubectl rollcall status, "+archive, d.c.Name)
+		case !known:
+		case interval == 0 || h.head > first+2*interval+stallBlocks:
+			return source{}, fault.New(fault.Refused, "no peer offers a state sync snapshot").
+				Hint("set state-sync.snapshot-interval in app.toml of ConfigMap chain-settings and run kubectl rollcall roll, "+archive, d.c.Name)
+		default:
+			next := (max(h.head-verifyBlocks, h.upgrade-1)/interval + 1) * interval
+			answered, detail = time.Now(), fmt.Sprintf("no peer offers a usable snapshot yet: the next one is due at height %d, and the chain is at %d", next, h.head)
+		}
+		if time.Since(reported) >= resync.ReportEvery {
+			reported = time.Now()
+			d.volume.Report(nodeapi.Sync{ID: r.ID, Phase: nodeapi.WaitingForSnapshot, Detail: detail})
+		}
+	}
+	return source{}, fmt.Errorf("wait for a snapshot: %w", context.Cause(ctx))
+}
+
+// trust returns the block of the newest usable snapshot. The light client verifies later snapshots
+// from there, too.
+func trust(ctx context.Context, h history) (from source, found bool) {
+	height, servers := h.snapshot()
+	if height == 0 {
+		return from, false
+	}
+	hash, _, err := comet.New(comet.WithTimeout(askTimeout)).BlockHash(ctx, servers[0].rpc, height)
+	if len(servers) == 1 { // CometBFT requires two entries
+		servers = append(servers, servers[0])
+	}
+	for _, p := range servers {
+		from.rpc = append(from.rpc, string(p.rpc))
+	}
+	from.trusted = join.Block{Height: height, Hash: hash}
+	return from, err == nil
+}

@@ -1,0 +1,76 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// syncEvents are what CometBFT has logged about a state sync. Its RPC shows only height 0.
+type syncEvents struct {
+	searching bool // it has accepted no snapshot since it last began to search
+	offered   bool // a peer has offered a snapshot
+	chunks    int  // applied of the accepted snapshot
+}
+
+func (e *syncEvents) scan(line string) {
+	switch {
+	case !strings.Contains(line, "napshot"):
+	case strings.Contains(line, "Discovering snapshots"):
+		e.searching, e.chunks = true, 0
+	case strings.Contains(line, "Discovered new snapshot"):
+		e.offered = true
+	case strings.Contains(line, "Snapshot accepted"):
+		e.searching = false
+	case strings.Contains(line, "Applied snapshot chunk"):
+		e.searching, e.chunks = false, e.chunks+1
+	}
+}
+
+// stateSync follows a chain binary that restores a peer's snapshot.
+type stateSync struct {
+	volume   *resync.Volume
+	id       string         // of the request
+	settings map[string]any // for config.toml
+	patience time.Duration  // for a search without a result
+
+	searchingSince, reported time.Time
+}
+
+// observe reports progress, and returns true once the node has a block. After an error the chain
+// binary must be stopped: CometBFT only logs that its state sync has failed.
+func (y *stateSync) observe(s sample, seen symptoms, name string) (done bool, err error) {
+	if s.own != nil && s.own.Height > 0 {
+		return true, y.volume.Synced()
+	}
+	if seen.kind == causeStateSync {
+		return false, fault.New(fault.Transient, "%s", seen.cause).Hint("the next start deletes the partial data and tries again")
+	}
+	detail := fmt.Sprintf("restoring a snapshot: %d chunks applied", seen.sync.chunks)
+	switch {
+	case !seen.sync.searching:
+		y.searchingSince = time.Time{}
+	case y.searchingSince.IsZero():
+		y.searchingSince = s.at
+	}
+	if seen.sync.searching || seen.sync == (syncEvents{}) {
+		detail = "waiting for a peer to offer a snapshot"
+	}
+	if seen.sync.searching && s.at.Sub(y.searchingSince) > y.patience {
+		what := "a state sync snapshot"
+		if seen.sync.offered {
+			what += " that this node can verify and restore"
+		}
+		return false, fault.New(fault.Transient, "no peer has offered %s within %s", what, y.patience).
+			Hint("add a peer that offers snapshots to p2p.seeds in ConfigMap chain-settings, or use an archive: kubectl rollcall resync %s --snapshot URL", name)
+	}
+	if s.at.Sub(y.reported) >= resync.ReportEvery {
+		y.reported = s.at
+		y.volume.Report(nodeapi.Sync{ID: y.id, Phase: nodeapi.StateSyncing, Detail: detail})
+	}
+	return false, nil
+}

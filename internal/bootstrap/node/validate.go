@@ -1,0 +1,81 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// SkipValidation is the subcommand that makes ValidateGenesis accept any genesis.
+const SkipValidation = "none"
+
+// validateCommands are the names that releases of the Cosmos SDK and their chains use.
+var validateCommands = [][]string{{"genesis", "validate"}, {"genesis", "validate-genesis"}, {"validate-genesis"}, {"validate"}}
+
+// ValidateGenesis has the chain binary validate the draft genesis in dir, and copies an accepted
+// draft to genesis.ValidatedFile. Without a draft the network has its genesis already. An empty
+// subcommand tries the usual ones.
+func ValidateGenesis(ctx context.Context, c Config, subcommand, dir string, log *slog.Logger) error {
+	draft := filepath.Join(dir, genesis.DraftFile)
+	text, err := os.ReadFile(draft)
+	if errors.Is(err, fs.ErrNotExist) {
+		log.Info("nothing to validate: there is no new genesis")
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read the new genesis: %w", err)
+	}
+	if subcommand != SkipValidation {
+		if err := c.validate(ctx, strings.Fields(subcommand), draft, log); err != nil {
+			return err
+		}
+	}
+	return atomicfile.Write(filepath.Join(dir, genesis.ValidatedFile), text)
+}
+
+func (c Config) validate(ctx context.Context, chosen []string, draft string, log *slog.Logger) error {
+	program, err := findProgram(c.Program)
+	if err != nil {
+		return err
+	}
+	commands := validateCommands
+	if len(chosen) > 0 {
+		commands = [][]string{chosen}
+	}
+	for _, words := range commands {
+		var out output
+		lines := &stream{to: os.Stderr, out: &out}
+		raw, err := exec.CommandContext(ctx, program, slices.Concat(words, []string{draft, "--home", c.defaultsDir()})...).CombinedOutput()
+		command, printed := filepath.Base(program)+" "+strings.Join(words, " "), string(raw)
+		// A command group answers an unknown subcommand with an error, or with its help and exit code 0.
+		unknown := strings.Contains(printed, "unknown command") || strings.Contains(printed, "Available Commands:")
+		switch {
+		case ctx.Err() != nil:
+			return fmt.Errorf("%s: %w", command, context.Cause(ctx))
+		case unknown && len(chosen) > 0:
+			return fault.New(fault.Config, "%s is not a command", command).Hint("correct --validate in the genesis Job")
+		case unknown:
+			continue
+		case err == nil:
+			log.Info("the genesis is valid", "command", command)
+			return nil
+		}
+		_, _ = lines.Write(raw)
+		lines.flush()
+		return fault.New(fault.Config, "%s rejects the genesis, which was not stored: %s", command, out.symptoms().explain()).
+			Hint("correct genesis.yaml in ConfigMap chain-settings; if the check itself is wrong, add --validate=%s to this container in the genesis Job", SkipValidation)
+	}
+	log.Warn("the genesis is not validated: the chain binary has none of the usual commands; name its command with --validate", "binary", c.Program)
+	return nil
+}

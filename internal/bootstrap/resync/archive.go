@@ -1,0 +1,102 @@
+package resync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+const (
+	// ReportEvery is the interval between two reports of progress.
+	ReportEvery = 5 * time.Second
+	// reserve stays free for the journal, the settings and the signing state.
+	reserve = 1 << 20
+)
+
+// KeepAs returns the name under which a request sets the previous data aside; empty if it deletes it.
+func KeepAs(r nodeapi.Resync) string {
+	if r.KeepOld {
+		return r.ID
+	}
+	return ""
+}
+
+// FromArchive replaces the chain data with the request's snapshot. The archive is extracted beside
+// the previous data. If both do not fit, it is downloaded twice: to verify it, and after the deletion.
+func (v *Volume) FromArchive(ctx context.Context, r nodeapi.Resync, of Chain) error {
+	if err := os.MkdirAll(v.home, 0o700); err != nil {
+		return fmt.Errorf("create the node's home: %w", err)
+	}
+	if !sameFileSystem(v.home, v.path("data")) {
+		return fault.New(fault.Config, "%s and its data directory are on different volumes", v.home).Hint("mount one volume at the node's home")
+	}
+	var reclaimable int64
+	if r.ID != "" && !r.KeepOld {
+		var err error
+		if reclaimable, err = v.reclaimable(); err != nil {
+			return err
+		}
+	}
+	x, err := v.stage(ctx, r, of, reclaimable)
+	if err == nil && !x.Complete && reclaimable > 0 {
+		v.log.Warn("the snapshot is intact, but does not fit beside the previous data: deleting the data and downloading the snapshot again", "size", join.Size(x.Size))
+		if err := os.RemoveAll(v.path(stagingDir)); err != nil {
+			return err
+		}
+		if err := v.begin(replacement{ID: r.ID}); err != nil {
+			return err
+		}
+		x, err = v.stage(ctx, r, of, 0)
+	}
+	if err == nil && !x.Complete {
+		err = fault.New(fault.Config, "the snapshot %w: it needs %s", join.ErrTooLarge, join.Size(x.Size))
+	}
+	switch {
+	case errors.Is(err, join.ErrTooLarge) && r.KeepOld:
+		err = fault.New(fault.Config, "%w", err).Hint("enlarge the volume, or omit --keep-old")
+	case errors.Is(err, join.ErrTooLarge):
+		err = fault.New(fault.Config, "%w", err).Hint("enlarge the volume, or use a pruned snapshot or state sync")
+	case err == nil:
+		err = flush(v.home)
+	}
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(v.path(stagingDir)))
+	}
+	return v.begin(replacement{ID: r.ID, KeepAs: KeepAs(r), Staged: true})
+}
+
+// stage extracts and verifies the archive.
+func (v *Volume) stage(ctx context.Context, r nodeapi.Resync, of Chain, reclaimable int64) (join.Extracted, error) {
+	free, err := v.free(v.home)
+	if err != nil {
+		return join.Extracted{}, err
+	}
+	var reported time.Time
+	a := join.Archive{URL: r.Snapshot, SHA256: r.SHA256, Progress: func(read, size int64) {
+		if time.Since(reported) < ReportEvery {
+			return
+		}
+		reported = time.Now()
+		detail := "downloaded " + join.Size(read)
+		if size > 0 {
+			detail += fmt.Sprintf(" of %s (%d%%)", join.Size(size), read*100/size)
+		}
+		v.Report(nodeapi.Sync{ID: r.ID, Phase: nodeapi.Downloading, Detail: detail, Bytes: read})
+	}}
+	x, err := a.Extract(ctx, v.path(stagingDir), join.Room{Free: max(0, free-reserve), Most: max(0, free+reclaimable-reserve)})
+	if err != nil || !x.HasState {
+		return x, err
+	}
+	of.UpgradeHeight = max(of.UpgradeHeight, r.UpgradeHeight)
+	if err = of.verify(ctx, v.path(stagingDir)); errors.Is(err, ErrBackend) {
+		v.log.Warn("the snapshot's chain is not verified", "error", err)
+		return x, ctx.Err()
+	}
+	return x, errors.Join(err, ctx.Err()) // nodes that were not asked have confirmed nothing
+}

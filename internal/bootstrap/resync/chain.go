@@ -1,0 +1,86 @@
+package resync
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io/fs"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+const askTimeout = 5 * time.Second
+
+// Chain is what an archive must belong to.
+type Chain struct {
+	ID string
+	// Nodes are asked for the archive's last block, because two chains may have one ID.
+	Nodes []chain.Endpoint
+	// UpgradeHeight is the height of the last upgrade, as far as the caller knows it.
+	UpgradeHeight int64
+}
+
+// Predates reports whether data at a height needs the binary from before an upgrade. A node that
+// has halted for the upgrade has executed the block before it.
+func Predates(height, upgradeHeight int64) bool { return height < upgradeHeight-1 }
+
+// LastUpgrade returns the height of the last upgrade that x/upgrade has applied; 0 if the node
+// reports none. The module's queries need a plan's name, so this reads its store.
+func LastUpgrade(ctx context.Context, client *comet.Client, e chain.Endpoint) int64 {
+	const done = 0x01 // the prefix of keys that continue with a height and a name
+	answer, err := client.ABCIQuery(ctx, e, "/store/upgrade/subspace", []byte{done}, 0)
+	// The answer lists key-value pairs in the order of their keys.
+	key := lastField(lastField(answer.Value, 1), 1)
+	if err != nil || answer.Code != 0 || len(key) < 10 || key[0] != done || key[1] != 0 { // before SDK 0.46 the name came first
+		return 0
+	}
+	return int64(binary.BigEndian.Uint64(key[1:9]))
+}
+
+// verify refuses extracted data that the node cannot continue from. It returns ErrBackend if it
+// cannot read the data.
+func (c Chain) verify(ctx context.Context, dir string) error {
+	head, err := ReadHead(dir)
+	switch {
+	case errors.Is(err, ErrBackend):
+		return err
+	case errors.Is(err, fs.ErrNotExist):
+		return fault.New(fault.Config, "the snapshot has no %s, or an incomplete one", join.StateDB).Hint("use an archive of a node's whole data directory")
+	case err != nil:
+		return fault.New(fault.Config, "the snapshot is damaged: %w", err).Hint("use another snapshot")
+	case head.Height == 0:
+		return fault.New(fault.Config, "the snapshot has no block").Hint("use an archive of a synced node")
+	case head.ChainID != c.ID:
+		return fault.New(fault.Config, "the snapshot belongs to chain %q, not to %q", fault.Clip(head.ChainID, 64), c.ID).Hint("check the URL")
+	}
+	client, upgrade := comet.New(comet.WithTimeout(askTimeout)), c.UpgradeHeight
+	var objection error
+	for _, e := range c.Nodes {
+		n, err := client.Status(ctx, e)
+		if err != nil || n.ChainID != c.ID || n.CatchingUp {
+			continue
+		}
+		upgrade = max(upgrade, LastUpgrade(ctx, client, e))
+		if head.Height > n.Height {
+			objection = fault.New(fault.Config, "the snapshot belongs to another chain with the ID %q: it ends at height %d, and this chain is at %d", c.ID, head.Height, n.Height).
+				Hint("check the URL")
+			continue
+		}
+		// One node that agrees is enough, because the others may have diverged or be behind.
+		if hash, _, err := client.BlockHash(ctx, e, head.Height); err == nil && hash != head.Hash {
+			objection = fault.New(fault.Config, "the snapshot belongs to another chain with the ID %q: its block %d has hash %.12s..., not %.12s...", c.ID, head.Height, head.Hash, hash).
+				Hint("check the URL")
+		} else if err == nil {
+			objection = nil
+			break
+		}
+	}
+	if objection == nil && Predates(head.Height, upgrade) {
+		return fault.New(fault.Config, "the snapshot ends at height %d, before the chain's upgrade at height %d", head.Height, upgrade).Hint("use a newer snapshot")
+	}
+	return objection
+}

@@ -1,0 +1,172 @@
+package resync
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// ownFiles are the paths in config.toml of the files that belong to the node.
+type ownFiles struct {
+	State   string `toml:"priv_validator_state_file"`
+	Key     string `toml:"priv_validator_key_file"`
+	NodeKey string `toml:"node_key_file"`
+}
+
+// readOwnFiles returns the paths relative to home. A path outside of home is empty.
+func readOwnFiles(home string) (own ownFiles) {
+	// Without a readable file the defaults apply. rollcall-node writes a new one at each start.
+	if raw, err := os.ReadFile(filepath.Join(home, "config", "config.toml")); err == nil {
+		_ = toml.Unmarshal(raw, &own)
+	}
+	own.State = cmp.Or(own.State, "data/priv_validator_state.json")
+	for _, path := range []*string{&own.State, &own.Key, &own.NodeKey} {
+		if filepath.IsAbs(*path) {
+			*path, _ = filepath.Rel(home, *path)
+		}
+		if *path = filepath.Clean(*path); !filepath.IsLocal(*path) || *path == "." {
+			*path = ""
+		}
+	}
+	return own
+}
+
+// protected returns the entries of the data directory that config.toml names for the node's own
+// files.
+func (v *Volume) protected() (names []string, err error) {
+	own := readOwnFiles(v.home)
+	for _, path := range []string{own.State, own.Key, own.NodeKey} {
+		inData, found := strings.CutPrefix(filepath.ToSlash(path), "data/")
+		if !found {
+			continue
+		}
+		name, _, _ := strings.Cut(inData, "/")
+		if strings.HasSuffix(name, ".db") {
+			return nil, fault.New(fault.Refused, "config.toml places %s inside a database", path).Hint("move the file before you replace the data")
+		}
+		names = append(names, name)
+	}
+	return names, nil
+}
+
+// chainData lists the chain's entries in the data directory below root, relative to root.
+func (v *Volume) chainData(root string) (paths []string, err error) {
+	protected, err := v.protected()
+	if err != nil {
+		return nil, err
+	}
+	entries, err := os.ReadDir(filepath.Join(root, "data"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("list the chain data: %w", err)
+	}
+	for _, e := range entries {
+		if join.IsChainData(e.Name()) && !slices.Contains(protected, e.Name()) {
+			paths = append(paths, filepath.Join("data", e.Name()))
+		}
+	}
+	return paths, nil
+}
+
+// stagedBesideData lists the extracted archive's other directories, such as wasm.
+func (v *Volume) stagedBesideData() (names []string, err error) {
+	entries, err := os.ReadDir(v.path(stagingDir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("list the extracted snapshot: %w", err)
+	}
+	for _, e := range entries {
+		if e.Name() != "data" {
+			names = append(names, e.Name())
+		}
+	}
+	return names, nil
+}
+
+// removePrevious makes way for a replacement. Only a request deletes data that was set aside.
+func (v *Volume) removePrevious(r replacement) (err error) {
+	var more []string
+	if r.Staged {
+		if more, err = v.stagedBesideData(); err != nil {
+			return err
+		}
+	}
+	if r.KeepAs == "" && r.ID != "" {
+		more = append(more, oldDataDir, chunksDir)
+	}
+	return v.removeData(r.KeepAs, more...)
+}
+
+// removeData deletes the chain data and more paths, or moves them to a directory in oldDataDir.
+func (v *Volume) removeData(keepAs string, more ...string) error {
+	paths, err := v.chainData(v.home)
+	if err != nil {
+		return err
+	}
+	for _, path := range append(paths, more...) {
+		if keepAs == "" {
+			err = os.RemoveAll(v.path(path))
+		} else {
+			err = move(v.path(path), v.path(oldDataDir, keepAs, path))
+		}
+		if err != nil {
+			return fmt.Errorf("remove the previous chain data: %w", err)
+		}
+	}
+	return nil
+}
+
+// install moves the extracted archive into place.
+func (v *Volume) install() error {
+	paths, err := v.chainData(v.path(stagingDir))
+	if err != nil {
+		return err
+	}
+	more, err := v.stagedBesideData()
+	if err != nil {
+		return err
+	}
+	for _, path := range append(paths, more...) {
+		if err := move(v.path(stagingDir, path), v.path(path)); err != nil {
+			return fmt.Errorf("install the snapshot: %w", err)
+		}
+	}
+	return os.RemoveAll(v.path(stagingDir))
+}
+
+// move renames a path if it exists, and replaces the destination.
+func move(from, to string) error {
+	if _, err := os.Lstat(from); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err := errors.Join(os.RemoveAll(to), os.MkdirAll(filepath.Dir(to), 0o700)); err != nil {
+		return err
+	}
+	return os.Rename(from, to)
+}
+
+// reclaimable returns the bytes that a request without KeepOld deletes.
+func (v *Volume) reclaimable() (size int64, err error) {
+	paths, err := v.chainData(v.home)
+	for _, path := range append(paths, oldDataDir, chunksDir) {
+		_ = filepath.WalkDir(v.path(path), func(_ string, e fs.DirEntry, err error) error {
+			if err != nil {
+				return err
+			}
+			info, err := e.Info()
+			if err == nil {
+				size += occupied(info)
+			}
+			return err
+		}) // what cannot be read is not counted
+	}
+	return size, err
+}

@@ -1,0 +1,79 @@
+package resync
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/syndtr/goleveldb/leveldb"
+	"github.com/syndtr/goleveldb/leveldb/opt"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
+)
+
+// Head is the last block that a node has executed.
+type Head struct {
+	ChainID string
+	Height  int64  // 0 before the first block
+	Hash    string // uppercase hex
+}
+
+// ErrBackend is the error for a state database that is not goleveldb.
+var ErrBackend = errors.New("the database backend is not goleveldb")
+
+// ReadHead reads CometBFT's state database in a node's home. The node must be stopped.
+func ReadHead(home string) (h Head, err error) {
+	dir := filepath.Join(home, join.StateDB)
+	entries, err := fs.ReadDir(os.DirFS(home), join.StateDB)
+	if info, failed := os.Stat(dir); failed == nil && !info.IsDir() { // boltdb
+		return h, ErrBackend
+	}
+	if err != nil {
+		return h, err
+	}
+	for _, e := range entries {
+		// PebbleDB, RocksDB and BadgerDB.
+		if name := e.Name(); strings.HasPrefix(name, "OPTIONS-") || strings.HasPrefix(name, "marker.") || name == "KEYREGISTRY" {
+			return h, ErrBackend
+		}
+	}
+	db, err := leveldb.OpenFile(dir, &opt.Options{ReadOnly: true, ErrorIfMissing: true})
+	if err != nil {
+		return h, fmt.Errorf("open %s: %w", join.StateDB, err)
+	}
+	defer func() { _ = db.Close() }()
+	state, err := db.Get([]byte("stateKey"), nil)
+	if errors.Is(err, leveldb.ErrNotFound) {
+		return h, nil
+	}
+	if err != nil {
+		return h, fmt.Errorf("read %s: %w", join.StateDB, err)
+	}
+	// The message is tendermint.state.State, and field 1 of a BlockID is the hash.
+	const chainID, lastBlockHeight, lastBlockID = 2, 3, 4
+	height, _ := protowire.ConsumeVarint(lastField(state, lastBlockHeight))
+	return Head{ChainID: string(lastField(state, chainID)), Height: int64(height), Hash: fmt.Sprintf("%X", lastField(lastField(state, lastBlockID), 1))}, nil
+}
+
+// lastField returns the last value of a field in a protobuf message, without its length; nil if it
+// is absent.
+func lastField(message []byte, number protowire.Number) (value []byte) {
+	for len(message) > 0 {
+		n, kind, length := protowire.ConsumeField(message)
+		if length < 0 {
+			return nil
+		}
+		if n == number {
+			_, _, tag := protowire.ConsumeTag(message)
+			if value = message[tag:length]; kind == protowire.BytesType {
+				value, _ = protowire.ConsumeBytes(value)
+			}
+		}
+		message = message[length:]
+	}
+	return value
+}

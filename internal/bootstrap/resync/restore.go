@@ -1,0 +1,111 @@
+package resync
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// Restore carries out a request on the volume of a stopped node that does not run rollcall-node.
+// It returns nil if the data has been replaced, and a fault.Refused if the request has failed for
+// good. After any other error it can be repeated.
+func Restore(ctx context.Context, home string, r nodeapi.Resync, log *slog.Logger) error {
+	if r.Snapshot == "" || r.ChainID == "" {
+		return fault.New(fault.Config, "the resync request needs a snapshot and a chain ID")
+	}
+	v, err := Open(home, log)
+	if err != nil {
+		return err
+	}
+	var state string // empty if it is on another volume
+	if own := readOwnFiles(home); own.State != "" {
+		state = filepath.Join(home, own.State)
+	}
+	end, finished := v.Result(r.ID)
+	if finished {
+		v.Report(end)
+	} else {
+		if err := v.restore(ctx, r, state); ctx.Err() != nil && err != nil {
+			return fault.New(fault.Transient, "restore the snapshot: %w", context.Cause(ctx))
+		} else if err != nil {
+			if err := v.Refuse(r.ID, err); err != nil {
+				return fault.New(fault.Transient, "%w", err)
+			}
+		}
+		end, _ = v.Result(r.ID)
+	}
+	if end.Phase == nodeapi.Refused {
+		return fault.New(fault.Refused, "%s", end.Detail)
+	}
+	if state == "" {
+		return nil
+	}
+	return RaiseState(state, r.MinSigningHeight)
+}
+
+func (v *Volume) restore(ctx context.Context, r nodeapi.Resync, state string) error {
+	if _, err := signedHeight(state); err != nil && state != "" && r.MinSigningHeight == 0 {
+		return NeedsMinimum(err)
+	}
+	of := Chain{ID: r.ChainID}
+	for _, e := range r.RPC {
+		of.Nodes = append(of.Nodes, chain.Endpoint(e))
+	}
+	return v.FromArchive(ctx, r, of)
+}
+
+// NeedsMinimum is the refusal of a request without a minimum signing height for a volume whose
+// signing state is lost.
+func NeedsMinimum(cause error) error {
+	return fault.New(fault.Refused, "the signing state is unknown, and the request has no minimum signing height: %w", cause)
+}
+
+func signedHeight(path string) (int64, error) {
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		return 0, err
+	}
+	var state struct {
+		Height int64 `json:"height,string"`
+	}
+	if err := json.Unmarshal(raw, &state); err != nil {
+		return 0, fmt.Errorf("%w: %s: %w", errDamagedState, path, err)
+	}
+	return state.Height, nil
+}
+
+var errDamagedState = errors.New("damaged signing state")
+
+// RaiseState makes the key of a signing state sign only above a height. It leaves a state at or
+// above the height unchanged, and keeps a copy of a damaged one.
+func RaiseState(path string, height int64) error {
+	if height == 0 {
+		return nil
+	}
+	signed, err := signedHeight(path)
+	switch {
+	case err == nil && signed >= height:
+		return nil
+	case errors.Is(err, errDamagedState):
+		var raw []byte
+		if raw, err = os.ReadFile(path); err == nil {
+			err = atomicfile.Write(path+".damaged", raw)
+		}
+	case errors.Is(err, fs.ErrNotExist):
+		err = os.MkdirAll(filepath.Dir(path), 0o700)
+	}
+	if err != nil {
+		return fmt.Errorf("raise the signing state: %w", err)
+	}
+	return atomicfile.Write(path, fmt.Appendf(nil, `{"height":"%d","round":0,"step":3}`, height))
+}

@@ -1,0 +1,46 @@
+package resync
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// freeSpace returns the bytes that this user may write to the file system of dir.
+func freeSpace(dir string) (int64, error) {
+	var s unix.Statfs_t
+	if err := unix.Statfs(dir, &s); err != nil {
+		return 0, fmt.Errorf("read the free space of %s: %w", dir, err)
+	}
+	return int64(s.Bavail) * int64(s.Bsize), nil //nolint:unconvert // the types depend on the architecture
+}
+
+// occupied returns the bytes that a file takes up, which is less than its size if it is sparse.
+func occupied(info fs.FileInfo) int64 {
+	if s, ok := info.Sys().(*syscall.Stat_t); ok {
+		return s.Blocks * 512
+	}
+	return info.Size()
+}
+
+// sameFileSystem reports whether a file can be renamed from one directory into the other.
+func sameFileSystem(a, b string) bool {
+	var first, second unix.Stat_t
+	return unix.Stat(a, &first) != nil || unix.Stat(b, &second) != nil || first.Dev == second.Dev
+}
+
+// flush writes the file system of dir to its disk.
+func flush(dir string) error {
+	f, err := os.Open(dir)
+	if err == nil {
+		err = errors.Join(unix.Syncfs(int(f.Fd())), f.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("flush the volume: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,20 @@
+//go:build !linux
+
+package resync
+
+import (
+	"errors"
+	"io/fs"
+)
+
+// Volumes are replaced only in pods. These definitions let the plugin compile for other systems.
+
+var errNotLinux = errors.New("replacing chain data requires Linux")
+
+func freeSpace(string) (int64, error) { return 0, errNotLinux }
+
+func occupied(info fs.FileInfo) int64 { return info.Size() }
+
+func sameFileSystem(_, _ string) bool { return true }
+
+func flush(string) error { return errNotLinux }
