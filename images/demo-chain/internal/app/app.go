@@ -3,8 +3,8 @@
 // distribution, mint, evidence, genutil, consensus), with gov and upgrade, so
 // that it can be upgraded by a vote, and nothing else.
 //
-// It guarantees the behaviour of those modules as released; it holds no state
-// machine code of its own. It does not guarantee that its state can be
+// It guarantees the behaviour of those modules as released; its only state
+// machine code is the optional defects for tests of recovery. It does not guarantee that its state can be
 // exported or read by another release: demo networks are made, used and thrown away.
 package app
 
@@ -156,7 +156,14 @@ func New(logger release.Logger, db release.Database, opts servertypes.AppOptions
 	if err := built.RegisterStreamingServices(opts, nil); err != nil {
 		return nil, fmt.Errorf("register streaming services: %w", err)
 	}
-	if err := built.Load(true); err != nil {
+	err := built.Load(false)
+	if err == nil {
+		err = addDefects(built) // loading the state seals the application
+	}
+	if err == nil {
+		err = built.LoadLatestVersion()
+	}
+	if err != nil {
 		return nil, fmt.Errorf("load application state: %w", err)
 	}
 	return built, nil
