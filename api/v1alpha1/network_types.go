@@ -95,10 +95,22 @@ type KeysSpec struct {
 	// +kubebuilder:default="pub_validator_key.json"
 	PublicEntry string `json:"publicEntry,omitempty"`
 	// OperatorEntry is the Secret entry that holds the operator key, as a mnemonic or in hex. The
-	// cometbft adapter does not need it. It may contain {pod}, {ordinal} and {id}.
+	// key is needed only for the validator's transactions, and never by the cometbft adapter. It may
+	// contain {pod}, {ordinal} and {id}.
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:default="operator.mnemonic"
 	OperatorEntry string `json:"operatorEntry,omitempty"`
+	// OperatorSecret is the name template of a separate Secret with operatorEntry, which no pod needs
+	// to mount. It is read only for a validator that sends a transaction, and only if the validator's
+	// own Secret has no such entry. It has the same placeholders as secret.
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	OperatorSecret string `json:"operatorSecret,omitempty"`
+	// Offline makes Rollcall use no operator key. A run that needs a transaction prepares it and exits
+	// with code 8; kubectl rollcall tx submit continues with the signed transaction. It requires the
+	// cosmos adapter.
+	// +optional
+	Offline bool `json:"offline,omitempty"`
 }
 
 // StakeSpec specifies the self-delegation of each new validator.
@@ -107,6 +119,12 @@ type StakeSpec struct {
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,38}[a-zA-Z][a-zA-Z0-9/:._-]{1,127}$`
 	// +kubebuilder:validation:MaxLength=168
 	Amount string `json:"amount"`
+	// Validators sets the operator address, description and commission of individual validators.
+	// +kubebuilder:validation:MaxItems=1000
+	// +listType=map
+	// +listMapKey=name
+	// +optional
+	Validators []ValidatorProfile `json:"validators,omitempty"`
 }
 
 // SafetySpec limits the changes that Rollcall may make to the network.
@@ -136,6 +154,10 @@ type SafetySpec struct {
 	// Unjail allows scale-up and reconcile to unjail a validator of the roster.
 	// +optional
 	Unjail bool `json:"unjail,omitempty"`
+	// ProtectDelegations makes the removal of a validator require --abandon-delegations. Reconcile
+	// then never removes a validator.
+	// +optional
+	ProtectDelegations bool `json:"protectDelegations,omitempty"`
 }
 
 // DriftPolicy specifies how reconcile responds to drift.
@@ -307,6 +329,9 @@ type RosterEntry struct {
 	// Transition is the restart, upgrade or key change that is in progress for the validator.
 	// +optional
 	Transition *Transition `json:"transition,omitempty"`
+	// Prepared is the validator's last transaction for offline signing.
+	// +optional
+	Prepared *PreparedTx `json:"prepared,omitempty"`
 }
 
 // OperationPhase is the lifecycle phase of an operation.

@@ -297,6 +297,9 @@ func (t *Taker) records(ctx context.Context, c *Census) error {
 	for i := range c.Validators {
 		if v := &c.Validators[i]; !v.Elsewhere() {
 			v.Record = records[v.Ordinal]
+			if v.Identity.Operator == "" { // the adapter has searched by the consensus key
+				v.Identity.Operator = v.Record.Operator
+			}
 			c.rotated(v)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -26,17 +25,26 @@ func entries(n *v1alpha1.ValidatorNetwork, ordinal int) keys.Entries {
 	order, k := workload.OrderOf(n), n.Spec.Keys
 	return keys.Entries{
 		Consensus: order.ConsensusEntry(ordinal), Public: order.Expand(k.PublicEntry, ordinal),
-		Operator: order.Expand(adapters.OperatorEntry(n.Spec), ordinal),
+		Operator: operatorEntry(n, ordinal),
 	}
 }
 
 // LoadKeys reads a validator's keys from the data of its Secret, which may be one
-// for all of them.
+// for all of them. The Secret need not have an operator key.
 func LoadKeys(n *v1alpha1.ValidatorNetwork, data map[string][]byte, source string, ordinal int) (keys.Validator, error) {
-	return keys.Load(data, source, ordinal, entries(n, ordinal))
+	e := entries(n, ordinal)
+	if _, has := data[e.Operator]; !has {
+		e.Operator = ""
+	}
+	k, err := keys.Load(data, source, ordinal, e)
+	if err != nil {
+		return k, err
+	}
+	return withOperatorAddress(n, k), nil
 }
 
-// Keys reads the key material of the ordinals, all problems in one error.
+// Keys reads the key material of the ordinals, all problems in one error. It reads no separate
+// operator Secret: see WithOperatorKey.
 func (t *Taker) Keys(ctx context.Context, ordinals []int) (map[int]keys.Validator, error) {
 	all, errs := askEach(ordinals, func(o int) (keys.Validator, error) { return t.key(ctx, o) })
 	if len(errs) > 0 {
@@ -47,13 +55,17 @@ func (t *Taker) Keys(ctx context.Context, ordinals []int) (map[int]keys.Validato
 
 func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
 	if key := workload.OrderOf(t.Network).PublicKey(ordinal); key != nil {
-		return keys.Validator{Ordinal: ordinal, Consensus: key, Source: "spec.workload.nodes"}, nil
+		return withOperatorAddress(t.Network, keys.Validator{Ordinal: ordinal, Consensus: key, Source: "spec.workload.nodes"}), nil
 	}
 	name, ns := SecretName(t.Network, ordinal), t.Clients.Namespace
 	s, err := t.Clients.Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
+		needed := entries(t.Network, ordinal)
+		if t.Network.Spec.Keys.OperatorSecret != "" {
+			needed.Operator = ""
+		}
 		return keys.Validator{}, fault.New(fault.Config, "load keys of %s: Secret %s/%s does not exist", t.Order.Title(ordinal), ns, name).
-			Hint("create the Secret with the entries %s", entries(t.Network, ordinal))
+			Hint("create the Secret with the entries %s", needed)
 	}
 	if err != nil {
 		return keys.Validator{}, kube.Explain(err, "get", "secrets", ns, name)
@@ -66,7 +78,7 @@ func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
 func (t *Taker) identities(ctx context.Context, ordinals []int) (map[int]chain.Identity, error) {
 	ids := map[int]chain.Identity{}
 	for _, r := range t.Network.Status.Roster {
-		if r.Address != "" && r.Operator != "" {
+		if r.Address != "" && (r.Operator != "" || chain.Status(r.State) == chain.Unstaked) {
 			ids[int(r.Ordinal)] = chain.Identity{Operator: r.Operator, Address: r.Address}
 		}
 	}

@@ -135,6 +135,9 @@ type Record struct {
 	// "" without a record, and where a chain doesn't tell. On chains that let an operator
 	// rotate its key it is the newest one, which is in the set from two blocks later on.
 	Address string
+	// Operator is the record's operator address; empty without a record, and where a chain does not
+	// report it.
+	Operator string
 	// Foreign is true when Address is another one than that of the Identity asked for.
 	Foreign bool
 }
@@ -143,7 +146,8 @@ type Record struct {
 // identify it; Record needs no more, so that it works without the keys.
 type Identity struct {
 	// Operator address in the chain's own form. A chain has one validator for each:
-	// two identities with the same one can't both be staked.
+	// two identities with the same one can't both be staked. It is empty if neither the key nor the
+	// address is known; Record then finds the validator by Address.
 	Operator string
 	Account  string // account that pays and owns the stake
 	Address  string // consensus address, uppercase hex
@@ -183,6 +187,8 @@ type Origin struct {
 	// Sending, if set, is told a transaction's hash before its first broadcast,
 	// so that it is on record whatever happens next.
 	Sending func(hash string)
+	// Offline, if set, replaces the operator key.
+	Offline *Offline
 }
 
 // Memo is what a transaction says of its run; empty without one.
@@ -195,16 +201,19 @@ func (o Origin) Memo() string {
 
 // StakeRequest asks that a validator be staked with Amount.
 type StakeRequest struct {
-	Keys    keys.Validator
-	Moniker string
-	Amount  string // with or without the denomination, as the adapter's chain writes it
-	Origin  Origin
+	Keys     keys.Validator
+	Moniker  string
+	Profile  Profile
+	Amount   string // with or without the denomination, as the adapter's chain writes it
+	Origin   Origin
+	Displace Displace
 }
 
 // UnstakeRequest asks that a validator's whole own stake be withdrawn.
 type UnstakeRequest struct {
-	Keys   keys.Validator
-	Origin Origin
+	Keys     keys.Validator
+	Origin   Origin
+	Displace Displace // for Unjail
 }
 
 // Observer reads consensus facts from one node.
@@ -231,6 +240,7 @@ type Adapter interface {
 	// are a fault.Transient. Ask it where Identity has just been called with the keys: it
 	// can tell more then.
 	Check(ctx context.Context, validators []Identity) error
+	// Identity asks no node. It uses the operator key if k has one, and else k.OperatorAddress.
 	Identity(k keys.Validator) (Identity, error)
 	// Power returns the voting power that a stake of amount stands for, without
 	// asking the chain.

@@ -20,15 +20,16 @@ type Code int
 
 // The exit codes of every Rollcall binary.
 const (
-	OK         Code = 0  // done, or nothing to do
-	Unexpected Code = 1  // a bug or an error nobody classified
-	Config     Code = 2  // bad configuration or parameter; a retry can't help
-	LockBusy   Code = 3  // another run holds the lock
-	LockLost   Code = 4  // the lock was lost or taken over while working
-	Refused    Code = 5  // refused for the safety of the network
-	TimedOut   Code = 6  // a bounded wait ended
-	Chain      Code = 7  // the chain refused
-	Transient  Code = 75 // an external service failed temporarily
+	OK                Code = 0  // done, or nothing to do
+	Unexpected        Code = 1  // a bug or an error nobody classified
+	Config            Code = 2  // bad configuration or parameter; a retry can't help
+	LockBusy          Code = 3  // another run holds the lock
+	LockLost          Code = 4  // the lock was lost or taken over while working
+	Refused           Code = 5  // refused for the safety of the network
+	TimedOut          Code = 6  // a bounded wait ended
+	Chain             Code = 7  // the chain refused
+	SignatureRequired Code = 8  // a transaction waits for an offline signature
+	Transient         Code = 75 // an external service failed temporarily
 )
 
 // Codes lists every code with its meaning, in the order documentation shows it.
@@ -45,6 +46,7 @@ var Codes = []struct {
 	{Refused, "Refused", "refused for the safety of the network; nothing was changed by this step"},
 	{TimedOut, "TimedOut", "a wait timed out; run again to resume"},
 	{Chain, "ChainRefused", "the chain rejected a transaction or a query"},
+	{SignatureRequired, "SignatureRequired", "a transaction is prepared; sign it offline, and submit it"},
 	{Transient, "Transient", "an external service failed temporarily; run again"},
 }
 

@@ -21,7 +21,7 @@ func TestExitCodesStayWhatTheyAre(t *testing.T) {
 	}{
 		fault.OK: {0, "OK"}, fault.Unexpected: {1, "Unexpected"}, fault.Config: {2, "BadConfiguration"},
 		fault.LockBusy: {3, "LockBusy"}, fault.LockLost: {4, "LockLost"}, fault.Refused: {5, "Refused"},
-		fault.TimedOut: {6, "TimedOut"}, fault.Chain: {7, "ChainRefused"}, fault.Transient: {75, "Transient"},
+		fault.TimedOut: {6, "TimedOut"}, fault.Chain: {7, "ChainRefused"}, fault.SignatureRequired: {8, "SignatureRequired"}, fault.Transient: {75, "Transient"},
 	}
 	require.Len(t, fault.Codes, len(want), "the table of the documentation has every code")
 	seen := map[fault.Code]bool{}

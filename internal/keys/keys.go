@@ -50,8 +50,10 @@ type Validator struct {
 	Remote bool
 	// Operator pays and owns the stake: BIP39 words in lower case with one space
 	// between them, or a private key of 64 hex digits in lower case. What it
-	// means is the adapter's business.
+	// means is the adapter's business. It is empty if the key was not loaded.
 	Operator Secret
+	// OperatorAddress is the operator's address, if it is known without the key.
+	OperatorAddress string
 	// Source names where the keys came from, e.g. "Secret default/validator-4-keys".
 	Source string
 }

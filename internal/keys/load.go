@@ -53,20 +53,8 @@ func Load(secretData map[string][]byte, source string, ordinal int, e Entries) (
 	v := Validator{Ordinal: ordinal, Source: source}
 	var problems []string
 	read := func(entry string, parse func([]byte) error) {
-		content, ok := secretData[entry]
-		var err error
-		switch {
-		case !ok:
-			err = errors.New("missing")
-		case len(bytes.TrimSpace(content)) == 0:
-			err = errors.New("empty")
-		case len(content) > maxEntry:
-			err = fmt.Errorf("longer than %d bytes", maxEntry)
-		default:
-			err = parse(content)
-		}
-		if err != nil {
-			problems = append(problems, fmt.Sprintf("entry %s: %s", entry, err))
+		if err := readEntry(secretData, entry, parse); err != nil {
+			problems = append(problems, err.Error())
 		}
 	}
 	_, here := secretData[e.Consensus]
@@ -102,6 +90,35 @@ func Load(secretData map[string][]byte, source string, ordinal int, e Entries) (
 			"if a remote signer holds the consensus key, use %s instead of %s", e, e.Public, e.Consensus)
 	}
 	return Validator{}, err.Hint("store the validator's own %s in the Secret", e)
+}
+
+// LoadOperator reads only the operator key from a Secret's data. Its error is a fault.Config.
+func LoadOperator(secretData map[string][]byte, source, entry string) (key Secret, err error) {
+	err = readEntry(secretData, entry, func(b []byte) (err error) {
+		key, err = ParseOperator(b)
+		return err
+	})
+	if err != nil {
+		return nil, fault.New(fault.Config, "load the operator key: %s %w", source, err).Hint("store the operator's mnemonic or private key in that entry")
+	}
+	return key, nil
+}
+
+func readEntry(secretData map[string][]byte, entry string, parse func([]byte) error) (err error) {
+	switch content, ok := secretData[entry]; {
+	case !ok:
+		err = errors.New("missing")
+	case len(bytes.TrimSpace(content)) == 0:
+		err = errors.New("empty")
+	case len(content) > maxEntry:
+		err = fmt.Errorf("longer than %d bytes", maxEntry)
+	default:
+		err = parse(content)
+	}
+	if err != nil {
+		return fmt.Errorf("entry %s: %w", entry, err)
+	}
+	return nil
 }
 
 // ParseConsensus reads a priv_validator_key.json, or an ed25519 private key of

@@ -22,6 +22,12 @@ const (
 
 var byteOrderMark = []byte("\ufeff")
 
+// PlainText converts a file that was saved in UTF-16 or with a byte order mark to plain UTF-8.
+func PlainText(content []byte) []byte {
+	text, _ := plain(content)
+	return text
+}
+
 // plain returns content as UTF-8 without a byte order mark, and how it was saved; ""
 // when it was so already. Text of a key is ASCII, so every second byte of its UTF-16 is
 // 0, marked or not.

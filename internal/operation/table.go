@@ -12,6 +12,7 @@ const (
 	Upgrade   = "upgrade"
 	Handover  = "handover"
 	Rotate    = "rotate"
+	Unjail    = "unjail"
 )
 
 // The names of the parameters that code outside of the table refers to.
@@ -29,6 +30,9 @@ const (
 	ParamDryRun       = "dryRun"
 	ParamUser         = "user"
 	ParamReason       = "reason"
+
+	ParamSignedTx           = "signedTx"
+	ParamAbandonDelegations = "abandonDelegations"
 )
 
 // shared are the parameters of every operation.
@@ -57,6 +61,15 @@ var (
 	validators   = Parameter{Name: ParamValidators, Kind: Integer, Required: true, Description: "Desired number of validators, in decimal digits."}
 	leaving      = Parameter{Name: ParamNames, Required: true, Description: "Comma-separated names of the validators to remove; pod names if they share a StatefulSet."}
 	oneValidator = Parameter{Name: ParamNames, Required: true, Description: "Name of the validator; its pod name if the validators share a StatefulSet."}
+
+	signedTx = Parameter{
+		Name: ParamSignedTx, Implicit: true,
+		Description: "With spec.keys.offline, the prepared transaction with its signatures: the validator's name, a colon, and the JSON in base64.",
+	}
+	abandonDelegations = Parameter{
+		Name: ParamAbandonDelegations, Kind: Boolean, Default: "false",
+		Description: "Confirm a removal despite spec.safety.protectDelegations; the validators' delegators stop earning rewards.",
+	}
 )
 
 // Steps that several operations have.
@@ -111,7 +124,7 @@ var All = []Operation{
 them in batches that keep the quorum, and verifies that they sign blocks. Repeating the
 operation with the same count changes nothing.`,
 		Steps:   slices.Concat(begin, join, end),
-		Own:     []Parameter{validators},
+		Own:     []Parameter{validators, signedTx},
 		Command: scale,
 		Retry:   RetryCount,
 		Repairs: true, ContainerPerStep: true,
@@ -122,7 +135,7 @@ operation with the same count changes nothing.`,
 		Description: `Unstakes the validators above the desired count in batches that keep the quorum, and
 verifies that they have left consensus. Then stops their pods. Keys and volumes are kept.`,
 		Steps:   slices.Concat(begin, leave, end),
-		Own:     []Parameter{validators},
+		Own:     []Parameter{validators, abandonDelegations, signedTx},
 		Command: scale,
 		Retry:   RetryCount,
 		Repairs: true, ContainerPerStep: true,
@@ -134,7 +147,7 @@ verifies that they have left consensus. Then stops their pods. Keys and volumes 
 left consensus. Then stops their pods, if Rollcall manages them. The desired count is
 lowered accordingly.`,
 		Steps: slices.Concat(begin, as(ScaleDown, leave), end),
-		Own:   []Parameter{leaving},
+		Own:   []Parameter{leaving, abandonDelegations, signedTx},
 		Command: Command{
 			Name: Remove, Argument: ParamNames, Args: "NAME...",
 			Example: `  kubectl rollcall remove bob && helm uninstall bob
@@ -149,7 +162,7 @@ lowered accordingly.`,
 		Description: `Adds the next candidates and verifies that they sign blocks. Then removes the named
 validators, so the validator set never shrinks.`,
 		Steps: slices.Concat(begin, as(ScaleUp, join), as(ScaleDown, leave), end),
-		Own:   []Parameter{leaving},
+		Own:   []Parameter{leaving, abandonDelegations, signedTx},
 		Command: Command{
 			Name: Replace, Argument: ParamNames, Args: "NAME...",
 			Example: `  kubectl rollcall replace carol && helm uninstall carol`,
@@ -270,7 +283,7 @@ when to switch signers.`,
 			{Name: "roll", Summary: "restart the validator and verify that the new key signs"},
 		}, end),
 		Own: []Parameter{
-			oneValidator,
+			oneValidator, signedTx,
 			readyTimeout.with("10m", "How long the validator may take to sign with the new key, including the switch of remote signers."),
 		},
 		Command: Command{
@@ -280,5 +293,20 @@ when to switch signers.`,
 		},
 		Retry:    RetryChanged,
 		Restarts: true, Repairs: true,
+	},
+	{
+		Name:  Unjail,
+		Title: "Unjail a validator whose node is synced",
+		Description: `Sends the unjail transaction if the validator's node is synced and its jail period has ended,
+and verifies that the validator signs again. In a full active set it displaces an external
+validator, but never a validator of this network. First fix the cause of the jailing.`,
+		Activity: "unjails a validator",
+		Steps:    slices.Concat(begin, []Step{{Name: "unjail", Summary: "unjail the validator and verify that it signs again"}}, end),
+		Own:      []Parameter{oneValidator, signedTx},
+		Command: Command{
+			Name: Unjail, Argument: ParamNames, Args: "NAME", PlanInCluster: true,
+			Example: `  kubectl rollcall unjail validator-0 --reason "the disk was full"`,
+		},
+		Retry: RetryChanged,
 	},
 }

@@ -58,6 +58,8 @@ type Plan struct {
 	Missing []string `json:"missing,omitempty"`
 	// Idle pods run on without a stake: one StatefulSet can't leave out an ordinal.
 	Idle []string `json:"idle,omitempty"`
+	// Delegations are the stakes of other accounts that a removal affects.
+	Delegations []Delegation `json:"delegations,omitempty"`
 	// Rolling is what a roll restarts.
 	Rolling *Rolling `json:"rolling,omitempty"`
 	// Moving is the key that a handover moves.
@@ -281,12 +283,11 @@ func Admit(n *v1alpha1.ValidatorNetwork, v census.Validator) (string, error) {
 	title := workload.OrderOf(n).Title(v.Ordinal)
 	switch v.Record.Status {
 	case chain.Tombstoned:
-		return "", fault.New(fault.Refused, "%s is tombstoned: its key double-signed and can never be used again", title).
-			Hint("give the validator new keys in its Secret and an empty volume")
+		return "", refuseTombstoned(title)
 	case chain.Jailed:
 		if !n.Spec.Safety.Unjail {
 			return "", fault.New(fault.Refused, "%s is jailed", title).
-				Hint("fix the cause, then unjail the validator manually or set spec.safety.unjail: true")
+				Hint("fix the cause, then run kubectl rollcall unjail %s, or set spec.safety.unjail: true", workload.OrderOf(n).Name(v.Ordinal))
 		}
 		return "unjail", nil
 	case chain.Waiting:

@@ -7,6 +7,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // Write writes the plan as a table.
@@ -20,6 +21,8 @@ func (p *Plan) Write(w io.Writer) error {
 		fmt.Fprintf(w, "Plan: roll %s, at height %d (a block every %s)\n", Count(len(p.Changes), "validator"), p.Height, p.Interval)
 	case p.Moving != nil:
 		fmt.Fprintf(w, "Plan: hand over a validator's consensus key, at height %d (a block every %s)\n", p.Height, p.Interval)
+	case p.Operation == operation.Unjail:
+		fmt.Fprintf(w, "Plan: unjail a validator, at height %d (a block every %s)\n", p.Height, p.Interval)
 	default:
 		fmt.Fprintf(w, "Plan: %s from %d to %d validators, at height %d (a block every %s)\n", p.Operation, p.Replicas, p.Wanted, p.Height, p.Interval)
 	}
@@ -38,6 +41,9 @@ func (p *Plan) Write(w io.Writer) error {
 	}
 	if len(p.Idle) > 0 {
 		fmt.Fprintf(w, "Pods that keep running without a stake: %s (a StatefulSet cannot skip an ordinal)\n", strings.Join(p.Idle, ", "))
+	}
+	for _, d := range p.Delegations {
+		fmt.Fprintf(w, "Delegations that stop earning rewards: %s from other accounts to %s\n", d.Amount, d.Validator)
 	}
 	for _, what := range p.Missing {
 		fmt.Fprintf(w, "Waiting for: %s\n", what)

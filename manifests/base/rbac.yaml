@@ -94,6 +94,27 @@ rules:
   - apiGroups: [""]
     resources: [pods/log]
     verbs: [get]
+  # Separate operator keys (spec.keys.operatorSecret), which are read only to sign a transaction.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [get]
+    resourceNames:
+      - validator-0-operator
+      - validator-1-operator
+      - validator-2-operator
+      - validator-3-operator
+      - validator-4-operator
+      - validator-5-operator
+      - validator-6-operator
+      - validator-7-operator
+      - validator-8-operator
+      - validator-9-operator
+      - validator-10-operator
+      - validator-11-operator
+      - validator-12-operator
+      - validator-13-operator
+      - validator-14-operator
+      - validator-15-operator
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

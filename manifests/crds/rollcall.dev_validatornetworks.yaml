@@ -195,11 +195,25 @@ spec:
                       or as 128 hex digits (Pocket). It may contain {pod}, {ordinal} and {id}.
                     maxLength: 253
                     type: string
+                  offline:
+                    description: |-
+                      Offline makes Rollcall use no operator key. A run that needs a transaction prepares it and exits
+                      with code 8; kubectl rollcall tx submit continues with the signed transaction. It requires the
+                      cosmos adapter.
+                    type: boolean
                   operatorEntry:
                     default: operator.mnemonic
                     description: |-
                       OperatorEntry is the Secret entry that holds the operator key, as a mnemonic or in hex. The
-                      cometbft adapter does not need it. It may contain {pod}, {ordinal} and {id}.
+                      key is needed only for the validator's transactions, and never by the cometbft adapter. It may
+                      contain {pod}, {ordinal} and {id}.
+                    maxLength: 253
+                    type: string
+                  operatorSecret:
+                    description: |-
+                      OperatorSecret is the name template of a separate Secret with operatorEntry, which no pod needs
+                      to mount. It is read only for a validator that sends a transaction, and only if the validator's
+                      own Secret has no such entry. It has the same placeholders as secret.
                     maxLength: 253
                     type: string
                   publicEntry:
@@ -278,6 +292,11 @@ spec:
                     format: int32
                     minimum: 1
                     type: integer
+                  protectDelegations:
+                    description: |-
+                      ProtectDelegations makes the removal of a validator require --abandon-delegations. Reconcile
+                      then never removes a validator.
+                    type: boolean
                   signedBlocks:
                     default: 5
                     description: |-
@@ -301,6 +320,74 @@ spec:
                     maxLength: 168
                     pattern: ^[1-9][0-9]{0,38}[a-zA-Z][a-zA-Z0-9/:._-]{1,127}$
                     type: string
+                  validators:
+                    description: Validators sets the operator address, description
+                      and commission of individual validators.
+                    items:
+                      description: |-
+                        ValidatorProfile is one validator's operator address, and the description and commission with
+                        which it is created. Rollcall does not edit a validator that the chain already has.
+                      properties:
+                        commissionMaxChangeRate:
+                          description: |-
+                            CommissionMaxChangeRate is the maximum daily change, and can never be changed. Defaults to the
+                            chain option of that name.
+                          pattern: ^(0(\.[0-9]{1,18})?|1(\.0{1,18})?)$
+                          type: string
+                        commissionMaxRate:
+                          description: CommissionMaxRate can never be changed. Defaults
+                            to the chain option of that name.
+                          pattern: ^(0(\.[0-9]{1,18})?|1(\.0{1,18})?)$
+                          type: string
+                        commissionRate:
+                          description: CommissionRate, from "0" to "1". Defaults to
+                            the chain option of that name.
+                          pattern: ^(0(\.[0-9]{1,18})?|1(\.0{1,18})?)$
+                          type: string
+                        details:
+                          description: Details describe the validator to delegators.
+                          maxLength: 280
+                          type: string
+                        identity:
+                          description: Identity is a Keybase key suffix, from which
+                            explorers get the validator's logo.
+                          maxLength: 64
+                          type: string
+                        moniker:
+                          description: Moniker is the validator's public name. Defaults
+                            to name.
+                          maxLength: 70
+                          type: string
+                        name:
+                          description: Name of the validator; its pod name if the
+                            validators share a StatefulSet.
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        operator:
+                          description: |-
+                            Operator is the address of the operator's account, or its validator address. It is required
+                            only to create a validator whose operator key is not in the cluster. The address of an
+                            existing validator is found on the chain.
+                          maxLength: 128
+                          type: string
+                        securityContact:
+                          description: SecurityContact is an email address for security
+                            reports.
+                          maxLength: 140
+                          type: string
+                        website:
+                          description: Website of the validator.
+                          maxLength: 140
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    maxItems: 1000
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
                 required:
                 - amount
                 type: object
@@ -891,6 +978,84 @@ spec:
                       description: Power is the voting power at status.height.
                       format: int64
                       type: integer
+                    prepared:
+                      description: Prepared is the validator's last transaction for
+                        offline signing.
+                      properties:
+                        account:
+                          description: Account that must sign.
+                          maxLength: 128
+                          type: string
+                        accountNumber:
+                          description: AccountNumber that the signature must cover,
+                            in decimal digits.
+                          maxLength: 20
+                          type: string
+                        hash:
+                          description: Hash of the signed transaction, once it is
+                            in a block.
+                          maxLength: 128
+                          type: string
+                        json:
+                          description: JSON is the transaction in the form that the
+                            chain's tx sign command reads.
+                          maxLength: 8192
+                          type: string
+                        key:
+                          description: Key is the consensus address that the validator's
+                            Secret must hold.
+                          maxLength: 128
+                          type: string
+                        kind:
+                          description: Kind of the transaction.
+                          enum:
+                          - stake
+                          - unstake
+                          - unjail
+                          - rotate
+                          type: string
+                        names:
+                          description: Names are the validators that this operation
+                            names.
+                          items:
+                            maxLength: 63
+                            type: string
+                          maxItems: 1000
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        obsolete:
+                          description: Obsolete is true once the network no longer
+                            needs the transaction.
+                          type: boolean
+                        operation:
+                          description: Operation that sends the signed transaction.
+                          maxLength: 64
+                          type: string
+                        sequence:
+                          description: Sequence that the signature must cover, in
+                            decimal digits.
+                          maxLength: 20
+                          type: string
+                        submittedBy:
+                          description: SubmittedBy is the UID of the last run that
+                            accepted a signature for the transaction.
+                          maxLength: 253
+                          type: string
+                        validators:
+                          description: Validators is the desired count for which the
+                            transaction was prepared.
+                          format: int32
+                          type: integer
+                      required:
+                      - account
+                      - accountNumber
+                      - json
+                      - key
+                      - kind
+                      - operation
+                      - sequence
+                      - validators
+                      type: object
                     remoteSigner:
                       description: |-
                         RemoteSigner is true if a remote signer holds the consensus key and the validator's Secret

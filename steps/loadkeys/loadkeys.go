@@ -1,8 +1,12 @@
 // Package loadkeys validates the validators' keys before anything changes.
 //
-// On success, the Secret of every affected validator holds a valid operator key and a valid
-// consensus key, or only the public consensus key for a remote signer. No two validators share a
-// key. A staked validator's consensus key is the key registered on the chain, or the target of
+// On success, the Secret of every affected validator holds a valid consensus key, or only the
+// public consensus key for a remote signer. Each validator that sends a transaction in this run has
+// a valid operator key, or an operator address if the network signs offline. The other operators
+// are found on the chain by their consensus keys. The run's signed transaction, if any, is the
+// prepared one, and its sequence is unused. No two validators share a key.
+//
+// A staked validator's consensus key is the key registered on the chain, or the target of
 // its pending rotation or handover. If the chain responds, the step also checks
 // spec.chain.options against it.
 //
@@ -29,6 +33,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
 // Config of the step.
@@ -43,6 +48,12 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 		return step.Result{}, err
 	}
 	ks, err := load(ctx, s, anew)
+	if err == nil {
+		err = findOperators(ctx, s, ks)
+	}
+	if err == nil {
+		err = staking.AcceptSigned(ctx, s, ks)
+	}
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -160,11 +171,12 @@ func others(ctx context.Context, s *step.Session) (anew workload.Wanted, err err
 		if err != nil || arrives(s, o) {
 			continue
 		}
-		id, err := s.Adapter.Identity(ks[o])
+		e := network.Entry(s.Network, o)
+		id, err := s.Adapter.Identity(successor(ctx, s, ks[o], e))
 		if err != nil {
 			continue
 		}
-		switch e := network.Entry(s.Network, o); {
+		switch {
 		case inTransition(e, id) && e.Transition.Side == string(step.In):
 		case e.RemoteSigner && !ks[o].Remote && id.Address == e.Address:
 			return nil, fault.New(fault.Refused, "%s holds consensus key %s again, which was handed over to another network: the next pod of %s would double-sign", ks[o].Source, id.Address, s.Order.Title(o)).
@@ -174,6 +186,20 @@ func others(ctx context.Context, s *step.Session) (anew workload.Wanted, err err
 		}
 	}
 	return anew, nil
+}
+
+// successor adds the separate operator key to another consensus key than the one that has moved:
+// only the operator shows whether that is a new validator.
+func successor(ctx context.Context, s *step.Session, k keys.Validator, e *v1alpha1.RosterEntry) keys.Validator {
+	if k.OperatorAddress != e.Operator || keys.Address(k.Consensus) == e.Address {
+		return k
+	}
+	candidate := k
+	candidate.OperatorAddress = ""
+	if candidate, err := s.WithOperatorKey(ctx, candidate); err == nil && len(candidate.Operator) > 0 {
+		return candidate
+	}
+	return k
 }
 
 // arrives reports whether this run takes a validator's key from another network.
@@ -216,6 +242,9 @@ func load(ctx context.Context, s *step.Session, anew workload.Wanted) (map[int]k
 		}
 		maps.Copy(ks, k)
 	}
+	for _, o := range anew {
+		ks[o] = successor(ctx, s, ks[o], network.Entry(s.Network, o))
+	}
 	return ks, nil
 }
 
@@ -227,7 +256,7 @@ func hasLeft(s *step.Session, order workload.Order, ordinal int) bool {
 	}
 	state := chain.Status(e.State)
 	// Runs that unstake also withdraw what remains of a tombstoned validator's stake.
-	unstakes := s.Common.Operation != operation.ScaleUp && !operation.Of(s.Common.Operation).Restarts
+	unstakes := s.Common.Operation == operation.ScaleDown || operation.Of(s.Common.Operation).Retires
 	return state == chain.Unstaked || state == chain.Unstaking || state == chain.Tombstoned && !unstakes
 }
 
@@ -278,7 +307,7 @@ func identify(a chain.Adapter, order workload.Order, ks map[int]keys.Validator) 
 			return nil, fault.New(fault.Refused, "%s and %s have the same consensus key %s: they would double-sign and be slashed", order.Title(other), order.Title(o), id.Address).
 				Hint("give each validator its own consensus key")
 		}
-		if other, ok := operators[id.Operator]; ok {
+		if other, ok := operators[id.Operator]; ok && id.Operator != "" {
 			return nil, fault.New(fault.Refused, "%s and %s have the same operator key, for %s: a chain allows one validator per operator", order.Title(other), order.Title(o), id.Operator).
 				Hint("give each validator its own operator key")
 		}

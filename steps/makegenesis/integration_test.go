@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -139,10 +140,12 @@ func TestKilledAfterEachWriteItGoesOn(t *testing.T) {
 			break
 		}
 	}
-	// Five Secrets, the genesis, the end of the pod that waited for it, and the start.
-	require.Equal(t, 8, kills)
-	require.Len(t, p.secrets(t), 5)
+	// Ten Secrets, the genesis, the end of the pod that waited for it, and the start.
+	require.Equal(t, 13, kills)
+	require.Len(t, p.secrets(t), 10)
 	for name, secret := range p.secrets(t) {
+		_, hasOperatorKey := secret.Data["operator.mnemonic"]
+		require.Equal(t, strings.HasSuffix(name, "-operator"), hasOperatorKey, "whether %s has an operator key", name)
 		require.Nil(t, secret.Immutable, "every pod mounts %s, so no kubelet would refresh it", name)
 		require.NotContains(t, secret.Labels, "app.kubernetes.io/part-of", "uninstalling Rollcall keeps %s", name)
 	}
@@ -202,7 +205,7 @@ func TestForAChainThatExistsOnlyKeysAreMade(t *testing.T) {
 	said, err := p.run(t.Context(), nil)
 	require.NoError(t, err)
 	require.Equal(t, "5 validators have keys for chain pocket-devnet-1; ConfigMap chain-genesis lists their accounts, which must be funded before staking; started 4", said)
-	require.Len(t, p.secrets(t), 5)
+	require.Len(t, p.secrets(t), 10)
 	require.EqualValues(t, 4, *p.set(t).Spec.Replicas)
 	made, err := p.Admin().CoreV1().ConfigMaps(p.NS).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
 	require.NoError(t, err)
@@ -251,7 +254,7 @@ func TestTwoAtOnceMakeOneNetwork(t *testing.T) {
 	}
 	both.Wait()
 	require.NoError(t, errors.Join(errs...))
-	require.Len(t, p.secrets(t), 5)
+	require.Len(t, p.secrets(t), 10)
 	require.EqualValues(t, 4, *p.set(t).Spec.Replicas)
 	_, err := p.run(t.Context(), nil)
 	require.NoError(t, err, "the genesis counts on the Secrets that are there")

@@ -4,7 +4,9 @@
 //
 // An existing Secret is used unchanged. Nothing is generated once a genesis exists. Validators
 // start only after all keys and the genesis exist. If the step is killed or runs concurrently with
-// another instance, it resumes from the existing objects. A key is written only to its Secret. The
+// another instance, it resumes from the existing objects. A key is written only to its Secret. An
+// operator key gets a separate Secret with spec.keys.operatorSecret, and is not generated with
+// spec.keys.offline. The
 // step does not guarantee that the chain starts from the genesis.
 package makegenesis
 

@@ -3,7 +3,6 @@ package makegenesis
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -101,7 +100,7 @@ func (m maker) create(ctx context.Context) (*genesis.Summary, error) {
 		if err != nil {
 			return nil, err
 		}
-		v, err := m.read(adapter, secret.Name, secret.Data, o)
+		v, err := m.read(ctx, adapter, secret.Name, secret.Data, o)
 		if err != nil {
 			return nil, err
 		}
@@ -124,7 +123,9 @@ func (m maker) create(ctx context.Context) (*genesis.Summary, error) {
 	if m.c.KeysOnly {
 		delete(object.Data, "genesis.json")
 		for _, v := range made.Nodes { // whom a person sends funds
-			object.Data["accounts"] += v.Name + " " + v.Account + "\n"
+			if v.Account != "" {
+				object.Data["accounts"] += v.Name + " " + v.Account + "\n"
+			}
 		}
 	}
 	ns := m.s.Clients.Namespace
@@ -151,11 +152,11 @@ func (m maker) secret(ctx context.Context, adapter *cosmos.Adapter, ordinal int)
 	if !apierrors.IsNotFound(err) {
 		return found, kube.Explain(err, "get", "secrets", ns, name)
 	}
-	content, err := genesis.NewKeys(rand.Reader)
+	content, err := m.newKeys()
 	if err != nil {
 		return nil, err
 	}
-	v, err := m.read(adapter, name, content, ordinal)
+	v, err := m.read(ctx, adapter, name, content, ordinal)
 	if err != nil {
 		return nil, err
 	}
@@ -171,8 +172,11 @@ func (m maker) secret(ctx context.Context, adapter *cosmos.Adapter, ordinal int)
 }
 
 // read checks the content of a Secret, and returns who its keys make.
-func (m maker) read(adapter *cosmos.Adapter, name string, content map[string][]byte, ordinal int) (genesis.Validator, error) {
+func (m maker) read(ctx context.Context, adapter *cosmos.Adapter, name string, content map[string][]byte, ordinal int) (genesis.Validator, error) {
 	k, err := census.LoadKeys(m.s.Network, content, fmt.Sprintf("Secret %s/%s", m.s.Clients.Namespace, name), ordinal)
+	if err == nil {
+		k, err = m.withOperator(ctx, k)
+	}
 	if err != nil {
 		return genesis.Validator{}, err
 	}

@@ -64,7 +64,7 @@ func TestWhoAValidatorIsByItsSecret(t *testing.T) {
 	require.NoError(t, err)
 	content, err := genesis.NewKeys(rand.Reader)
 	require.NoError(t, err)
-	v, err := m.read(adapter, "validator-3-keys", content, 3)
+	v, err := m.read(t.Context(), adapter, "validator-3-keys", content, 3)
 	require.NoError(t, err)
 	require.Equal(t, "validator-3", v.Name)
 	require.Equal(t, keys.Address(v.Keys.Consensus), v.ConsensusAddress)
@@ -72,6 +72,6 @@ func TestWhoAValidatorIsByItsSecret(t *testing.T) {
 	require.Regexp(t, "^[0-9a-f]{40}$", v.NodeID)
 
 	delete(content, genesis.OperatorEntry)
-	_, err = m.read(adapter, "validator-3-keys", content, 3)
+	_, err = m.read(t.Context(), adapter, "validator-3-keys", content, 3)
 	require.ErrorContains(t, err, "Secret mine/validator-3-keys")
 }

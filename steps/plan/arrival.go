@@ -13,12 +13,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 )
 
 // planArrival plans what the new network does in a handover between two. Without a floor the
 // old one has the key still, and the node here is to run with one of its own.
 func planArrival(ctx context.Context, s *step.Session, k keys.Validator, floor int64) (step.Result, error) {
+	var err error
+	if k.OperatorAddress == "" && floor == 0 { // the chain cannot identify the operator by a temporary key
+		if k, err = staking.Signer(ctx, s, k); err != nil {
+			return step.Result{}, err
+		}
+	}
 	id, err := s.Adapter.Identity(k)
 	if err != nil {
 		return step.Result{}, err

@@ -30,6 +30,8 @@ type Config struct {
 	AtOnce       int  `split_words:"true" default:"1" desc:"for a roll: maximum number of concurrent restarts"`
 	OldIsStopped bool `split_words:"true" desc:"for a handover: confirms that the remote signer that had the key is stopped and cannot sign again"`
 	Floor        int  `desc:"for a handover to this network: the minimum signing height that the source network printed; if unset, the node runs without the key"`
+
+	AbandonDelegations bool `split_words:"true" desc:"confirms a removal in a network with spec.safety.protectDelegations"`
 }
 
 // Step is plan.
@@ -49,6 +51,7 @@ var planners = map[operation.Name]planner{
 	operation.Upgrade:   planUpgrade,
 	operation.Handover:  afterPending(planHandover),
 	operation.Rotate:    afterPending(planRotation),
+	operation.Unjail:    afterPending(planUnjail),
 }
 
 func dispatch(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
@@ -138,7 +141,7 @@ func recordPlan(ctx context.Context, s *step.Session, p *plan.Plan) error {
 	short := *p
 	b, err := json.Marshal(short)
 	if err == nil && len(b) > plan.MaxRecord {
-		short.Changes, short.Batches = nil, nil
+		short.Changes, short.Batches, short.Delegations = nil, nil, nil
 		b, err = json.Marshal(short)
 	}
 	if err == nil && len(b) > plan.MaxRecord {

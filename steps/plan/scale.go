@@ -15,7 +15,7 @@ import (
 )
 
 // planScale plans an operation that changes the members: scale-up, scale-down, remove or replace.
-func planScale(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
+func planScale(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 	power, err := s.Adapter.Power(s.Network.Spec.Stake.Amount)
 	if err != nil {
 		return step.Result{}, err
@@ -24,7 +24,7 @@ func planScale(ctx context.Context, s *step.Session, _ Config) (step.Result, err
 	if err != nil {
 		return step.Result{}, err
 	}
-	res, err := decide(ctx, s, c, power)
+	res, err := decide(ctx, s, c, power, cfg)
 	if err != nil && s.Held != nil {
 		// load-keys has enrolled the validators that now don't come.
 		forget := func(n *v1alpha1.ValidatorNetwork) bool { return network.Forget(n, c) }
@@ -35,7 +35,7 @@ func planScale(ctx context.Context, s *step.Session, _ Config) (step.Result, err
 	return res, err
 }
 
-func decide(ctx context.Context, s *step.Session, c *census.Census, power int64) (step.Result, error) {
+func decide(ctx context.Context, s *step.Session, c *census.Census, power int64, cfg Config) (step.Result, error) {
 	if err := plan.CheckFirstPlan(c, s.Order, s.Wanted, s.Common.Wanted > 0); err != nil {
 		return step.Result{}, err
 	}
@@ -46,10 +46,16 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64)
 	if err == nil && len(p.Changes) > 0 && !c.Halted() { // missing pods may always come back
 		_, err = refuseNearUpgrade(ctx, s, c)
 	}
+	if err == nil {
+		err = examineStakes(ctx, s, c, p)
+	}
 	if err != nil {
 		return step.Result{}, err
 	}
 	res, err := show(s, p)
+	if err == nil && s.Common.Operation != operation.ScaleUp { // after the plan, which shows the delegations
+		err = plan.ProtectDelegations(s.Network, c, s.Wanted, cfg.AbandonDelegations)
+	}
 	if err != nil || s.Held == nil {
 		return res, err
 	}

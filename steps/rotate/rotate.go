@@ -3,7 +3,8 @@
 // The step sends one transaction, for the key in the validator's Secret. It ends after the last
 // block of the old key, when the pod may get the new key. It restarts no pod: the roll step does
 // that, and verifies that the new key signs. The rotation is recorded in the roster before the
-// transaction is sent, so that any later run can finish it.
+// transaction is sent, so that any later run can finish it. With spec.keys.offline, a run without
+// a signed transaction only prepares it, and exits with code 8.
 //
 // With a remote signer, the step prints when the user must swap the signers, and ends when the
 // new key signs. The chain ignores votes of the old key from then on. The step does not verify
@@ -42,6 +43,12 @@ func rotate(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 		return step.Result{Message: "the plan has no key to rotate"}, nil
 	}
 	o, gate := p.Subject(s.Order), transition.NewGate(s, c.Patience)
+	// No transition is recorded yet: the validator signs with its old key until the signature arrives.
+	if s.Network.Spec.Keys.Offline && s.Common.SignedTx.Validator == "" && network.Transition(s.Network, o) == nil {
+		if _, err := transition.SendRotation(ctx, s, o); err != nil {
+			return step.Result{}, err
+		}
+	}
 	t, err := intend(ctx, s, gate, o, p.Key)
 	if err == nil {
 		err = gate.Begin(ctx, map[int]*v1alpha1.Transition{o: t})

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/savestate"
 	"github.com/rollcall-dev/rollcall/steps/scale"
 	"github.com/rollcall-dev/rollcall/steps/stake"
+	"github.com/rollcall-dev/rollcall/steps/unjail"
 	"github.com/rollcall-dev/rollcall/steps/unstake"
 	"github.com/rollcall-dev/rollcall/steps/verifyconsensus"
 	"github.com/rollcall-dev/rollcall/steps/waitready"
@@ -25,7 +26,7 @@ import (
 // Steps are the steps that operations consist of.
 var Steps = []step.Step{
 	plan.Step, acquirelock.Step, loadkeys.Step, scale.Step, waitready.Step, stake.Step, unstake.Step, verifyconsensus.Step,
-	awaitheight.Step, roll.Step, handover.Step, rotate.Step, savestate.Step, releaselock.Step,
+	awaitheight.Step, roll.Step, handover.Step, rotate.Step, unjail.Step, savestate.Step, releaselock.Step,
 }
 
 // Chains are the steps of each operation, in the order of the table in internal/operation.

@@ -5,7 +5,9 @@
 // quorum, and verifies that each batch signs before it starts the next. A staked validator gets
 // no second transaction. If one validator cannot be staked, the others are still completed and
 // recorded. While earlier validators join, the step waits for nodes that are still starting, as
-// wait-ready does.
+// wait-ready does. In a full active set, a validator displaces an external validator with less
+// power, but never a validator of this network. With spec.keys.offline, the step handles one
+// validator at a time, and exits with code 8 when it has prepared a transaction.
 //
 // It does not verify the last batch; verify-consensus does.
 package stake
@@ -48,8 +50,8 @@ func stake(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	}
 	q := queue{network: s.Network, wanted: s.Wanted, power: power, failed: map[int]error{}}
 	staked, sent := 0, 0
-	join := staking.Move{Reason: "Staked", Done: "staked", Note: note, Send: func(ctx context.Context, v census.Validator, k keys.Validator) (chain.Receipt, error) {
-		return send(ctx, s, v, k)
+	join := staking.Move{Reason: "Staked", Done: "staked", Note: staking.NoteJoined, Send: func(ctx context.Context, v census.Validator, k keys.Validator) (chain.Receipt, error) {
+		return send(ctx, s, v, k, q.displace)
 	}}
 	for {
 		batch, err := staking.NextBatch(ctx, s, c.JoinTimeout, c.SettleTimeout, q.pick)
@@ -88,10 +90,11 @@ type queue struct {
 	wanted  workload.Wanted
 	power   int64 // of one stake
 
-	failed   map[int]error // why validators are left out
-	here     []int         // ordinals that have arrived; who falls behind again is waited for
-	starting []int         // those that haven't, as of the last pick
-	since    int64         // height from which a batch that isn't full could have gone; 0 when none could
+	failed   map[int]error  // why validators are left out
+	here     []int          // ordinals that have arrived; who falls behind again is waited for
+	starting []int          // those that haven't, as of the last pick
+	displace chain.Displace // for the batch of the last pick
+	since    int64          // height from which a batch that isn't full could have gone; 0 when none could
 }
 
 // await waits until more nodes have arrived.
@@ -142,13 +145,16 @@ func (q *queue) pick(c *census.Census) (staking.Pick, error) {
 	var ready, behind, starting []census.Validator
 	var late []string
 	waits := unproven(c)
+	var joining []census.Validator
 	for _, v := range plan.Joining(c, q.wanted) {
 		if _, err := plan.Admit(q.network, v); err != nil {
 			return staking.Pick{}, err
 		}
-		if q.failed[v.Ordinal] != nil {
-			continue
+		if q.failed[v.Ordinal] == nil {
+			joining = append(joining, v)
 		}
+	}
+	for _, v := range staking.OneIfOffline(q.network, joining) {
 		switch ok, why := c.Synced(&v); {
 		case ok:
 			ready = append(ready, v)
@@ -188,7 +194,11 @@ func (q *queue) pick(c *census.Census) (staking.Pick, error) {
 		}
 	}
 	p := staking.Pick{Left: left, May: min(full, len(ready)), WaitFor: fault.Several(waits)}
-	if full == 0 {
+	var batch int64
+	for _, power := range powers[:p.May] {
+		batch += power
+	}
+	if q.displace = plan.Displacing(c, batch); full == 0 {
 		p.Refusal = plan.RefuseStake(c.Power, powers[0], left[0].Ordinal, c)
 	}
 	return p, nil
@@ -210,22 +220,17 @@ func unproven(c *census.Census) []string {
 }
 
 // send stakes or unjails one validator.
-func send(ctx context.Context, s *step.Session, v census.Validator, k keys.Validator) (chain.Receipt, error) {
+func send(ctx context.Context, s *step.Session, v census.Validator, k keys.Validator, displace chain.Displace) (chain.Receipt, error) {
 	if v.Record.Status == chain.Jailed {
-		return s.Adapter.Unjail(ctx, chain.UnstakeRequest{Keys: k, Origin: s.Origin(v.Ordinal)})
+		return staking.Unjail(ctx, s, k, displace)
 	}
-	r := chain.StakeRequest{
-		Keys: k, Moniker: s.Order.Name(v.Ordinal), Amount: s.Network.Spec.Stake.Amount, Origin: s.Origin(v.Ordinal),
-	}
-	if err := s.Adapter.Preflight(ctx, r); err != nil {
-		return chain.Receipt{}, unsent{err}
-	}
-	return s.Adapter.Stake(ctx, r)
-}
-
-func note(e *v1alpha1.RosterEntry, r chain.Receipt) {
-	e.State = v1alpha1.BondState(chain.Bonded)
-	if r.Sent {
-		e.Tx, e.JoinedHeight, e.LeftHeight, e.Signing = r.Hash, r.Effective, 0, false
-	}
+	r := chain.StakeRequest{Keys: k, Amount: s.Network.Spec.Stake.Amount, Displace: displace}
+	r.Moniker, r.Profile = staking.Profile(s, v.Ordinal)
+	return staking.Transact(ctx, s, k, v1alpha1.TxStake, func(origin chain.Origin) (chain.Receipt, error) {
+		r.Origin = origin
+		if err := s.Adapter.Preflight(ctx, r); err != nil {
+			return chain.Receipt{}, unsent{err}
+		}
+		return s.Adapter.Stake(ctx, r)
+	})
 }

@@ -3,7 +3,9 @@
 // The step unstakes only validators of this network that are no longer desired. It unstakes in
 // batches after which the remaining validators keep a quorum with the fault budget to spare, and
 // verifies that each batch has left the consensus set before it starts the next. A validator
-// without a stake gets no transaction.
+// without a stake gets no transaction. With spec.safety.protectDelegations, the run must confirm
+// the removal. With spec.keys.offline, the step handles one validator at a time, and exits with
+// code 8 when it has prepared a transaction.
 //
 // It does not stop pods. It does not verify the last batch; verify-consensus does.
 package unstake
@@ -29,8 +31,9 @@ import (
 // Config of the step.
 type Config struct {
 	step.Common
-	LeaveTimeout  step.Limit `split_words:"true" default:"20 blocks, at least 2m" desc:"how long to wait for an unstaked batch to leave the consensus set"`
-	SettleTimeout step.Limit `split_words:"true" default:"5 blocks, at least 30s" desc:"how long to wait for enough signing voting power before refusing to unstake"`
+	AbandonDelegations bool       `split_words:"true" desc:"confirms a removal in a network with spec.safety.protectDelegations"`
+	LeaveTimeout       step.Limit `split_words:"true" default:"20 blocks, at least 2m" desc:"how long to wait for an unstaked batch to leave the consensus set"`
+	SettleTimeout      step.Limit `split_words:"true" default:"5 blocks, at least 30s" desc:"how long to wait for enough signing voting power before refusing to unstake"`
 }
 
 // Step is unstake.
@@ -39,14 +42,19 @@ var Step = step.New("unstake", "remove validators from the consensus set while t
 func unstake(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	withdrawn := map[int]int64{}
 	var height int64
-	choose := func(c *census.Census) (staking.Pick, error) {
-		height = c.Height
-		return pick(s.Network, c, s.Wanted, withdrawn)
+	choose := func(found *census.Census) (staking.Pick, error) {
+		if err := plan.ProtectDelegations(s.Network, found, s.Wanted, c.AbandonDelegations); err != nil {
+			return staking.Pick{}, err
+		}
+		height = found.Height
+		return pick(s.Network, found, s.Wanted, withdrawn)
 	}
 	leave := staking.Move{
 		Reason: "Unstaked", Done: "unstaked",
-		Send: func(ctx context.Context, v census.Validator, k keys.Validator) (chain.Receipt, error) {
-			return s.Adapter.Unstake(ctx, chain.UnstakeRequest{Keys: k, Origin: s.Origin(v.Ordinal)})
+		Send: func(ctx context.Context, _ census.Validator, k keys.Validator) (chain.Receipt, error) {
+			return staking.Transact(ctx, s, k, v1alpha1.TxUnstake, func(origin chain.Origin) (chain.Receipt, error) {
+				return s.Adapter.Unstake(ctx, chain.UnstakeRequest{Keys: k, Origin: origin})
+			})
 		},
 		Note: func(e *v1alpha1.RosterEntry, r chain.Receipt) {
 			withdrawn[int(e.Ordinal)] = max(height, r.Height)
@@ -95,7 +103,7 @@ func pick(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted workload.Wanted
 				Hint("if other delegations keep the validator in the set, ask the delegators to undelegate; if the chain updates its set later, run scale-down again then; keep the pod running until the validator has left")
 		}
 	}
-	if len(leaving) == 0 {
+	if leaving = staking.OneIfOffline(n, leaving); len(leaving) == 0 {
 		return staking.Pick{}, nil
 	}
 	stay, budget := plan.Remaining(c, leaving), plan.Budget(n.Spec.Safety)

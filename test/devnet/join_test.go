@@ -71,8 +71,8 @@ func TestJoin(t *testing.T) {
 	var funded struct {
 		Data map[string]string `json:"data"`
 	}
-	require.NoError(t, json.Unmarshal([]byte(host.kubectl(t, "get", "secret", "validator-15-keys", "-o", "json")), &funded))
-	secret, err := json.Marshal(map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": map[string]any{"name": "validator-0-keys", "namespace": guest.name}, "data": funded.Data})
+	require.NoError(t, json.Unmarshal([]byte(host.kubectl(t, "get", "secret", "validator-15-operator", "-o", "json")), &funded))
+	secret, err := json.Marshal(map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": map[string]any{"name": "validator-0-operator", "namespace": guest.name}, "data": funded.Data})
 	require.NoError(t, err)
 	keys := filepath.Join(t.TempDir(), "keys.json")
 	require.NoError(t, os.WriteFile(keys, secret, 0o600))

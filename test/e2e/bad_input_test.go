@@ -209,8 +209,8 @@ func (d *demo) badKeys(t *testing.T) {
 
 		bad := map[string][]byte{"node_key.json": good.Data["node_key.json"], "priv_validator_key.json": []byte(`{"priv_key": "` + planted + `"}`)}
 		put(t, bad)
-		d.refused(t, "a malformed key", []asked{{name: "a malformed and a missing key", validators: next, code: 2,
-			says: []string{`Secret rollcall-demo/` + name, `priv_validator_key.json`, `operator.mnemonic: missing`}}})
+		d.refused(t, "a malformed key", []asked{{name: "a malformed key", validators: next, code: 2,
+			says: []string{`Secret rollcall-demo/` + name, `priv_validator_key.json`}}})
 	})
 }
 

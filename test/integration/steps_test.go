@@ -162,12 +162,11 @@ func TestLoadKeysSaysWhatIsWrong(t *testing.T) {
 			keys: func(k []map[string][]byte) []map[string][]byte {
 				k[1]["operator.mnemonic"] = []byte("hunter2 hunter2 hunter2 hunter2")
 				k[3]["priv_validator_key.json"] = []byte(`{"priv_key":"hunter2"}`)
-				delete(k[3], "operator.mnemonic")
 				return k
 			},
 			code: 2, parts: []string{
 				"Secret NS/validator-1-keys entry operator.mnemonic: not an operator key: 4 words",
-				"Secret NS/validator-3-keys entry priv_validator_key.json: not a CometBFT key file", "entry operator.mnemonic: missing",
+				"Secret NS/validator-3-keys entry priv_validator_key.json: not a CometBFT key file",
 			},
 		},
 		"one key twice": {

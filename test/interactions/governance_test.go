@@ -71,7 +71,7 @@ func (n *network) chainCLI(t *testing.T, input string, args ...string) string {
 func (n *network) operatorAddress(t *testing.T) string {
 	t.Helper()
 	if n.operator == "" {
-		n.chainCLI(t, string(n.secret(t, n.voter).Data[mnemonicEntry])+"\n", "keys", "add", "operator", "--recover")
+		n.chainCLI(t, n.mnemonic(t, n.voter)+"\n", "keys", "add", "operator", "--recover")
 		n.operator = n.chainCLI(t, "", "keys", "show", "operator", "--address")
 	}
 	return n.operator

@@ -57,6 +57,14 @@ func (n *network) secret(t *testing.T, ordinal int) *corev1.Secret {
 	return s
 }
 
+// mnemonic returns the operator key of a validator.
+func (n *network) mnemonic(t *testing.T, ordinal int) string {
+	t.Helper()
+	s, err := n.kube.CoreV1().Secrets(n.namespace).Get(t.Context(), validator(ordinal)+"-operator", metav1.GetOptions{})
+	require.NoError(t, err)
+	return string(s.Data[mnemonicEntry])
+}
+
 // replaceKey deletes a validator's Secret and creates it with another consensus key entry. It
 // returns the previous private key.
 func (n *network) replaceKey(t *testing.T, ordinal int, entry string, content []byte) (previous []byte) {

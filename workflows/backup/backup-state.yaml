@@ -84,9 +84,9 @@ spec:
         limit: "2"
         backoff: {duration: 5s, factor: 2}
         # A pod is retried after an eviction, the loss of its node or a transient error. A step's own
-        # failure (exit codes 1 to 7), an out-of-memory kill and a deadline are final.
+        # failure (exit codes 1 to 8), an out-of-memory kill and a deadline are final.
         retryPolicy: Always
-        expression: "lastRetry.status == 'Error' || !(lastRetry.message matches '^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)')"
+        expression: "lastRetry.status == 'Error' || !(lastRetry.message matches '^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)')"
       volumes:
         # The kubeconfig of the member clusters, for a network with spec.clusters.
         - name: clusters

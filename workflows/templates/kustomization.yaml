@@ -12,4 +12,5 @@ resources:
   - upgrade.yaml
   - handover.yaml
   - rotate.yaml
+  - unjail.yaml
   - repair.yaml

@@ -35,6 +35,13 @@ spec:
     parameters:
       - name: names
         description: "Comma-separated names of the validators to remove; pod names if they share a StatefulSet."
+      - name: abandonDelegations
+        value: "false"
+        enum: ["false", "true"]
+        description: "Confirm a removal despite spec.safety.protectDelegations; the validators' delegators stop earning rewards."
+      - name: signedTx
+        value: ""
+        description: "With spec.keys.offline, the prepared transaction with its signatures: the validator's name, a colon, and the JSON in base64."
       - name: network
         value: ""
         description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."
@@ -104,9 +111,9 @@ spec:
         # Argo waits before it evaluates the expression, so the first backoff delays every refusal.
         backoff: {duration: 2s, factor: 7}
         # A pod is retried after an eviction, the loss of its node or a transient error. A step's own
-        # failure (exit codes 1 to 7), an out-of-memory kill and a deadline are final.
+        # failure (exit codes 1 to 8), an out-of-memory kill and a deadline are final.
         retryPolicy: Always
-        expression: "lastRetry.status == 'Error' || !(lastRetry.message matches '^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)')"
+        expression: "lastRetry.status == 'Error' || !(lastRetry.message matches '^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)')"
       volumes: &volumes
         # The kubeconfig of the member clusters, for a network with spec.clusters.
         - name: clusters
@@ -126,6 +133,8 @@ spec:
             env: &env
               - {name: ROLLCALL_OPERATION, value: replace}
               - {name: ROLLCALL_NAMES, value: "{{workflow.parameters.names}}"}
+              - {name: ROLLCALL_ABANDON_DELEGATIONS, value: "{{workflow.parameters.abandonDelegations}}"}
+              - {name: ROLLCALL_SIGNED_TX, value: "{{workflow.parameters.signedTx}}"}
               - {name: ROLLCALL_NETWORK, value: "{{workflow.parameters.network}}"}
               - {name: ROLLCALL_LOCK_WAIT, value: "{{workflow.parameters.lockWait}}"}
               - {name: ROLLCALL_READY_TIMEOUT, value: "{{workflow.parameters.readyTimeout}}"}
@@ -160,7 +169,7 @@ spec:
         - - name: release-lock
             template: release-lock
             # A step that reported its own failure has already released the lock.
-            when: "{{=workflow.status != 'Succeeded' && !(workflow.failures matches 'exit code [1-7][)]: [{]')}}"
+            when: "{{=workflow.status != 'Succeeded' && !(workflow.failures matches 'exit code [1-8][)]: [{]')}}"
     - name: release-lock
       annotations:
         workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.

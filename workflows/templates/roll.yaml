@@ -113,9 +113,9 @@ spec:
         # Argo waits before it evaluates the expression, so the first backoff delays every refusal.
         backoff: {duration: 2s, factor: 7}
         # A pod is retried after an eviction, the loss of its node or a transient error. A step's own
-        # failure (exit codes 1 to 7), an out-of-memory kill and a deadline are final.
+        # failure (exit codes 1 to 8), an out-of-memory kill and a deadline are final.
         retryPolicy: Always
-        expression: "lastRetry.status == 'Error' || !(lastRetry.message matches '^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)')"
+        expression: "lastRetry.status == 'Error' || !(lastRetry.message matches '^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)')"
       volumes: &volumes
         # The kubeconfig of the member clusters, for a network with spec.clusters.
         - name: clusters
@@ -171,7 +171,7 @@ spec:
         - - name: release-lock
             template: release-lock
             # A step that reported its own failure has already released the lock.
-            when: "{{=workflow.status != 'Succeeded' && !(workflow.failures matches 'exit code [1-7][)]: [{]')}}"
+            when: "{{=workflow.status != 'Succeeded' && !(workflow.failures matches 'exit code [1-8][)]: [{]')}}"
     - name: release-lock
       annotations:
         workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.

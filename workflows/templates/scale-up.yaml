@@ -36,6 +36,9 @@ spec:
     parameters:
       - name: validators
         description: "Desired number of validators, in decimal digits."
+      - name: signedTx
+        value: ""
+        description: "With spec.keys.offline, the prepared transaction with its signatures: the validator's name, a colon, and the JSON in base64."
       - name: network
         value: ""
         description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."
@@ -105,9 +108,9 @@ spec:
         # Argo waits before it evaluates the expression, so the first backoff delays every refusal.
         backoff: {duration: 2s, factor: 7}
         # A pod is retried after an eviction, the loss of its node or a transient error. A step's own
-        # failure (exit codes 1 to 7), an out-of-memory kill and a deadline are final.
+        # failure (exit codes 1 to 8), an out-of-memory kill and a deadline are final.
         retryPolicy: Always
-        expression: "lastRetry.status == 'Error' || !(lastRetry.message matches '^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)')"
+        expression: "lastRetry.status == 'Error' || !(lastRetry.message matches '^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)')"
       volumes: &volumes
         # The steps' outputs and their order of execution. Keys are never written here.
         - name: out
@@ -130,6 +133,7 @@ spec:
             env: &env
               - {name: ROLLCALL_OPERATION, value: scale-up}
               - {name: ROLLCALL_VALIDATORS, value: "{{workflow.parameters.validators}}"}
+              - {name: ROLLCALL_SIGNED_TX, value: "{{workflow.parameters.signedTx}}"}
               - {name: ROLLCALL_NETWORK, value: "{{workflow.parameters.network}}"}
               - {name: ROLLCALL_LOCK_WAIT, value: "{{workflow.parameters.lockWait}}"}
               - {name: ROLLCALL_READY_TIMEOUT, value: "{{workflow.parameters.readyTimeout}}"}
@@ -224,7 +228,7 @@ spec:
         - - name: release-lock
             template: release-lock
             # A step that reported its own failure has already released the lock.
-            when: "{{=workflow.status != 'Succeeded' && !(workflow.failures matches 'exit code [1-7][)]: [{]')}}"
+            when: "{{=workflow.status != 'Succeeded' && !(workflow.failures matches 'exit code [1-8][)]: [{]')}}"
     - name: release-lock
       annotations:
         workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.

@@ -43,7 +43,7 @@ func Command() *cobra.Command {
 	operations := append(o.operationCommands(), o.reinstate())
 	o.completeValidatorArgs(operations)
 	addGroup(root, "inspect", "Inspect a network:", o.status(), o.history(), o.plan(), o.verify(), o.board())
-	addGroup(root, "operate", "Change a network:", operations...)
+	addGroup(root, "operate", "Change a network:", append(operations, o.tx())...)
 	addGroup(root, "recover", "Troubleshoot and recover:", o.doctor(), o.lock(), o.forceUnlock(), o.backup(), o.restore())
 	addGroup(root, "create", "Create a network:", o.create(), o.profile())
 	addGroup(root, "other", "Other commands:", versionCommand())

@@ -25,7 +25,8 @@ func (o *options) newNode() *cobra.Command {
 		Use:   "node --chain CHAIN --image IMAGE --join CHAIN-ID --genesis URL --rpc URL,URL",
 		Short: "Print the manifest of nodes that join an existing chain as validators",
 		Long: `Prints one manifest with a namespace, nodes that sync from the chain's peers, and Rollcall
-to stake them. The keys are generated in the cluster; the manifest contains none.
+to stake them. The keys are generated in the cluster; the manifest contains none. With
+--operator, the cluster gets no operator key, and you sign each transaction offline.
 
 The command changes nothing. It first verifies that the genesis file and the two RPC nodes
 belong to the chain, and that the nodes agree.`,
@@ -58,6 +59,7 @@ belong to the chain, and that the nodes agree.`,
 		},
 	}
 	m.flags(cmd, 1, 4)
+	addOperatorFlags(cmd, &m.Operators)
 	f := cmd.Flags()
 	f.StringVar(&m.ChainID, "join", "", "ID of the chain to join (required)")
 	f.StringVar(&m.Join.Genesis, "genesis", "", "URL of the chain's genesis.json (required)")
@@ -85,6 +87,9 @@ func known(ctx context.Context, d *devnet.Options) error {
 			return err
 		}
 		if err := a.Check(ctx, []chain.Identity{id}); err != nil {
+			return err
+		}
+		if err := checkOperators(ctx, a, d); err != nil {
 			return err
 		}
 		if d.Join.Stake != "" {

@@ -24,9 +24,10 @@ func (o *options) operationCommands() (commands []*cobra.Command) {
 	return commands
 }
 
-// operationCommand returns the command that submits one of the operations. They have the same parameters.
+// operationCommand returns the command that submits one of the operations. The last one has the
+// parameters of all.
 func (o *options) operationCommand(operations []operation.Operation) *cobra.Command {
-	op := operations[0]
+	op := operations[len(operations)-1]
 	cmd := &cobra.Command{
 		Use:     op.Command.Name + " " + op.Command.Args,
 		Short:   cmp.Or(op.Command.Short, op.Title),

@@ -66,7 +66,7 @@ func newRoot(home string) (*cobra.Command, error) {
 		keys.Commands(),
 		server.StatusCommand(),
 		group("query", "Query the chain", rpc.WaitTxCmd(), server.QueryBlockCmd(), server.QueryBlockResultsCmd(), authcmd.QueryTxCmd(), rpc.ValidatorCommand()),
-		group("tx", "Sign and send transactions", authcmd.GetSignCommand(), authcmd.GetEncodeCommand(), authcmd.GetBroadcastCommand(), authcmd.GetSimulateCmd()),
+		group("tx", "Sign and send transactions", authcmd.GetSignCommand(), authcmd.GetMultiSignCommand(), authcmd.GetEncodeCommand(), authcmd.GetBroadcastCommand(), authcmd.GetSimulateCmd()),
 	)
 	noExport := release.NoExport(errors.New("export state: not supported by the demo chain; start a new network instead"))
 	server.AddCommands(root, home, release.Creator(newApplication), noExport, startEither)

@@ -35,6 +35,8 @@ type Options struct {
 	ChainID string
 	// Join is how to come to a chain that exists; nil for a new one.
 	Join *Join
+	// Operators describes the validators on the chain that is joined.
+	Operators Operators
 	// Validators that the network begins with, and Accounts that there can ever be.
 	Validators, Accounts int
 	BlockTime            time.Duration
@@ -103,6 +105,9 @@ func (o *Options) Complete() error {
 		// It makes a block as soon as it has signed it, before a second one could. So no newcomer
 		// could ever be proven to sign.
 		o.Accounts = 1
+	}
+	if err := o.Operators.check(o.Validators, o.Accounts); err != nil {
+		return err
 	}
 	_, err := cosmos.New(p.Options, o.ChainID, []chain.Endpoint{"http://validator-0"}) // says what is wrong with a profile of one's own
 	return err
@@ -238,6 +243,7 @@ func (o *Options) values() (map[string]any, error) {
 		maps.Copy(values, o.Join.values(p))
 	}
 	maps.Copy(values, o.workloads())
+	maps.Copy(values, o.operatorValues())
 	return values, nil
 }
 

@@ -94,11 +94,16 @@ func TestTheFile(t *testing.T) {
 	require.Equal(t, map[string]string{"bech32Prefix": "pokt", "coinType": "118", "denom": "upokt", "gasPrice": "0.002upokt", "powerReduction": "1000000"}, network.Spec.Chain.Options)
 	require.Equal(t, "100000000upokt", network.Spec.Stake.Amount)
 
+	require.Equal(t, "{name}-operator", network.Spec.Keys.OperatorSecret)
+	var readable []string
 	for _, rule := range as[rbacv1.Role](t, all["Role rollcall"]).Rules {
 		if rule.Resources[0] == "secrets" {
-			require.Equal(t, secrets, rule.ResourceNames, "rights to just these")
+			require.NotEmpty(t, rule.ResourceNames, "Secrets are readable only by name")
+			readable = append(readable, rule.ResourceNames...)
 		}
 	}
+	operators := strings.Fields(strings.ReplaceAll(strings.Join(secrets, " "), "-keys", "-operator"))
+	require.Equal(t, append(secrets, operators...), readable, "the mounted Secrets, and the operator Secrets that no pod mounts")
 	require.Equal(t, "pocket", as[rbacv1.RoleBinding](t, all["RoleBinding rollcall"]).Subjects[0].Namespace)
 	job := as[batchv1.CronJob](t, all["CronJob scale-up"])
 	require.Equal(t, "local.test/rollcall:dev", job.Spec.JobTemplate.Spec.Template.Spec.Containers[0].Image)

@@ -36,9 +36,14 @@ spec:
     witnesses: !existing <witnesses>
     options: <options>
   workload: {statefulSet: <statefulSet>, names: !own <names>, template: !own <workload>}
-  keys: {secret: <secret>}
-  stake: {amount: <stake>}
-  safety: {minValidators: <minValidators>, maxValidators: <accounts>, faultBudget: <faultBudget>}
+  # No pod mounts an operator Secret. With offline, there is none: see kubectl rollcall tx --help.
+  keys: {secret: <secret>, operatorSecret: <operatorSecret>, offline: !existing <offline>}
+  stake:
+    amount: <stake>
+    # Each entry can also have identity, website, securityContact and details.
+    validators: !existing <profiles>
+  safety: {minValidators: <minValidators>, maxValidators: <accounts>, faultBudget: <faultBudget>, protectDelegations: !existing true}
+  drift: !existing {policy: report}
 ---
 # DNS names for the pods. Nodes use them to find their peers before any pod is ready.
 apiVersion: v1
@@ -254,6 +259,7 @@ rules:
     verbs: [get]
     resourceNames:
       - !each validator-<ordinal>-keys
+      - !each validator-<ordinal>-operator
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

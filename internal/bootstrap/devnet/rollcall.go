@@ -85,7 +85,7 @@ func (o *Options) Rollcall(argo bool) ([]byte, error) {
 }
 
 // perValidator are the names that the base lists for 16 validators.
-var perValidator = regexp.MustCompile(`^validator-0(-keys)?$`)
+var perValidator = regexp.MustCompile(`^validator-0(-keys|-operator)?$`)
 
 // adapt puts this network's names into an object: image, subjects, Secrets and pods.
 func (o *Options) adapt(n *yaml.Node) {

@@ -17,7 +17,7 @@ type Adapter struct {
 	jail time.Duration // the longest time that is waited for a jail to open
 
 	mu        sync.Mutex
-	places    map[string]bool     // operators that were promised a place in the set
+	places    map[string]int64    // voting power of the operators with a reserved place in the set
 	operators map[string]operator // by their validators' consensus addresses
 }
 
@@ -37,7 +37,7 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint, 
 		return nil, err
 	}
 	nodes.OnDemand = s.onDemand
-	return &Adapter{Nodes: nodes, settings: s, jail: 2 * time.Minute, places: map[string]bool{}, operators: map[string]operator{}}, nil
+	return &Adapter{Nodes: nodes, settings: s, jail: 2 * time.Minute, places: map[string]int64{}, operators: map[string]operator{}}, nil
 }
 
 // Identity implements chain.Adapter.

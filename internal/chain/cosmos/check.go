@@ -170,7 +170,7 @@ func (a *Adapter) checkReduction(records []validator, set chain.Set) []string {
 func (a *Adapter) checkOperators(records []validator, validators []chain.Identity) (problems []string) {
 	var others []string // whose keys are at fault, not an option
 	for _, id := range validators {
-		i := slices.IndexFunc(records, func(r validator) bool { return len(r.pubKey) > 0 && keys.Address(r.pubKey) == id.Address })
+		i := indexOfKey(records, id.Address)
 		if i < 0 || records[i].operator == id.Operator || prefixOf(records[i].operator) != prefixOf(id.Operator) {
 			continue
 		}
@@ -179,6 +179,11 @@ func (a *Adapter) checkOperators(records []validator, validators []chain.Identit
 			if !slices.Contains(problems, problem) {
 				problems = append(problems, problem)
 			}
+			continue
+		}
+		if op, ok := a.seen(id.Address); ok && op.key == nil {
+			others = append(others, fmt.Sprintf("consensus key %s (%s) is staked by %s, but spec.stake.validators or the roster has operator %s",
+				id.Address, records[i].moniker, staker, id.Operator))
 			continue
 		}
 		others = append(others, fmt.Sprintf("consensus key %s (%s) is staked by %s, "+
@@ -191,12 +196,18 @@ func (a *Adapter) checkOperators(records []validator, validators []chain.Identit
 	return problems
 }
 
+// seen returns the operator that Identity has last derived for a consensus address.
+func (a *Adapter) seen(address string) (operator, bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	op, ok := a.operators[address]
+	return op, ok
+}
+
 // optionsOf says with which options the key of a validator's operator gives the one who
 // staked it, if Identity has seen that key.
 func (a *Adapter) optionsOf(address, staker string) string {
-	a.mu.Lock()
-	op, ok := a.operators[address]
-	a.mu.Unlock()
+	op, ok := a.seen(address)
 	if !ok {
 		return ""
 	}
@@ -210,7 +221,7 @@ func (a *Adapter) optionsOf(address, staker string) string {
 
 // checkAccounts makes sure that who isn't staked yet has an account which can be used.
 func (a *Adapter) checkAccounts(ctx context.Context, e chain.Endpoint, records []validator, validators []chain.Identity) error {
-	staked := map[string]bool{}
+	staked := map[string]bool{"": true} // an unknown operator has no account to check
 	for _, r := range records {
 		staked[r.operator] = true
 	}

@@ -1,6 +1,6 @@
 // Package cosmos is the chain adapter for Cosmos SDK chains with x/staking, x/slashing and
 // CometBFT; docs/reference/compatibility.md lists the tested chains. It needs only the nodes' RPC
-// port, and signs transactions in the calling process.
+// port, and signs transactions in the calling process or prepares them for an offline signer.
 //
 // Guarantees, in addition to those of chain.Adapter:
 //   - Every endpoint's chain ID is verified before use. A different chain ID is a fault.Config
@@ -10,8 +10,10 @@
 //     other transaction is signed until then. If the lock is lost, nothing more is sent.
 //   - The state is read again before each transaction is signed, so if two processes request the
 //     same change, only one applies it.
-//   - No transaction is sent that would displace a validator from a full set, leave a validator
-//     outside the active set, use a tombstoned key, or remove the last validator.
+//   - No transaction is sent that would displace a validator that the caller has not allowed, leave
+//     a new stake outside the active set, use a tombstoned key, or remove the last validator.
+//   - A transaction that is signed offline has no timeout height. Its bytes are rebuilt from the
+//     current state, and only the signatures come from the signed file.
 //   - No stake is locked or undelegated without effect. The adapter does not stake on a chain whose
 //     consensus set does not come from x/staking, or while an earlier stake is pending. It does not
 //     undelegate from a validator that other delegators would keep active.

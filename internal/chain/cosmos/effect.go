@@ -29,7 +29,7 @@ func (a *Adapter) Preflight(ctx context.Context, r chain.StakeRequest) error {
 	if err != nil {
 		return err
 	}
-	_, err = a.effect(ctx, op, a.staking(op, r.Moniker, amount), a.rehearsing(op, r.Origin))
+	_, err = a.effect(ctx, op, a.staking(op, r, amount), a.rehearsing(op, r.Origin))
 	if err != nil {
 		a.giveUpPlace(op)
 	}
@@ -59,13 +59,6 @@ func (a *Adapter) rehearsing(op operator, origin chain.Origin) func(context.Cont
 	}
 }
 
-// giveUpPlace takes back what place promised.
-func (a *Adapter) giveUpPlace(op operator) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	delete(a.places, op.valoper)
-}
-
 func (a *Adapter) request(r chain.StakeRequest) (operator, *big.Int, error) {
 	op, err := a.operator(r.Keys)
 	if err != nil {
@@ -82,7 +75,7 @@ func (a *Adapter) Stake(ctx context.Context, r chain.StakeRequest) (chain.Receip
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.effect(ctx, op, a.staking(op, r.Moniker, amount), a.sending(op, r.Origin))
+	return a.effect(ctx, op, a.staking(op, r, amount), a.sending(op, r.Origin))
 }
 
 // Unstake implements chain.Adapter: it undelegates exactly what the operator has
@@ -107,16 +100,16 @@ func (a *Adapter) Unjail(ctx context.Context, r chain.UnstakeRequest) (chain.Rec
 		return chain.Receipt{}, err
 	}
 	return a.effect(ctx, op, func(ctx context.Context, e chain.Endpoint) (plan, error) {
-		return a.planUnjail(ctx, e, op)
+		return a.planUnjail(ctx, e, op, r.Displace)
 	}, a.sending(op, r.Origin))
 }
 
 // decision reads the state and makes a plan for it.
 type decision func(context.Context, chain.Endpoint) (plan, error)
 
-func (a *Adapter) staking(op operator, moniker string, amount *big.Int) decision {
+func (a *Adapter) staking(op operator, r chain.StakeRequest, amount *big.Int) decision {
 	return func(ctx context.Context, e chain.Endpoint) (plan, error) {
-		return a.planStake(ctx, e, op, moniker, amount)
+		return a.planStake(ctx, e, op, r, amount)
 	}
 }
 

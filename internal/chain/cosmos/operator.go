@@ -1,6 +1,7 @@
 package cosmos
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"crypto/hmac"
 	"crypto/pbkdf2"
@@ -23,9 +24,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
-// operator is who signs for a validator.
+// operator is the account that owns a validator. It has no key if only its address is known, and
+// no account or valoper if that is unknown too.
 type operator struct {
 	key       *secp256k1.PrivateKey
+	raw       []byte // the address without a prefix
 	pub       []byte // compressed
 	ethereum  bool   // its address and its signatures are made as Ethereum does
 	account   string
@@ -43,19 +46,26 @@ func (s settings) operator(k keys.Validator) (operator, error) {
 	if len(k.Consensus) != ed25519.PublicKeySize {
 		return operator{}, fault.New(fault.Config, "%s: no consensus key", k.Source)
 	}
-	index := s.index
-	if s.indexIsOrdinal {
-		index = uint32(k.Ordinal)
+	op := operator{ethereum: s.ethereum, consensus: k.Consensus, address: keys.Address(k.Consensus), from: k}
+	var err error
+	if op.raw, err = s.operatorBytes(k.OperatorAddress); err != nil {
+		return operator{}, err
 	}
-	key, err := privateKey(k.Operator, s.coinType, index)
-	if err != nil {
-		return operator{}, fault.New(fault.Config, "%s: operator key: %w", k.Source, err)
+	if len(k.Operator) > 0 {
+		index := s.index
+		if s.indexIsOrdinal {
+			index = uint32(k.Ordinal)
+		}
+		if op.key, err = privateKey(k.Operator, s.coinType, index); err != nil {
+			return operator{}, fault.New(fault.Config, "%s: operator key: %w", k.Source, err)
+		}
+		op.pub = op.key.PubKey().SerializeCompressed()
+		expected := op.raw
+		if op.raw = op.accountBytes(); expected != nil && !bytes.Equal(expected, op.raw) {
+			return operator{}, fault.New(fault.Config, "%s holds the key of another operator than %s", k.Source, k.OperatorAddress).
+				Hint("store that operator's key, or correct the chain options coinType, operatorKey and operatorIndex")
+		}
 	}
-	op := operator{
-		key: key, pub: key.PubKey().SerializeCompressed(), ethereum: s.ethereum,
-		consensus: k.Consensus, address: keys.Address(k.Consensus), from: k,
-	}
-	raw := op.accountBytes()
 	consensus, err := hex.DecodeString(op.address)
 	if err != nil {
 		return operator{}, fmt.Errorf("decode consensus address: %w", err)
@@ -64,12 +74,29 @@ func (s settings) operator(k keys.Validator) (operator, error) {
 		into   *string
 		prefix string
 		raw    []byte
-	}{{&op.account, s.prefix, raw}, {&op.valoper, s.valPrefix, raw}, {&op.valcons, s.consPrefix, consensus}} {
+	}{{&op.account, s.prefix, op.raw}, {&op.valoper, s.valPrefix, op.raw}, {&op.valcons, s.consPrefix, consensus}} {
+		if a.raw == nil {
+			continue
+		}
 		if *a.into, err = bech32.EncodeFromBase256(a.prefix, a.raw); err != nil {
 			return operator{}, fault.New(fault.Config, "encode address with prefix %q: %w", a.prefix, err)
 		}
 	}
 	return op, nil
+}
+
+// operatorBytes decodes an account address or a validator address; nil for an empty text.
+func (s settings) operatorBytes(address string) ([]byte, error) {
+	if address = strings.TrimSpace(address); address == "" {
+		return nil, nil
+	}
+	prefix, raw, err := bech32.DecodeToBase256(address)
+	if err != nil || prefix != s.prefix && prefix != s.valPrefix || len(raw) != 20 && len(raw) != 32 {
+		// The text is not quoted: it could be a mnemonic in the wrong place.
+		return nil, fault.New(fault.Config, "the operator address is not a valid %s1 or %s1 address", s.prefix, s.valPrefix).
+			Hint("use the address that the chain's keys show command prints")
+	}
+	return raw, nil
 }
 
 // accountBytes is the address of the key: RIPEMD-160 of SHA-256 of its compressed form,
@@ -94,7 +121,7 @@ func keccak(data []byte) []byte {
 // wallet is the account in each form that wallets show.
 func (o operator) wallet() string {
 	if o.ethereum {
-		return fmt.Sprintf("%s (0x%x)", o.account, o.accountBytes())
+		return fmt.Sprintf("%s (0x%x)", o.account, o.raw)
 	}
 	return o.account
 }

@@ -71,6 +71,7 @@ type settings struct {
 	gasAdjustment  *big.Rat
 	powerReduction *big.Int
 	commission     commission
+	profile        chain.Profile // of one validator; see withProfile
 	minSelf        *big.Int
 	timeoutBlocks  int64
 	haltAfter      time.Duration

@@ -1,14 +1,10 @@
 package cosmos
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"maps"
 	"math/big"
 	"time"
-
-	"github.com/decred/dcrd/bech32"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -27,7 +23,7 @@ func already(format string, args ...any) plan {
 }
 
 // planStake decides how a validator gets its stake.
-func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, op operator, moniker string, amount *big.Int) (plan, error) {
+func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, op operator, r chain.StakeRequest, amount *big.Int) (plan, error) {
 	f, err := a.read(ctx, e, op.identity())
 	if err != nil {
 		return plan{}, err
@@ -41,7 +37,7 @@ func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, op operator, 
 	case f.foreign(op.identity()):
 		return plan{}, foreign(op)
 	case f.record == nil:
-		return a.planCreate(ctx, e, f, op, moniker, amount)
+		return a.planCreate(ctx, e, f, op, r, amount)
 	case f.record.jailed && !f.left():
 		return plan{}, fault.New(fault.Refused, "validator %s is jailed for misbehavior or downtime, not unstaked, and still has %s%s staked",
 			op.valoper, f.own, a.denom).
@@ -61,7 +57,7 @@ func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, op operator, 
 	if err := a.afford(ctx, e, f, op, amount); err != nil {
 		return plan{}, err
 	}
-	if err := a.place(ctx, e, f, op, new(big.Int).Add(f.record.tokens, amount)); err != nil {
+	if err := a.place(ctx, e, f, entrant{operator: op, tokens: new(big.Int).Add(f.record.tokens, amount), displace: r.Displace}); err != nil {
 		return plan{}, err
 	}
 	p := plan{
@@ -78,15 +74,13 @@ func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, op operator, 
 	return p, nil
 }
 
-func (a *Adapter) planCreate(ctx context.Context, e chain.Endpoint, f facts, op operator, moniker string, amount *big.Int) (plan, error) {
-	switch {
-	case amount.Cmp(a.minSelf) < 0:
+func (a *Adapter) planCreate(ctx context.Context, e chain.Endpoint, f facts, op operator, r chain.StakeRequest, amount *big.Int) (plan, error) {
+	if amount.Cmp(a.minSelf) < 0 {
 		return plan{}, fault.New(fault.Config, "stake of %s%s is less than the chain option minSelfDelegation %s", amount, a.denom, a.minSelf)
-	case moniker == "" || len(moniker) > 70:
-		return plan{}, fault.New(fault.Config, "moniker %q must have 1 to 70 characters", moniker)
-	case a.commission.rate.Cmp(f.params.minCommission) < 0:
-		return plan{}, fault.New(fault.Config, "the chain option commissionRate %s is below the chain's minimum %s",
-			a.commission.rate.FloatString(2), f.params.minCommission.FloatString(2))
+	}
+	described, err := a.withProfile(r.Moniker, r.Profile, f.params)
+	if err != nil {
+		return plan{}, err
 	}
 	if err := a.underWay(ctx, e, f, op); err != nil {
 		return plan{}, err
@@ -94,11 +88,11 @@ func (a *Adapter) planCreate(ctx context.Context, e chain.Endpoint, f facts, op 
 	if err := a.afford(ctx, e, f, op, amount); err != nil {
 		return plan{}, err
 	}
-	if err := a.place(ctx, e, f, op, amount); err != nil {
+	if err := a.place(ctx, e, f, entrant{operator: op, tokens: amount, displace: r.Displace}); err != nil {
 		return plan{}, err
 	}
 	return plan{
-		action: "MsgCreateValidator", msgs: []message{a.msgCreateValidator(op, moniker, amount)}, spends: amount,
+		action: "MsgCreateValidator", msgs: []message{described.msgCreateValidator(op, r.Moniker, amount)}, spends: amount,
 		detail: fmt.Sprintf("created validator %s with %s%s", op.valoper, amount, a.denom),
 	}, nil
 }
@@ -135,82 +129,6 @@ func (a *Adapter) enough(ctx context.Context, e chain.Endpoint, op operator, has
 		return a.poor(ctx, e, op, a.denom, has, total, fmt.Sprintf("the stake is %s%s and the fee is %s%s", amount, a.denom, fee, a.denom))
 	}
 	return nil
-}
-
-// place checks that a validator with so many tokens finds a free place in the
-// set, and that nobody else uses its consensus key. The place is promised to it:
-// validators are staked at the same time.
-//
-// The chain fills max_validators places in the order of power, and of equal
-// powers the smaller operator address goes first (the key of x/staking's power
-// index).
-func (a *Adapter) place(ctx context.Context, e chain.Endpoint, f facts, op operator, tokens *big.Int) error {
-	power := a.power(tokens)
-	if power == 0 {
-		return fault.New(fault.Config, "%s%s gives no voting power: one unit is %s%s", tokens, a.denom, a.powerReduction, a.denom)
-	}
-	all, err := a.validators(ctx, e, f.height)
-	if err != nil {
-		return err
-	}
-	if err := a.chosen(ctx, e, all, f.height); err != nil {
-		return err
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	promised := maps.Clone(a.places)
-	delete(promised, op.valoper)
-	var last *validator
-	members := 0
-	for i, v := range all {
-		if v.operator == op.valoper {
-			continue
-		}
-		if bytes.Equal(v.pubKey, op.consensus) {
-			return fault.New(fault.Refused, "consensus key %s is used by another validator, %s (%s)", op.address, v.operator, v.moniker).
-				Hint("give this validator its own consensus key; two validators must never share a key")
-		}
-		if v.status != bondBonded || v.jailed {
-			continue
-		}
-		members++
-		delete(promised, v.operator)
-		if last == nil || a.before(last.operator, a.power(last.tokens), v.operator, a.power(v.tokens)) {
-			last = &all[i]
-		}
-	}
-	switch room := f.params.maxValidators - members; {
-	case room > len(promised):
-		a.places[op.valoper] = true
-		return nil
-	case room > 0:
-		return fault.New(fault.Refused, "the set is full (max_validators %d), including %d validators that are currently being staked",
-			f.params.maxValidators, len(promised)).
-			Hint("request fewer validators, or raise the staking parameter max_validators")
-	}
-	lowest := a.power(last.tokens)
-	if a.before(op.valoper, power, last.operator, lowest) {
-		return fault.New(fault.Refused, "the set is full (max_validators %d): power %d would displace validator %s (%s) with power %d",
-			f.params.maxValidators, power, last.operator, last.moniker, lowest).
-			Hint("unstake a validator first, or raise the staking parameter max_validators")
-	}
-	return fault.New(fault.Refused, "the set is full (max_validators %d): a validator with power %d would stay inactive; "+
-		"the lowest active validator is %s (%s) with power %d",
-		f.params.maxValidators, power, last.operator, last.moniker, lowest).
-		Hint("unstake a validator first, or raise the staking parameter max_validators")
-}
-
-// before reports whether the chain gives x a place before y.
-func (a *Adapter) before(x string, powerX int64, y string, powerY int64) bool {
-	if powerX != powerY {
-		return powerX > powerY
-	}
-	_, rawX, errX := bech32.DecodeToBase256(x)
-	_, rawY, errY := bech32.DecodeToBase256(y)
-	if errX != nil || errY != nil {
-		return x < y
-	}
-	return bytes.Compare(rawX, rawY) < 0
 }
 
 // planUnstake decides how a validator's own stake is withdrawn.
@@ -274,7 +192,7 @@ func (a *Adapter) planUnstake(ctx context.Context, e chain.Endpoint, op operator
 const clockSkew = 2 * time.Second
 
 // planUnjail decides how a jailed validator comes back.
-func (a *Adapter) planUnjail(ctx context.Context, e chain.Endpoint, op operator) (plan, error) {
+func (a *Adapter) planUnjail(ctx context.Context, e chain.Endpoint, op operator, displace chain.Displace) (plan, error) {
 	f, err := a.read(ctx, e, op.identity())
 	if err != nil {
 		return plan{}, err
@@ -293,7 +211,7 @@ func (a *Adapter) planUnjail(ctx context.Context, e chain.Endpoint, op operator)
 			op.valoper, f.own, a.denom, f.record.minSelf, a.denom).
 			Hint("delegate the difference from the operator account first")
 	}
-	if err := a.place(ctx, e, f, op, f.record.tokens); err != nil {
+	if err := a.place(ctx, e, f, entrant{operator: op, tokens: f.record.tokens, displace: displace, mayWait: true}); err != nil {
 		return plan{}, err
 	}
 	if err := a.awaitRelease(ctx, f, op); err != nil {

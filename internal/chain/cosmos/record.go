@@ -1,7 +1,6 @@
 package cosmos
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"math/big"
@@ -164,9 +163,13 @@ func (f facts) status() chain.Status {
 // question: the chain jails whoever withdraws so much that it is out, and never
 // lets a tombstoned one go.
 func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, error) {
-	_, badAddress := a.valcons(id.Address)
-	_, badOperator := a.accountOf(id.Operator)
-	if err := cmp.Or(badAddress, badOperator); err != nil {
+	if _, err := a.valcons(id.Address); err != nil {
+		return chain.Record{}, err
+	}
+	if id.Operator == "" {
+		return a.recordOfKey(ctx, id)
+	}
+	if _, err := a.accountOf(id.Operator); err != nil {
 		return chain.Record{}, err
 	}
 	var f facts
@@ -190,10 +193,38 @@ func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, 
 		r.Address = keys.Address(f.record.pubKey)
 	}
 	if f.record != nil {
-		r.Tokens, r.Power = f.record.tokens.String(), a.power(f.record.tokens)
+		r.Operator, r.Tokens, r.Power = f.record.operator, f.record.tokens.String(), a.power(f.record.tokens)
 	}
 	if f.signing.jailedUntil.Unix() > 0 {
 		r.JailedUntil = f.signing.jailedUntil
 	}
 	return r, nil
+}
+
+// recordOfKey is Record for an identity without an operator. x/staking has no query by consensus
+// key, so all validators are listed.
+func (a *Adapter) recordOfKey(ctx context.Context, id chain.Identity) (chain.Record, error) {
+	var height int64
+	err := a.Use(ctx, func(ctx context.Context, e chain.Endpoint) (err error) {
+		if _, height, err = ask(ctx, a, e, pathParams, nil, 0, parseParams); err != nil {
+			return err
+		}
+		all, err := a.validators(ctx, e, height)
+		if i := indexOfKey(all, id.Address); i >= 0 {
+			id.Operator = all[i].operator
+		}
+		return err
+	})
+	switch {
+	case err != nil:
+		return chain.Record{}, err
+	case id.Operator == "":
+		return chain.Record{Status: chain.Unstaked, Tokens: "0", Height: height}, nil
+	}
+	return a.Record(ctx, id)
+}
+
+// indexOfKey finds the record with a consensus address; -1 if there is none.
+func indexOfKey(records []validator, address string) int {
+	return slices.IndexFunc(records, func(r validator) bool { return len(r.pubKey) > 0 && keys.Address(r.pubKey) == address })
 }

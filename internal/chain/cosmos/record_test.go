@@ -111,13 +111,15 @@ func TestAccountsThatEmbedAnother(t *testing.T) {
 
 func TestPlacesInAFullSetGoByPowerThenAddress(t *testing.T) {
 	t.Parallel()
-	a := &Adapter{settings: mustSettings(t, nil)}
+	before := func(x string, powerX int64, y string, powerY int64) bool {
+		return byRank(seat{operator: x, power: powerX}, seat{operator: y, power: powerY}) < 0
+	}
 	x := mustOperator(t, nil, words12).valoper                                 // 28FF...
 	y := mustOperator(t, map[string]string{"coinType": "60"}, words12).valoper // 4418...
-	require.True(t, a.before(y, 2, x, 1))
-	require.False(t, a.before(x, 1, y, 2))
-	require.True(t, a.before(x, 1, y, 1), "of equal powers the smaller address is first")
-	require.False(t, a.before(y, 1, x, 1))
+	require.True(t, before(y, 2, x, 1))
+	require.False(t, before(x, 1, y, 2))
+	require.True(t, before(x, 1, y, 1), "of equal powers the smaller address is first")
+	require.False(t, before(y, 1, x, 1))
 }
 
 // What a node says is foreign: no bytes make a parser panic, and what is taken

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 // settle is after how many blocks a transaction whose sequence number was used is in none:
@@ -36,10 +37,14 @@ func (a *Adapter) draft(ctx context.Context, op operator, p plan, origin chain.O
 		tx.account, tx.sequence, tx.timeout = acc.number, acc.sequence, node.Height+a.timeoutBlocks
 		tx.gas, tx.fee, tx.feeDenom = 0, new(big.Int), cost.denom
 		// A rehearsal checks the sequence but not the signature.
-		if used, _, err = ask(ctx, a, e, pathSimulate, tx.sign(op).raw, 0, parseSimulation); err != nil {
+		raw, uncounted := tx.withoutSignature(acc), uint64(signersGas)
+		if op.key != nil {
+			raw, uncounted = tx.sign(op).raw, 0
+		}
+		if used, _, err = ask(ctx, a, e, pathSimulate, raw, 0, parseSimulation); err != nil {
 			return err
 		}
-		tx.gas = scale(used, a.gasAdjustment)
+		tx.gas = scale(used+uncounted, a.gasAdjustment)
 		tx.fee = feeFor(tx.gas, cost)
 		return nil
 	})
@@ -64,6 +69,15 @@ func ceil(r *big.Rat) *big.Int {
 // send makes the transaction of a plan and sees it into a block. moreGas doubles
 // the gas.
 func (a *Adapter) send(ctx context.Context, op operator, p plan, origin chain.Origin, moreGas bool) (chain.Receipt, error) {
+	switch {
+	case origin.Offline != nil && origin.Offline.Signed != nil:
+		return a.sendSigned(ctx, op, p, origin)
+	case origin.Offline != nil:
+		return chain.Receipt{}, a.prepare(ctx, op, p, origin)
+	case op.key == nil:
+		return chain.Receipt{}, fault.New(fault.Config, "%s needs the operator key of %s, which is not in the cluster", p.action, op.valoper).
+			Hint("store the key in a Secret, or set spec.keys.offline to sign outside the cluster")
+	}
 	tx, err := a.draft(ctx, op, p, origin)
 	if err != nil {
 		return chain.Receipt{}, err
@@ -73,7 +87,12 @@ func (a *Adapter) send(ctx context.Context, op operator, p plan, origin chain.Or
 		tx.gas *= 2
 		tx.fee = feeFor(tx.gas, price{amount: perGas})
 	}
-	receipt, result, err := a.deliver(ctx, tx.sign(op), origin)
+	return a.include(ctx, tx.sign(op), p, origin)
+}
+
+// include delivers the signed transaction of a plan, and checks its result.
+func (a *Adapter) include(ctx context.Context, tx signed, p plan, origin chain.Origin) (chain.Receipt, error) {
+	receipt, result, err := a.deliver(ctx, tx, origin)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
@@ -106,7 +125,7 @@ func (a *Adapter) deliver(ctx context.Context, tx signed, origin chain.Origin) (
 		return no.fault()
 	}
 	receipt, err := chain.Deliver(ctx, a, chain.Delivery{
-		Hash: tx.hash, Until: tx.timeout, Expires: true,
+		Hash: tx.hash, Until: tx.timeout, Expires: !tx.lasting,
 		Offer: func(e chain.Endpoint) (bool, error) { return a.Offer(ctx, e, tx.raw, refusal) },
 		Find: func(e chain.Endpoint, height int64) (*chain.Fate, error) {
 			acc, err := a.account(ctx, e, tx.signer)

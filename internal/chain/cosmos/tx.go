@@ -20,8 +20,9 @@ const (
 
 func (s settings) msgCreateValidator(op operator, moniker string, amount *big.Int) message {
 	rates := message(nil).str(1, dec18(s.commission.rate)).str(2, dec18(s.commission.maxRate)).str(3, dec18(s.commission.maxChange))
+	p := s.profile
 	m := message(nil).
-		sub(1, message(nil).str(1, moniker)).
+		sub(1, message(nil).str(1, moniker).str(2, p.Identity).str(3, p.Website).str(4, p.SecurityContact).str(5, p.Details)).
 		sub(2, rates).
 		str(3, s.minSelf.String()).
 		// Deprecated since SDK 0.50, demanded before.
@@ -66,31 +67,40 @@ type signed struct {
 	signer    string // account address
 	sequence  uint64
 	timeout   int64
+	// lasting is true if the transaction has no timeout height; timeout then only ends the wait.
+	lasting bool
 }
 
-// sign encodes and signs in SIGN_MODE_DIRECT (cosmos.tx.v1beta1: TxRaw, TxBody,
-// AuthInfo, SignDoc).
+// sign encodes and signs in SIGN_MODE_DIRECT (cosmos.tx.v1beta1.SignDoc).
 func (u unsigned) sign(op operator) signed {
-	var body message
+	key := packAny(cmp.Or(u.keyType, urlSecp256k1), message(nil).bytes(1, op.pub))
+	body, auth := u.body(), u.authInfo(signerInfo(key, singleMode(signModeDirect), u.sequence))
+	signature := op.sign(message(nil).bytes(1, body).bytes(2, auth).str(3, u.chainID).uint(4, u.account))
+	tx := encoded(txRaw(body, auth, signature))
+	tx.signature, tx.signer, tx.sequence, tx.timeout = signature, op.account, u.sequence, u.timeout
+	return tx
+}
+
+func encoded(raw []byte) signed { return signed{raw: raw, hash: comet.Hash(raw)} }
+
+// body encodes a cosmos.tx.v1beta1.TxBody.
+func (u unsigned) body() (body message) {
 	for _, m := range u.msgs {
 		body = body.sub(1, m)
 	}
-	body = body.str(2, u.memo).uint(3, uint64(u.timeout))
+	return body.str(2, u.memo).uint(3, uint64(u.timeout))
+}
 
-	mode := message(nil).sub(1, message(nil).uint(1, signModeDirect))
-	signer := message(nil).
-		sub(1, packAny(cmp.Or(u.keyType, urlSecp256k1), message(nil).bytes(1, op.pub))).
-		sub(2, mode).
-		uint(3, u.sequence)
+// authInfo encodes a cosmos.tx.v1beta1.AuthInfo.
+func (u unsigned) authInfo(signer message) message {
 	var fee message
 	if u.fee != nil && u.fee.Sign() > 0 {
 		fee = fee.sub(1, coin(u.feeDenom, u.fee))
 	}
-	fee = fee.uint(2, u.gas)
-	auth := message(nil).sub(1, signer).sub(2, fee)
+	return message(nil).sub(1, signer).sub(2, fee.uint(2, u.gas))
+}
 
-	doc := message(nil).bytes(1, body).bytes(2, auth).str(3, u.chainID).uint(4, u.account)
-	signature := op.sign(doc)
-	raw := message(nil).bytes(1, body).bytes(2, auth).bytes(3, signature)
-	return signed{raw: raw, signature: signature, hash: comet.Hash(raw), signer: op.account, sequence: u.sequence, timeout: u.timeout}
+// txRaw encodes a cosmos.tx.v1beta1.TxRaw. An empty signature is included: a simulation counts it.
+func txRaw(body, auth message, signature []byte) []byte {
+	return message(nil).bytes(1, body).bytes(2, auth).sub(3, signature)
 }

@@ -296,6 +296,9 @@ func consensusAddress(text string) (string, error) {
 // Identity implements chain.Adapter. The tool derives the addresses, once for
 // each validator.
 func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
+	if len(k.Operator) == 0 && k.OperatorAddress != "" {
+		return chain.Identity{Operator: k.OperatorAddress, Address: keys.Address(k.Consensus), PubKey: k.Consensus}, nil
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), 3*a.Timeout.Duration)
 	defer cancel()
 	var id chain.Identity
@@ -305,6 +308,10 @@ func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
 
 // withKey runs f with the operator's key loaded into a folder in memory.
 func (a *Adapter) withKey(ctx context.Context, k keys.Validator, f func(Data, chain.Identity) error) error {
+	if len(k.Operator) == 0 {
+		return fault.New(fault.Config, "%s has no operator key, and the exec adapter cannot find an operator by its consensus key", k.Source).
+			Hint("store the operator key, or set the validator's operator address in spec.stake.validators")
+	}
 	address := keys.Address(k.Consensus)
 	d := Data{ChainID: a.chainID, Address: address, PubKey: base64.StdEncoding.EncodeToString(k.Consensus), Denom: a.Denom}
 	dir, done, err := home()

@@ -92,7 +92,7 @@ func (a *Adapter) Check(context.Context, []chain.Identity) error { return nil }
 
 // Identity implements chain.Adapter: one key is all that a validator has.
 func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
-	if _, err := newSigner(k); err != nil {
+	if _, err := newSigner(k); err != nil && len(k.Operator) > 0 {
 		return chain.Identity{}, err
 	}
 	at := keys.Address(k.Consensus)

@@ -84,6 +84,7 @@ func Rules(n *v1alpha1.ValidatorNetwork, order workload.Order, ordinals []int) [
 		if order.PublicKey(o) == nil || order.Node(o).Secret != "" {
 			secrets = append(secrets, census.SecretName(n, o))
 		}
+		secrets = append(secrets, census.OperatorSecretName(n, o))
 		if set := order.StatefulSet(o); set != "" {
 			sets, pods = append(sets, set), append(pods, order.Pod(o))
 		}

@@ -39,6 +39,9 @@ func (o Outcome) Err(run Run) error {
 		return nil
 	}
 	o.Report.Next = cmp.Or(o.Report.Next, run.Inspect())
+	if o.Code == fault.SignatureRequired {
+		return o.Explain(run.String() + " needs a signature")
+	}
 	return o.Explain(run.String() + " failed")
 }
 

@@ -225,6 +225,8 @@ func (f *finder) decide() {
 		f.Blocked = strings.Join(f.stops, "; ")
 	case is > f.Target && network.PodsRestored(f.n, f.Target):
 		f.Blocked = fmt.Sprintf("the chain halted when the surplus pods were last stopped: find the cause, then run kubectl rollcall scale %d", f.Target)
+	case f.needsUser(r) != "":
+		f.Blocked = f.needsUser(r)
 	case r.Changes > f.o.Budget:
 		f.Blocked = fmt.Sprintf("%d validators would change, which exceeds the budget of %d: run %s to %d manually", r.Changes, f.o.Budget, r.Operation, r.Wanted)
 	default:

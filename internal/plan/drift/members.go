@@ -103,5 +103,9 @@ func (f *finder) leaver(v *census.Validator, name string) {
 		found += " and its pod is gone"
 	}
 	f.down[v.Ordinal] = true
-	f.add(Staked, name, found, f.answer("repair: unstake with its operator key"))
+	answer := "repair: unstake with its operator key"
+	if f.n.Spec.Safety.ProtectDelegations {
+		answer = "not repaired: spec.safety.protectDelegations is set"
+	}
+	f.add(Staked, name, found, f.answer(answer))
 }

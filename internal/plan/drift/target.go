@@ -81,7 +81,7 @@ func (f *finder) scaled(asked network.Desired, desired, is int) {
 		f.add(OutOfBounds, set, fmt.Sprintf("was scaled from %d to %d by %s, above the maximum of %d", desired, is, by, safety.MaxValidators), f.answer(to))
 	case !means && (f.n.Status.Wanted > 0 || f.n.Status.LastOperation != nil): // before that, it is what the network was made with
 		f.add(Replicas, set, fmt.Sprintf("was set from %d to %d by %s, which may have reapplied an old count; to change the count, scale the ValidatorNetwork", desired, is, by), f.answer(to))
-	case f.n.Spec.Drift.Policy == v1alpha1.DriftRestore:
+	case f.n.Spec.Drift.Policy == v1alpha1.DriftRestore, is < desired && safety.ProtectDelegations: // no repair may unstake
 		f.add(Replicas, set, fmt.Sprintf("was scaled from %d to %d by %s", desired, is, by), f.answer(to))
 	default:
 		f.Target = is

@@ -69,7 +69,7 @@ func (f *finder) jailed(v *census.Validator, name string) {
 	}
 	switch {
 	case !f.n.Spec.Safety.Unjail:
-		f.add(Jailed, name, found, "not repaired: find the cause, then unjail the validator or set spec.safety.unjail")
+		f.add(Jailed, name, found, "not repaired: fix the cause, then run kubectl rollcall unjail "+name+", or set spec.safety.unjail")
 		f.stops = append(f.stops, name+" is jailed")
 	case v.Record.JailedUntil.After(f.c.BlockTime):
 		f.add(Jailed, name, found, "repair: unjail when the jail period ends")

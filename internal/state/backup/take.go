@@ -5,6 +5,8 @@ import (
 	"maps"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -57,6 +59,15 @@ func Take(ctx context.Context, c *kube.Clients, store *network.Store, lk *lock.L
 	s, err := readSecrets(ctx, c, names)
 	if err != nil {
 		return nil, err
+	}
+	for _, e := range n.Status.Roster {
+		if name := census.OperatorSecretName(n, int(e.Ordinal)); name != "" {
+			operator, err := readSecrets(ctx, c, []string{name})
+			if err != nil && !apierrors.IsNotFound(err) { // its owner may keep the key elsewhere
+				return nil, err
+			}
+			maps.Copy(s, operator)
+		}
 	}
 	if d.Keys, err = encrypt(s, o.Recipients); err != nil {
 		return nil, err

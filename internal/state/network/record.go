@@ -28,6 +28,7 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 		e.Address, e.Operator = v.Identity.Address, v.Identity.Operator
 		e.State, e.Power = v1alpha1.BondState(v.Record.Status), v.Power()
 		e.Signing = c.Signs(v)
+		expirePrepared(n, v)
 		switch {
 		case v.Member != nil && (e.JoinedHeight == 0 || e.LeftHeight > 0):
 			e.JoinedHeight, e.LeftHeight = firstIn(c, e.Address), 0

@@ -31,7 +31,7 @@ spec:
               - {type: DisruptionTarget, status: "True"}
           # A retry cannot fix these exit codes, and the next scheduled run follows anyway.
           - action: FailJob
-            onExitCodes: {containerName: reconcile, operator: In, values: [1, 2, 3, 4, 5, 7]}
+            onExitCodes: {containerName: reconcile, operator: In, values: [1, 2, 3, 4, 5, 7, 8]}
       template:
         metadata:
           labels:

@@ -35,6 +35,22 @@ rules:
       - validator-13-keys
       - validator-14-keys
       - validator-15-keys
+      - validator-0-operator
+      - validator-1-operator
+      - validator-2-operator
+      - validator-3-operator
+      - validator-4-operator
+      - validator-5-operator
+      - validator-6-operator
+      - validator-7-operator
+      - validator-8-operator
+      - validator-9-operator
+      - validator-10-operator
+      - validator-11-operator
+      - validator-12-operator
+      - validator-13-operator
+      - validator-14-operator
+      - validator-15-operator
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -49,7 +65,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: genesis-a4820e67
+  name: genesis-00a4441e
   labels: {app.kubernetes.io/part-of: rollcall, app.kubernetes.io/component: genesis}
 spec:
   # Retries for about ten minutes, which leaves time to fix a cause such as invalid chain-settings.

@@ -1,4 +1,5 @@
-// Package staking changes the consensus set in batches, for the steps stake and unstake.
+// Package staking sends the validators' transactions, with the operator key or signed offline, and
+// changes the consensus set in batches.
 //
 // A batch is sent only after the previous batch has taken effect, and never to a halted chain. The
 // caller chooses the validators: the package does not check that a batch keeps the quorum.
@@ -6,6 +7,7 @@ package staking
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -143,11 +145,19 @@ func SendBatch(ctx context.Context, s *step.Session, batch []census.Validator, m
 }
 
 func sendOne(ctx context.Context, s *step.Session, m Move, v census.Validator, k keys.Validator) (chain.Receipt, error) {
+	if k.OperatorAddress == "" && len(k.Operator) == 0 && v.Record.Operator != "" {
+		k.OperatorAddress = v.Record.Operator
+	}
+	k, err := Signer(ctx, s, k)
+	// A tombstoned validator looks the same with and without a stake; the adapter decides.
+	if err != nil && (v.Record.Status != chain.Tombstoned || !errors.Is(err, census.ErrNoOperatorKey)) {
+		return chain.Receipt{}, err
+	}
 	id, err := s.Adapter.Identity(k)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	if !strings.EqualFold(id.Address, v.Identity.Address) || id.Operator != v.Identity.Operator {
+	if !strings.EqualFold(id.Address, v.Identity.Address) || v.Identity.Operator != "" && id.Operator != v.Identity.Operator {
 		return chain.Receipt{}, fault.New(fault.Refused, "the keys in %s changed during the run: their address was %s and is now %s", k.Source, v.Identity.Address, id.Address).
 			Hint("start a new run")
 	}

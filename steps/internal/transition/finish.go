@@ -195,6 +195,8 @@ func blocks(s *step.Session, c *census.Census, ordinal int, t *v1alpha1.Transiti
 		return true
 	case !s.Wanted.Has(ordinal), op == operation.ScaleDown, op == operation.Remove: // a silent validator keeps no other from leaving
 		return false
+	case op == operation.Unjail:
+		return named(s, ordinal)
 	case op == operation.ScaleUp, op == operation.Replace: // on a halted chain they bring missing pods back
 		return c != nil && !c.Halted() && (t.Stalled != "" || t.Kind != v1alpha1.TransitionRestart)
 	case op == operation.Roll && named(s, ordinal): // its restart supersedes the transition

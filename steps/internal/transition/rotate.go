@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
 // RotateOnChain has the chain take the new key of a Rotate transition, and returns once the old
@@ -60,29 +61,44 @@ const inFlight = 10
 // sendRotation sends the transaction. It drops the transition if the key stays as it is.
 func (g *Gate) sendRotation(ctx context.Context, ordinal int) (chain.Receipt, error) {
 	t := g.pending(ordinal)
-	rotator, ok := g.s.Adapter.(chain.Rotator)
+	_, ok := g.s.Adapter.(chain.Rotator)
 	key, remote, err := secretKey(ctx, g.s, ordinal)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	if !ok || key != t.ToKey || remote != t.RemoteSigner || g.inherited && t.RemoteSigner { // no user is there to swap the signers
+	if !ok || key != t.ToKey || remote != t.RemoteSigner || g.inherited && (t.RemoteSigner || g.s.Network.Spec.Keys.Offline) { // no user is there to swap the signers, or to sign
 		return chain.Receipt{}, g.abandonRotation(ctx, ordinal)
 	}
 	if err := g.awaitSpare(ctx, ordinal, func(ctx context.Context) bool { return g.rotated(ctx, ordinal) }); err != nil {
 		return chain.Receipt{}, err
 	}
-	ks, err := g.s.Keys(ctx, []int{ordinal})
-	if err != nil {
-		return chain.Receipt{}, err
-	}
-	r, err := rotator.Rotate(ctx, chain.UnstakeRequest{Keys: ks[ordinal], Origin: g.s.Origin(ordinal)})
-	if fault.Is(err, fault.Chain) || fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
+	r, err := SendRotation(ctx, g.s, ordinal)
+	if fault.Is(err, fault.Chain) || fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) || fault.Is(err, fault.SignatureRequired) {
 		if abandoned := g.abandonRotation(ctx, ordinal); abandoned != nil || g.pending(ordinal) == nil {
 			return r, errors.Join(err, abandoned)
 		}
 		return r, nil // refused because an earlier transaction was effective
 	}
 	return r, err
+}
+
+// SendRotation registers the consensus key in a validator's Secret with a chain that can rotate keys.
+func SendRotation(ctx context.Context, s *step.Session, ordinal int) (chain.Receipt, error) {
+	rotator, ok := s.Adapter.(chain.Rotator)
+	if !ok {
+		return chain.Receipt{}, fault.New(fault.Config, "adapter %s does not support consensus key rotation", s.Network.Spec.Chain.Adapter)
+	}
+	ks, err := s.Keys(ctx, []int{ordinal})
+	if err != nil {
+		return chain.Receipt{}, err
+	}
+	k, err := staking.Signer(ctx, s, ks[ordinal])
+	if err != nil {
+		return chain.Receipt{}, err
+	}
+	return staking.Transact(ctx, s, k, v1alpha1.TxRotate, func(origin chain.Origin) (chain.Receipt, error) {
+		return rotator.Rotate(ctx, chain.UnstakeRequest{Keys: k, Origin: origin})
+	})
 }
 
 // abandonRotation drops the transition unless a transaction of an interrupted run takes effect.

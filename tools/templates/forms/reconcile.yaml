@@ -27,7 +27,7 @@ spec:
 [[include "ignoreDisruption" . 10]]
           # A retry cannot fix these exit codes, and the next scheduled run follows anyway.
           - action: FailJob
-            onExitCodes: {containerName: reconcile, operator: In, values: [1, 2, 3, 4, 5, 7]}
+            onExitCodes: {containerName: reconcile, operator: In, values: [1, 2, 3, 4, 5, 7, 8]}
       template:
         metadata:
           labels:

@@ -177,7 +177,7 @@ spec:
         - - name: release-lock
             template: release-lock
             # A step that reported its own failure has already released the lock.
-            when: "{{=workflow.status != 'Succeeded' && !(workflow.failures matches 'exit code [1-7][)]: [{]')}}"
+            when: "{{=workflow.status != 'Succeeded' && !(workflow.failures matches 'exit code [1-8][)]: [{]')}}"
     - name: release-lock
       annotations:
         workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.

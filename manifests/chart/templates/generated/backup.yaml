@@ -267,7 +267,7 @@ spec:
       backoff:
         duration: 5s
         factor: 2
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -346,7 +346,7 @@ spec:
       backoff:
         duration: 5s
         factor: 2
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -534,7 +534,7 @@ spec:
       backoff:
         duration: 5s
         factor: 2
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -625,7 +625,7 @@ spec:
       backoff:
         duration: 5s
         factor: 2
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:

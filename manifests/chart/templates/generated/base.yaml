@@ -201,6 +201,7 @@ spec:
             - 4
             - 5
             - 7
+            - 8
       template:
         metadata:
           annotations:
@@ -332,6 +333,7 @@ spec:
             - 4
             - 5
             - 7
+            - 8
       template:
         metadata:
           annotations:
@@ -463,6 +465,7 @@ spec:
             - 4
             - 5
             - 7
+            - 8
       template:
         metadata:
           annotations:
@@ -594,6 +597,7 @@ spec:
             - 4
             - 5
             - 7
+            - 8
       template:
         metadata:
           annotations:
@@ -725,6 +729,7 @@ spec:
             - 4
             - 5
             - 7
+            - 8
       template:
         metadata:
           annotations:
@@ -858,6 +863,7 @@ spec:
             - 4
             - 5
             - 7
+            - 8
       template:
         metadata:
           annotations:
@@ -989,6 +995,7 @@ spec:
             - 4
             - 5
             - 7
+            - 8
       template:
         metadata:
           annotations:
@@ -1120,6 +1127,7 @@ spec:
             - 4
             - 5
             - 7
+            - 8
       template:
         metadata:
           annotations:
@@ -1133,6 +1141,138 @@ spec:
             env:
             - name: ROLLCALL_OPERATION
               value: rotate
+            - name: ROLLCALL_LOCK_WAIT
+              value: 10m
+            - name: ROLLCALL_READY_TIMEOUT
+              value: 10m
+            - name: ROLLCALL_TROUBLE_AFTER
+              value: 45s
+            - name: ROLLCALL_RUN_KIND
+              value: Job
+            - name: ROLLCALL_RUN_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['batch.kubernetes.io/job-name']
+            - name: ROLLCALL_RUN_UID
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['batch.kubernetes.io/controller-uid']
+            - name: ROLLCALL_POD
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: ROLLCALL_HOST
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
+            - name: ROLLCALL_CLUSTER
+              valueFrom:
+                configMapKeyRef:
+                  key: name
+                  name: rollcall-cluster
+                  optional: true
+            envFrom:
+            - configMapRef:
+                name: rollcall-settings
+                optional: true
+            - secretRef:
+                name: rollcall-settings
+                optional: true
+            image: {{ include "rollcall.image" . | toJson }}
+            name: run
+            resources: {{ .Values.resources | toJson }}
+            securityContext:
+              allowPrivilegeEscalation: false
+              capabilities:
+                drop:
+                - ALL
+              readOnlyRootFilesystem: true
+            volumeMounts:
+            - mountPath: /etc/rollcall/clusters
+              name: clusters
+              readOnly: true
+            - mountPath: /etc/rollcall/ca
+              name: ca
+              readOnly: true
+            {{- with .Values.image.pullPolicy }}
+            imagePullPolicy: {{ toJson . }}
+            {{- end }}
+          enableServiceLinks: false
+          restartPolicy: Never
+          securityContext:
+            {{- if not .Values.openshift.enabled }}
+            runAsGroup: 65532
+            {{- end }}
+            runAsNonRoot: true
+            {{- if not .Values.openshift.enabled }}
+            runAsUser: 65532
+            {{- end }}
+            seccompProfile:
+              type: RuntimeDefault
+          serviceAccountName: rollcall
+          terminationGracePeriodSeconds: 30
+          volumes:
+          - name: clusters
+            secret:
+              optional: true
+              secretName: rollcall-clusters
+          - configMap:
+              name: rollcall-ca
+              optional: true
+            name: ca
+          {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 10 }}{{ end }}
+      ttlSecondsAfterFinished: 86400
+  schedule: 0 0 1 1 *
+  successfulJobsHistoryLimit: 20
+  suspend: true
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  annotations:
+    rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+  labels:
+    app.kubernetes.io/name: rollcall
+    app.kubernetes.io/part-of: rollcall
+  name: unjail
+  namespace: {{ .Release.Namespace | toJson }}
+spec:
+  concurrencyPolicy: Forbid
+  failedJobsHistoryLimit: 20
+  jobTemplate:
+    spec:
+      activeDeadlineSeconds: 86400
+      backoffLimit: 3
+      podFailurePolicy:
+        rules:
+        - action: Ignore
+          onPodConditions:
+          - status: "True"
+            type: DisruptionTarget
+        - action: FailJob
+          onExitCodes:
+            containerName: run
+            operator: In
+            values:
+            - 2
+            - 3
+            - 4
+            - 5
+            - 7
+            - 8
+      template:
+        metadata:
+          annotations:
+            linkerd.io/inject: disabled
+            sidecar.istio.io/inject: "false"
+        spec:
+          automountServiceAccountToken: true
+          containers:
+          - command:
+            - run
+            env:
+            - name: ROLLCALL_OPERATION
+              value: unjail
             - name: ROLLCALL_LOCK_WAIT
               value: 10m
             - name: ROLLCALL_READY_TIMEOUT
@@ -1357,6 +1497,9 @@ spec:
     parameters:
     - description: Desired number of validators, in decimal digits.
       name: validators
+    - description: 'With spec.keys.offline, the prepared transaction with its signatures: the validator''s name, a colon, and the JSON in base64.'
+      name: signedTx
+      value: ""
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
       name: network
       value: ""
@@ -1454,6 +1597,8 @@ spec:
           value: scale-up
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -1518,6 +1663,8 @@ spec:
           value: scale-up
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -1582,6 +1729,8 @@ spec:
           value: scale-up
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -1646,6 +1795,8 @@ spec:
           value: scale-up
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -1710,6 +1861,8 @@ spec:
           value: scale-up
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -1774,6 +1927,8 @@ spec:
           value: scale-up
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -1838,6 +1993,8 @@ spec:
           value: scale-up
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -1902,6 +2059,8 @@ spec:
           value: scale-up
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -1966,6 +2125,8 @@ spec:
           value: scale-up
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -2037,7 +2198,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -2060,7 +2221,7 @@ spec:
     steps:
     - - name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-7][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -2127,7 +2288,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -2175,6 +2336,15 @@ spec:
     parameters:
     - description: Desired number of validators, in decimal digits.
       name: validators
+    - description: Confirm a removal despite spec.safety.protectDelegations; the validators' delegators stop earning rewards.
+      enum:
+      - "false"
+      - "true"
+      name: abandonDelegations
+      value: "false"
+    - description: 'With spec.keys.offline, the prepared transaction with its signatures: the validator''s name, a colon, and the JSON in base64.'
+      name: signedTx
+      value: ""
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
       name: network
       value: ""
@@ -2272,6 +2442,10 @@ spec:
           value: scale-down
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_ABANDON_DELEGATIONS
+          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -2336,6 +2510,10 @@ spec:
           value: scale-down
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_ABANDON_DELEGATIONS
+          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -2400,6 +2578,10 @@ spec:
           value: scale-down
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_ABANDON_DELEGATIONS
+          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -2464,6 +2646,10 @@ spec:
           value: scale-down
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_ABANDON_DELEGATIONS
+          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -2528,6 +2714,10 @@ spec:
           value: scale-down
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_ABANDON_DELEGATIONS
+          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -2592,6 +2782,10 @@ spec:
           value: scale-down
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_ABANDON_DELEGATIONS
+          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -2656,6 +2850,10 @@ spec:
           value: scale-down
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_ABANDON_DELEGATIONS
+          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -2720,6 +2918,10 @@ spec:
           value: scale-down
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_ABANDON_DELEGATIONS
+          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -2784,6 +2986,10 @@ spec:
           value: scale-down
         - name: ROLLCALL_VALIDATORS
           value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_ABANDON_DELEGATIONS
+          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -2855,7 +3061,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -2878,7 +3084,7 @@ spec:
     steps:
     - - name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-7][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -2945,7 +3151,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -2994,6 +3200,15 @@ spec:
     parameters:
     - description: Comma-separated names of the validators to remove; pod names if they share a StatefulSet.
       name: names
+    - description: Confirm a removal despite spec.safety.protectDelegations; the validators' delegators stop earning rewards.
+      enum:
+      - "false"
+      - "true"
+      name: abandonDelegations
+      value: "false"
+    - description: 'With spec.keys.offline, the prepared transaction with its signatures: the validator''s name, a colon, and the JSON in base64.'
+      name: signedTx
+      value: ""
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
       name: network
       value: ""
@@ -3091,6 +3306,10 @@ spec:
           value: remove
         - name: ROLLCALL_NAMES
           value: '{{"{{"}}workflow.parameters.names}}'
+        - name: ROLLCALL_ABANDON_DELEGATIONS
+          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -3156,7 +3375,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -3175,7 +3394,7 @@ spec:
     steps:
     - - name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-7][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -3240,7 +3459,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -3284,6 +3503,15 @@ spec:
     parameters:
     - description: Comma-separated names of the validators to remove; pod names if they share a StatefulSet.
       name: names
+    - description: Confirm a removal despite spec.safety.protectDelegations; the validators' delegators stop earning rewards.
+      enum:
+      - "false"
+      - "true"
+      name: abandonDelegations
+      value: "false"
+    - description: 'With spec.keys.offline, the prepared transaction with its signatures: the validator''s name, a colon, and the JSON in base64.'
+      name: signedTx
+      value: ""
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
       name: network
       value: ""
@@ -3381,6 +3609,10 @@ spec:
           value: replace
         - name: ROLLCALL_NAMES
           value: '{{"{{"}}workflow.parameters.names}}'
+        - name: ROLLCALL_ABANDON_DELEGATIONS
+          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -3446,7 +3678,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -3465,7 +3697,7 @@ spec:
     steps:
     - - name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-7][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -3530,7 +3762,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -3751,7 +3983,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -3770,7 +4002,7 @@ spec:
     steps:
     - - name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-7][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -3835,7 +4067,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -4052,7 +4284,7 @@ spec:
     retryStrategy:
       backoff:
         duration: 2s
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "400"
       retryPolicy: Always
     volumes:
@@ -4180,7 +4412,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -4255,7 +4487,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     serviceAccountName: rollcall-try
@@ -4265,7 +4497,7 @@ spec:
     steps:
     - - name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-7][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -4332,7 +4564,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -4566,7 +4798,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -4585,7 +4817,7 @@ spec:
     steps:
     - - name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-7][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -4650,7 +4882,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -4696,6 +4928,9 @@ spec:
     parameters:
     - description: Name of the validator; its pod name if the validators share a StatefulSet.
       name: names
+    - description: 'With spec.keys.offline, the prepared transaction with its signatures: the validator''s name, a colon, and the JSON in base64.'
+      name: signedTx
+      value: ""
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
       name: network
       value: ""
@@ -4793,6 +5028,8 @@ spec:
           value: rotate
         - name: ROLLCALL_NAMES
           value: '{{"{{"}}workflow.parameters.names}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -4858,7 +5095,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -4877,7 +5114,7 @@ spec:
     steps:
     - - name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-7][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -4942,7 +5179,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -4961,6 +5198,302 @@ spec:
     labels:
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: rotate
+{{- end }}
+{{- if (include "rollcall.argo" .) }}
+---
+apiVersion: argoproj.io/v1alpha1
+kind: WorkflowTemplate
+metadata:
+  annotations:
+    workflows.argoproj.io/description: |
+      Sends the unjail transaction if the validator's node is synced and its jail period has ended,
+      and verifies that the validator signs again. In a full active set it displaces an external
+      validator, but never a validator of this network. First fix the cause of the jailing.
+    workflows.argoproj.io/title: Unjail a validator whose node is synced
+  labels:
+    app.kubernetes.io/name: rollcall
+    app.kubernetes.io/part-of: rollcall
+    {{- with .Values.argo.instanceID }}
+    workflows.argoproj.io/controller-instanceid: {{ toJson . }}
+    {{- end }}
+  name: unjail
+  namespace: {{ .Release.Namespace | toJson }}
+spec:
+  activeDeadlineSeconds: 86400
+  arguments:
+    parameters:
+    - description: Name of the validator; its pod name if the validators share a StatefulSet.
+      name: names
+    - description: 'With spec.keys.offline, the prepared transaction with its signatures: the validator''s name, a colon, and the JSON in base64.'
+      name: signedTx
+      value: ""
+    - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
+      name: network
+      value: ""
+    - description: How long to wait while another run holds the lock; 0s fails immediately with exit code 3.
+      name: lockWait
+      value: 10m
+    - description: How long pods may take to become ready and synced or to terminate, including the provisioning of nodes and volumes.
+      name: readyTimeout
+      value: 10m
+    - description: How long a new pod may have a startup error, such as a missing image, before the run fails.
+      name: troubleAfter
+      value: 45s
+    - description: Print the plan and stop, without taking the lock or changing anything.
+      enum:
+      - "false"
+      - "true"
+      name: dryRun
+      value: "false"
+    - description: User who started the run, shown in the lock and in the history.
+      name: user
+      value: ""
+    - description: Reason for the run, shown to users who wait for the lock.
+      name: reason
+      value: ""
+  artifactRepositoryRef:
+    configMap: rollcall-artifacts
+    key: none
+  entrypoint: unjail
+  metrics:
+    prometheus:
+    - help: Duration of a Rollcall run in seconds, by operation and by how it ended.
+      histogram:
+        buckets:
+        - 10
+        - 20
+        - 30
+        - 60
+        - 120
+        - 300
+        - 600
+        - 1800
+        - 3600
+        value: '{{"{{"}}workflow.duration}}'
+      labels:
+      - key: operation
+        value: unjail
+      - key: status
+        value: '{{"{{"}}workflow.status}}'
+      name: rollcall_run_duration_seconds
+  onExit: end
+  podMetadata:
+    annotations:
+      linkerd.io/inject: disabled
+      sidecar.istio.io/inject: "false"
+    labels:
+      app.kubernetes.io/part-of: rollcall
+      rollcall.dev/operation: unjail
+  podSpecPatch: |
+    enableServiceLinks: false
+    automountServiceAccountToken: true
+    terminationGracePeriodSeconds: 30
+    initContainers:
+      - name: init
+        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+    containers:
+      - name: wait
+        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+  securityContext:
+    {{- if not .Values.openshift.enabled }}
+    fsGroup: 65532
+    {{- end }}
+    {{- if not .Values.openshift.enabled }}
+    runAsGroup: 65532
+    {{- end }}
+    runAsNonRoot: true
+    {{- if not .Values.openshift.enabled }}
+    runAsUser: 65532
+    {{- end }}
+    seccompProfile:
+      type: RuntimeDefault
+  serviceAccountName: rollcall
+  templates:
+  - annotations:
+      workflows.argoproj.io/description: |
+        Runs the steps in order.
+        Each step reads the current state first, so a retry repeats all steps under the same lock.
+    containerSet:
+      containers:
+      - command:
+        - run
+        env:
+        - name: ROLLCALL_OPERATION
+          value: unjail
+        - name: ROLLCALL_NAMES
+          value: '{{"{{"}}workflow.parameters.names}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
+        - name: ROLLCALL_NETWORK
+          value: '{{"{{"}}workflow.parameters.network}}'
+        - name: ROLLCALL_LOCK_WAIT
+          value: '{{"{{"}}workflow.parameters.lockWait}}'
+        - name: ROLLCALL_READY_TIMEOUT
+          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
+        - name: ROLLCALL_TROUBLE_AFTER
+          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
+        - name: ROLLCALL_DRY_RUN
+          value: '{{"{{"}}workflow.parameters.dryRun}}'
+        - name: ROLLCALL_USER
+          value: '{{"{{"}}workflow.parameters.user}}'
+        - name: ROLLCALL_REASON
+          value: '{{"{{"}}workflow.parameters.reason}}'
+        - name: ROLLCALL_RUN_KIND
+          value: Workflow
+        - name: ROLLCALL_RUN_NAME
+          value: '{{"{{"}}workflow.name}}'
+        - name: ROLLCALL_RUN_UID
+          value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: ROLLCALL_HOST
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: ROLLCALL_CLUSTER
+          valueFrom:
+            configMapKeyRef:
+              key: name
+              name: rollcall-cluster
+              optional: true
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: run
+        resources: {{ .Values.resources | toJson }}
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
+      volumeMounts:
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+    name: unjail
+    retryStrategy:
+      backoff:
+        duration: 2s
+        factor: 7
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
+      limit: "2"
+      retryPolicy: Always
+    volumes:
+    - name: clusters
+      secret:
+        optional: true
+        secretName: rollcall-clusters
+    - configMap:
+        name: rollcall-ca
+        optional: true
+      name: ca
+    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+    name: end
+    steps:
+    - - name: release-lock
+        template: release-lock
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
+  - annotations:
+      workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
+    containerSet:
+      containers:
+      - command:
+        - release-lock
+        env:
+        - name: ROLLCALL_OPERATION
+          value: unjail
+        - name: ROLLCALL_NETWORK
+          value: '{{"{{"}}workflow.parameters.network}}'
+        - name: ROLLCALL_USER
+          value: '{{"{{"}}workflow.parameters.user}}'
+        - name: ROLLCALL_RUN_KIND
+          value: Workflow
+        - name: ROLLCALL_RUN_NAME
+          value: '{{"{{"}}workflow.name}}'
+        - name: ROLLCALL_RUN_UID
+          value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: ROLLCALL_HOST
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: ROLLCALL_CLUSTER
+          valueFrom:
+            configMapKeyRef:
+              key: name
+              name: rollcall-cluster
+              optional: true
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: release-lock
+        resources: {{ .Values.resources | toJson }}
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
+      volumeMounts:
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+    name: release-lock
+    retryStrategy:
+      backoff:
+        duration: 2s
+        factor: 7
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
+      limit: "2"
+      retryPolicy: Always
+    volumes:
+    - name: clusters
+      secret:
+        optional: true
+        secretName: rollcall-clusters
+    - configMap:
+        name: rollcall-ca
+        optional: true
+      name: ca
+    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  ttlStrategy:
+    secondsAfterCompletion: 86400
+  workflowMetadata:
+    labels:
+      app.kubernetes.io/part-of: rollcall
+      rollcall.dev/operation: unjail
 {{- end }}
 {{- if (include "rollcall.argo" .) }}
 ---
@@ -5159,7 +5692,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -5178,7 +5711,7 @@ spec:
     steps:
     - - name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-7][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -5243,7 +5776,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-7][)]: |OOMKilled|deadline)'')'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
       limit: "2"
       retryPolicy: Always
     volumes:

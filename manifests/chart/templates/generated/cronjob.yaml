@@ -119,6 +119,7 @@ spec:
             - 4
             - 5
             - 7
+            - 8
       template:
         metadata:
           annotations:

@@ -1,0 +1,149 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+func (o *options) tx() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "tx",
+		Short: "Show and submit transactions that are signed outside the cluster",
+		Long: `With spec.keys.offline, a run that needs a transaction prepares it, releases the lock, and
+exits with code 8. Sign the transaction with the chain's own CLI, and submit it to finish
+the operation.`,
+		Example: `  kubectl rollcall tx show validator-0 > unsigned.json
+  kubectl rollcall tx submit signed.json`,
+		Args: cobra.NoArgs,
+	}
+	cmd.AddCommand(o.txShow(), o.txSubmit())
+	return cmd
+}
+
+func (o *options) txShow() *cobra.Command {
+	return &cobra.Command{
+		Use:   "show [NAME]",
+		Short: "Print a validator's unsigned transaction, and the commands that sign it",
+		Long: `Prints the transaction to standard output, and the commands to standard error. The name is
+optional if only one transaction waits for a signature. The command changes nothing.`,
+		Example:           "  kubectl rollcall tx show validator-0 > unsigned.json",
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: completeArgs(o.unsignedValidators),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			_, n, err := o.read(cmd)
+			if err != nil {
+				return err
+			}
+			return showPrepared(cmd.OutOrStdout(), cmd.ErrOrStderr(), n, args)
+		},
+	}
+}
+
+func (o *options) unsignedValidators(cmd *cobra.Command) ([]string, error) {
+	_, n, err := o.read(cmd)
+	if err != nil {
+		return nil, err
+	}
+	return awaitingSignature(n), nil
+}
+
+// awaitingSignature names the validators whose prepared transaction can be submitted.
+func awaitingSignature(n *v1alpha1.ValidatorNetwork) (names []string) {
+	for _, e := range n.Status.Roster {
+		if network.RefuseSubmission(n, int(e.Ordinal)) == nil {
+			names = append(names, workload.OrderOf(n).Name(int(e.Ordinal)))
+		}
+	}
+	return names
+}
+
+// showPrepared prints the transaction of the named validator, or the only one that is pending.
+func showPrepared(out, errOut io.Writer, n *v1alpha1.ValidatorNetwork, names []string) error {
+	if len(names) == 0 {
+		names = awaitingSignature(n)
+	}
+	switch {
+	case len(names) == 0:
+		return fault.New(fault.Config, "no transaction waits for a signature").
+			Hint("set spec.keys.offline, and run the operation; it prepares the transaction and exits with code %d", fault.SignatureRequired)
+	case len(names) > 1:
+		return fault.New(fault.Config, "%d transactions wait for a signature", len(names)).Hint("name one validator: %s", strings.Join(names, ", "))
+	}
+	name := strings.ToLower(strings.TrimSpace(names[0]))
+	ordinal, known := workload.OrderOf(n).Ordinal(name)
+	if !known {
+		return fault.New(fault.Config, "the network has no validator %.63q", name).Hint("list the validators: kubectl rollcall status")
+	}
+	if err := network.RefuseSubmission(n, ordinal); err != nil {
+		return err
+	}
+	p := network.Prepared(n, ordinal)
+	var text bytes.Buffer
+	if err := json.Indent(&text, []byte(p.JSON), "", "  "); err != nil {
+		return fmt.Errorf("read the prepared transaction: %w", err)
+	}
+	if _, err := fmt.Fprintln(out, &text); err != nil {
+		return err
+	}
+	printSigningCommands(errOut, n, name, p)
+	return nil
+}
+
+// printSigningCommands uses the amino sign mode, the only one that both multisig accounts and
+// hardware wallets support.
+func printSigningCommands(w io.Writer, n *v1alpha1.ValidatorNetwork, name string, p *v1alpha1.PreparedTx) {
+	rollcall := fmt.Sprintf("kubectl rollcall -n %s --network %s tx", n.Namespace, n.Name)
+	flags := fmt.Sprintf("--offline --sign-mode amino-json --chain-id %s --account-number %s --sequence %s",
+		shellWord(n.Spec.Chain.ChainID), shellWord(p.AccountNumber), shellWord(p.Sequence))
+	fmt.Fprintf(w, `
+This is the %[1]s transaction of %[2]s. Account %[3]s must sign it.
+Any other transaction of that account makes it stale. Save it, and check its contents:
+  %[4]s show %[2]s > unsigned.json
+
+Sign with one key, on a computer that needs no network:
+  %[5]s tx sign unsigned.json --from KEY %[6]s --output-document signed.json
+
+Or, for a multisig account, have each member sign, and combine the signatures:
+  %[5]s tx sign unsigned.json --from MEMBER --multisig MULTISIG %[6]s --output-document MEMBER.json
+  %[5]s tx multisign unsigned.json MULTISIG MEMBER.json... %[6]s --output-document signed.json
+
+Do not broadcast it yourself. This command repeats the safety checks, and finishes the operation:
+  %[4]s submit signed.json
+`, p.Kind, name, p.Account, rollcall, binaryOf(n.Spec.Chain.ChainID), flags)
+	if p.Kind == v1alpha1.TxRotate {
+		fmt.Fprintf(w, "\nKeep the old consensus key in the Secret meanwhile. Put the key %s there just before you submit.\n", p.Key)
+	}
+}
+
+// binaryOf returns the name of a known chain's CLI, or a placeholder.
+func binaryOf(chainID string) string {
+	profiles, _, _ := profile.All() // the placeholder is good enough after an error
+	for _, p := range profiles {
+		if p.ChainID == chainID || p.DevnetChainID == chainID || p.Name+"-devnet-1" == chainID {
+			return p.Binary
+		}
+	}
+	return "BINARY"
+}
+
+var plainWord = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
+
+// shellWord quotes text for a POSIX shell.
+func shellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"io"
+	"os"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+func (o *options) txSubmit() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "submit FILE",
+		Short: "Broadcast a signed transaction, and finish its operation",
+		Long: `Checks that the file holds the prepared transaction, and runs the operation that prepared it
+again. The run repeats every safety check, broadcasts the transaction, and verifies the result.
+It exits with code 8 if the operation needs a further signature. With - as the file, the
+command reads standard input.
+
+` + followNote,
+		Example: `  kubectl rollcall tx submit signed.json --dry-run
+  kubectl rollcall tx submit signed.json`,
+		Args: cobra.ExactArgs(1),
+	}
+	flags := addRunFlags(cmd, operation.Of(operation.Unjail)) // it has only the shared flags
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		file, err := readSignedFile(cmd.InOrStdin(), args[0])
+		if err != nil {
+			return err
+		}
+		s, n, err := o.read(cmd)
+		if err != nil {
+			return err
+		}
+		e, err := matchPrepared(n, file)
+		if err != nil {
+			return err
+		}
+		p, name := e.Prepared, workload.OrderOf(n).Name(int(e.Ordinal))
+		op := operation.Of(p.Operation)
+		s.Common.Operation = op.Name
+		t := &target{session: s, network: n, parameter: op.Command.Argument, value: network.SenderValues(p)[op.Command.Argument]}
+		t.what = op.Headline(int(p.Validators)) + " with the signed " + string(p.Kind) + " transaction of " + name
+		values := flags.values()
+		values[operation.ParamSignedTx] = step.SignedTx{Validator: name, JSON: string(file.JSON())}.String()
+		if _, removes := op.Parameter(operation.ParamAbandonDelegations); removes {
+			// The run that prepared the transaction has passed the protection of delegations.
+			values[operation.ParamAbandonDelegations] = strconv.FormatBool(true)
+		}
+		return t.submit(cmd, flags.runner, values)
+	}
+	return cmd
+}
+
+func readSignedFile(stdin io.Reader, path string) (*cosmos.SignedFile, error) {
+	if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return nil, fault.New(fault.Config, "cannot read the signed transaction: %w", err)
+		}
+		defer f.Close() //nolint:errcheck // it is only read
+		stdin = f
+	}
+	content, err := io.ReadAll(io.LimitReader(stdin, cosmos.MaxSignedSize+1))
+	if err != nil {
+		return nil, fault.New(fault.Config, "cannot read the signed transaction: %w", err)
+	}
+	return cosmos.ReadSigned(content)
+}
+
+// matchPrepared returns the roster entry whose prepared transaction the file holds. The run checks
+// the same again under the lock; checking here saves the user a run.
+func matchPrepared(n *v1alpha1.ValidatorNetwork, file *cosmos.SignedFile) (*v1alpha1.RosterEntry, error) {
+	if err := file.RefuseOtherChain(n.Spec.Chain.ChainID); err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.Operator != "" && e.Operator == file.Operator() })
+	if i < 0 {
+		return nil, fault.New(fault.Refused, "the transaction was altered, or was not prepared by network %s/%s", n.Namespace, n.Name).
+			Because("none of its validators has the operator address %.100q", file.Operator()).
+			Hint("select the network with --context, -n or --network, and sign the transaction that kubectl rollcall tx show prints")
+	}
+	e := &n.Status.Roster[i]
+	if e.Prepared != nil {
+		if err := file.Match(network.Unsigned(e.Prepared)); err != nil {
+			return nil, err
+		}
+	}
+	return e, network.RefuseSubmission(n, int(e.Ordinal))
+}

@@ -1,0 +1,88 @@
+package census
+
+import (
+	"context"
+	"errors"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// ErrNoOperatorKey is in the error for a transaction whose operator key is not in the cluster.
+var ErrNoOperatorKey = errors.New("its operator key is not in the cluster")
+
+// OperatorSecretName returns the name of the Secret that holds only a validator's operator key. It
+// is empty if the network has no such Secrets, or reads no operator key.
+func OperatorSecretName(n *v1alpha1.ValidatorNetwork, ordinal int) string {
+	if operatorEntry(n, ordinal) == "" {
+		return ""
+	}
+	return workload.OrderOf(n).Expand(n.Spec.Keys.OperatorSecret, ordinal)
+}
+
+// operatorEntry is the Secret entry with a validator's operator key; empty if none is read.
+func operatorEntry(n *v1alpha1.ValidatorNetwork, ordinal int) string {
+	if n.Spec.Keys.Offline {
+		return ""
+	}
+	return workload.OrderOf(n).Expand(adapters.OperatorEntry(n.Spec), ordinal)
+}
+
+// WithOperatorKey adds the operator key to a validator's keys, for a transaction. It returns k
+// unchanged if k has the key, or if the network needs none.
+func (t *Taker) WithOperatorKey(ctx context.Context, k keys.Validator) (keys.Validator, error) {
+	entry := operatorEntry(t.Network, k.Ordinal)
+	if entry == "" || len(k.Operator) > 0 {
+		return k, nil
+	}
+	name, ns := OperatorSecretName(t.Network, k.Ordinal), t.Clients.Namespace
+	if name == "" {
+		name = SecretName(t.Network, k.Ordinal)
+	}
+	s, err := t.Clients.Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err), err == nil && s.Data[entry] == nil:
+		return k, fault.New(fault.Config, "%s needs a transaction, but %w", t.Order.Title(k.Ordinal), ErrNoOperatorKey).
+			Hint("store the key as entry %s of Secret %s/%s, or set spec.keys.offline to sign outside the cluster", entry, ns, name)
+	case err != nil:
+		return k, kube.Explain(err, "get", "secrets", ns, name)
+	}
+	k.Source = "Secret " + ns + "/" + name
+	k.Operator, err = keys.LoadOperator(s.Data, k.Source, entry)
+	return k, err
+}
+
+// withOperatorAddress adds the operator address that the spec or the roster has. A key in the
+// validator's own Secret is compared with the spec only: load-keys compares it with the roster.
+func withOperatorAddress(n *v1alpha1.ValidatorNetwork, k keys.Validator) keys.Validator {
+	k.OperatorAddress = n.Spec.Stake.Profile(workload.OrderOf(n).Name(k.Ordinal)).Operator
+	if k.OperatorAddress != "" || len(k.Operator) > 0 {
+		return k
+	}
+	for _, e := range n.Status.Roster {
+		if int(e.Ordinal) == k.Ordinal && bindsOperator(e, keys.Address(k.Consensus)) {
+			k.OperatorAddress = e.Operator
+		}
+	}
+	return k
+}
+
+// bindsOperator reports whether a roster entry's operator is that of the validator whose Secret
+// holds a consensus key. A validator without a stake may get another operator.
+func bindsOperator(e v1alpha1.RosterEntry, address string) bool {
+	switch chain.Status(e.State) {
+	case chain.Bonded, chain.Waiting, chain.Jailed, chain.Moved:
+		return true
+	case chain.Unstaking, chain.Tombstoned:
+		return e.Address == address
+	}
+	return e.Transition != nil
+}

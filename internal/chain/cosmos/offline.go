@@ -1,0 +1,183 @@
+package cosmos
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/big"
+	"strconv"
+
+	"github.com/decred/dcrd/dcrec/secp256k1/v4"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+var _ chain.OfflineSigner = (*Adapter)(nil)
+
+// signersGas covers what a simulation without the signers cannot count: the size, verification and
+// storage of seven keys and signatures, which is the default limit of x/auth.
+const signersGas = 40_000
+
+// prepareAgain is the hint for a prepared transaction that can no longer be sent.
+const prepareAgain = "run the operation again; it prepares a new transaction if one is still needed"
+
+// withoutSignature encodes a transaction for a simulation, which verifies no signature. The
+// signer's mode must fit the account's key; an account that has never signed gets any key.
+func (u unsigned) withoutSignature(acc account) []byte {
+	var key message
+	mode := singleMode(signModeDirect)
+	switch acc.key {
+	case "":
+		key = packAny(u.keyType, message(nil).bytes(1, secp256k1.PrivKeyFromBytes([]byte{1}).PubKey().SerializeCompressed()))
+	case urlMultisig:
+		mode = message(nil).sub(2, message(nil).sub(1, nil))
+	}
+	return txRaw(u.body(), u.authInfo(signerInfo(key, mode, u.sequence)), nil)
+}
+
+// prepare returns the SignatureRequired error with the transaction of a plan.
+func (a *Adapter) prepare(ctx context.Context, op operator, p plan, origin chain.Origin) error {
+	tx, err := a.draft(ctx, op, p, origin)
+	if err != nil {
+		return err
+	}
+	// Collecting signatures can take days, so only the sequence limits the transaction's validity.
+	tx.memo, tx.timeout = offlineMemo(a.ChainID(), origin), 0
+	file, err := tx.json()
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(file)
+	if err != nil {
+		return fmt.Errorf("encode the transaction: %w", err)
+	}
+	fresh := chain.Unsigned{
+		JSON: string(text), Account: op.account, AccountNumber: strconv.FormatUint(tx.account, 10), Sequence: strconv.FormatUint(tx.sequence, 10),
+	}
+	if earlier := origin.Offline.Prepared; earlier != nil && a.stillValid(*earlier, fresh, tx) {
+		fresh = *earlier
+	}
+	return &chain.SignatureRequired{Unsigned: fresh}
+}
+
+// stillValid reports whether an earlier transaction does the same as a fresh one, and still pays
+// enough for its gas.
+func (a *Adapter) stillValid(earlier, fresh chain.Unsigned, now unsigned) bool {
+	tx, changes, err := restore(earlier, now.msgs)
+	earlier.JSON = fresh.JSON
+	if err != nil || changes != "" || earlier != fresh {
+		return false
+	}
+	if now.fee.Sign() == 0 {
+		return true
+	}
+	// The fee is rounded up, so one token less gives a price that is not too high.
+	least := new(big.Rat).SetFrac(new(big.Int).Sub(now.fee, big.NewInt(1)), new(big.Int).SetUint64(now.gas))
+	if a.gasPrice == nil {
+		least.Quo(least, headroom)
+	}
+	return tx.feeDenom == now.feeDenom && tx.fee.Cmp(feeFor(tx.gas, price{amount: least})) >= 0
+}
+
+// restore returns the transaction with the given messages, and the memo and fee of a prepared one.
+// changes describes how the prepared messages differ; it is empty if they are the same.
+func restore(prepared chain.Unsigned, msgs []message) (tx unsigned, changes string, err error) {
+	var file txJSON
+	if err := json.Unmarshal([]byte(prepared.JSON), &file); err != nil {
+		return tx, "", fmt.Errorf("read the prepared transaction: %w", err)
+	}
+	tx = file.withMessages(msgs)
+	if file, err = tx.json(); err != nil {
+		return tx, "", err
+	}
+	text, err := json.Marshal(file)
+	if err != nil {
+		return tx, "", fmt.Errorf("encode the transaction: %w", err)
+	}
+	was, errWas := signedFields([]byte(prepared.JSON))
+	is, errIs := signedFields(text)
+	return tx, differences(was, is), errors.Join(errWas, errIs)
+}
+
+// CheckSigned implements chain.OfflineSigner.
+func (a *Adapter) CheckSigned(ctx context.Context, prepared chain.Unsigned, content []byte) error {
+	_, err := a.checkSigned(ctx, prepared, content)
+	return err
+}
+
+func (a *Adapter) checkSigned(ctx context.Context, prepared chain.Unsigned, content []byte) (*SignedFile, error) {
+	file, err := ReadSigned(content)
+	if err == nil {
+		err = file.RefuseOtherChain(a.ChainID())
+	}
+	if err == nil {
+		err = file.Match(prepared)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return file, a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
+		switch acc, err := a.info(ctx, e, prepared.Account); {
+		case err != nil:
+			return err
+		case acc.sequence < file.tx.AuthInfo.Signers[0].Sequence:
+			return fault.New(fault.Transient, "%s is behind: it has sequence %d for account %s", e, acc.sequence, prepared.Account)
+		case acc.sequence > file.tx.AuthInfo.Signers[0].Sequence:
+			return fault.New(fault.Refused, "the transaction is stale, or was already used").
+				Because("it is signed for sequence %s, but account %s is now at sequence %d", prepared.Sequence, prepared.Account, acc.sequence).
+				Hint(prepareAgain)
+		}
+		return nil
+	})
+}
+
+// sendSigned sends the plan's transaction with the signatures of a file. The bytes are built from
+// the plan, so nothing else in the file can reach the chain.
+func (a *Adapter) sendSigned(ctx context.Context, op operator, p plan, origin chain.Origin) (chain.Receipt, error) {
+	prepared := *origin.Offline.Prepared
+	file, err := a.checkSigned(ctx, prepared, origin.Offline.Signed)
+	if err != nil {
+		return chain.Receipt{}, err
+	}
+	tx, changes, err := restore(prepared, p.msgs)
+	if err != nil {
+		return chain.Receipt{}, err
+	}
+	if changes != "" {
+		return chain.Receipt{}, fault.New(fault.Refused, "the transaction is stale").
+			Because("the chain or the spec has changed since it was prepared: %s", changes).Hint(prepareAgain)
+	}
+	var node chain.Node
+	if err := a.Use(ctx, func(ctx context.Context, e chain.Endpoint) (err error) {
+		node, err = a.Status(ctx, e)
+		return err
+	}); err != nil {
+		return chain.Receipt{}, err
+	}
+	ready := encoded(txRaw(tx.body(), tx.authInfo(file.signer), file.tx.Signatures[0]))
+	ready.signer, ready.sequence = op.account, file.tx.AuthInfo.Signers[0].Sequence
+	ready.timeout, ready.lasting = node.Height+a.timeoutBlocks, true
+	receipt, err := a.include(ctx, ready, p, origin)
+	return receipt, a.explainSigned(err, prepared)
+}
+
+// explainSigned makes a chain's refusal final: effect cannot retry without a new signature.
+func (a *Adapter) explainSigned(err error, prepared chain.Unsigned) error {
+	var r *Refusal
+	switch {
+	case !errors.As(err, &r):
+		return err
+	case r.Stage == StageCheck && (r.isSDK(codeUnauthorized) || r.isSDK(codeInvalidPubKey)):
+		return fault.New(fault.Refused, "the signature is for another chain, account or transaction").
+			Because("the node did not admit it to its mempool: %s", r.Log).
+			Hint("sign again with the key of %s and --chain-id %s --account-number %s --sequence %s", prepared.Account, a.ChainID(), prepared.AccountNumber, prepared.Sequence)
+	}
+	report := fault.Describe(err)
+	if report.Next != "" {
+		report.Next += "; then "
+	}
+	report.Next += prepareAgain
+	return report.Err(fault.CodeOf(err))
+}

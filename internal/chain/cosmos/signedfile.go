@@ -1,0 +1,181 @@
+package cosmos
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+)
+
+// MaxSignedSize is the size limit of a signed transaction's file, in bytes. One with seven
+// signatures has about 4000.
+const MaxSignedSize = 64 << 10
+
+// SignedFile is a transaction that a chain's tx sign or tx multisign has written.
+type SignedFile struct {
+	text   []byte
+	tx     txJSON
+	signer message
+}
+
+// ReadSigned parses a file in UTF-8 or UTF-16, with or without a byte order mark. Its error is a
+// fault.Config, and quotes at most a field's name, because the wrong file could hold a key.
+func ReadSigned(content []byte) (*SignedFile, error) {
+	f, err := readSigned(content)
+	if err != nil {
+		return nil, fault.New(fault.Config, "the file is not a signed transaction").Because("%w", err).
+			Hint("follow the commands that kubectl rollcall tx show prints, and submit the output of tx sign or tx multisign")
+	}
+	return f, nil
+}
+
+func readSigned(content []byte) (*SignedFile, error) {
+	if len(content) > MaxSignedSize {
+		return nil, fmt.Errorf("it is larger than %d bytes", MaxSignedSize)
+	}
+	text := bytes.TrimSpace(keys.PlainText(content))
+	var parts struct{ Body, Signatures json.RawMessage }
+	var compact bytes.Buffer
+	switch {
+	case len(text) == 0:
+		return nil, errors.New("it is empty")
+	case json.Compact(&compact, text) != nil:
+		return nil, errors.New("it is not JSON, or is incomplete")
+	case json.Unmarshal(text, &parts) != nil, parts.Body == nil && parts.Signatures == nil:
+		return nil, errors.New("it has no field body")
+	case parts.Body == nil:
+		return nil, errors.New("it holds only a signature; combine the signatures with tx multisign")
+	}
+	f := &SignedFile{text: compact.Bytes()}
+	if err := json.Unmarshal(text, &f.tx); err != nil {
+		if wrong := new(json.UnmarshalTypeError); errors.As(err, &wrong) {
+			return nil, fmt.Errorf("field %s has the wrong type", wrong.Field)
+		}
+		return nil, errors.New("a number or a base64 value is malformed")
+	}
+	switch signers, signatures := len(f.tx.AuthInfo.Signers), len(f.tx.Signatures); {
+	case signatures == 0 || len(f.tx.Signatures[0]) == 0:
+		return nil, errors.New("it has no signature")
+	case signers != 1 || signatures != 1:
+		return nil, fmt.Errorf("it has %d signers and %d signatures, but only the operator account may sign", signers, signatures)
+	}
+	var err error
+	f.signer, err = f.tx.AuthInfo.Signers[0].encode()
+	return f, err
+}
+
+// JSON returns the transaction as compact JSON in UTF-8.
+func (f *SignedFile) JSON() []byte { return f.text }
+
+// Operator returns the validator address in the transaction's first message that has one.
+func (f *SignedFile) Operator() string {
+	for _, raw := range f.tx.Body.Messages {
+		var m struct {
+			Staking  string `json:"validator_address"`
+			Slashing string `json:"validator_addr"`
+		}
+		if json.Unmarshal(raw, &m) == nil && m.Staking+m.Slashing != "" {
+			return cmp.Or(m.Staking, m.Slashing)
+		}
+	}
+	return ""
+}
+
+// offlineMemo names the chain, which is otherwise only implied by a transaction's signature.
+func offlineMemo(chainID string, origin chain.Origin) string {
+	return cmp.Or(origin.Memo(), "rollcall") + " chain=" + chainID
+}
+
+var offlineMemoForm = regexp.MustCompile(`^rollcall(?: token=\d+ run=\S+)? chain=(.+)$`)
+
+// RefuseOtherChain returns an error if the transaction was prepared for another chain.
+func (f *SignedFile) RefuseOtherChain(chainID string) error {
+	if m := offlineMemoForm.FindStringSubmatch(f.tx.Body.Memo); m != nil && m[1] != chainID {
+		return fault.New(fault.Refused, "the transaction is for another chain").
+			Because("it was prepared for %.64q, but the network's chain is %q", m[1], chainID).
+			Hint("select the network that prepared the transaction with --context, -n or --network")
+	}
+	return nil
+}
+
+// Match returns a fault.Refused error unless the file is the prepared transaction, signed for its
+// sequence.
+func (f *SignedFile) Match(prepared chain.Unsigned) error {
+	const again = "sign the transaction that kubectl rollcall tx show prints"
+	want, err := signedFields([]byte(prepared.JSON))
+	if err != nil {
+		return fmt.Errorf("read the prepared transaction: %w", err)
+	}
+	got, err := signedFields(f.text)
+	if err != nil {
+		return fmt.Errorf("read the signed transaction: %w", err)
+	}
+	if f.tx.Body.Memo != want["body.memo"] && offlineMemoForm.MatchString(f.tx.Body.Memo) {
+		return fault.New(fault.Refused, "the transaction is stale").Because("another run has since prepared a new transaction for the validator").Hint(again)
+	}
+	if differences := differences(got, want); differences != "" {
+		return fault.New(fault.Refused, "the transaction was altered after it was prepared").Because("%s", differences).Hint(again)
+	}
+	if sequence := strconv.FormatUint(f.tx.AuthInfo.Signers[0].Sequence, 10); sequence != prepared.Sequence {
+		return fault.New(fault.Refused, "the transaction is signed for sequence %s, but was prepared for sequence %s", sequence, prepared.Sequence).
+			Hint("sign it again with --sequence %s", prepared.Sequence)
+	}
+	return nil
+}
+
+// signedFields returns a transaction's values by path, except for its signers. Default values are
+// left out, because a CLI adds those of its own SDK version.
+func signedFields(text []byte) (map[string]string, error) {
+	var tx map[string]any
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	if err := d.Decode(&tx); err != nil {
+		return nil, err
+	}
+	values := map[string]string{}
+	flatten(values, "body", tx["body"])
+	flatten(values, "auth_info", tx["auth_info"])
+	maps.DeleteFunc(values, func(path, _ string) bool { return strings.HasPrefix(path, "auth_info.signer_infos[") })
+	return values, nil
+}
+
+func flatten(into map[string]string, path string, value any) {
+	switch v := value.(type) {
+	case nil:
+	case map[string]any:
+		for name, field := range v {
+			flatten(into, path+"."+name, field)
+		}
+	case []any:
+		for i, item := range v {
+			flatten(into, fmt.Sprintf("%s[%d]", path, i), item)
+		}
+	default:
+		if text := fmt.Sprint(v); !slices.Contains([]string{"", "0", "false", "0001-01-01T00:00:00Z"}, text) {
+			into[path] = text
+		}
+	}
+}
+
+// differences describes the values that differ; empty if none does.
+func differences(got, want map[string]string) string {
+	paths := maps.Clone(got)
+	maps.Copy(paths, want)
+	var all []string
+	for _, path := range slices.Sorted(maps.Keys(paths)) {
+		if got[path] != want[path] {
+			all = append(all, fmt.Sprintf("%.80q is %.80q instead of %.80q", path, got[path], want[path]))
+		}
+	}
+	return fault.Several(all)
+}

@@ -1,0 +1,138 @@
+package cosmos
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/big"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// txJSON is a cosmos.tx.v1beta1.Tx in the JSON of a chain's CLI, with the fields that Rollcall uses.
+type txJSON struct {
+	Body struct {
+		Messages []json.RawMessage `json:"messages"`
+		Memo     string            `json:"memo"`
+	} `json:"body"`
+	AuthInfo struct {
+		Signers []signerJSON `json:"signer_infos"`
+		Fee     struct {
+			Amount []coinJSON `json:"amount"`
+			Gas    uint64     `json:"gas_limit,string"`
+		} `json:"fee"`
+	} `json:"auth_info"`
+	Signatures [][]byte `json:"signatures"`
+}
+
+type coinJSON struct {
+	Denom  string `json:"denom"`
+	Amount string `json:"amount"`
+}
+
+// json returns the transaction without signers.
+func (u unsigned) json() (tx txJSON, err error) {
+	for _, m := range u.msgs {
+		text, err := anyJSON(m)
+		if err != nil {
+			return tx, err
+		}
+		tx.Body.Messages = append(tx.Body.Messages, text)
+	}
+	tx.Body.Memo, tx.AuthInfo.Fee.Gas = u.memo, u.gas
+	tx.AuthInfo.Signers, tx.AuthInfo.Fee.Amount, tx.Signatures = []signerJSON{}, []coinJSON{}, [][]byte{}
+	if u.fee.Sign() > 0 {
+		tx.AuthInfo.Fee.Amount = append(tx.AuthInfo.Fee.Amount, coinJSON{u.feeDenom, u.fee.String()})
+	}
+	return tx, nil
+}
+
+// withMessages returns a transaction with the memo and the fee of tx.
+func (tx txJSON) withMessages(msgs []message) unsigned {
+	u := unsigned{msgs: msgs, memo: tx.Body.Memo, gas: tx.AuthInfo.Fee.Gas, fee: new(big.Int)}
+	for _, c := range tx.AuthInfo.Fee.Amount {
+		if amount, ok := parseInt(c.Amount); ok {
+			u.fee, u.feeDenom = amount, c.Denom
+		}
+	}
+	return u
+}
+
+// layout maps the field numbers of a protobuf message to their JSON form. The JSON is derived from
+// the encoded message, so that a signer sees the values that are broadcast.
+type layout map[protowire.Number]fieldLayout
+
+type fieldLayout struct {
+	name   string
+	encode func([]byte) (json.RawMessage, error)
+}
+
+func stringJSON(b []byte) (json.RawMessage, error) { return json.Marshal(string(b)) }
+
+func bytesJSON(b []byte) (json.RawMessage, error) { return json.Marshal(b) }
+
+func decJSON(b []byte) (json.RawMessage, error) {
+	r, err := fromDec(b)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(r.FloatString(decimals))
+}
+
+func (l layout) json(raw []byte) (json.RawMessage, error) {
+	return l.jsonWith(map[string]json.RawMessage{}, raw)
+}
+
+func (l layout) jsonWith(object map[string]json.RawMessage, raw []byte) (json.RawMessage, error) {
+	err := fields(raw, func(f field) (err error) {
+		known, ok := l[f.num]
+		if !ok {
+			return fmt.Errorf("field %d has no JSON form", f.num)
+		}
+		object[known.name], err = known.encode(f.bytes)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(object)
+}
+
+// anyJSON converts a google.protobuf.Any with a message that the adapter sends.
+func anyJSON(raw []byte) (json.RawMessage, error) {
+	url, value, err := unpackAny(raw)
+	if err != nil {
+		return nil, err
+	}
+	name, err := json.Marshal(url)
+	if err != nil {
+		return nil, err
+	}
+	text, err := layoutOf(url).jsonWith(map[string]json.RawMessage{"@type": name}, value)
+	if err != nil {
+		return nil, fmt.Errorf("encode %s: %w", url, err)
+	}
+	return text, nil
+}
+
+func layoutOf(url string) layout {
+	text := func(name string) fieldLayout { return fieldLayout{name, stringJSON} }
+	coin := layout{1: text("denom"), 2: text("amount")}.json
+	switch url {
+	case urlCreateValidator:
+		description := layout{1: text("moniker"), 2: text("identity"), 3: text("website"), 4: text("security_contact"), 5: text("details")}
+		rates := layout{1: {"rate", decJSON}, 2: {"max_rate", decJSON}, 3: {"max_change_rate", decJSON}}
+		return layout{
+			1: {"description", description.json}, 2: {"commission", rates.json}, 3: text("min_self_delegation"),
+			4: text("delegator_address"), 5: text("validator_address"), 6: {"pubkey", anyJSON}, 7: {"value", coin},
+		}
+	case urlDelegate, urlUndelegate:
+		return layout{1: text("delegator_address"), 2: text("validator_address"), 3: {"amount", coin}}
+	case urlUnjail:
+		return layout{1: text("validator_addr")}
+	case urlRotate:
+		return layout{1: text("validator_address"), 2: {"new_pubkey", anyJSON}}
+	case urlEd25519:
+		return layout{1: {"key", bytesJSON}}
+	}
+	return nil
+}

@@ -1,0 +1,82 @@
+package plan
+
+import (
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+)
+
+// MakeUnjail plans the return of one member to the consensus set. The plan of a validator that is
+// not jailed has no transaction, and only its signatures are verified.
+func MakeUnjail(c *census.Census, wanted workload.Wanted, ordinal int) (*Plan, error) {
+	v, title := c.Get(ordinal), c.Title(ordinal)
+	switch {
+	case v == nil || !wanted.Has(ordinal):
+		return nil, fault.New(fault.Refused, "%s is not a member of the network", title).Hint("list the members: kubectl rollcall status")
+	case v.Elsewhere():
+		return nil, fault.New(fault.Refused, "another network has the key of %s", title).Hint("unjail the validator in that network")
+	case v.Record.Status == chain.Tombstoned:
+		return nil, refuseTombstoned(title)
+	case !v.Staked():
+		return nil, fault.New(fault.Refused, "%s is not jailed: it has no stake", title).Hint("stake it: kubectl rollcall scale %d", len(wanted))
+	}
+	p := &Plan{Operation: operation.Unjail, Wanted: len(wanted), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String()}
+	if v.Record.Status != chain.Jailed {
+		p.change(c, *v, "none", v.Power())
+		return p, nil
+	}
+	p.change(c, *v, "unjail", v.Record.Power)
+	_, err := p.up([]census.Validator{*v}, []int64{v.Record.Power}, c)
+	return p, err
+}
+
+func refuseTombstoned(title string) error {
+	return fault.New(fault.Refused, "%s is tombstoned: its key double-signed and can never be used again", title).
+		Hint("give the validator new keys in its Secret and an empty volume")
+}
+
+// RefuseUnsynced returns an error unless a jailed validator's node could sign now. The chain would
+// otherwise jail and slash the validator again.
+func RefuseUnsynced(c *census.Census, v *census.Validator) error {
+	synced, why := c.Synced(v)
+	reason, problem := census.PodProblem(v.Pod, c.Taken)
+	if synced && reason == "" || control.Disabled("unjail-synced") {
+		return nil
+	}
+	if !synced {
+		problem = "its node " + why
+	}
+	return fault.New(fault.Refused, "%s is not unjailed, because the chain would jail it again", c.Title(v.Ordinal)).Because("%s", problem).
+		Hint("fix the node, wait until kubectl rollcall status shows it as synced, and run the command again")
+}
+
+// Displacing returns the rule by which validators with the given total power may enter a full
+// active set: only external validators leave it, and the remaining live power keeps the quorum.
+func Displacing(c *census.Census, joining int64) chain.Displace {
+	return func(addresses []string) error {
+		var out quorum.Power
+		for _, address := range addresses {
+			ours := func(v census.Validator) bool { return v.Identity.Address == address }
+			if i := slices.IndexFunc(c.Validators, ours); i >= 0 {
+				return fault.New(fault.Refused, "that is %s of this network", c.Title(c.Validators[i].Ordinal)).
+					Hint("raise the stake of that validator, remove a validator, or raise the staking parameter max_validators")
+			}
+			m, _ := c.Set.Find(address)
+			if out.Total += m.Power; c.Alive(address) {
+				out.Live += m.Power
+			}
+		}
+		if rest := c.Power.Less(out); !rest.MayStake(joining) {
+			return fault.New(fault.Refused, "without it, %d of %d voting power is proven to sign, which could halt the chain", rest.Live, rest.Total+joining).
+				Hint("wait until more validators sign")
+		}
+		return nil
+	}
+}

@@ -1,0 +1,43 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// planUnjail plans the return of one jailed validator.
+func planUnjail(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
+	if len(s.Common.Names) != 1 {
+		return step.Result{}, fault.New(fault.Config, "unjail takes exactly one validator, not %d", len(s.Common.Names)).Hint("name one validator")
+	}
+	o, _ := s.Order.Ordinal(s.Common.Names[0]) // Session.Choose has checked the name
+	c, err := look(ctx, s)
+	if err != nil {
+		return step.Result{}, err
+	}
+	p, err := plan.MakeUnjail(c, s.Wanted, o)
+	if err != nil {
+		return step.Result{}, err
+	}
+	if v := c.Get(o); v.Record.Status == chain.Jailed {
+		// The node of a ready pod may be just a few blocks behind; the step unjail waits for it.
+		if s.Held == nil || !workload.Ready(v.Pod) {
+			err = plan.RefuseUnsynced(c, v)
+		}
+		if err != nil {
+			return step.Result{}, err
+		}
+	}
+	res, err := show(s, p)
+	if err == nil && s.Held != nil {
+		err = recordPlan(ctx, s, p)
+	}
+	res.Message = fmt.Sprintf("unjail %s, which is %s", p.Changes[0].Pod, p.Changes[0].State)
+	return res, err
+}
