@@ -177,7 +177,9 @@ func (t *Taker) crossCheck(ctx context.Context, c *Census, reference Source) err
 	}
 	limited, cancel := context.WithTimeoutCause(ctx, witnessTimeout, errSlowWitness)
 	defer cancel()
-	_, errs := askEach(indexes(others), func(i int) (struct{}, error) { return struct{}{}, t.compare(limited, reference, others[i]) })
+	_, errs := askEach(indexes(others), func(i int) (struct{}, error) {
+		return struct{}{}, t.compare(limited, others[i], slices.Concat([]Source{reference}, others[:i], others[i+1:]))
+	})
 	for _, i := range slices.Sorted(maps.Keys(errs)) {
 		switch err, number := errs[i], others[i].Witness; {
 		case fault.Is(err, fault.Refused):
@@ -192,26 +194,33 @@ func (t *Taker) crossCheck(ctx context.Context, c *Census, reference Source) err
 	return context.Cause(ctx)
 }
 
-// compare returns a fault.Refused if two nodes report different blocks, or other's error.
-func (t *Taker) compare(ctx context.Context, reference, other Source) error {
-	h := min(reference.Height, other.Height) - 1
+// compare returns a fault.Refused if a node's block differs from that of the first reference that has
+// it. Any other error is the node's own.
+func (t *Taker) compare(ctx context.Context, node Source, references []Source) error {
+	h := min(references[0].Height, node.Height) - 1
 	if h < 1 {
 		return nil
 	}
-	got, err := t.Adapter.Commits(ctx, other.Endpoint, h, h)
+	got, err := t.Adapter.Commits(ctx, node.Endpoint, h, h)
 	if err != nil {
 		return err
 	}
-	want, err := t.Adapter.Commits(ctx, reference.Endpoint, h, h)
-	if err != nil {
-		return nil //nolint:nilerr // the reference may have pruned a block that is far below its head
+	for _, reference := range references {
+		if reference.Height <= h {
+			continue
+		}
+		want, err := t.Adapter.Commits(ctx, reference.Endpoint, h, h)
+		if err != nil {
+			continue // it may have pruned a block that is far below its head
+		}
+		// Two chains with the same validators have the same signers, but not the same block times.
+		if len(got) == 1 && len(want) == 1 && got[0].Time.Equal(want[0].Time) && maps.Equal(got[0].Votes, want[0].Votes) {
+			return nil
+		}
+		return fault.New(fault.Refused, "chain nodes disagree about block %d: %s differs from %s", h, node.Title, reference.Title).
+			Hint("compare that block's hash with a source that you trust, and remove a wrong witness from spec.chain.witnesses")
 	}
-	// Two chains with the same validators have the same signers, but not the same block times.
-	if len(got) == 1 && len(want) == 1 && got[0].Time.Equal(want[0].Time) && maps.Equal(got[0].Votes, want[0].Votes) {
-		return nil
-	}
-	return fault.New(fault.Refused, "chain nodes disagree about block %d: %s differs from %s", h, other.Title, reference.Title).
-		Hint("compare that block's hash with a source that you trust, and remove a wrong witness from spec.chain.witnesses")
+	return nil
 }
 
 // mostAdvanced returns the validator whose node has the highest block; nil if none has responded.

@@ -45,6 +45,14 @@ func planRoll(ctx context.Context, s *step.Session, cfg Config) (step.Result, er
 		return step.Result{}, fault.New(fault.Refused, "the pod template was changed after this run was planned, so no further validator is restarted").
 			Hint("to deploy the changed template, run: kubectl rollcall roll")
 	}
+	// An earlier pod of this run may have been killed before it could report this.
+	if b := before.Rolling; b != nil && b.Run == s.Common.RunUID {
+		for _, o := range b.Ordinals.Without(b.Left(c)) {
+			if err := transition.RejectedSettings(c.Units, o); err != nil {
+				return step.Result{}, err
+			}
+		}
+	}
 	if len(left) > 0 {
 		planned, err := refuseNearUpgrade(ctx, s, c)
 		for _, o := range left {

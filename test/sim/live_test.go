@@ -23,11 +23,12 @@ func lasting(kind history.Kind, seconds int) action { return action{Kind: kind, 
 
 func init() {
 	maps.Copy(scenarios, map[string]history.History{
-		"blind-trial":                     scenario(unwitnessed, on(history.RollCrashing, 0)),
-		"yield-to-upgrade":                scenario(witnessed, on(history.Handover, 0), on(history.DeclareUpgrade, 0).during(3, 0)),
-		"previous-settings-after-a-retry": scenario(unwitnessed, on(history.RollBadSettings, 0).interrupted(history.Retried, 8)),
-		"unobserved-key":                  scenario(unwitnessed, on(history.Handover, 0)),
-		"witness-lag":                     scenario(witnessed, lasting(history.WitnessesLag, 150), on(history.Handover, 0)),
+		"blind-trial":                       scenario(unwitnessed, on(history.RollCrashing, 0)),
+		"yield-to-upgrade":                  scenario(witnessed, on(history.Handover, 0), on(history.DeclareUpgrade, 0).during(3, 0)),
+		"previous-settings-after-a-retry":   scenario(unwitnessed, on(history.RollBadSettings, 0).interrupted(history.Retried, 8)),
+		"previous-settings-after-the-proof": scenario(unwitnessed, on(history.RollBadSettings, 0).interrupted(history.Retried, 10)),
+		"unobserved-key":                    scenario(unwitnessed, on(history.Handover, 0)),
+		"witness-lag":                       scenario(witnessed, lasting(history.WitnessesLag, 150), on(history.Handover, 0)),
 		"witness-agreement": scenario(history.Setup{Sole: true, Witnesses: true, Watcher: true},
 			on(history.FreezeNode, 0), lasting(history.WitnessForked, 25).during(0, 30*time.Second)),
 		"upgrade-own-evidence": scenario(witnessed, lasting(history.Isolate, 45), on(history.Upgrade, 0).during(0, 12*time.Second)),

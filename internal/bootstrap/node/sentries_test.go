@@ -1,6 +1,8 @@
 package node
 
 import (
+	"flag"
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -35,4 +37,22 @@ func TestTheUsersTopologyIsKept(t *testing.T) {
 			require.Equal(t, c.pex, p2p["pex"])
 		})
 	}
+}
+
+func TestAddressesWithCredentialsComeFromTheEnvironment(t *testing.T) {
+	t.Setenv("ROLLCALL_RPC_1", "https://a.example.com/s3cret")
+	parse := func(args ...string) (j Join, err error) {
+		f := flag.NewFlagSet("", flag.ContinueOnError)
+		f.SetOutput(io.Discard)
+		j.Flags(f)
+		err = f.Parse(args)
+		return j, err
+	}
+	j, err := parse("--rpc={ROLLCALL_RPC_1},https://b.example.com", "--genesis-url={ROLLCALL_RPC_1}/genesis")
+	require.NoError(t, err)
+	require.EqualValues(t, "https://a.example.com:443/s3cret", j.RPC[0])
+	require.Equal(t, "https://a.example.com/s3cret/genesis", j.Genesis)
+	_, err = parse("--rpc={ROLLCALL_RPC_1},{ROLLCALL_RPC_2}")
+	require.ErrorContains(t, err, "ROLLCALL_RPC_2, which is not set")
+	require.NotContains(t, err.Error(), "s3cret")
 }

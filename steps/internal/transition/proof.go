@@ -108,6 +108,17 @@ const exitSettings = 78
 // errPreviousSettings is in the error of a restart whose node has returned to its previous settings.
 var errPreviousSettings = errors.New("runs with the previous ones")
 
+// RejectedSettings returns an error if a validator's node has failed with changed settings, and
+// its container was restarted with the previous ones.
+func RejectedSettings(u *workload.Units, ordinal int) error {
+	exit := workload.LastExit(u.Each[ordinal].Pod)
+	if exit == nil || exit.ExitCode != exitSettings {
+		return nil
+	}
+	return fault.New(fault.TimedOut, "the node of %s failed with its changed settings, and %w: %s", u.Order.Title(ordinal), errPreviousSettings, lastLine(exit.Message)).
+		Hint("fix the settings, then run: kubectl rollcall roll %s", u.Order.Name(ordinal))
+}
+
 // errInconclusive is in the error of a proof that failed without evidence against the new pod.
 var errInconclusive = errors.New("the restart is not proven yet")
 
@@ -256,9 +267,8 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 		if unit.Pod == nil || string(unit.Pod.UID) == t.Pod {
 			continue
 		}
-		if exit := workload.LastExit(unit.Pod); exit != nil && exit.ExitCode == exitSettings && t.Kind == v1alpha1.TransitionRestart {
-			p.rejected = fault.New(fault.TimedOut, "the node of %s failed with its changed settings, and %w: %s", u.Order.Title(o), errPreviousSettings, lastLine(exit.Message)).
-				Hint("fix the settings, then run: kubectl rollcall roll %s", u.Order.Name(o))
+		if err := RejectedSettings(u, o); err != nil && t.Kind == v1alpha1.TransitionRestart {
+			p.rejected = err
 		}
 		switch {
 		case unit.Revision == t.ToRevision:

@@ -1,0 +1,81 @@
+# Unit tests for "promtool test rules". TestLiveAlertRules runs them.
+rule_files: [../../../manifests/components/monitoring/alerts.yaml]
+evaluation_interval: 30s
+tests:
+  - name: a silent validator raises alerts before it is jailed
+    interval: 1m
+    input_series:
+      - {series: 'rollcall_validator_signing{instance="w",validator="a"}', values: 1 0x80}
+      - {series: 'rollcall_validator_missed_blocks{instance="w",validator="a"}', values: 0+10x80}
+      - {series: 'rollcall_validator_blocks_until_jail{instance="w",validator="a"}', values: 900-10x80}
+      - {series: 'rollcall_validator_signing{instance="w",validator="b"}', values: 1x80}
+      - {series: 'rollcall_validator_missed_blocks{instance="w",validator="b"}', values: 0x80}
+      - {series: 'rollcall_validator_blocks_until_jail{instance="w",validator="b"}', values: 100x80}
+      - {series: 'rollcall_chain_block_interval_seconds{instance="w"}', values: 6x80}
+      - {series: 'rollcall_chain_halted{instance="w"}', values: 0x80}
+    promql_expr_test:
+      - {eval_time: 2m, expr: &firing 'count by (alertname, validator) (ALERTS{alertstate="firing"})', exp_samples: []}
+      - eval_time: 4m
+        expr: *firing
+        exp_samples:
+          - &silent {labels: '{alertname="RollcallValidatorNotSigning",validator="a"}', value: 1}
+      - eval_time: 55m
+        expr: *firing
+        exp_samples:
+          - *silent
+          - {labels: '{alertname="RollcallValidatorMissesBlocks",validator="a"}', value: 1}
+    alert_rule_test:
+      - eval_time: 63m
+        alertname: RollcallValidatorNearJail
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: w, validator: a}
+            exp_annotations:
+              summary: Validator a is jailed if it misses 270 more blocks.
+              runbook: kubectl rollcall status; docs/guides/troubleshooting.md
+
+  - name: a halt is not blamed on the validators
+    interval: 1m
+    input_series:
+      - {series: 'rollcall_validator_signing{instance="w",validator="a"}', values: 0x10}
+      - {series: 'rollcall_validator_blocks_until_jail{instance="w",validator="a"}', values: 50x10}
+      - {series: 'rollcall_chain_block_interval_seconds{instance="w"}', values: 6x10}
+      - {series: 'rollcall_chain_last_block_age_seconds{instance="w"}', values: 100+60x10}
+      - {series: 'rollcall_chain_idle{instance="w"}', values: 0x10}
+      - {series: 'rollcall_chain_halted{instance="w"}', values: 1x10}
+    promql_expr_test:
+      - eval_time: 5m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="RollcallChainHalted"}', value: 1}
+          - {labels: '{alertname="RollcallLastBlockOld"}', value: 1}
+
+  - name: an old block is normal on an idle chain and on a slow chain
+    interval: 1m
+    input_series:
+      - {series: 'rollcall_chain_last_block_age_seconds{instance="idle"}', values: 9000x10}
+      - {series: 'rollcall_chain_block_interval_seconds{instance="idle"}', values: 1x10}
+      - {series: 'rollcall_chain_idle{instance="idle"}', values: 1x10}
+      - {series: 'rollcall_chain_last_block_age_seconds{instance="slow"}', values: 1700x10}
+      - {series: 'rollcall_chain_block_interval_seconds{instance="slow"}', values: 900x10}
+      - {series: 'rollcall_chain_idle{instance="slow"}', values: 0x10}
+    promql_expr_test:
+      - {eval_time: 9m, expr: *firing, exp_samples: []}
+
+  - name: a stuck node, a lagging node, a lost witness and an upgrade without an image
+    interval: 1m
+    input_series:
+      - {series: 'rollcall_validator_lag_blocks{instance="w",validator="a"}', values: 20+10x20}
+      - {series: 'rollcall_validator_node_stuck{instance="w",validator="a"}', values: 1x20}
+      - {series: 'rollcall_validator_lag_blocks{instance="w",validator="b"}', values: 15x20}
+      - {series: 'rollcall_validator_node_stuck{instance="w",validator="b"}', values: 0x20}
+      - {series: 'rollcall_witness_up{instance="w",witness="1"}', values: 1x20}
+      - {series: 'rollcall_witness_up{instance="w",witness="2"}', values: 0x20}
+      - {series: 'rollcall_upgrade_unprepared{instance="w"}', values: 1x20}
+    promql_expr_test:
+      - eval_time: 16m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="RollcallNodeStuck",validator="a"}', value: 1}
+          - {labels: '{alertname="RollcallNodeLagging",validator="b"}', value: 1}
+          - {labels: '{alertname="RollcallWitnessDown"}', value: 1}
+          - {labels: '{alertname="RollcallUpgradeUnprepared"}', value: 1}
