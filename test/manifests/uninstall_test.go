@@ -1,6 +1,7 @@
 package manifests
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,7 +20,8 @@ func requireSelected(t *testing.T, want bool, manifest []byte) {
 	objects := kubetest.Decode(t, manifest)
 	require.NotEmpty(t, objects)
 	for _, o := range objects {
-		require.Equal(t, want, uninstall.Matches(labels.Set(o.GetLabels())), "%s %s", o.GetKind(), o.GetName())
+		ofNetwork := strings.HasPrefix(o.GetName(), "rollcall-network-") // it stays with the network
+		require.Equal(t, want && !ofNetwork, uninstall.Matches(labels.Set(o.GetLabels())), "%s %s", o.GetKind(), o.GetName())
 	}
 }
 
@@ -34,6 +36,7 @@ components:
   - ../components/own-workloads
   - ../components/drain-guard
   - ../components/monitoring
+  - ../components/user-roles
   - ../components/prometheus-operator
 `)))
 	requireSelected(t, false, []byte(kustomize(t, "namespace: net\ncomponents: [../components/demo, ../components/demo-genesis]\n")))

@@ -96,14 +96,15 @@ func TestTheFile(t *testing.T) {
 
 	require.Equal(t, "{name}-operator", network.Spec.Keys.OperatorSecret)
 	var readable []string
-	for _, rule := range as[rbacv1.Role](t, all["Role rollcall"]).Rules {
+	for _, rule := range as[rbacv1.Role](t, all["Role rollcall-network-pocket"]).Rules {
 		if rule.Resources[0] == "secrets" {
 			require.NotEmpty(t, rule.ResourceNames, "Secrets are readable only by name")
 			readable = append(readable, rule.ResourceNames...)
 		}
 	}
 	operators := strings.Fields(strings.ReplaceAll(strings.Join(secrets, " "), "-keys", "-operator"))
-	require.Equal(t, append(secrets, operators...), readable, "the mounted Secrets, and the operator Secrets that no pod mounts")
+	replacement := []string{"validator-16-keys", "validator-16-operator"}
+	require.ElementsMatch(t, slices.Concat(secrets, operators, replacement), readable, "the mounted Secrets, and the operator Secrets that no pod mounts")
 	require.Equal(t, "pocket", as[rbacv1.RoleBinding](t, all["RoleBinding rollcall"]).Subjects[0].Namespace)
 	job := as[batchv1.CronJob](t, all["CronJob scale-up"])
 	require.Equal(t, "local.test/rollcall:dev", job.Spec.JobTemplate.Spec.Template.Spec.Containers[0].Image)
@@ -213,7 +214,7 @@ func TestAStatefulSetForEach(t *testing.T) {
 	require.NotContains(t, all, "StatefulSet validator")
 	require.NotContains(t, all, "StatefulSet validator-4-node", "Rollcall makes those of the others")
 	require.Equal(t, sets, as[rbacv1.Role](t, all["Role genesis"]).Rules[1].ResourceNames)
-	rules := as[rbacv1.Role](t, all["Role rollcall"]).Rules
+	rules := as[rbacv1.Role](t, all["Role rollcall-network-pocket"]).Rules
 	deleting := slices.IndexFunc(rules, func(r rbacv1.PolicyRule) bool { return slices.Contains(r.Verbs, "delete") })
 	require.Contains(t, rules[deleting].ResourceNames, "validator-5-node-0", "pods that it may restart")
 	require.Contains(t, all, "Role rollcall-own-workloads")

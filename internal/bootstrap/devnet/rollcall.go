@@ -7,9 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -48,9 +46,8 @@ func embedded(dir string) (all []*yaml.Node, err error) {
 	return all, nil
 }
 
-// Rollcall returns Rollcall's own part of the file: manifests/base for this namespace, with
-// rights to just the Secrets and pods of this network. Argo's templates are left out where
-// the cluster doesn't know them.
+// Rollcall returns Rollcall's own part of the file: manifests/base with the component network-roles
+// for this namespace, and the network's Role. Argo's templates are included only if argo is true.
 func (o *Options) Rollcall(argo bool) ([]byte, error) {
 	all, err := embedded("manifests/base")
 	if err != nil {
@@ -79,15 +76,21 @@ func (o *Options) Rollcall(argo bool) ([]byte, error) {
 		}
 		set(field(meta, "labels"), "app.kubernetes.io/name", "rollcall")
 		set(field(meta, "labels"), "app.kubernetes.io/part-of", "rollcall")
+		if kind(d) == "Role" && field(meta, "name").Value == "rollcall" {
+			if err := withoutDefaultNames(object); err != nil {
+				return nil, err
+			}
+		}
 		o.adapt(object)
 	}
-	return encode(all)
+	role, err := o.role()
+	if err != nil {
+		return nil, err
+	}
+	return encode(append(all, role...))
 }
 
-// perValidator are the names that the base lists for 16 validators.
-var perValidator = regexp.MustCompile(`^validator-0(-keys|-operator)?$`)
-
-// adapt puts this network's names into an object: image, subjects, Secrets and pods.
+// adapt puts this network's image and namespace into an object.
 func (o *Options) adapt(n *yaml.Node) {
 	for i := 0; n.Kind == yaml.MappingNode && i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i].Value, n.Content[i+1]
@@ -97,15 +100,6 @@ func (o *Options) adapt(n *yaml.Node) {
 		case key == "subjects":
 			for _, s := range value.Content {
 				set(s, "namespace", o.Name)
-			}
-		case key == "resourceNames" && len(value.Content) > 0 && perValidator.MatchString(value.Content[0].Value):
-			first := value.Content[0].Value
-			if o.Each && first == "validator-0" { // a pod
-				first = setOf(0) + "-0"
-			}
-			value.Content = nil
-			for v := range o.Accounts {
-				value.Content = append(value.Content, text(strings.Replace(first, "0", fmt.Sprint(v), 1)))
 			}
 		}
 	}

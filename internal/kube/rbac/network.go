@@ -29,8 +29,11 @@ import (
 // Accounts are the ServiceAccounts whose pods run steps. The first one runs the operations.
 var Accounts = []string{"rollcall", "rollcall-reconcile", "rollcall-watch", "rollcall-restore"}
 
-// defaultMaxValidators is the CRD's default of spec.safety.maxValidators.
-const defaultMaxValidators = 16
+// The CRD's defaults, for a network that the API server has not stored yet.
+const (
+	defaultMaxValidators = 16
+	defaultOperatorEntry = "operator.mnemonic"
+)
 
 // RoleName returns the name of a network's Role and of its RoleBinding.
 func RoleName(network string) string { return "rollcall-network-" + network }
@@ -43,6 +46,8 @@ type Grant struct {
 
 // ForNetwork returns the grant for all current, retired and future validators of a network.
 func ForNetwork(n *v1alpha1.ValidatorNetwork, order workload.Order) Grant {
+	n = n.DeepCopy()
+	n.Spec.Keys.OperatorEntry = cmp.Or(n.Spec.Keys.OperatorEntry, defaultOperatorEntry)
 	// Without the label app.kubernetes.io/name, an uninstall keeps both objects with the network.
 	meta := metav1.ObjectMeta{Name: RoleName(n.Name), Namespace: n.Namespace, Labels: map[string]string{"app.kubernetes.io/part-of": "rollcall"}}
 	kind := func(name string) metav1.TypeMeta {
@@ -81,7 +86,8 @@ func validators(n *v1alpha1.ValidatorNetwork, order workload.Order) workload.Wan
 func Rules(n *v1alpha1.ValidatorNetwork, order workload.Order, ordinals []int) []rbacv1.PolicyRule {
 	var sets, pods, secrets []string
 	for _, o := range ordinals {
-		if order.PublicKey(o) == nil || order.Node(o).Secret != "" {
+		// A validator whose consensus key is in no Secret may still have its operator key in one.
+		if order.PublicKey(o) == nil || order.Node(o).Secret != "" || n.Spec.Keys.OperatorSecret == "" {
 			secrets = append(secrets, census.SecretName(n, o))
 		}
 		secrets = append(secrets, census.OperatorSecretName(n, o))

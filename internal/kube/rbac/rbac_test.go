@@ -78,7 +78,7 @@ func TestTheRoleOfANetworkReplacesEveryDefaultName(t *testing.T) {
 	base, err := Read("base")
 	require.NoError(t, err)
 	n := network("validator", "{pod}-keys")
-	n.Spec.Safety.MaxValidators = defaultMaxValidators
+	n.Spec.Safety.MaxValidators, n.Spec.Keys.OperatorSecret = defaultMaxValidators, "{pod}-operator"
 	rules := ForNetwork(n, workload.OrderOf(n)).Role.Rules
 	for _, r := range base.Roles["rollcall"] {
 		for _, verb := range r.Verbs {
