@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -45,11 +46,17 @@ func (c cluster) ok(input string, args ...string) {
 
 func (c cluster) doctor(namespace string) (string, fault.Code) {
 	c.t.Helper()
+	return c.plugin("-n", namespace, "doctor")
+}
+
+// plugin returns the standard output and the exit code of a command of kubectl rollcall.
+func (c cluster) plugin(args ...string) (string, fault.Code) {
+	c.t.Helper()
 	var out bytes.Buffer
 	cmd := cli.Command()
 	cmd.SetOut(&out)
-	cmd.SetErr(&out)
-	cmd.SetArgs([]string{"--kubeconfig", c.Kubeconfig(), "-n", namespace, "doctor"})
+	cmd.SetErr(io.Discard)
+	cmd.SetArgs(append([]string{"--kubeconfig", c.Kubeconfig()}, args...))
 	err := cmd.ExecuteContext(c.t.Context())
 	return out.String(), fault.CodeOf(err)
 }
@@ -58,8 +65,13 @@ func (c cluster) doctor(namespace string) (string, fault.Code) {
 // controllers' work.
 func (c cluster) says(namespace string, lines ...string) {
 	c.t.Helper()
+	c.saysTo([]string{"-n", namespace}, lines...)
+}
+
+func (c cluster) saysTo(flags []string, lines ...string) {
+	c.t.Helper()
 	require.EventuallyWithT(c.t, func(t *assert.CollectT) {
-		out, _ := c.doctor(namespace)
+		out, _ := c.plugin(append([]string{"doctor"}, flags...)...)
 		for _, l := range lines {
 			assert.Regexp(t, l, out)
 		}
@@ -68,10 +80,10 @@ func (c cluster) says(namespace string, lines ...string) {
 
 // An empty cluster without Argo, and kubectl as people have it.
 func TestInstallationOnAnEmptyCluster(t *testing.T) {
-	t.Parallel()
+	// It is not parallel, so that it runs before the other tests install the CRDs.
 	c := cluster{t, kubetest.Start(t)}
 	install, argo := files(t)
-	c.says("default", `CRDs +WRONG +validatornetworks is not installed`, `fix: kubectl apply -f install.yaml`)
+	c.says("default", `CRDs +WRONG +validatornetworks is not installed`, `fix: kubectl rollcall new definitions`)
 
 	cronJobs := []string{"reconcile", "verify"}
 	for _, o := range operation.All {
@@ -94,8 +106,8 @@ func TestInstallationOnAnEmptyCluster(t *testing.T) {
 	require.Error(t, err)
 	require.Contains(t, out, `no matches for kind "WorkflowTemplate"`)
 
-	c.says("my-chain", `network +WRONG +there is no ValidatorNetwork in namespace my-chain`, `fix: write a ValidatorNetwork manifest`,
-		`volumes +none +no StorageClass is the default`, `permissions +ok `, `Argo +none +Argo Workflows is not installed`, `image pulls +ok`, `new pods +ok`)
+	c.says("my-chain", `network +WRONG +there is no ValidatorNetwork in namespace my-chain`, `fix: .*kubectl rollcall -n my-chain adopt`,
+		`CRDs +ok`, `job templates +ok`, `volumes +none +no StorageClass is the default`, `permissions +ok `, `Argo +none +Argo Workflows is not installed`, `image pulls +ok`, `new pods +ok`)
 	_, code := c.doctor("my-chain")
 	require.Equal(t, fault.Config, code, "something is missing")
 
@@ -114,6 +126,13 @@ func TestInstallationOnAnEmptyCluster(t *testing.T) {
 	// The manual's way to remove it.
 	c.ok("", "-n", "rollcall", "delete", "cronjob,deployment,rolebinding,role,serviceaccount,configmap", "-l", "app.kubernetes.io/name=rollcall")
 	c.says("rollcall", `permissions +WRONG +ServiceAccount rollcall/rollcall does not exist`, `fix: install Rollcall in this namespace`)
+
+	// As after a helm upgrade, which leaves the CRDs alone.
+	c.ok("", "patch", "crd", "validatornetworks.rollcall.dev", "--type=json", "-p",
+		`[{"op": "remove", "path": "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/upgrades"}]`)
+	c.says("my-chain", `CRDs +WRONG +the CRDs are older than this plugin, and lack ValidatorNetwork.spec.upgrades\n`)
+	c.ok(string(file(t, "crds.yaml")), "apply", "--server-side", "--force-conflicts", "-f", "-")
+	c.says("my-chain", `CRDs +ok`)
 
 	c.ok("", "create", "namespace", "prefixed")
 	c.ok("", "-n", "prefixed", "create", "serviceaccount", "staging-rollcall")

@@ -8,36 +8,65 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/report"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/rbac"
 )
 
 func (o *options) doctor() *cobra.Command {
-	account := "rollcall"
+	account, reportPath := rbac.Accounts[0], ""
 	var output *output
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Check the installation and the network, and suggest fixes",
-		Long: `Checks the CRDs, the ValidatorNetwork, its StatefulSet, pods and keys, the ServiceAccount's
-permissions, Argo Workflows, the templates, pod admission, the nodes' RPC, consensus, the
-lock and the conditions. On a new cluster it lists what is still missing.
+		Long: `Checks the CRDs, the ValidatorNetwork, its workloads, update strategies, volume claims and
+keys, the next candidate, the permissions of each ServiceAccount and your own, Argo Workflows,
+the templates, pod admission, the nodes' RPC, consensus, the lock and the conditions. On a
+new cluster it lists what is still missing.
 
-The command changes nothing. A check for which you lack permission is reported as unknown.
-The exit code is 2 if a check fails.`,
+The command changes nothing in the cluster. A check for which you lack permission is reported
+as unknown. The exit code is 2 if a check fails.
+
+With --report it also writes an archive for a bug report: the findings, the ValidatorNetwork,
+the lock, the state of pods and workloads, events, Roles and the logs of Rollcall's pods. The
+archive contains no Secret, ConfigMap, environment variable or validator log. Credentials in
+URLs and text that resembles a key are redacted. Names and addresses remain.`,
+		Example: `  kubectl rollcall doctor
+  kubectl rollcall doctor --report rollcall-report.tar.gz`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			ctx := cmd.Context()
 			d, err := o.connect(cmd, "")
 			if err != nil {
 				return err
 			}
-			result := doctorResult{Checks: doctor.Run(cmd.Context(), d, o.network, account)}
+			var archive *report.File
+			if cmd.Flags().Changed("report") {
+				if archive, err = report.Create(reportPath); err != nil {
+					return err
+				}
+				defer archive.Close()
+			}
+			result := doctorResult{Checks: doctor.Run(ctx, d, o.network, account)}
+			if ctx.Err() != nil { // the remaining checks have failed for that reason alone
+				return fault.New(fault.Transient, "the checks were interrupted")
+			}
 			if err := output.print(cmd.OutOrStdout(), result); err != nil {
 				return err
+			}
+			if archive != nil {
+				fmt.Fprintln(cmd.ErrOrStderr(), "collecting the report")
+				if err := archive.Write(ctx, d.Clients, result.Checks); err != nil {
+					return err
+				}
+				fmt.Fprintf(cmd.ErrOrStderr(), "wrote %s; review it before you share it\n", reportPath)
 			}
 			return result.err()
 		},
 	}
 	output = addOutputFlag(cmd)
 	cmd.Flags().StringVar(&account, "service-account", account, "ServiceAccount that the runs use")
+	cmd.Flags().StringVar(&reportPath, "report", "", "write a .tar.gz archive for a bug report to this new `FILE`")
 	return cmd
 }
 

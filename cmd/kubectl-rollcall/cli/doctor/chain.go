@@ -19,8 +19,11 @@ import (
 const (
 	checkNodes     = "nodes' RPC"
 	checkConsensus = "consensus"
-	fixNodes       = "check spec.chain.rpc and the pods' logs"
 )
+
+func (x *examination) fixNodes() string {
+	return "check spec.chain.rpc, and read the node's log: " + x.kubectl("logs POD")
+}
 
 // nodes takes a census through the API server, and reports the nodes and consensus.
 func (x *examination) nodes(ctx context.Context) {
@@ -33,12 +36,13 @@ func (x *examination) nodes(ctx context.Context) {
 	t, err := live.Taker(ctx, x.d, n)
 	switch {
 	case errors.Is(err, live.ErrInsideOnly):
+		x.add(checkConsensus, Unknown, x.plugin("verify"), "%v", err)
 		return
 	case apierrors.IsForbidden(err):
 		x.add(checkNodes, Unknown, "", "%v", err)
 		return
 	case err != nil:
-		x.add(checkNodes, Failed, fixNodes, "%s", step.Line(err))
+		x.add(checkNodes, Failed, x.fixNodes(), "%s", step.Line(err))
 		return
 	}
 	c, err := t.Take(ctx, census.Options{})
@@ -59,7 +63,7 @@ func (x *examination) nodes(ctx context.Context) {
 			problems = append(problems, x.order.Pod(v.Ordinal)+" "+why)
 		}
 	}
-	x.addProblems(checkNodes, fmt.Sprintf("%d nodes respond, at height %d", synced, c.Height), fixNodes, problems)
+	x.addProblems(checkNodes, fmt.Sprintf("%d nodes respond, at height %d", synced, c.Height), x.fixNodes(), problems)
 	x.witnesses(c)
 	x.consensus(c)
 }
@@ -75,11 +79,11 @@ func (x *examination) withoutCensus(ctx context.Context, t *census.Taker, cause 
 		}
 		problems = append(problems, x.unanswered(t, o, errs[o]))
 	}
-	x.addProblems(checkNodes, fmt.Sprintf("%d nodes respond", len(nodes)), fixNodes, problems)
+	x.addProblems(checkNodes, fmt.Sprintf("%d nodes respond", len(nodes)), x.fixNodes(), problems)
 	switch {
 	case len(nodes) == 0:
 	case errors.Is(cause, census.ErrNoWitness):
-		x.add(checkConsensus, Failed, "read the nodes' logs", "%s", step.Line(cause))
+		x.add(checkConsensus, Failed, "read the nodes' logs: "+x.kubectl("logs POD"), "%s", step.Line(cause))
 	default:
 		x.add(checkConsensus, Unknown, "", "%s", step.Line(cause))
 	}
@@ -105,5 +109,5 @@ func (x *examination) consensus(c *census.Census) {
 			problems = append(problems, x.order.Name(v.Ordinal)+" is not signing: "+h.Message)
 		}
 	}
-	x.addProblems(checkConsensus, chain.Message, "run kubectl rollcall status, and read the logs of the validators that are not signing", problems)
+	x.addProblems(checkConsensus, chain.Message, x.plugin("status")+", and read the logs of the validators that are not signing", problems)
 }

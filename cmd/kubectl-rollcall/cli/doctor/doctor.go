@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -47,7 +48,11 @@ type examination struct {
 	n       *v1alpha1.ValidatorNetwork
 	order   workload.Order
 	units   *workload.Units // nil until the pods are listed
-	checks  []Check
+	// candidate is the validator that joins next, if its keys may exist.
+	candidate []int
+	sources   map[string]string // where each consensus key of the validators is, by address
+	usesArgo  bool              // the namespace has WorkflowTemplates of Rollcall
+	checks    []Check
 }
 
 func (x *examination) add(check string, result Result, fix, format string, args ...any) {
@@ -66,8 +71,22 @@ func (x *examination) addProblems(check, okMessage, fix string, problems []strin
 	x.add(check, Failed, fix, "%s", strings.Join(problems, "; "))
 }
 
+// addError adds a failed check for an error. The fix is the error's own hint, followed by a command.
+func (x *examination) addError(check string, err error, command string) {
+	r := fault.Describe(step.AdaptHints(step.Plugin, err))
+	if r.Cause != "" {
+		r.Summary += ": " + r.Cause
+	}
+	if fix := strings.ReplaceAll(r.Next, "\n", "; "); strings.Contains(fix, "kubectl ") {
+		command = fix
+	} else if fix != "" {
+		command = fix + ": " + command
+	}
+	x.add(check, Failed, command, "%s", strings.ReplaceAll(r.Summary, "\n", "; "))
+}
+
 func (x *examination) run(ctx context.Context, name string) {
-	if !x.resources() {
+	if !x.resources(ctx) {
 		return
 	}
 	found := x.network(ctx, name)
@@ -75,11 +94,14 @@ func (x *examination) run(ctx context.Context, name string) {
 		x.genesis(ctx)
 		x.workload(ctx)
 		x.manifests(ctx)
+		x.hazards(ctx)
 		x.keys(ctx)
+		x.nextCandidate(ctx)
 	}
 	x.volumes(ctx)
+	x.templates(ctx)
 	x.permissions(ctx)
-	x.argo(ctx)
+	x.ownPermissions(ctx)
 	x.image(ctx)
 	x.pods(ctx)
 	if found {

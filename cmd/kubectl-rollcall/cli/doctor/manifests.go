@@ -36,7 +36,7 @@ func (x *examination) manifests(ctx context.Context) {
 	wish := network.DesiredFor(x.n, network.Facts{Runs: x.n.Status.Validators})
 	switch {
 	case wish.Copied != "":
-		x.add(check, Failed, "remove spec.wanted from the manifest; Rollcall manages this field", "%s applies a ValidatorNetwork with spec.wanted", wish.Copied)
+		x.add(check, Failed, "remove spec.wanted from the manifest, because Rollcall manages this field; to set the count, run "+x.plugin("scale N"), "%s applies a ValidatorNetwork with spec.wanted", wish.Copied)
 	case wish.Overridden != nil:
 		x.add(check, Differs, "", "%s", wish.Advice(x.n))
 	}
@@ -64,7 +64,7 @@ func (x *examination) manifests(ctx context.Context) {
 	case kept:
 		x.add(check, OK, "", "%s applies StatefulSet %s with spec.replicas, and the API server preserves the current value", who, set.Name)
 	default:
-		x.add(check, Failed, "install manifests/components/keep-replicas (Kubernetes 1.36), or configure the tool to ignore the field: docs/guides/gitops.md",
+		x.add(check, Failed, "configure the tool to ignore the field (docs/guides/gitops.md), or on Kubernetes 1.36 or later run kubectl apply -f manifests/components/keep-replicas/policy.yaml",
 			"%s applies StatefulSet %s with spec.replicas, which can stop validators that are still in consensus", who, set.Name)
 	}
 }

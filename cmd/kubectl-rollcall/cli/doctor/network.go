@@ -7,16 +7,13 @@ import (
 	"fmt"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
-	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 func (x *examination) network(ctx context.Context, name string) bool {
@@ -27,20 +24,21 @@ func (x *examination) network(ctx context.Context, name string) bool {
 		x.n, err = store.Get(ctx)
 	}
 	if errors.Is(err, network.ErrNone) {
-		x.add(check, Failed, "write a ValidatorNetwork manifest and apply it (docs/guides/adopt-a-network.md), or select another namespace with -n",
+		x.add(check, Failed, "select another namespace with -n, or adopt running validators: kubectl rollcall -n "+x.d.Clients.Namespace+" adopt",
 			"there is no ValidatorNetwork in namespace %s", x.d.Clients.Namespace)
 		return false
 	}
 	if err != nil {
-		x.add(check, Failed, "", "%v", step.AdaptHints(step.Plugin, err))
+		x.addError(check, err, x.kubectl("get validatornetworks"))
 		return false
 	}
+	x.order = workload.OrderOf(x.n)
 	if err := x.d.Use(x.n); err != nil {
-		x.add(check, Failed, "", "%v", err)
+		x.addError(check, err, x.editNetwork())
 		return false
 	}
-	if x.order, err = x.d.Workload.Order(ctx); err != nil {
-		x.order = x.d.Order // told by the next check
+	if order, err := x.d.Workload.Order(ctx); err == nil { // the next check reports the error
+		x.order = order
 	}
 	x.add(check, OK, "", "%s/%s has %d desired validators on chain %s", x.n.Namespace, x.n.Name, x.wanted(), x.n.Spec.Chain.ChainID)
 	return true
@@ -59,15 +57,15 @@ func (x *examination) workload(ctx context.Context) {
 	const check = "validators' pods"
 	units, err := x.d.Workload.List(ctx)
 	if err != nil {
-		x.add(check, Failed, "", "%v", err)
+		x.addError(check, err, x.kubectl("get statefulsets,pods"))
 		return
 	}
-	x.units = units
+	x.units, x.order = units, units.Order // only this order has the names of selected pods
 	var problems []string
 	if _, err := x.order.First(x.wanted()); err != nil {
 		problems = append(problems, err.Error())
 	}
-	kind := "the workloads " + x.n.Spec.Workload.StatefulSet
+	kind := "the validators' workloads"
 	if set := units.Set; set != nil {
 		kind = "StatefulSet " + set.Name
 		if r := x.order.Count(workload.Replicas(set)); r != x.wanted() {
@@ -83,53 +81,15 @@ func (x *examination) workload(ctx context.Context) {
 			problems = append(problems, message)
 		}
 	}
-	x.addProblems(check, fmt.Sprintf("%d pods of %s are ready", len(units.Pods()), kind),
-		fmt.Sprintf("kubectl -n %s describe pod; to change the count, run kubectl rollcall scale N", x.n.Namespace), problems)
-}
-
-func (x *examination) keys(ctx context.Context) {
-	const check = "keys"
-	var problems []string
-	signers := 0
-	owner := map[string]string{}
-	for _, o := range x.ordinals() {
-		name := census.SecretName(x.n, o)
-		s, err := x.d.Clients.Kube.CoreV1().Secrets(x.n.Namespace).Get(ctx, name, metav1.GetOptions{})
-		if apierrors.IsForbidden(err) {
-			x.add(check, Unknown, "", "you do not have permission to read Secret %s; the ServiceAccount's permissions are checked below", name)
-			return
-		}
-		if err != nil {
-			problems = append(problems, fmt.Sprintf("Secret %s: %v", name, err))
-			continue
-		}
-		k, err := census.LoadKeys(x.n, s.Data, "Secret "+name, o)
-		if err != nil {
-			problems = append(problems, err.Error())
-			continue
-		}
-		if k.Remote {
-			signers++
-		}
-		a := keys.Address(k.Consensus)
-		if other := owner[a]; other != "" {
-			problems = append(problems, fmt.Sprintf("Secrets %s and %s hold the same consensus key", other, name))
-		}
-		owner[a] = name
-	}
-	valid := fmt.Sprintf("%d Secrets exist and are valid", len(owner))
-	if signers > 0 {
-		valid += fmt.Sprintf("; %d contain only a public key, for a remote signer", signers)
-	}
-	x.addProblems(check, valid,
-		"restore the missing keys from your backup; see docs/guides/manage-keys.md", problems)
+	x.addProblems(check, fmt.Sprintf("%d pods of %s are ready", len(x.ordinals()), kind),
+		x.kubectl("describe pod")+"; to change the count, run "+x.plugin("scale N"), problems)
 }
 
 func (x *examination) lock(ctx context.Context) {
 	const check = "lock"
 	l, err := x.d.LockView(x.n)
 	if err != nil {
-		x.add(check, Failed, "", "%v", err)
+		x.addError(check, err, x.editNetwork())
 		return
 	}
 	s, err := l.Look(ctx)
@@ -139,7 +99,7 @@ func (x *examination) lock(ctx context.Context) {
 	case !s.Info.Held:
 		x.add(check, OK, "", "free (last token %d)", s.Info.Token)
 	case s.Over != "":
-		x.add(check, Failed, "start a run, which takes over the lock immediately: kubectl rollcall scale N", "%s, but its %s", s.Line(), s.Over)
+		x.add(check, Failed, "start a run, which takes over the lock immediately: "+x.plugin("scale %d", x.wanted()), "%s, but its %s", s.Line(), s.Over)
 	default:
 		x.add(check, OK, "", "%s", s.Line())
 	}
@@ -153,5 +113,5 @@ func (x *examination) conditions() {
 			problems = append(problems, fmt.Sprintf("%s: %s", t, c.Message))
 		}
 	}
-	x.addProblems(check, "neither stalled nor drifted", "see kubectl rollcall status and kubectl rollcall history, then run the operation again", problems)
+	x.addProblems(check, "neither stalled nor drifted", x.plugin("status")+", then run the operation again", problems)
 }

@@ -28,6 +28,6 @@ func (x *examination) witnesses(c *census.Census) {
 	case len(problems) == 0 && len(unqueried) > 0:
 		x.add(checkWitnesses, Unknown, "", "cannot be queried from here: %s; see the metric rollcall_witness_up", fault.Several(unqueried))
 	default:
-		x.addProblems(checkWitnesses, "the chain is followed by "+plan.Count(len(c.Witnesses), "witness node"), "fix or replace these entries of spec.chain.witnesses", problems)
+		x.addProblems(checkWitnesses, "the chain is followed by "+plan.Count(len(c.Witnesses), "witness node"), "fix or replace these entries of spec.chain.witnesses: "+x.editNetwork(), problems)
 	}
 }

@@ -1,0 +1,46 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/version"
+)
+
+// kubectl returns a command for the examined namespace.
+func (x *examination) kubectl(format string, args ...any) string {
+	return "kubectl -n " + x.d.Clients.Namespace + " " + fmt.Sprintf(format, args...)
+}
+
+// plugin returns a command of the plugin for the examined network.
+func (x *examination) plugin(format string, args ...any) string {
+	return fmt.Sprintf("kubectl rollcall -n %s --network %s ", x.n.Namespace, x.n.Name) + fmt.Sprintf(format, args...)
+}
+
+func (x *examination) editNetwork() string { return x.kubectl("edit validatornetwork %s", x.n.Name) }
+
+// chart returns the argument for Helm that names the chart of this version.
+func chart() string {
+	if version.HasImage(version.Version) {
+		return "./rollcall-" + strings.TrimPrefix(version.Version, "v") + ".tgz"
+	}
+	return "./manifests/chart"
+}
+
+// reinstall returns the command that restores Rollcall's objects, for the way it was installed.
+func (x *examination) reinstall(ctx context.Context) string {
+	ns := x.d.Clients.Namespace
+	l, err := x.d.Clients.Kube.BatchV1().CronJobs(ns).List(ctx, metav1.ListOptions{LabelSelector: ownObjects, Limit: 1})
+	if err == nil && len(l.Items) == 0 {
+		return fmt.Sprintf("install Rollcall in this namespace: helm install rollcall %s -n %s", chart(), ns)
+	}
+	if err == nil {
+		if release := l.Items[0].Annotations["meta.helm.sh/release-name"]; release != "" {
+			return fmt.Sprintf("helm upgrade %s %s -n %s --reset-then-reuse-values", release, chart(), ns)
+		}
+	}
+	return "apply the installation of this version again: " + x.kubectl("apply -f FILE") + ", or kubectl apply -k DIRECTORY"
+}

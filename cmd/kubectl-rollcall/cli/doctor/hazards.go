@@ -1,0 +1,104 @@
+package doctor
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+)
+
+const (
+	checkStrategy = "update strategy"
+	checkClaims   = "volume claims"
+)
+
+// hazards checks what other tools could do to the validators' workloads.
+func (x *examination) hazards(ctx context.Context) {
+	if x.units == nil {
+		return // the check of the pods has failed
+	}
+	l, err := x.d.Clients.Kube.AppsV1().StatefulSets(x.n.Namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		x.add(checkStrategy, Unknown, "", "cannot list StatefulSets: %v", err)
+		x.add(checkClaims, Unknown, "", "cannot list StatefulSets: %v", err)
+		return
+	}
+	sets := map[string]*appsv1.StatefulSet{}
+	for i, set := range l.Items {
+		if slices.ContainsFunc(x.ordinals(), func(o int) bool { return x.order.StatefulSet(o) == set.Name }) {
+			sets[set.Name] = &l.Items[i]
+		}
+	}
+	before := len(x.checks)
+	for _, name := range slices.Sorted(maps.Keys(sets)) {
+		if f, found := hazard.Strategy(sets[name]); found {
+			x.add(checkStrategy, Failed, f.Fix, "%s", f.Message)
+		}
+	}
+	if watched := slices.DeleteFunc(x.ordinals(), func(o int) bool { return !x.order.WatchOnly(o) }); len(watched) > 0 {
+		x.add(checkStrategy, Differs, "", "another tool restarts %d of the validators; update them one at a time", len(watched))
+	}
+	if len(x.checks) == before && len(sets) > 0 {
+		x.add(checkStrategy, OK, "", "a change of a pod template restarts no validator")
+	}
+	x.claims(ctx, sets)
+}
+
+// claims checks the claims of all validators' pods. A retired validator needs its signing state to return.
+func (x *examination) claims(ctx context.Context, sets map[string]*appsv1.StatefulSet) {
+	core, pods := x.d.Clients.Kube.CoreV1(), x.units.Pods()
+	before, checked := len(x.checks), 0
+	for _, o := range slices.Sorted(maps.Keys(pods)) {
+		pod, err := core.Pods(x.n.Namespace).Get(ctx, pods[o].Name, metav1.GetOptions{}) // a unit's pod has no volumes
+		if err != nil {
+			x.add(checkClaims, Unknown, "", "cannot read pod %s: %v", pods[o].Name, err)
+			return
+		}
+		for _, v := range pod.Spec.Volumes {
+			if v.PersistentVolumeClaim == nil {
+				continue
+			}
+			claim, err := core.PersistentVolumeClaims(x.n.Namespace).Get(ctx, v.PersistentVolumeClaim.ClaimName, metav1.GetOptions{})
+			if err != nil {
+				x.add(checkClaims, Unknown, "", "cannot read PersistentVolumeClaim %s: %v", v.PersistentVolumeClaim.ClaimName, err)
+				return
+			}
+			checked++
+			x.claim(ctx, claim, sets[x.order.StatefulSet(o)])
+		}
+	}
+	switch {
+	case len(x.checks) > before, len(pods) == 0:
+	case checked == 0:
+		x.add(checkClaims, Absent, "", "no validator has a PersistentVolumeClaim, so a new pod may lack the signing state")
+	default:
+		x.add(checkClaims, OK, "", "the data of %d claims outlives an uninstall of the validators", checked)
+	}
+}
+
+func (x *examination) claim(ctx context.Context, claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) {
+	f, found := hazard.Claim(claim, set)
+	if !found || claim.Spec.VolumeName == "" { // an unbound claim has no data, and its pod is reported
+		return
+	}
+	volume, err := x.d.Clients.Kube.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+	switch {
+	case apierrors.IsForbidden(err):
+		x.add(checkClaims, Unknown, f.Fix, "%s, unless its volume is retained; you do not have permission to read the volume", f.Message)
+	case err != nil || volume.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain:
+		x.addOnce(checkClaims, f)
+	}
+}
+
+// addOnce adds a hazard unless an earlier finding has the same fix, as the claims of one StatefulSet do.
+func (x *examination) addOnce(check string, f hazard.Finding) {
+	if !slices.ContainsFunc(x.checks, func(c Check) bool { return c.Fix == f.Fix }) {
+		x.add(check, Failed, f.Fix, "%s", f.Message)
+	}
+}

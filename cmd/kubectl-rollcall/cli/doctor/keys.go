@@ -1,0 +1,97 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+)
+
+// load returns a validator's keys, as a run would read them.
+func (x *examination) load(ctx context.Context, ordinal int) (keys.Validator, error) {
+	if key := x.order.PublicKey(ordinal); key != nil {
+		return keys.Validator{Ordinal: ordinal, Consensus: key, Source: "the entry " + x.order.Name(ordinal) + " of spec.workload.nodes"}, nil
+	}
+	name := census.SecretName(x.n, ordinal)
+	s, err := x.d.Clients.Kube.CoreV1().Secrets(x.n.Namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return keys.Validator{}, fmt.Errorf("Secret %s: %w", name, err) //nolint:staticcheck,revive // Secret is the name of a kind
+	}
+	return census.LoadKeys(x.n, s.Data, "Secret "+name, ordinal)
+}
+
+func (x *examination) keys(ctx context.Context) {
+	const check = "keys"
+	var problems []string
+	var loaded []keys.Validator
+	signers := 0
+	x.sources = map[string]string{}
+	for _, o := range x.ordinals() {
+		k, err := x.load(ctx, o)
+		if apierrors.IsForbidden(err) {
+			x.add(check, Unknown, "", "you do not have permission to read Secret %s; the ServiceAccount's permissions are checked below", census.SecretName(x.n, o))
+			return
+		}
+		if err != nil {
+			problems = append(problems, err.Error())
+			continue
+		}
+		loaded = append(loaded, k)
+		if k.Remote {
+			signers++
+		}
+		address := keys.Address(k.Consensus)
+		if other := x.sources[address]; other != "" {
+			problems = append(problems, fmt.Sprintf("%s and %s hold the same consensus key", other, k.Source))
+		}
+		x.sources[address] = k.Source
+	}
+	valid := fmt.Sprintf("%d consensus keys are valid and distinct", len(x.sources))
+	if signers > 0 {
+		valid += fmt.Sprintf("; %d Secrets contain only a public key, for a remote signer", signers)
+	}
+	x.addProblems(check, valid, "correct the Secrets (docs/guides/manage-keys.md), or restore missing ones from a backup: "+
+		x.plugin("restore BACKUP --identity FILE"), problems)
+	x.operatorKeys(ctx, loaded)
+}
+
+// nextCandidate checks the validator that a scale-up or a replacement would add. A network needs no
+// candidate, so only an unusable one fails the check.
+func (x *examination) nextCandidate(ctx context.Context) {
+	const check, blocked = "next candidate", "so scale-up and replace would fail"
+	more, err := x.order.First(x.wanted() + 1)
+	if err != nil {
+		x.add(check, Absent, x.plugin("adopt --spare NAME"), "spec.workload.names has no further validator, "+blocked)
+		return
+	}
+	ordinal := more.Without(x.ordinals())[0]
+	name, secret := x.order.Name(ordinal), census.SecretName(x.n, ordinal)
+	create := x.kubectl("create secret generic %s --from-file=%s=FILE", secret, x.order.ConsensusEntry(ordinal))
+	k, err := x.load(ctx, ordinal)
+	if apierrors.IsNotFound(err) {
+		x.add(check, Absent, create, "Secret %s of %s does not exist, "+blocked, secret, name)
+		return
+	}
+	x.candidate = []int{ordinal}
+	other := x.sources[keys.Address(k.Consensus)]
+	if err == nil && other == "" {
+		secret, err = x.operatorSecret(ordinal), x.operatorKey(ctx, k)
+	}
+	switch {
+	case errors.Is(err, census.ErrNoOperatorKey):
+		x.add(check, Absent, x.storeOperatorKey(ordinal), "the operator key of %s is not in the cluster, "+blocked, name)
+	case apierrors.IsForbidden(err):
+		x.add(check, Unknown, "", "you do not have permission to read Secret %s of %s", secret, name)
+	case err != nil:
+		x.addError(check, err, x.kubectl("edit secret %s", secret))
+	case other != "":
+		x.add(check, Failed, "give it a new key: "+x.kubectl("edit secret %s", secret), "%s has the same consensus key as %s, and would double-sign", name, other)
+	default:
+		x.add(check, OK, "", "the keys of %s are valid", name)
+	}
+}

@@ -1,0 +1,77 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+)
+
+// operatorKeys checks the keys that sign the validators' transactions. A validator needs none until
+// its stake changes, so only a wrong key fails the check.
+func (x *examination) operatorKeys(ctx context.Context, validators []keys.Validator) {
+	const check = "operator keys"
+	if len(validators) == 0 || adapters.OperatorEntry(x.n.Spec) == "" || x.n.Spec.Keys.Offline {
+		return
+	}
+	before := len(x.checks)
+	var without []string
+	for _, k := range validators {
+		switch err := x.operatorKey(ctx, k); {
+		case errors.Is(err, census.ErrNoOperatorKey):
+			without = append(without, x.order.Name(k.Ordinal))
+		case apierrors.IsForbidden(err):
+			x.add(check, Unknown, "", "you do not have permission to read Secret %s", x.operatorSecret(k.Ordinal))
+			return
+		case err != nil:
+			x.addError(check, err, x.kubectl("edit secret %s", x.operatorSecret(k.Ordinal)))
+		}
+	}
+	if len(without) > 0 {
+		first, _ := x.order.Ordinal(without[0])
+		x.add(check, Absent, "when needed, set spec.keys.offline or run: "+x.storeOperatorKey(first),
+			"not in the cluster for %s, so an unstake or unjail of these validators would fail", fault.Several(without))
+	}
+	if len(x.checks) == before {
+		x.add(check, OK, "", "%d operator keys are valid", len(validators))
+	}
+}
+
+// operatorKey returns an error unless the validator's operator key can sign for it, or none is needed.
+func (x *examination) operatorKey(ctx context.Context, k keys.Validator) error {
+	k, err := x.d.WithOperatorKey(ctx, k)
+	// The other adapters derive an address only inside the cluster.
+	if err != nil || len(k.Operator) == 0 || !adapters.OnCometBFT(x.n.Spec.Chain.Adapter) {
+		return err
+	}
+	id, err := x.d.Adapter.Identity(k)
+	if err != nil {
+		return err
+	}
+	for _, e := range x.n.Status.Roster {
+		staked := slices.Contains([]chain.Status{chain.Bonded, chain.Waiting, chain.Jailed}, chain.Status(e.State))
+		// Voting power without a stake means that the stake was searched under the wrong operator.
+		if e.Address == id.Address && (staked && e.Operator != "" && e.Operator != id.Operator || e.Power > 0 && chain.Status(e.State) == chain.Unstaked) {
+			return fault.New(fault.Config, "the operator key of %s belongs to %s, which does not operate this validator", x.order.Name(k.Ordinal), id.Operator)
+		}
+	}
+	return nil
+}
+
+func (x *examination) operatorSecret(ordinal int) string {
+	return cmp.Or(census.OperatorSecretName(x.n, ordinal), census.SecretName(x.n, ordinal))
+}
+
+// storeOperatorKey returns the command that adds an operator key, and keeps a Secret's other entries.
+func (x *examination) storeOperatorKey(ordinal int) string {
+	return x.kubectl("create secret generic %s --from-file=%s=FILE --dry-run=client -o yaml", x.operatorSecret(ordinal), x.order.Expand(adapters.OperatorEntry(x.n.Spec), ordinal)) +
+		" | kubectl apply --server-side --field-manager=operator-key -f -"
+}

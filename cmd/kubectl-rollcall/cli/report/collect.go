@@ -1,0 +1,194 @@
+package report
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/utils/ptr"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/rbac"
+	"github.com/rollcall-dev/rollcall/internal/version"
+)
+
+// The limits keep an archive small enough for an issue.
+const (
+	maxObjects  = 500
+	maxLogPods  = 10
+	maxLogLines = 1000
+	maxLogBytes = 1 << 20
+)
+
+// selected are the resources in the archive, with the fields that are copied in addition to identity.
+var selected = []struct {
+	resource schema.GroupVersionResource
+	fields   []string
+}{
+	{v1alpha1.NetworkResource, []string{"spec", "status"}},
+	{v1alpha1.LockResource, []string{"spec", "status"}},
+	{schema.GroupVersionResource{Group: "apps", Version: "v1", Resource: "statefulsets"}, []string{
+		"spec.replicas", "spec.ordinals", "spec.updateStrategy", "spec.podManagementPolicy", "spec.persistentVolumeClaimRetentionPolicy", "status",
+	}},
+	{schema.GroupVersionResource{Group: "apps", Version: "v1", Resource: "deployments"}, []string{"spec.replicas", "spec.strategy", "status"}},
+	{schema.GroupVersionResource{Group: "batch", Version: "v1", Resource: "jobs"}, []string{"status"}},
+	{schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: "workflows"}, []string{"status.phase", "status.message", "status.finishedAt"}},
+	{schema.GroupVersionResource{Group: "policy", Version: "v1", Resource: "poddisruptionbudgets"}, []string{"spec", "status"}},
+	{schema.GroupVersionResource{Version: "v1", Resource: "persistentvolumeclaims"}, []string{"spec.accessModes", "spec.storageClassName", "status"}},
+	{schema.GroupVersionResource{Version: "v1", Resource: "events"}, []string{"involvedObject", "type", "reason", "message", "count", "lastTimestamp", "eventTime"}},
+	{schema.GroupVersionResource{Group: "rbac.authorization.k8s.io", Version: "v1", Resource: "roles"}, []string{"rules"}},
+	{schema.GroupVersionResource{Group: "rbac.authorization.k8s.io", Version: "v1", Resource: "rolebindings"}, []string{"roleRef"}},
+}
+
+var identity = []string{"metadata.name", "metadata.labels", "metadata.generation", "metadata.creationTimestamp", "metadata.deletionTimestamp"}
+
+// collection is the content of an archive, by file name. Only its methods add files, and all redact.
+type collection struct {
+	clients  *kube.Clients
+	redactor redactor
+	files    map[string][]byte
+	failures []string
+}
+
+func collect(ctx context.Context, clients *kube.Clients, checks []doctor.Check) map[string][]byte {
+	c := &collection{clients: clients, files: map[string][]byte{}}
+	c.learnSecrets(ctx)
+	c.addJSON("doctor.json", checks)
+	server, err := clients.Kube.Discovery().ServerVersion()
+	if err != nil { // every further request would wait for its timeout
+		c.addText("version.txt", version.String()+"\n")
+		c.addText("errors.txt", fmt.Sprintf("the API server does not respond: %v\n", err))
+		return c.files
+	}
+	c.addText("version.txt", fmt.Sprintf("%s\nKubernetes %s\nnamespace %s\n", version.String(), server.GitVersion, clients.Namespace))
+	for _, s := range selected {
+		c.objects(ctx, s.resource, slices.Concat(identity, s.fields))
+	}
+	c.pods(ctx)
+	if len(c.failures) > 0 {
+		c.addText("errors.txt", strings.Join(c.failures, "\n")+"\n")
+	}
+	return c.files
+}
+
+func (c *collection) addText(name, text string) { c.files[name] = []byte(c.redactor.text(text)) }
+
+func (c *collection) addJSON(name string, value any) {
+	text, err := json.MarshalIndent(value, "", "  ")
+	if !c.failed(name, err) {
+		c.files[name] = append(c.redactor.document(text), '\n')
+	}
+}
+
+// failed records an error. A missing resource, such as workflows without Argo, is not recorded.
+func (c *collection) failed(what string, err error) bool {
+	if err != nil && !apierrors.IsNotFound(err) {
+		c.failures = append(c.failures, what+": "+err.Error())
+	}
+	return err != nil
+}
+
+// learnSecrets reads the passwords and API keys of Rollcall's pods, which match no pattern.
+func (c *collection) learnSecrets(ctx context.Context) {
+	s, err := c.clients.Kube.CoreV1().Secrets(c.clients.Namespace).Get(ctx, "rollcall-settings", metav1.GetOptions{})
+	if c.failed("values to redact", err) {
+		return
+	}
+	for _, value := range s.Data {
+		if v := strings.TrimSpace(string(value)); len(v) >= 4 { // a shorter value would match everywhere
+			c.redactor = append(c.redactor, v)
+		}
+	}
+	slices.SortFunc(c.redactor, func(a, b string) int { return len(b) - len(a) }) // a value may contain another
+}
+
+func (c *collection) objects(ctx context.Context, resource schema.GroupVersionResource, fields []string) {
+	l, err := c.clients.Dynamic.Resource(resource).Namespace(c.clients.Namespace).List(ctx, metav1.ListOptions{Limit: maxObjects})
+	if c.failed(resource.Resource, err) {
+		return
+	}
+	c.noteLimit(resource.Resource, l.GetContinue())
+	objects := make([]map[string]any, len(l.Items))
+	for i, o := range l.Items {
+		// The exec adapter's command lines may contain credentials.
+		unstructured.RemoveNestedField(o.Object, "spec", "chain", "options", "commands")
+		objects[i] = map[string]any{}
+		for _, field := range fields {
+			path := strings.Split(field, ".")
+			if value, found, _ := unstructured.NestedFieldNoCopy(o.Object, path...); found {
+				c.failed(resource.Resource, unstructured.SetNestedField(objects[i], value, path...))
+			}
+		}
+	}
+	c.addJSON(resource.Resource+".json", objects)
+}
+
+func (c *collection) noteLimit(resource, continueToken string) {
+	if continueToken != "" {
+		c.failures = append(c.failures, fmt.Sprintf("%s: only the first %d are included", resource, maxObjects))
+	}
+}
+
+// podState is what the archive contains of a pod.
+type podState struct {
+	Name   string            `json:"name"`
+	Labels map[string]string `json:"labels,omitempty"`
+	Node   string            `json:"node,omitempty"`
+	Status corev1.PodStatus  `json:"status"`
+}
+
+func (c *collection) pods(ctx context.Context) {
+	l, err := c.clients.Kube.CoreV1().Pods(c.clients.Namespace).List(ctx, metav1.ListOptions{Limit: maxObjects})
+	if c.failed("pods", err) {
+		return
+	}
+	c.noteLimit("pods", l.Continue)
+	slices.SortStableFunc(l.Items, func(a, b corev1.Pod) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })
+	states, logged := []podState{}, 0
+	for _, p := range l.Items {
+		own := slices.Contains(rbac.Accounts, p.Spec.ServiceAccountName) && (p.Labels["app.kubernetes.io/part-of"] == "rollcall" || p.Labels["job-name"] != "")
+		if !own {
+			dropTerminationMessages(p.Status)
+		} else if logged < maxLogPods || p.Status.Phase == corev1.PodRunning {
+			logged++
+			c.logs(ctx, &p)
+		}
+		states = append(states, podState{p.Name, p.Labels, p.Spec.NodeName, p.Status})
+	}
+	c.addJSON("pods.json", states)
+}
+
+// dropTerminationMessages removes the messages that may be the end of a container's log.
+func dropTerminationMessages(status corev1.PodStatus) {
+	for _, s := range slices.Concat(status.InitContainerStatuses, status.ContainerStatuses, status.EphemeralContainerStatuses) {
+		for _, end := range []*corev1.ContainerStateTerminated{s.State.Terminated, s.LastTerminationState.Terminated} {
+			if end != nil {
+				end.Message = ""
+			}
+		}
+	}
+}
+
+func (c *collection) logs(ctx context.Context, p *corev1.Pod) {
+	for _, container := range p.Spec.Containers {
+		if container.Name == "wait" { // Argo's executor logs the whole template
+			continue
+		}
+		name := "logs/" + p.Name + "/" + container.Name + ".log"
+		text, err := c.clients.Kube.CoreV1().Pods(p.Namespace).GetLogs(p.Name, &corev1.PodLogOptions{
+			Container: container.Name, TailLines: ptr.To[int64](maxLogLines), LimitBytes: ptr.To[int64](maxLogBytes),
+		}).DoRaw(ctx)
+		if !c.failed(name, err) {
+			c.addText(name, string(text))
+		}
+	}
+}
