@@ -75,6 +75,10 @@ test-interactions: ## operations that are interrupted or combined, on the embedd
 	$(call say,interactions on the embedded cluster)
 	@test/interactions/run.sh $(SCENARIOS)
 
+test-chart: ### the chart with real Helm 3 and 4: values, equality with kustomize, install and uninstall on an API server
+	$(call say,the Helm chart)
+	@$(GO) test -tags adopt -count=1 -timeout 30m ./tools/chart
+
 SOAK ?= 20m
 test-soak: ### the simulator's random histories on the embedded cluster, from SEED for the time SOAK
 	$(call say,random histories on the embedded cluster)
@@ -242,6 +246,10 @@ docs-check: ### check that the reference is current, that links resolve, and tha
 
 lint: docs-check lint-static ## all linters, and the overlays against a real API server
 	@$(GO) test -tags integration -count=1 ./test/manifests
+
+lint-actions: ### actionlint on the GitHub workflows
+	$(call need,shellcheck,shellcheck)
+	@"$$(test/tool.sh actionlint)"
 
 # Every build tag of a test suite in this module. test/sim is a module of its own.
 LINT_TAGS = adopt,bench,browser,chain,daemons,e2e,integration,live,long,record,recovery,soak
