@@ -34,7 +34,7 @@ func (t *Taker) RefuseStaleKey(ctx context.Context, ordinal int) error {
 	if err != nil {
 		return kube.Explain(err, "get", "statefulsets", ns, setName)
 	}
-	mounted := secretsOf(set.Spec.Template.Spec)
+	mounted := workload.SecretsOf(set.Spec.Template.Spec)
 	shared := workload.Replicas(set) > 1
 	if t.Order.Named() {
 		shared = len(t.Network.Spec.Workload.Names) > 1 && SecretName(t.Network, 0) == SecretName(t.Network, 1)
@@ -77,7 +77,7 @@ func (t *Taker) refuseUnmounted(ctx context.Context, ordinal int, secret string)
 		return kube.Explain(err, "get", "pods", ns, name)
 	}
 	// A pod without any Secret gets its key by other means.
-	if mounted := secretsOf(pod.Spec); len(mounted) == 0 || slices.Contains(mounted, secret) {
+	if mounted := workload.SecretsOf(pod.Spec); len(mounted) == 0 || slices.Contains(mounted, secret) {
 		return nil
 	}
 	return fault.New(fault.Refused, "the next pod of %s could get its previous key: pod %s has an older revision, which does not mount Secret %s", t.Order.Title(ordinal), name, secret).
@@ -89,34 +89,4 @@ func (t *Taker) refuseUnmounted(ctx context.Context, ordinal int, secret string)
 func wasImmutable(s *corev1.Secret) bool {
 	return ptr.Deref(s.Immutable, false) ||
 		s.Labels["app.kubernetes.io/part-of"] == "rollcall" && s.Labels["app.kubernetes.io/component"] == "validator-keys"
-}
-
-// secretsOf returns the names of the Secrets that a pod references.
-func secretsOf(pod corev1.PodSpec) (names []string) {
-	for _, v := range pod.Volumes {
-		if v.Secret != nil {
-			names = append(names, v.Secret.SecretName)
-		}
-		if v.Projected == nil {
-			continue
-		}
-		for _, source := range v.Projected.Sources {
-			if source.Secret != nil {
-				names = append(names, source.Secret.Name)
-			}
-		}
-	}
-	for _, c := range slices.Concat(pod.InitContainers, pod.Containers) {
-		for _, from := range c.EnvFrom {
-			if from.SecretRef != nil {
-				names = append(names, from.SecretRef.Name)
-			}
-		}
-		for _, env := range c.Env {
-			if env.ValueFrom != nil && env.ValueFrom.SecretKeyRef != nil {
-				names = append(names, env.ValueFrom.SecretKeyRef.Name)
-			}
-		}
-	}
-	return names
 }

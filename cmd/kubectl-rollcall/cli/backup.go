@@ -1,10 +1,7 @@
 package cli
 
 import (
-	"bufio"
-	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -84,7 +81,7 @@ func (o *options) restore() *cobra.Command {
 				if yes {
 					return true, nil
 				}
-				return agreed(cmd.InOrStdin(), cmd.ErrOrStderr())
+				return confirm(cmd, "Restore this backup?")
 			})
 			if err != nil {
 				return err
@@ -98,20 +95,4 @@ func (o *options) restore() *cobra.Command {
 	cmd.Flags().StringVar(&identity, "identity", "", "age identity file; restores missing keys from the backup")
 	cmd.Flags().DurationVar(&wait, "lock-wait", 0, "how long to wait while another run holds the lock")
 	return cmd
-}
-
-// agreed asks a person. An answer may end without a new line; none at all is that of a
-// script, which is told what to add.
-func agreed(in io.Reader, out io.Writer) (bool, error) {
-	fmt.Fprint(out, "Restore this backup? Type yes to confirm: ")
-	answer, err := bufio.NewReader(in).ReadString('\n')
-	answer = strings.TrimSpace(answer)
-	switch {
-	case err != nil && !errors.Is(err, io.EOF):
-		return false, fmt.Errorf("cannot read the confirmation: %w", err)
-	case err != nil && answer == "":
-		fmt.Fprintln(out)
-		return false, fault.New(fault.Config, "no confirmation on standard input; nothing was restored").Hint("add --yes, or --dry-run to show only the differences")
-	}
-	return strings.EqualFold(answer, "yes"), nil
 }

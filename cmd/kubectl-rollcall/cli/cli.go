@@ -45,7 +45,7 @@ func Command() *cobra.Command {
 	addGroup(root, "inspect", "Inspect a network:", o.status(), o.history(), o.plan(), o.verify(), o.board())
 	addGroup(root, "operate", "Change a network:", append(operations, o.tx())...)
 	addGroup(root, "recover", "Troubleshoot and recover:", o.doctor(), o.lock(), o.forceUnlock(), o.backup(), o.restore())
-	addGroup(root, "create", "Create a network:", o.create(), o.rbac(), o.profile())
+	addGroup(root, "create", "Create or adopt a network:", o.adopt(), o.create(), o.rbac(), o.profile())
 	addGroup(root, "other", "Other commands:", versionCommand())
 	root.SetHelpCommandGroupID("other")
 	root.SetCompletionCommandGroupID("other")

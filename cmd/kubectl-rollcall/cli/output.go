@@ -58,20 +58,25 @@ func (o *output) structured() bool { return o.format == formatJSON || o.format =
 
 // print writes a result in the selected format.
 func (o *output) print(w io.Writer, r result) error {
-	switch o.format {
-	case formatJSON:
-		e := json.NewEncoder(w)
-		e.SetIndent("", "  ")
-		return e.Encode(r)
-	case formatYAML:
-		text, err := yaml.Marshal(r)
-		if err != nil {
-			return err
-		}
-		_, err = w.Write(text)
-		return err
+	if o.structured() {
+		return o.encode(w, r)
 	}
 	return r.writeText(w)
+}
+
+// encode writes a value as JSON or YAML.
+func (o *output) encode(w io.Writer, value any) error {
+	if o.format == formatJSON {
+		e := json.NewEncoder(w)
+		e.SetIndent("", "  ")
+		return e.Encode(value)
+	}
+	text, err := yaml.Marshal(value)
+	if err != nil {
+		return err
+	}
+	_, err = w.Write(text)
+	return err
 }
 
 // newTable returns a writer that aligns tab-separated columns. The caller flushes it.

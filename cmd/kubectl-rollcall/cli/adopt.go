@@ -1,0 +1,182 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/rollcall-dev/rollcall/internal/adopt"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+)
+
+// adoptFlags are the flags of adopt, as the user has typed them.
+type adoptFlags struct {
+	adopt.Options
+	selector     string
+	rpcPort      uint16
+	operatorKeys []string
+	chainOptions []string
+	yes, dryRun  bool
+	output       *output
+}
+
+func (o *options) adopt() *cobra.Command {
+	var f adoptFlags
+	cmd := &cobra.Command{
+		Use:   "adopt",
+		Short: "Put the running validators of a namespace under Rollcall's management",
+		Long: `Finds the chain nodes of the namespace, with their workloads, Services, consensus keys and
+stakes, and the chain's options. It prints what it found and the hazards, and asks before it
+applies a ValidatorNetwork and its Role. It sends no transaction, restarts no pod, and sets
+the drift policy to report. The network is named after the chain ID, or by --network.
+
+A node without a stake becomes a candidate only if --spare names it. Operator keys are needed
+only to stake, unstake or unjail. Run the command again to add validators, spares or operator
+keys; it changes nothing else.`,
+		Example: `  kubectl rollcall adopt -n my-chain
+  kubectl rollcall adopt -n my-chain --dry-run -o yaml > network.yaml
+  kubectl rollcall adopt -n my-chain --spare erin --operator-key erin=erin.mnemonic`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			f.Network = o.network
+			if err := f.parse(); err != nil {
+				return err
+			}
+			s, err := o.connect(cmd, "")
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.ErrOrStderr(), "Querying the chain nodes of namespace %s...\n", s.Clients.Namespace)
+			p, err := adopt.Propose(cmd.Context(), s.Clients, f.Options)
+			if err != nil {
+				return err
+			}
+			return f.conclude(cmd, p)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.ChainID, "chain-id", "", "chain to adopt, if the namespace has nodes of several")
+	flags.StringVarP(&f.selector, "selector", "l", "", "label selector that limits the pods to query")
+	flags.Uint16Var(&f.rpcPort, "rpc-port", 0, "RPC port of every selected pod; by default 26657 or a port named rpc, if the pod declares one")
+	flags.StringSliceVar(&f.Spares, "spare", nil, "node without a stake that may be staked later, in the order of joining (repeatable)")
+	flags.StringArrayVar(&f.operatorKeys, "operator-key", nil, "NAME=FILE with a validator's mnemonic or hex key, stored in a Secret that no pod mounts (repeatable)")
+	flags.StringVar(&f.Stake, "stake", "", "stake of later validators; by default the smallest self-delegation of the adopted validators")
+	flags.StringArrayVar(&f.chainOptions, "chain-option", nil, "NAME=VALUE of a chain option that nodes do not report, such as coinType=529 (repeatable)")
+	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "print what was found, and apply nothing")
+	f.output = addOutputFlag(cmd)
+	return cmd
+}
+
+// parse fills the options from the flags' text.
+func (f *adoptFlags) parse() (err error) {
+	if f.Selector, err = labels.Parse(f.selector); err != nil {
+		return fault.New(fault.Config, "--selector is not a label selector").Because("%w", err).Hint("use the form app.kubernetes.io/name=pocketd")
+	}
+	f.RPCPort, f.Stake, f.ChainOptions, f.OperatorKeys = int32(f.rpcPort), strings.TrimSpace(f.Stake), map[string]string{}, map[string]keys.Secret{}
+	for i, name := range f.Spares {
+		f.Spares[i] = strings.ToLower(strings.TrimSpace(name))
+	}
+	for _, text := range f.chainOptions {
+		name, value, ok := strings.Cut(text, "=")
+		if !ok {
+			return fault.New(fault.Config, "--chain-option %+q is not NAME=VALUE", fault.Clip(text, 80)).Hint("docs/reference/chains.md lists the options")
+		}
+		f.ChainOptions[strings.TrimSpace(name)] = strings.TrimSpace(value)
+	}
+	for _, text := range f.operatorKeys {
+		// No error quotes the value: the user may have typed the key itself.
+		name, path, ok := strings.Cut(text, "=")
+		if name = strings.ToLower(strings.TrimSpace(name)); !ok || name == "" {
+			return fault.New(fault.Config, "--operator-key is not NAME=FILE").Hint("save the key in a file, and add for example --operator-key erin=erin.mnemonic")
+		}
+		if f.OperatorKeys[name] != nil {
+			return fault.New(fault.Config, "--operator-key names %s twice", name).Hint("give each validator one key")
+		}
+		if f.OperatorKeys[name], err = readOperatorKey(path); err != nil {
+			return fault.New(fault.Config, "cannot use the file of --operator-key %s", name).Because("%w", err).Hint("save only the mnemonic, or the private key in hex, in that file")
+		}
+	}
+	return nil
+}
+
+// maxOperatorKeyFile is far above the size of a mnemonic in any encoding.
+const maxOperatorKeyFile = 64 << 10
+
+func readOperatorKey(path string) (keys.Secret, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, errors.Unwrap(err) // without the path
+	}
+	defer func() { _ = file.Close() }()
+	content, err := io.ReadAll(io.LimitReader(file, maxOperatorKeyFile+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(content) > maxOperatorKeyFile {
+		return nil, fmt.Errorf("it is larger than %d KiB", maxOperatorKeyFile>>10)
+	}
+	return keys.ParseOperator(content)
+}
+
+// conclude prints a proposal, and applies it if the user agrees.
+func (f *adoptFlags) conclude(cmd *cobra.Command, p *adopt.Proposal) error {
+	out := cmd.OutOrStdout()
+	if f.output.structured() {
+		out = cmd.ErrOrStderr()
+	}
+	changes := p.Changes()
+	if err := writeAdoption(out, p, changes); err != nil {
+		return err
+	}
+	switch {
+	case len(changes) == 0:
+	case f.dryRun && len(f.operatorKeys) > 0 && f.output.structured():
+		fmt.Fprintln(out, "Dry run: nothing was applied. The manifests omit operator keys; store them by running the command without --dry-run.")
+	case f.dryRun:
+		fmt.Fprintln(out, "Dry run: nothing was applied.")
+	default:
+		if err := f.apply(cmd, p); err != nil {
+			return err
+		}
+		fmt.Fprintf(out, "Applied. Next: kubectl rollcall -n %s --network %s verify\n", p.Network.Namespace, p.Network.Name)
+	}
+	if !f.output.structured() {
+		return nil
+	}
+	items, err := p.Manifests()
+	if err != nil {
+		return err
+	}
+	return f.output.encode(cmd.OutOrStdout(), manifestList{APIVersion: "v1", Kind: "List", Items: items})
+}
+
+func (f *adoptFlags) apply(cmd *cobra.Command, p *adopt.Proposal) error {
+	if err := p.Check(cmd.Context()); err != nil {
+		return err
+	}
+	if !f.yes {
+		agreed, err := confirm(cmd, "Apply these changes?")
+		if err != nil {
+			return err
+		}
+		if !agreed {
+			return fault.New(fault.Refused, "the adoption was not confirmed, so nothing was applied")
+		}
+	}
+	return p.Apply(cmd.Context())
+}
+
+// manifestList is the output of adopt in JSON and YAML. kubectl apply and kustomize accept it.
+type manifestList struct {
+	APIVersion string                       `json:"apiVersion"`
+	Kind       string                       `json:"kind"`
+	Items      []*unstructured.Unstructured `json:"items"`
+}

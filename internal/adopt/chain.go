@@ -1,0 +1,138 @@
+package adopt
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+)
+
+const cosmosAdapter = "cosmos"
+
+// queryChain reads each node's staking record, and starts the proposed network with what the chain
+// determines.
+func (a *adoption) queryChain(ctx context.Context) (err error) {
+	if a.existing != nil {
+		a.network = a.existing.DeepCopy()
+	} else {
+		a.network = newNetwork(a.namespace, a.Network, a.chainID())
+		if a.network.Spec.Chain.Options, err = a.survey(ctx); err != nil {
+			return err
+		}
+	}
+	if err := a.connect(a.network.Spec.Chain.Options); err != nil {
+		return err
+	}
+	errs := forEach(a.nodes, func(v *node) (err error) {
+		if v.record, err = a.adapter.Record(ctx, chain.Identity{Address: v.status.Address}); err != nil {
+			return fmt.Errorf("read the staking record of %s: %w", v.name, err)
+		}
+		return nil
+	})
+	if err := cmp.Or(errs...); err != nil || a.existing != nil {
+		return err
+	}
+	return a.proposeTerms(ctx)
+}
+
+// newNetwork returns a network without validators. It has the CRD's defaults that names depend on.
+func newNetwork(namespace, name, chainID string) *v1alpha1.ValidatorNetwork {
+	return &v1alpha1.ValidatorNetwork{
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
+		Spec: v1alpha1.ValidatorNetworkSpec{
+			Chain: v1alpha1.ChainSpec{Adapter: cosmosAdapter, ChainID: chainID},
+			Keys: v1alpha1.KeysSpec{
+				Secret: "{pod}-keys", ConsensusEntry: "priv_validator_key.json", PublicEntry: "pub_validator_key.json",
+				OperatorSecret: operatorSecret, OperatorEntry: "operator.mnemonic",
+			},
+			Drift: v1alpha1.DriftSpec{Policy: v1alpha1.DriftReport},
+		},
+	}
+}
+
+// connect creates the adapter. It queries the synced nodes, the most advanced first.
+func (a *adoption) connect(options map[string]string) (err error) {
+	synced := slices.DeleteFunc(slices.Clone(a.nodes), func(v *node) bool { return v.status.CatchingUp || v.status.Height == 0 })
+	if len(synced) == 0 {
+		return fault.New(fault.Transient, "no node of chain %s is synced, so the current validators are unknown", a.chainID()).
+			Hint("run the command again when a node has caught up")
+	}
+	slices.SortStableFunc(synced, func(v, w *node) int { return cmp.Compare(w.status.Height, v.status.Height) })
+	var endpoints []chain.Endpoint
+	for _, v := range synced {
+		endpoints = append(endpoints, v.endpoint())
+	}
+	a.adapter, err = cosmos.New(options, a.chainID(), endpoints, comet.Through(kube.ToPods{Clients: a.clients}))
+	return err
+}
+
+// survey returns the chain options of a new network.
+func (a *adoption) survey(ctx context.Context) (map[string]string, error) {
+	if err := a.connect(nil); err != nil {
+		return nil, err
+	}
+	options, err := a.adapter.Survey(ctx)
+	if fault.Is(err, fault.Chain) {
+		return nil, fault.New(fault.Config, "chain %s does not answer the queries of the Cosmos SDK's x/staking module", a.chainID()).Because("%w", err).
+			Hint("describe the network manually, with another adapter: docs/reference/chains.md")
+	}
+	if err != nil {
+		return nil, err
+	}
+	// No node reports the coin type.
+	profiles, _, err := profile.All()
+	for _, p := range profiles {
+		if coinType := p.Options["coinType"]; coinType != "" && p.Options["bech32Prefix"] == options["bech32Prefix"] && p.Options["denom"] == options["denom"] {
+			options["coinType"] = coinType
+		}
+	}
+	maps.Copy(options, a.ChainOptions)
+	return options, err
+}
+
+// proposeTerms gives later validators the stake and commission of the adopted validator with the
+// smallest self-delegation.
+func (a *adoption) proposeTerms(ctx context.Context) error {
+	var least *cosmos.Terms
+	for _, v := range a.nodes {
+		if !v.staked() {
+			continue
+		}
+		t, err := a.adapter.TermsOf(ctx, v.record.Operator)
+		if err != nil {
+			return fmt.Errorf("read the self-delegation of %s: %w", v.name, err)
+		}
+		if t.SelfDelegation.Sign() > 0 && (least == nil || t.SelfDelegation.Cmp(least.SelfDelegation) < 0) {
+			least = &t
+		}
+	}
+	spec := &a.network.Spec
+	if spec.Stake.Amount = a.Stake; least != nil {
+		spec.Stake.Amount = cmp.Or(a.Stake, least.SelfDelegation.String()+spec.Chain.Options["denom"])
+		maps.Copy(spec.Chain.Options, least.Commission)
+		maps.Copy(spec.Chain.Options, a.ChainOptions)
+	}
+	if err := a.connect(spec.Chain.Options); err != nil || !slices.ContainsFunc(a.nodes, (*node).staked) {
+		return err
+	}
+	if spec.Stake.Amount == "" {
+		return fault.New(fault.Config, "no validator has a self-delegation, so the stake of later validators is unknown").Hint("add --stake AMOUNT%s", spec.Chain.Options["denom"])
+	}
+	if strings.Trim(spec.Stake.Amount, "0123456789") == "" {
+		spec.Stake.Amount += spec.Chain.Options["denom"]
+	}
+	_, err := a.adapter.Power(spec.Stake.Amount)
+	return err
+}

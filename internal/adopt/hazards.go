@@ -1,0 +1,103 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+)
+
+// Hazard is a risk that the adoption does not remove.
+type Hazard = hazard.Finding
+
+func (a *adoption) warn(message, fix string) {
+	if h := (Hazard{Message: message, Fix: fix}); !slices.Contains(a.hazards, h) {
+		a.hazards = append(a.hazards, h)
+	}
+}
+
+func (a *adoption) findHazards(ctx context.Context) error {
+	// A user who may not read the account cannot be warned.
+	if _, err := a.clients.Kube.CoreV1().ServiceAccounts(a.namespace).Get(ctx, "rollcall", metav1.GetOptions{}); apierrors.IsNotFound(err) {
+		a.warn("Rollcall is not installed in namespace "+a.namespace+", so no operation can run", "install it: docs/guides/install.md")
+	}
+	for _, v := range a.with(Validator, Spare, Listed) {
+		if v.absent {
+			continue
+		}
+		a.checkWorkload(v)
+		if err := a.checkClaims(ctx, v); err != nil {
+			return err
+		}
+	}
+	a.checkSharedSet()
+	for _, v := range a.with(Validator) {
+		if v.record.Status != chain.Bonded {
+			a.warn(fmt.Sprintf("%s is %s, so it does not sign and verify fails", v.name, v.record.Status), "after the adoption: kubectl rollcall doctor")
+		}
+	}
+	return nil
+}
+
+func (a *adoption) checkWorkload(v *node) {
+	if v.set != nil {
+		if f, found := hazard.Strategy(v.set); found {
+			a.warn(f.Message, f.Fix)
+		}
+	}
+	if d := v.deployment; d != nil && d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType {
+		a.warn(fmt.Sprintf("Deployment %s may start a new pod before the old pod stops, and the two would double-sign", d.Name),
+			"set strategy.type: Recreate in its manifest or values")
+	}
+	if !v.persistent() {
+		a.warn(fmt.Sprintf("%s has no persistent volume, so a new pod loses the signing state and may double-sign", v.workload()),
+			"store the node's data directory on a PersistentVolumeClaim")
+	}
+	if name := v.source.configMap; name != "" {
+		a.warn(fmt.Sprintf("ConfigMap %s holds a private consensus key, which every user with the view role can read", name), "move the key to a Secret")
+	}
+}
+
+func (a *adoption) checkClaims(ctx context.Context, v *node) error {
+	for _, volume := range v.pod.Spec.Volumes {
+		if volume.PersistentVolumeClaim == nil {
+			continue
+		}
+		name := volume.PersistentVolumeClaim.ClaimName
+		claim, err := a.clients.Kube.CoreV1().PersistentVolumeClaims(a.namespace).Get(ctx, name, metav1.GetOptions{})
+		if err != nil {
+			return explain(err, "get", "persistentvolumeclaims", a.namespace, name)
+		}
+		if f, found := hazard.Claim(claim, v.set); found {
+			a.warn(f.Message, f.Fix)
+		}
+	}
+	return nil
+}
+
+// checkSharedSet reports what follows from Rollcall's management of a StatefulSet's replicas.
+func (a *adoption) checkSharedSet() {
+	if a.shared == nil {
+		return
+	}
+	if release := a.shared.Annotations[releaseAnnotation]; release != "" {
+		a.warn(fmt.Sprintf("Rollcall scales StatefulSet %s, and an upgrade of release %s may reset its replicas and stop validators", a.shared.Name, release),
+			"after each change of the count, put the same number of replicas into the release's values (docs/guides/gitops.md)")
+	}
+	for _, v := range a.nodes {
+		switch {
+		case a.idles(v):
+			a.warn(fmt.Sprintf("%s has no stake and is recorded as retired: a roll restarts it, and a scale-down may stop it", v.name),
+				"to stake it instead, add --spare "+v.name)
+		case v.role == Spare && !v.absent:
+			a.warn(fmt.Sprintf("spare %s runs in the validators' StatefulSet, so the network reports drift and is not Ready until it is staked", v.name),
+				"after the adoption: kubectl rollcall scale N")
+		}
+	}
+}

@@ -1,0 +1,89 @@
+package adopt
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// inventory holds the objects of the namespace.
+type inventory struct {
+	namespace   string
+	pods        []corev1.Pod // without finished pods
+	services    []corev1.Service
+	sets        []appsv1.StatefulSet
+	deployments []appsv1.Deployment
+	networks    []*v1alpha1.ValidatorNetwork
+}
+
+func (a *adoption) takeInventory(ctx context.Context) error {
+	k, ns, all := a.clients.Kube, a.clients.Namespace, metav1.ListOptions{}
+	pods, err := k.CoreV1().Pods(ns).List(ctx, all)
+	if err != nil {
+		return explain(err, "list", "pods", ns, "")
+	}
+	services, err := k.CoreV1().Services(ns).List(ctx, all)
+	if err != nil {
+		return explain(err, "list", "services", ns, "")
+	}
+	sets, err := k.AppsV1().StatefulSets(ns).List(ctx, all)
+	if err != nil {
+		return explain(err, "list", "statefulsets.apps", ns, "")
+	}
+	deployments, err := k.AppsV1().Deployments(ns).List(ctx, all)
+	if err != nil {
+		return explain(err, "list", "deployments.apps", ns, "")
+	}
+	networks, err := network.Open(a.clients, "").Others(ctx)
+	if status := missingPermission(err); status != nil {
+		return explain(status, "list", networkResource, ns, "")
+	}
+	a.inventory = &inventory{
+		namespace: ns, services: services.Items, sets: sets.Items, deployments: deployments.Items, networks: networks,
+		pods: slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return workload.Finished(&p) }),
+	}
+	return err
+}
+
+// matchesOnly reports whether labels select a pod, and no other pod of the namespace.
+func (in *inventory) matchesOnly(selector labels.Set, p *corev1.Pod) bool {
+	return selects(selector, p) && !slices.ContainsFunc(in.pods, func(other corev1.Pod) bool {
+		return other.Name != p.Name && selects(selector, &other)
+	})
+}
+
+func selects(selector labels.Set, p *corev1.Pod) bool {
+	return len(selector) > 0 && selector.AsSelectorPreValidated().Matches(labels.Set(p.Labels))
+}
+
+const networkResource = "validatornetworks.rollcall.dev"
+
+// missingPermission returns the API server's error in err if RBAC has denied a request; else nil.
+func missingPermission(err error) error {
+	if status, ok := errors.AsType[*apierrors.StatusError](err); ok && apierrors.IsForbidden(status) && kube.Refusal(status.Error()) == "" {
+		return status
+	}
+	return nil
+}
+
+// explain is kube.Explain for requests that a user makes, and not Rollcall's service account.
+func explain(err error, verb, resource, namespace, name string) error {
+	status := missingPermission(err)
+	if status == nil {
+		return kube.Explain(err, verb, resource, namespace, name)
+	}
+	return fault.New(fault.Config, "adoption needs permission to %s %s in namespace %s", verb, resource, namespace).Because("%w", status).
+		Hint("run the command as an administrator of the namespace; docs/guides/adopt-a-network.md lists the permissions")
+}

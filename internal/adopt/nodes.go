@@ -1,0 +1,238 @@
+package adopt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+const (
+	// CometBFT's default ports.
+	defaultRPCPort, defaultP2PPort = 26657, 26656
+	rpcPortName                    = "rpc"
+	// parallel bounds the requests in flight.
+	parallel = 16
+	// maxStatus bounds a node's answer to /status, which has about 1 KiB.
+	maxStatus = 64 << 10
+)
+
+// findNodes queries every pod that declares an RPC port, and keeps the nodes of one chain.
+func (a *adoption) findNodes(ctx context.Context) error {
+	var candidates []*node
+	for i := range a.pods {
+		p := &a.pods[i]
+		if a.Selector != nil && !a.Selector.Matches(labels.Set(p.Labels)) {
+			continue
+		}
+		if port := cmp.Or(a.RPCPort, a.rpcPort(p)); port != 0 {
+			candidates = append(candidates, &node{pod: p, port: port})
+		}
+	}
+	var silent []string
+	for i, err := range forEach(candidates, func(v *node) error { return a.probe(ctx, v) }) {
+		switch v := candidates[i]; {
+		case err == nil:
+			a.nodes = append(a.nodes, v)
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case fault.Is(err, fault.Config):
+			return err
+		case errors.Is(err, chain.ErrGarbage) && v.port != defaultRPCPort && a.RPCPort == 0:
+			// Other applications have ports named rpc, too.
+		default:
+			silent = append(silent, fmt.Sprintf("pod %s, port %d: %v", v.pod.Name, v.port, err))
+		}
+	}
+	if silent != nil {
+		return fault.New(fault.Transient, "a node is unreachable, so its chain and its consensus key are unknown").Because("%s", fault.Several(silent)).
+			Hint("run the command again when the pod is running and its RPC listens on the pod's IP address, or exclude the pod with --selector")
+	}
+	if err := a.chooseChain(); err != nil {
+		return err
+	}
+	a.identifyWorkloads()
+	return refuseSharedKeys(a.nodes)
+}
+
+// forEach calls do for every node, concurrently, and returns the errors in the same order.
+func forEach(nodes []*node, do func(*node) error) []error {
+	var all sync.WaitGroup
+	errs, slots := make([]error, len(nodes)), make(chan struct{}, parallel)
+	for i, v := range nodes {
+		slots <- struct{}{}
+		all.Go(func() {
+			defer func() { <-slots }()
+			errs[i] = do(v)
+		})
+	}
+	all.Wait()
+	return errs
+}
+
+// rpcPort returns the port on which a pod probably serves CometBFT's RPC; 0 if nothing suggests one.
+func (in *inventory) rpcPort(p *corev1.Pod) int32 {
+	declares := func(port int32) bool {
+		return slices.ContainsFunc(containerPorts(p), func(c corev1.ContainerPort) bool { return c.ContainerPort == port })
+	}
+	if declares(defaultRPCPort) {
+		return defaultRPCPort
+	}
+	if port := resolvePort(p, intstr.FromString(rpcPortName)); port != 0 {
+		return port
+	}
+	for _, s := range in.services {
+		for _, port := range s.Spec.Ports {
+			if target := resolvePort(p, port.TargetPort); target != 0 && selects(s.Spec.Selector, p) && (port.Port == defaultRPCPort || target == defaultRPCPort || port.Name == rpcPortName) {
+				return target
+			}
+		}
+	}
+	if declares(defaultP2PPort) {
+		return defaultRPCPort
+	}
+	return 0
+}
+
+func containerPorts(p *corev1.Pod) (ports []corev1.ContainerPort) {
+	for _, c := range p.Spec.Containers {
+		ports = append(ports, c.Ports...)
+	}
+	return ports
+}
+
+// resolvePort returns the number of a Service's target port in a pod; 0 if the pod lacks it.
+func resolvePort(p *corev1.Pod, target intstr.IntOrString) int32 {
+	if target.Type == intstr.Int {
+		return target.IntVal
+	}
+	for _, port := range containerPorts(p) {
+		if port.Name == target.StrVal {
+			return port.ContainerPort
+		}
+	}
+	return 0
+}
+
+// endpoint is the node's RPC as kube.ToPods takes it.
+func (v *node) endpoint() chain.Endpoint {
+	return chain.Endpoint("http://" + net.JoinHostPort(v.pod.Name, strconv.Itoa(int(v.port))))
+}
+
+// probe asks a node for its chain and its consensus key. A fault.Config error is not the node's
+// temporary failure.
+func (a *adoption) probe(ctx context.Context, v *node) (err error) {
+	switch p := v.pod; {
+	case p.DeletionTimestamp != nil:
+		return errors.New("the pod is terminating")
+	case p.Status.Phase != corev1.PodRunning:
+		return errors.New(cmp.Or(workload.Trouble(p), "the pod has not started"))
+	}
+	proxy := kube.ToPods{Clients: a.clients}
+	v.status, err = comet.New(comet.Through(proxy)).Status(ctx, v.endpoint())
+	if missingPermission(err) != nil {
+		return explain(err, "create", "pods/proxy", a.namespace, v.pod.Name)
+	}
+	if trouble := workload.Trouble(v.pod); err != nil && trouble != "" {
+		return errors.New(trouble)
+	}
+	if err != nil {
+		return err
+	}
+	// The adapter's status has only the address of the key.
+	status, err := rawStatus(ctx, proxy, v.endpoint())
+	if missingPermission(err) != nil {
+		return explain(err, "get", "pods/proxy", a.namespace, v.pod.Name)
+	}
+	if err != nil {
+		return err
+	}
+	if v.key, err = keys.ParsePublic(status); err != nil {
+		return fault.New(fault.Config, "cannot use the consensus key of pod %s", v.pod.Name).Because("%w", err).Hint("exclude the pod with --selector")
+	}
+	if keys.Address(v.key) != v.status.Address {
+		return errors.New("the node reported two different consensus keys")
+	}
+	return nil
+}
+
+func rawStatus(ctx context.Context, way http.RoundTripper, e chain.Endpoint) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, comet.DefaultTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, string(e)+"/status", http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := way.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("GET /status: %s", answer.Status)
+	}
+	return io.ReadAll(io.LimitReader(answer.Body, maxStatus))
+}
+
+// chooseChain keeps the nodes of the chain that the user has named, or of the only one.
+func (a *adoption) chooseChain() error {
+	pods := map[string][]string{}
+	for _, v := range a.nodes {
+		pods[v.status.ChainID] = append(pods[v.status.ChainID], v.pod.Name)
+	}
+	var found []string
+	for _, id := range slices.Sorted(maps.Keys(pods)) {
+		found = append(found, fmt.Sprintf("%+q in %s", id, strings.ReplaceAll(fault.Several(pods[id]), "; ", ", ")))
+	}
+	id := a.ChainID
+	if n := a.networkNamed(a.Network); n != nil {
+		id = cmp.Or(id, n.Spec.Chain.ChainID)
+	}
+	switch {
+	case len(pods) == 0:
+		return fault.New(fault.Config, "found no chain node in namespace %s", a.namespace).
+			Because("no selected pod serves CometBFT's RPC on port %d, or on a port named %s", defaultRPCPort, rpcPortName).
+			Hint("check -n NAMESPACE; for another port, add --selector SELECTOR --rpc-port PORT")
+	case id == "" && len(pods) > 1:
+		return fault.New(fault.Config, "namespace %s has nodes of %d chains", a.namespace, len(pods)).Because("%s", strings.Join(found, "; ")).
+			Hint("adopt one chain at a time: add --chain-id ID")
+	case id != "" && pods[id] == nil:
+		return fault.New(fault.Config, "found no node of chain %+q in namespace %s", id, a.namespace).Because("the nodes run %s", strings.Join(found, "; ")).
+			Hint("correct --chain-id or --network")
+	}
+	a.nodes = slices.DeleteFunc(a.nodes, func(v *node) bool { return id != "" && v.status.ChainID != id })
+	return nil
+}
+
+// refuseSharedKeys refuses two nodes that report the same consensus key.
+func refuseSharedKeys(nodes []*node) error {
+	pods := map[string]string{}
+	for _, v := range nodes {
+		if other, taken := pods[v.status.Address]; taken {
+			return fault.New(fault.Refused, "pods %s and %s run with the same consensus key %s", other, v.pod.Name, v.status.Address).
+				Because("two processes with one key double-sign, and the chain then slashes the validator and bans it permanently").
+				Hint("stop one of the pods now; only if both use one remote signer, exclude all but one with --selector")
+		}
+		pods[v.status.Address] = v.pod.Name
+	}
+	return nil
+}

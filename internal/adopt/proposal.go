@@ -1,0 +1,228 @@
+package adopt
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apiequality "k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/jsonmergepatch"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube/rbac"
+)
+
+// Node is what was found out about a chain node.
+type Node struct {
+	Name     string
+	Role     Role
+	Workload string // such as statefulset/alice
+	Key      string // where the consensus key is; empty if it was not searched
+	Address  string // consensus address
+	Operator string // empty without a staking record
+	State    chain.Status
+	Power    int64
+	// Restartable is true if Rollcall can restart the node.
+	Restartable bool
+	// Account is that of the operator key; empty if Rollcall has no such key.
+	Account string
+}
+
+// Proposal is the result of Propose.
+type Proposal struct {
+	Height  int64
+	Nodes   []Node
+	Hazards []Hazard
+	// Network is the ValidatorNetwork after the adoption.
+	Network *v1alpha1.ValidatorNetwork
+
+	clients         *kube.Clients
+	existing        *v1alpha1.ValidatorNetwork // nil if the network is new
+	grant           rbac.Grant
+	services        []*corev1.Service
+	earlierServices []*corev1.Service
+	secrets         []*corev1.Secret
+}
+
+func (a *adoption) proposal() *Proposal {
+	order := a.order()
+	p := &Proposal{
+		Hazards: a.hazards, Network: a.network, clients: a.clients, existing: a.existing, grant: rbac.ForNetwork(a.network, order),
+		services: a.newServices, earlierServices: a.earlierServices(), secrets: a.newSecrets,
+	}
+	for _, v := range a.nodes {
+		found := Node{
+			Name: v.name, Role: v.role, Workload: v.workload(), Address: v.status.Address,
+			Operator: v.record.Operator, State: v.record.Status, Power: v.status.VotingPower, Account: v.account,
+		}
+		if ordinal, _ := order.Ordinal(v.name); v.role != Ignored {
+			found.Key, found.Restartable = v.source.String(), !order.WatchOnly(ordinal)
+		}
+		p.Nodes, p.Height = append(p.Nodes, found), max(p.Height, v.status.Height)
+	}
+	return p
+}
+
+// Changes describes what Apply does, one line for each object. It is empty if the network already
+// describes every node.
+func (p *Proposal) Changes() (lines []string) {
+	for _, s := range p.secrets {
+		lines = append(lines, "create Secret "+s.Name+", with the operator key")
+	}
+	for _, s := range p.services {
+		lines = append(lines, "create Service "+s.Name+", for the node's RPC")
+	}
+	if lines == nil && !p.changesNetwork() {
+		return nil
+	}
+	lines = append(lines, "apply Role and RoleBinding "+p.grant.Role.Name)
+	switch spec := p.Network.Spec; {
+	case p.existing == nil:
+		lines = append(lines, fmt.Sprintf("create ValidatorNetwork %s, with a count of %d and the drift policy %s", p.Network.Name, spec.Validators, spec.Drift.Policy))
+	case spec.Wanted != p.existing.Spec.Wanted:
+		lines = append(lines, fmt.Sprintf("extend ValidatorNetwork %s, and raise its count to %d", p.Network.Name, spec.Wanted))
+	case p.changesNetwork():
+		lines = append(lines, "extend ValidatorNetwork "+p.Network.Name)
+	}
+	return lines
+}
+
+func (p *Proposal) changesNetwork() bool {
+	return p.existing == nil || !apiequality.Semantic.DeepEqual(p.existing.Spec, p.Network.Spec)
+}
+
+// Manifests returns all objects of the network for a Git repository. They include neither Secrets
+// nor the fields that only runs write.
+func (p *Proposal) Manifests() (all []*unstructured.Unstructured, err error) {
+	objects := []runtime.Object{p.grant.Role, p.grant.Binding}
+	for _, s := range slices.Concat(p.earlierServices, p.services) {
+		objects = append(objects, s)
+	}
+	for _, object := range append(objects, p.networkManifest()) {
+		o, err := manifest(object)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, o)
+	}
+	return all, nil
+}
+
+func (p *Proposal) networkManifest() *v1alpha1.ValidatorNetwork {
+	n := &v1alpha1.ValidatorNetwork{
+		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "ValidatorNetwork"},
+		ObjectMeta: metav1.ObjectMeta{Name: p.Network.Name, Namespace: p.Network.Namespace},
+		Spec:       *p.Network.Spec.DeepCopy(),
+	}
+	n.Spec.Wanted, n.Spec.Token = 0, 0
+	if slices.Equal(n.Spec.Retired, p.Network.Status.Retired) { // the status keeps the list
+		n.Spec.Retired = nil
+	}
+	return n
+}
+
+// manifest converts an object, without its status and without empty sections of its spec.
+func manifest(object runtime.Object) (*unstructured.Unstructured, error) {
+	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
+	if err != nil {
+		return nil, fmt.Errorf("encode %T: %w", object, err)
+	}
+	delete(content, "status")
+	unstructured.RemoveNestedField(content, "metadata", "creationTimestamp")
+	spec, _ := content["spec"].(map[string]any)
+	for name, value := range spec {
+		if section, ok := value.(map[string]any); ok && len(section) == 0 {
+			delete(spec, name)
+		}
+	}
+	return &unstructured.Unstructured{Object: content}, nil
+}
+
+// Check asks the API server whether it would accept every change, and changes nothing.
+func (p *Proposal) Check(ctx context.Context) error { return p.write(ctx, []string{metav1.DryRunAll}) }
+
+// Apply makes the changes. The network comes last, because the watcher acts on it immediately. After
+// a failure, a new proposal continues with what is missing.
+func (p *Proposal) Apply(ctx context.Context) error { return p.write(ctx, nil) }
+
+func (p *Proposal) write(ctx context.Context, dryRun []string) error {
+	core, ns := p.clients.Kube.CoreV1(), p.clients.Namespace
+	create := metav1.CreateOptions{DryRun: dryRun, FieldManager: fieldmanager.Rollcall, FieldValidation: metav1.FieldValidationStrict}
+	for _, s := range p.secrets {
+		if _, err := core.Secrets(ns).Create(ctx, s, create); err != nil {
+			return explain(err, "create", "secrets", ns, s.Name)
+		}
+	}
+	for _, s := range p.services {
+		if _, err := core.Services(ns).Create(ctx, s, create); err != nil {
+			return explain(err, "create", "services", ns, s.Name)
+		}
+	}
+	if err := p.grant.Apply(ctx, p.clients, dryRun != nil); err != nil {
+		return err
+	}
+	switch {
+	case p.existing == nil:
+		o, err := manifest(p.networkManifest())
+		if err == nil {
+			_, err = p.clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(ns).Create(ctx, o, create)
+		}
+		return p.explainNetwork(err, "create")
+	case p.changesNetwork():
+		return p.explainNetwork(p.patchNetwork(ctx, dryRun), "patch")
+	}
+	return nil
+}
+
+// patchNetwork writes only the changed fields, and only if the spec is still the one that was read.
+// The status may change meanwhile, so the resource version is read again.
+func (p *Proposal) patchNetwork(ctx context.Context, dryRun []string) error {
+	networks := p.clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(p.clients.Namespace)
+	now, err := networks.Get(ctx, p.Network.Name, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	if now.GetUID() != p.existing.UID || now.GetGeneration() != p.existing.Generation {
+		return errChanged
+	}
+	before, err := json.Marshal(v1alpha1.ValidatorNetwork{Spec: p.existing.Spec})
+	if err != nil {
+		return err
+	}
+	after, err := json.Marshal(v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{ResourceVersion: now.GetResourceVersion()}, Spec: p.Network.Spec})
+	if err != nil {
+		return err
+	}
+	patch, err := jsonmergepatch.CreateThreeWayJSONMergePatch(before, after, before)
+	if err != nil {
+		return err
+	}
+	_, err = networks.Patch(ctx, p.Network.Name, types.MergePatchType, patch,
+		metav1.PatchOptions{DryRun: dryRun, FieldManager: fieldmanager.Rollcall, FieldValidation: metav1.FieldValidationStrict})
+	return err
+}
+
+var errChanged = errors.New("the spec has changed")
+
+func (p *Proposal) explainNetwork(err error, verb string) error {
+	switch {
+	case errors.Is(err, errChanged), apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):
+		return fault.New(fault.Transient, "another client changed ValidatorNetwork %s during the adoption", p.Network.Name).Hint("run the command again")
+	case apierrors.IsBadRequest(err): // strict decoding
+		return fault.New(fault.Config, "the API server rejects ValidatorNetwork %s", p.Network.Name).Because("%w", err).
+			Hint("if a field is unknown, update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -")
+	}
+	return explain(err, verb, networkResource, p.clients.Namespace, p.Network.Name)
+}

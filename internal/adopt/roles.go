@@ -1,0 +1,195 @@
+package adopt
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+func (in *inventory) networkNamed(name string) *v1alpha1.ValidatorNetwork {
+	if i := slices.IndexFunc(in.networks, func(n *v1alpha1.ValidatorNetwork) bool { return n.Name == name }); i >= 0 {
+		return in.networks[i]
+	}
+	return nil
+}
+
+// findNetwork decides which ValidatorNetwork is created or extended. It marks the nodes that this
+// network describes, and drops those of other networks.
+func (a *adoption) findNetwork(ctx context.Context) error {
+	id := a.chainID()
+	same := slices.DeleteFunc(slices.Clone(a.networks), func(n *v1alpha1.ValidatorNetwork) bool { return n.Spec.Chain.ChainID != id })
+	if err := a.chooseNetwork(same); err != nil {
+		return err
+	}
+	for _, n := range same {
+		units, err := workload.New(a.clients, n).List(ctx)
+		if err != nil {
+			return err
+		}
+		if n == a.existing {
+			a.markListed(units)
+			continue
+		}
+		for _, p := range units.Pods() {
+			a.nodes = slices.DeleteFunc(a.nodes, func(v *node) bool { return v.pod.Name == p.Name })
+		}
+		if len(a.nodes) == 0 {
+			return fault.New(fault.Refused, "the nodes of chain %s belong to ValidatorNetwork %s, so %s must not manage them", id, n.Name, a.Network).
+				Hint("to add validators to that network: add --network %s", n.Name)
+		}
+	}
+	return nil
+}
+
+// chooseNetwork sets the network's name. same are the networks of the nodes' chain.
+func (a *adoption) chooseNetwork(same []*v1alpha1.ValidatorNetwork) error {
+	switch {
+	case a.Network != "":
+	case len(same) > 1:
+		return fault.New(fault.Config, "ValidatorNetworks %s and %s both manage chain %s", same[0].Name, same[1].Name, a.chainID()).Hint("add --network NAME")
+	case len(same) == 1:
+		a.Network = same[0].Name
+	default:
+		a.Network = dnsLabel(a.chainID())
+	}
+	a.existing = a.networkNamed(a.Network)
+	switch n := a.existing; {
+	case n == nil && validation.IsDNS1123Label(a.Network) != nil:
+		return fault.New(fault.Config, "%+q is not a valid name for a ValidatorNetwork", fault.Clip(a.Network, 80)).
+			Hint("add --network NAME, with at most 63 lowercase letters, digits and hyphens")
+	case n == nil:
+	case !slices.Contains(same, n):
+		return fault.New(fault.Config, "ValidatorNetwork %s manages chain %s, not %s", n.Name, n.Spec.Chain.ChainID, a.chainID()).Hint("add --network with another name")
+	case n.Spec.Chain.Adapter != cosmosAdapter || n.Spec.Clusters != nil:
+		return fault.New(fault.Config, "adopt extends only networks with the cosmos adapter in one cluster, which %s is not", n.Name).
+			Hint("add the validators manually: kubectl -n %s edit vnet %s", a.namespace, n.Name)
+	case a.Stake != "" || len(a.ChainOptions) > 0:
+		return fault.New(fault.Config, "--stake and --chain-option apply only to a new network, but ValidatorNetwork %s exists", n.Name).
+			Hint("kubectl -n %s edit vnet %s", a.namespace, n.Name)
+	}
+	return nil
+}
+
+// markListed gives the nodes of the existing network their names and the role Listed. A further
+// pod of a shared StatefulSet is new, unless it is retired.
+func (a *adoption) markListed(units *workload.Units) {
+	desired, _ := units.Order.First(int(network.Target(a.existing, network.Facts{}))) // reconcile reports too few names
+	for ordinal, p := range units.Pods() {
+		i := slices.IndexFunc(a.nodes, func(v *node) bool { return v.pod.Name == p.Name })
+		if i < 0 {
+			continue
+		}
+		v := a.nodes[i]
+		v.name = units.Order.Name(ordinal)
+		if units.Set == nil || desired.Has(ordinal) || units.Order.IsRetired(ordinal) {
+			v.role = Listed
+		}
+	}
+	a.shared = units.Set
+	a.sortNodes()
+}
+
+// assignRoles decides what each new node becomes, and whether the validators share a StatefulSet.
+func (a *adoption) assignRoles(context.Context) (err error) {
+	for _, v := range a.nodes {
+		switch {
+		case v.role == Listed:
+		case v.staked():
+			v.role = Validator
+		default:
+			v.role = Ignored
+		}
+	}
+	if a.existing == nil && len(a.with(Validator)) == 0 {
+		return fault.New(fault.Refused, "no node of chain %s has a stake, so there is no validator to adopt", a.chainID()).
+			Because("the chain has no staked validator with the consensus key of %s", strings.Join(namesOf(a.nodes), ", ")).
+			Hint("to create a first validator, see docs/guides/join-a-network.md")
+	}
+	var future []string
+	for _, name := range a.Spares {
+		if v := a.find(name); v == nil {
+			future = append(future, name)
+		} else if err := a.makeSpare(v); err != nil {
+			return err
+		}
+	}
+	if a.existing == nil {
+		if a.shared, err = a.sharedSet(a.with(Validator, Spare)); err != nil {
+			return err
+		}
+	}
+	for _, name := range future {
+		if err := a.addFutureSpare(name); err != nil {
+			return err
+		}
+	}
+	return a.refuseConflicts()
+}
+
+func (a *adoption) makeSpare(v *node) error {
+	switch {
+	case a.existing != nil && v.role == Listed && slices.Contains(workload.Retired(a.existing), v.name):
+		return fault.New(fault.Config, "%s is retired, so it cannot be a spare", v.name).Hint("to stake it: kubectl rollcall reinstate %s", v.name)
+	case v.role == Listed:
+		return nil
+	case v.role == Validator:
+		return fault.New(fault.Config, "%s has a stake, so it is a validator and not a spare", v.name).Hint("omit --spare %s", v.name)
+	case v.record.Status == chain.Tombstoned:
+		return fault.New(fault.Refused, "%s is tombstoned: its key double-signed and can never be staked again", v.name).Hint("give the node a new consensus key and an empty volume")
+	}
+	v.role = Spare
+	return nil
+}
+
+func (a *adoption) addFutureSpare(name string) error {
+	if a.find(name) != nil { // named twice
+		return nil
+	}
+	var v *node
+	if a.shared != nil {
+		v = futureNode(a.shared, name, a.nodes[0].port)
+	}
+	if v == nil {
+		return a.unknown("--spare", name)
+	}
+	v.role, v.record.Status, v.status.ChainID = Spare, chain.Unstaked, a.chainID()
+	a.nodes = append(a.nodes, v)
+	return nil
+}
+
+// refuseConflicts refuses a new node that the network cannot describe beside its other validators.
+func (a *adoption) refuseConflicts() error {
+	for i, v := range a.nodes {
+		if !v.added() {
+			continue
+		}
+		if a.shared != nil && (v.set == nil || v.set.Name != a.shared.Name) {
+			return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s, whose validators share StatefulSet %s", v.workload(), a.Network, a.shared.Name).
+				Hint("adopt it as a separate network with --network NAME, or exclude it with --selector")
+		}
+		var listed []string
+		var roster []v1alpha1.RosterEntry
+		if a.existing != nil {
+			listed, roster = a.existing.Spec.Workload.Names, a.existing.Status.Roster
+		}
+		if slices.Contains(listed, v.name) || slices.Contains(namesOf(a.nodes[:i]), v.name) {
+			return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s: another workload has the name %s", v.workload(), a.Network, v.name).
+				Hint("if it is the same validator, correct spec.workload.nodes; otherwise exclude it with --selector, and list it under another name")
+		}
+		for _, e := range roster {
+			if name := workload.OrderOf(a.existing).Name(int(e.Ordinal)); e.Address == v.status.Address && e.Address != "" && name != v.name {
+				return fault.New(fault.Refused, "%s runs with the consensus key of validator %s, and would double-sign beside that validator's own pod", v.workload(), name).
+					Hint("if the validator has moved, correct its entry of spec.workload.nodes: kubectl -n %s edit vnet %s", a.namespace, a.Network)
+			}
+		}
+	}
+	return nil
+}

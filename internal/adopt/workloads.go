@@ -1,0 +1,184 @@
+package adopt
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+const (
+	releaseAnnotation = "meta.helm.sh/release-name"
+	instanceLabel     = "app.kubernetes.io/instance"
+)
+
+// identifyWorkloads finds each node's workload, names the nodes, and sorts them by name.
+func (a *adoption) identifyWorkloads() {
+	uses := map[string]int{}
+	for _, v := range a.nodes {
+		a.findOwner(v)
+		for _, name := range v.possibleNames() {
+			uses[name]++
+		}
+	}
+	for _, v := range a.nodes {
+		names := v.possibleNames()
+		v.name = names[len(names)-1]
+		if i := slices.IndexFunc(names, func(name string) bool { return uses[name] == 1 }); i >= 0 {
+			v.name = names[i]
+		}
+	}
+	a.sortNodes()
+}
+
+// sortNodes sorts by name, and names that differ only in a final number by that number.
+func (a *adoption) sortNodes() {
+	stem := func(v *node) string { return strings.TrimRight(v.name, "0123456789") }
+	slices.SortFunc(a.nodes, func(v, w *node) int {
+		return cmp.Or(cmp.Compare(stem(v), stem(w)), cmp.Compare(len(v.name), len(w.name)), cmp.Compare(v.name, w.name))
+	})
+}
+
+func (in *inventory) findOwner(v *node) {
+	for i := range in.sets {
+		if metav1.IsControlledBy(v.pod, &in.sets[i]) {
+			v.set = &in.sets[i]
+		}
+	}
+	owner := metav1.GetControllerOf(v.pod)
+	if owner == nil || owner.Kind != "ReplicaSet" {
+		return
+	}
+	// The Deployment controller names its ReplicaSets NAME-HASH.
+	name := strings.TrimSuffix(owner.Name, "-"+v.pod.Labels[appsv1.DefaultDeploymentUniqueLabelKey])
+	if i := slices.IndexFunc(in.deployments, func(d appsv1.Deployment) bool { return d.Name == name }); i >= 0 {
+		v.deployment = &in.deployments[i]
+	}
+}
+
+// possibleNames returns the names of the node's release, workload and pod, without repetitions.
+func (v *node) possibleNames() (names []string) {
+	all := []string{v.pod.Annotations[releaseAnnotation], v.pod.Labels[instanceLabel], v.pod.Name}
+	switch {
+	case v.set != nil && workload.Replicas(v.set) > 1:
+		all = []string{v.pod.Name}
+	case v.set != nil:
+		all = []string{v.set.Annotations[releaseAnnotation], v.pod.Labels[instanceLabel], v.set.Name, v.pod.Name}
+	case v.deployment != nil:
+		all = []string{v.deployment.Annotations[releaseAnnotation], v.pod.Labels[instanceLabel], v.deployment.Name, v.pod.Name}
+	}
+	for _, name := range all {
+		if name = dnsLabel(name); name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+var notInLabel = regexp.MustCompile(`[^a-z0-9]+`)
+
+// dnsLabel turns text into a name that Kubernetes accepts; empty if nothing is left.
+func dnsLabel(text string) string {
+	if validation.IsDNS1123Label(text) == nil {
+		return text
+	}
+	text = notInLabel.ReplaceAllString(strings.ToLower(text), "-")
+	return strings.Trim(text[:min(len(text), validation.DNS1123LabelMaxLength)], "-")
+}
+
+// workload names what runs the node, as kubectl does.
+func (v *node) workload() string {
+	switch {
+	case v.set != nil:
+		return "statefulset/" + v.set.Name
+	case v.deployment != nil:
+		return "deployment/" + v.deployment.Name
+	}
+	return "pod/" + v.pod.Name
+}
+
+// persistent reports whether the pod has a volume that outlives it.
+func (v *node) persistent() bool {
+	return slices.ContainsFunc(v.pod.Spec.Volumes, func(volume corev1.Volume) bool {
+		return volume.PersistentVolumeClaim != nil || volume.HostPath != nil
+	})
+}
+
+// ownsSet reports whether Rollcall can restart the node through a StatefulSet of its own. Without
+// a persistent volume, a restart would lose the signing state.
+func (v *node) ownsSet() bool {
+	return v.set != nil && workload.Replicas(v.set) == 1 && v.pod.Name == workload.PodName(v.set.Name, 0) && v.persistent()
+}
+
+// sharedSet returns the StatefulSet that runs all the given nodes and several pods; nil if there is
+// none. Rollcall then manages all of its pods, so each must be a node that was queried.
+func (a *adoption) sharedSet(nodes []*node) (*appsv1.StatefulSet, error) {
+	set := nodes[0].set
+	if set == nil || workload.Replicas(set) < 2 || slices.ContainsFunc(nodes, func(v *node) bool { return v.set != set || !v.persistent() }) {
+		return nil, nil
+	}
+	for _, ordinal := range workload.UnitsOf(workload.Order{}, set).Asked() {
+		name := workload.PodName(set.Name, ordinal)
+		switch {
+		case a.find(name) != nil:
+		case slices.ContainsFunc(a.pods, func(p corev1.Pod) bool { return p.Name == name }):
+			return nil, nil
+		default:
+			return nil, fault.New(fault.Transient, "a node is unreachable, so its chain and its consensus key are unknown").
+				Because("StatefulSet %s has no pod %s", set.Name, name).Hint("kubectl -n %s describe statefulset %s", a.namespace, set.Name)
+		}
+	}
+	return set, nil
+}
+
+// futureNode returns a pod that a shared StatefulSet does not run yet; nil if the name is not one.
+func futureNode(set *appsv1.StatefulSet, name string, port int32) *node {
+	ordinal, ok := workload.Ordinal(set.Name, name)
+	if asked := workload.UnitsOf(workload.Order{}, set).Asked(); !ok || len(asked) == 0 || ordinal <= asked[len(asked)-1] {
+		return nil
+	}
+	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: *set.Spec.Template.Spec.DeepCopy()}
+	p.Labels = labels.Merge(set.Spec.Template.Labels, labels.Set{appsv1.StatefulSetPodNameLabel: name})
+	p.Spec.Hostname, p.Spec.Subdomain = name, set.Spec.ServiceName
+	return &node{pod: p, port: port, absent: true, name: name, set: set}
+}
+
+// identityLabels keep their values when a pod is replaced, unlike versions, revisions and states.
+var identityLabels = []string{instanceLabel, "app.kubernetes.io/name", "app.kubernetes.io/component", "app", "name"}
+
+// selectorOf returns labels that select only the node's pod, and its successors.
+func (in *inventory) selectorOf(v *node) (labels.Set, error) {
+	selector := labels.Set{}
+	switch {
+	case v.set != nil:
+		return labels.Set{appsv1.StatefulSetPodNameLabel: v.pod.Name}, nil
+	case v.deployment != nil:
+		maps.Copy(selector, v.deployment.Spec.Selector.MatchLabels)
+		if in.matchesOnly(selector, v.pod) {
+			return selector, nil
+		}
+	}
+	// Every identifying label is used, so that a later pod of the same release, such as a hook's, is
+	// less likely to match. Operators label a pod with its name, or with that of their own object.
+	owner := metav1.GetControllerOf(v.pod)
+	for key, value := range v.pod.Labels {
+		if slices.Contains(identityLabels, key) || value == v.pod.Name || owner != nil && value == owner.Name {
+			selector[key] = value
+		}
+	}
+	if !in.matchesOnly(selector, v.pod) {
+		return nil, fault.New(fault.Config, "no stable labels select only pod %s, so Rollcall could not find its successor", v.pod.Name).
+			Hint("give each validator's pod its own value of the label %s", instanceLabel)
+	}
+	return selector, nil
+}
