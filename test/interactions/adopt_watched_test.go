@@ -1,0 +1,122 @@
+//go:build e2e && adopt
+
+package interactions
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/test/chainview"
+)
+
+// Each validator is a Deployment whose key is in a ConfigMap, behind a Service with another port.
+func TestAdoptDeployments(t *testing.T) {
+	t.Parallel()
+	s := newAdoptSite(t, "deployment")
+	defer s.close(t)
+	names := []string{"alice", "bob", "carol", "dave", "erin"}
+	keys := s.createChain(t, adoptChain{configMap: "chain", id: s.namespace, peers: adoptReleases(names[:4]...), accounts: 5, window: 60})
+	for i, name := range names {
+		s.createConfigMap(t, name+"-config", keys[i].files())
+		s.deploy(t, adoptHelm3, name, "keys="+name+"-config")
+	}
+	s.installRollcall(t, adoptHelm3, false)
+	s.awaitNodes(t, 5)
+
+	out := s.adopt(t, "--selector=app.kubernetes.io/instance!=bob", "--spare=erin")
+	require.Contains(t, out, "ConfigMap alice-config holds a private consensus key")
+	require.Contains(t, out, "helm uninstall alice deletes PersistentVolumeClaim alice-data")
+	require.Equal(t, []string{"alice", "carol", "dave", "erin"}, s.resource(t).Spec.Workload.Names)
+
+	// A second run adds the staked validator before the spare, so that the count does not select the spare.
+	require.Contains(t, s.adopt(t), "raise its count to 4")
+	require.Equal(t, []string{"alice", "carol", "dave", "bob", "erin"}, s.resource(t).Spec.Workload.Names)
+	s.awaitReady(t, metav1.ConditionTrue)
+	s.rollcall(t, "verify")
+	s.requireNoRestarts(t, "alice")
+
+	// The owner stops a validator until the chain jails it. Its next pod has another name.
+	s.audit.plannedJails = []string{keys[1].address(t)}
+	s.kubectl(t, "scale", "deployment/bob-validator", "--replicas=0")
+	s.awaitReady(t, metav1.ConditionFalse)
+	s.query(t, "bob to be jailed", func(ctx context.Context, node chainview.Node) error {
+		jailed, err := everJailed(ctx, node)
+		if err == nil && len(jailed) == 0 {
+			err = errors.New("no validator is jailed")
+		}
+		return err
+	})
+	s.kubectl(t, "scale", "deployment/bob-validator", "--replicas=1")
+	s.awaitNodes(t, 5)
+	require.Contains(t, s.run(t, fault.Config, "adopt", "--yes", s.operatorKey(t, "bob", keys[4])), "is staked by")
+	s.adopt(t, s.operatorKey(t, "bob", keys[1]), s.operatorKey(t, "erin", keys[4]))
+	s.rollcall(t, "unjail", "bob")
+	require.Contains(t, s.validatorSet(t), keys[1].address(t))
+
+	pods := s.podUIDs(t)
+	s.rollcall(t, "scale", "5")
+	s.rollcall(t, "remove", "bob")
+	require.ElementsMatch(t, []string{keys[0].address(t), keys[2].address(t), keys[3].address(t), keys[4].address(t)}, s.validatorSet(t))
+	require.Equal(t, pods, s.podUIDs(t))
+	s.awaitReady(t, metav1.ConditionTrue)
+}
+
+// Each validator is a bare pod without a Service of its own, as operators create them. No two
+// Secrets are named alike, and the spare has generated its key on its volume.
+func TestAdoptBarePods(t *testing.T) {
+	t.Parallel()
+	s := newAdoptSite(t, "pod")
+	defer s.close(t)
+	keys := s.createChain(t, adoptChain{configMap: "chain", id: s.namespace, peers: adoptReleases("alice", "bob", "carol", "dave"), accounts: 5})
+	for i, v := range []struct{ name, secret, entry string }{
+		{"alice", "signer-eu", genesis.ConsensusEntry},
+		{"bob", "bob-priv-key", genesis.ConsensusEntry},
+		{"carol", "keys-v2", "priv_validator_key_json"},
+		{"dave", "imported", genesis.ConsensusEntry},
+	} {
+		s.createSecret(t, v.secret, map[string][]byte{genesis.NodeEntry: keys[i][genesis.NodeEntry], v.entry: keys[i][genesis.ConsensusEntry]})
+		s.deploy(t, adoptHelm4, v.name, "keys="+v.secret, "entry="+v.entry)
+	}
+	s.deploy(t, adoptHelm4, "erin", "keys=")
+	s.installRollcall(t, adoptHelm4, false)
+	s.awaitNodes(t, 5)
+
+	// The manifests for Git are complete: applied as they are, they leave adopt nothing to add.
+	manifests := execute(t, "", "kubectl-rollcall", "-n", s.namespace, "adopt", "--dry-run", "-o", "yaml")
+	t.Log(manifests)
+	require.Empty(t, s.adopted(t), "objects after a dry run")
+	execute(t, manifests, "kubectl", "apply", "--server-side", "-f", "-")
+	require.Contains(t, s.adopt(t), "Nothing to add")
+	s.awaitReady(t, metav1.ConditionTrue)
+	s.rollcall(t, "verify")
+	require.Regexp(t, `carol .*Bonded`, s.run(t, fault.OK, "status"))
+	s.requireNoRestarts(t, "carol")
+
+	members, pods := s.validatorSet(t), s.podUIDs(t)
+	require.Contains(t, s.adopt(t, "--spare=erin", s.operatorKey(t, "erin", keys[4]), s.operatorKey(t, "carol", keys[2])), "volume or signer")
+	s.rollcall(t, "replace", "carol")
+	after := s.validatorSet(t)
+	require.Len(t, after, 4)
+	require.Subset(t, after, slices.DeleteFunc(members, func(address string) bool { return address == keys[2].address(t) }))
+	require.NotContains(t, after, keys[2].address(t))
+	require.Equal(t, pods, s.podUIDs(t))
+	s.rollcall(t, "doctor")
+}
+
+// requireNoRestarts requires that the restarting operations are refused before they start a run.
+func (s *adoptSite) requireNoRestarts(t *testing.T, name string) {
+	t.Helper()
+	pods := s.podUIDs(t)
+	for _, args := range [][]string{{"roll"}, {"roll", name}, {"upgrade", chainImage}, {"rotate", name}, {"handover", name}} {
+		require.Contains(t, s.run(t, fault.Refused, args...), "its pod is found by the selector")
+	}
+	require.Equal(t, pods, s.podUIDs(t))
+	require.Nil(t, s.resource(t).Status.LastOperation)
+}

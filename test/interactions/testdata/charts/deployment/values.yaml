@@ -1,0 +1,8 @@
+image: local.test/rollcall-demo-chain:dev
+# A ConfigMap with genesis.json and config.toml.
+chain: chain
+component: validator
+rpcHost: 0.0.0.0
+podAnnotations: {}
+# A ConfigMap with node_key.json and priv_validator_key.json.
+keys: ""

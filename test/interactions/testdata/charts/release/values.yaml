@@ -1,0 +1,9 @@
+image: local.test/rollcall-demo-chain:dev
+# A ConfigMap with genesis.json and config.toml.
+chain: chain
+component: validator
+rpcHost: 0.0.0.0
+podAnnotations: {}
+# A Secret with node_key.json and priv_validator_key.json.
+keys: ""
+updateStrategy: RollingUpdate
