@@ -79,6 +79,10 @@ test-chart: ### the chart with real Helm 3 and 4: values, equality with kustomiz
 	$(call say,the Helm chart)
 	@$(GO) test -tags adopt -count=1 -timeout 30m ./tools/chart
 
+test-live: ## one validator on a chain that others run, with its operator key outside the cluster; ONLY=REGEXP selects tests
+	$(call say,a validator among strangers on the embedded cluster)
+	@test/interactions/run.sh live '$(ONLY)'
+
 test-adopt: ## adoption of other charts' validators, and Rollcall's own chart, on Helm 3 and 4; ONLY=REGEXP selects tests
 	$(call say,adoption on the embedded cluster)
 	@test/interactions/run.sh adopt '$(ONLY)'

@@ -52,6 +52,8 @@ func typeName(t reflect.Type) string {
 		return "word"
 	case reflect.TypeFor[Names]():
 		return "names"
+	case reflect.TypeFor[SignedTx]():
+		return "string"
 	}
 	return t.Kind().String()
 }

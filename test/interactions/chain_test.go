@@ -3,6 +3,7 @@
 package interactions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,7 +57,7 @@ func (n *network) node(pod string) chainview.Node {
 }
 
 // chain returns a node that was up to date at the last poll.
-func (n *network) chain() chainview.Node { return n.node(n.audit.pod) }
+func (n *network) chain() chainview.Node { return cmp.Or(n.host, n).node(n.audit.pod) }
 
 // until waits for a condition. It audits the chain meanwhile, so that a scenario fails at the
 // first damage and not at a time limit.
@@ -99,9 +100,9 @@ func (n *network) runHook() {
 // returns an error if the chain could not be read.
 func (n *network) auditChain(ctx context.Context, t *testing.T) error {
 	t.Helper()
-	a := &n.audit
+	a := n.audit
 	a.polledAt = time.Now()
-	err := n.findHead(ctx, t)
+	err := cmp.Or(n.host, n).findHead(ctx, t)
 	if a.height > 0 && !a.mayHalt(a.height) {
 		require.Less(t, time.Since(a.grewAt), haltThreshold, "unplanned halt at height %d", a.height)
 	}
@@ -131,7 +132,7 @@ func (n *network) auditChain(ctx context.Context, t *testing.T) error {
 // findHead selects the node that is furthest ahead. It keeps a node that makes progress.
 func (n *network) findHead(ctx context.Context, t *testing.T) error {
 	t.Helper()
-	a := &n.audit
+	a := n.audit
 	err := errors.New("no node answers at the chain's height")
 	candidates := []string{a.pod}
 	for _, p := range n.listPods(t, validatorSelector) {

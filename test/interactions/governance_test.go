@@ -91,7 +91,12 @@ func (n *network) broadcast(t *testing.T, address, messages string) {
 	})
 	file := filepath.Join(t.TempDir(), "tx.json")
 	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, `{"body": {"messages": [%s]}, "auth_info": {"fee": {"gas_limit": "1000000"}}}`, messages), 0o600))
-	signed := n.chainCLI(t, "", "tx", "sign", file, "--from=operator", "--chain-id="+chainID, "--offline", "--account-number="+answer.Info.Number, "--sequence="+answer.Info.Sequence)
+	n.broadcastSigned(t, n.chainCLI(t, "", "tx", "sign", file, "--from=operator", "--chain-id="+chainID, "--offline", "--account-number="+answer.Info.Number, "--sequence="+answer.Info.Sequence))
+}
+
+// broadcastSigned submits a signed transaction in JSON to a node.
+func (n *network) broadcastSigned(t *testing.T, signed string) {
+	t.Helper()
 	tx, err := base64.StdEncoding.DecodeString(n.chainCLI(t, signed, "tx", "encode", "-"))
 	require.NoError(t, err)
 	var result struct {

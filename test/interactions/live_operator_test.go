@@ -35,7 +35,7 @@ func liveStakeByMultisig(t *testing.T, l *live) {
 	sent := n.transactions(t)
 	require.Len(t, n.validatorSet(t), 3, "the active set is full")
 	l.expect(t, fault.SignatureRequired, "tx show validator-0", "scale", "1")
-	require.Empty(t, n.kubectl(t, "get", "leases", "-o", "jsonpath={.items[*].spec.holderIdentity}"), "holders of the lock")
+	require.Empty(t, n.kubectl(t, "get", "dlock", "-o", "jsonpath={.items[*].spec.holder}"), "holders of the lock")
 	require.Equal(t, sent, n.transactions(t))
 
 	n.rollcall(t, "tx", "submit", l.sign(t, 0))

@@ -46,7 +46,9 @@ type network struct {
 	dir       string // for files that outlive a scenario
 	kube      kubernetes.Interface
 	dynamic   dynamic.Interface
-	audit     audit
+	audit     *audit
+	// host is the network whose nodes are audited, if this one has joined its chain.
+	host *network
 	// onPoll runs during every wait, if it is set.
 	onPoll func()
 
@@ -66,7 +68,7 @@ func newNetwork(t *testing.T, o options, dir string) *network {
 	require.NoError(t, err, `eval "$(make -s env)" sets KUBECONFIG`)
 	config.QPS, config.Burst = 100, 200
 	n := &network{
-		options: o, namespace: o.name + "-" + rand.String(4), dir: dir, image: chainImage,
+		options: o, namespace: o.name + "-" + rand.String(4), dir: dir, image: chainImage, audit: &audit{},
 		kube: kubernetes.NewForConfigOrDie(config), dynamic: dynamic.NewForConfigOrDie(config),
 	}
 	if o.rotatesKeys {

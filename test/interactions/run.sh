@@ -41,7 +41,7 @@ test/demo/demo.sh prepare
 test/demo/demo.sh build
 go test -tags "e2e${suite:+,$suite}" -c -o "$out/interactions.test" ./test/interactions
 # This build takes minutes the first time, and would starve a running chain.
-[[ " $selected " != *" killed-rotation "* ]] || go run ./test/daemons/cmd/daemon-binary demo-chain
+[[ " $selected " != *" killed-rotation "* && $suite != live ]] || go run ./test/daemons/cmd/daemon-binary demo-chain
 
 cluster down # a run that was killed leaves its cluster behind
 cluster up
