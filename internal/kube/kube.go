@@ -158,7 +158,7 @@ func Explain(err error, verb, resource, namespace, name string) error {
 		if advice := Refusal(err.Error()); advice != "" {
 			return f.Hint("%s", advice)
 		}
-		return f.Hint("grant this service account permission to %s %s in namespace %s (manifests/base/rbac.yaml)", verb, resource, namespace)
+		return f.Hint("grant this service account permission to %s %s in namespace %[3]s; kubectl rollcall -n %[3]s doctor prints the command", verb, resource, namespace)
 	case apierrors.IsUnauthorized(err):
 		return fault.New(fault.Config, "%s: %w", what, err).Hint("the cluster rejected the credentials: renew them and run the command again")
 	case apierrors.IsNotFound(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
