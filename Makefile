@@ -240,6 +240,9 @@ test-fuzz: ### every parser of outside input for FUZZTIME each
 dist: ## make what a release consists of, in dist/
 	@tools/dist/dist.sh
 
+release-notes: ### print the changelog's section for VERSION
+	@tools/dist/notes.sh $(VERSION)
+
 generate: ## make the CRDs, deep copies, workflow templates, the Helm chart and the reference from the code
 	@$(GO) -C tools/controller-gen build -o $(CURDIR)/bin/controller-gen sigs.k8s.io/controller-tools/cmd/controller-gen
 	@bin/controller-gen object crd paths=./api/... output:crd:dir=manifests/crds

@@ -1,0 +1,30 @@
+# This workflow passes actionlint, but has not run on GitHub yet.
+name: Checks
+"on":
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+permissions:
+  contents: read
+concurrency:
+  group: checks-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      # .ci/run is make test, the linters, and samples of the long suites.
+      - uses: ./.github/actions/run-as-root
+        with: {command: .ci/run}
+  packaging:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/run-as-root
+        with: {command: make lint-actions test-chart}
