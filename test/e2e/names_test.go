@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,7 +16,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/test/gobuild"
 )
 
 // firstOfEach is validator-0's pod in a demo with a workload for each validator.
@@ -94,12 +94,12 @@ func (d *demo) requireSign(t *testing.T, n int) *v1alpha1.ValidatorNetwork {
 	return record
 }
 
-// helm runs a command of Helm, which is built from its module.
+// helm runs a command of Helm 4.
 func (d *demo) helm(t *testing.T, args ...string) (output string, code int) {
 	t.Helper()
-	path, err := gobuild.Build(t.Context(), gobuild.Target{Name: "helm", Dir: "test/helm", Package: "helm.sh/helm/v4/cmd/helm"})
+	path, err := exec.CommandContext(t.Context(), filepath.Join(d.root, "test", "tool.sh"), "helm4").Output()
 	require.NoError(t, err)
-	return d.command(t, path, append([]string{"--namespace", namespace}, args...)...)
+	return d.command(t, strings.TrimSpace(string(path)), append([]string{"--namespace", namespace}, args...)...)
 }
 
 // chart writes a chart with a node as the demo has it and the documented hook. A release
