@@ -83,7 +83,7 @@ test-live: ## one validator on a chain that others run, with its operator key ou
 	$(call say,a validator among strangers on the embedded cluster)
 	@test/interactions/run.sh live '$(ONLY)'
 
-test-adopt: ## adoption of other charts' validators, and Rollcall's own chart, on Helm 3 and 4; ONLY=REGEXP selects tests
+test-adopt: test-chart ## adoption of other charts' validators, and Rollcall's own chart, on Helm 3 and 4; ONLY=REGEXP selects tests
 	$(call say,adoption on the embedded cluster)
 	@test/interactions/run.sh adopt '$(ONLY)'
 
