@@ -6,8 +6,8 @@
 // start only after all keys and the genesis exist. If the step is killed or runs concurrently with
 // another instance, it resumes from the existing objects. A key is written only to its Secret. An
 // operator key gets a separate Secret with spec.keys.operatorSecret, and is not generated with
-// spec.keys.offline. The
-// step does not guarantee that the chain starts from the genesis.
+// spec.keys.offline. The Job has the chain binary validate the genesis before it is stored, which
+// does not guarantee that the chain starts from it.
 package makegenesis
 
 import (
@@ -45,6 +45,7 @@ type Config struct {
 	Stake    string `envconfig:"GENESIS_STAKE" desc:"stake of each genesis validator; defaults to the network's spec.stake.amount"`
 	Funds    string `envconfig:"GENESIS_FUNDS" desc:"comma-separated initial balance of each account, for example 1000000000stake,500uphoton"`
 	Fee      string `envconfig:"GENESIS_FEE" desc:"fee of each genesis transaction, on chains that require a fee"`
+	Stage    string `envconfig:"GENESIS_STAGE" desc:"draft writes the genesis to draft.json for the chain binary to validate; store stores it only if it equals validated.json; if unset, the genesis is stored without validation"`
 	KeysOnly bool   `split_words:"true" desc:"generate keys but no genesis, to join an existing chain"`
 }
 
@@ -57,6 +58,9 @@ const appearTimeout = time.Minute
 func work(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	if c.DryRun {
 		return step.Result{Message: "dry run: nothing was created"}, nil
+	}
+	if err := c.checkStage(); err != nil {
+		return step.Result{}, err
 	}
 	var set *appsv1.StatefulSet
 	var order workload.Order
@@ -87,9 +91,14 @@ func work(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	}
 	m.fresh = made == nil
 	if m.fresh {
-		if made, err = m.create(ctx); err != nil {
+		if made, err = m.create(ctx); errors.Is(err, errDrafted) {
+			return step.Result{Message: err.Error()}, nil
+		} else if err != nil {
 			return step.Result{}, err
 		}
+	}
+	if c.Stage == stageDraft {
+		return step.Result{Message: "nothing to do: the genesis exists"}, nil
 	}
 	started, err := m.startAll(ctx, order, made, int(network.Target(s.Network, network.Facts{})))
 	if err != nil {

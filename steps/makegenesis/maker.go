@@ -114,6 +114,9 @@ func (m maker) create(ctx context.Context) (*genesis.Summary, error) {
 	if len(without) > 0 {
 		m.s.Log.Warn("ignoring settings for modules that this version of the chain does not have", "modules", strings.Join(without, ", "))
 	}
+	if err := m.c.pass(text); err != nil {
+		return nil, err
+	}
 	made := of.Summary()
 	order := workload.OrderOf(n)
 	object, err := ConfigMap(n.Name, func(v genesis.Node) string { return order.Pod(v.Ordinal) + "." + m.service }, made, text)

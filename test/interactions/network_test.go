@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -35,6 +36,7 @@ type options struct {
 	each        bool // one StatefulSet per validator
 	onDelete    bool // the manifest specifies the update strategy OnDelete
 	serverSide  bool // the manifest is applied server-side, as by Helm 4 or Flux
+	validated   bool // the chain binary validates the genesis
 	rotatesKeys bool // the chain supports the rotation of consensus keys
 }
 
@@ -103,9 +105,24 @@ func (n *network) manifest(t *testing.T) []*unstructured.Unstructured {
 			require.NoError(t, unstructured.SetNestedField(o.Object, n.genesisSettings(), "data", "genesis.yaml"))
 		case o.GetKind() == "StatefulSet":
 			n.adaptStatefulSet(t, o)
+		case o.GetKind() == "Job" && !n.validated:
+			skipValidation(t, o)
 		}
 	}
 	return objects
+}
+
+// skipValidation lets the genesis Job store a jail time below one minute, which the chain runs with
+// but its command "genesis validate" rejects.
+func skipValidation(t *testing.T, job *unstructured.Unstructured) {
+	t.Helper()
+	containers, _, err := unstructured.NestedFieldNoCopy(job.Object, "spec", "template", "spec", "initContainers")
+	require.NoError(t, err)
+	for _, c := range containers.([]any) {
+		if c := c.(map[string]any); c["name"] == "validate" {
+			c["command"] = slices.Insert(c["command"].([]any), 2, any("--validate=none"))
+		}
+	}
 }
 
 func (n *network) adaptStatefulSet(t *testing.T, set *unstructured.Unstructured) {

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/devnet"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
@@ -38,6 +39,12 @@ belong to the chain, and that the nodes agree.`,
 			if m.ChainID == "" {
 				return fault.New(fault.Config, "--join is required").Hint("add --join CHAIN-ID, or create a new chain with kubectl rollcall new devnet")
 			}
+			if m.Join.SnapshotSHA256, err = nodeapi.ParseDigest(m.Join.SnapshotSHA256); err != nil {
+				return fmt.Errorf("--snapshot-sha256: %w", err)
+			}
+			if m.Join.SnapshotSHA256 != "" && m.Join.Snapshot == "" {
+				return fault.New(fault.Config, "--snapshot-sha256 requires --snapshot")
+			}
 			if m.Join.RPC, err = join.Endpoints(rpc); err != nil {
 				return fmt.Errorf("--rpc: %w", err)
 			}
@@ -62,9 +69,10 @@ belong to the chain, and that the nodes agree.`,
 	addOperatorFlags(cmd, &m.Operators)
 	f := cmd.Flags()
 	f.StringVar(&m.ChainID, "join", "", "ID of the chain to join (required)")
-	f.StringVar(&m.Join.Genesis, "genesis", "", "URL of the chain's genesis.json (required)")
+	f.StringVar(&m.Join.Genesis, "genesis", "", "URL of the chain's genesis.json, which may be compressed or in a tar archive (required)")
 	f.StringVar(&rpc, "rpc", "", "comma-separated RPC URLs of two nodes with different operators (required)")
-	f.StringVar(&m.Join.Snapshot, "snapshot", "", "URL of a tar archive of a node's data directory, for chains without state sync")
+	f.StringVar(&m.Join.Snapshot, "snapshot", "", "URL of a tar archive of a node's data directory (plain, lz4, zstd or gzip), for chains without state sync")
+	f.StringVar(&m.Join.SnapshotSHA256, "snapshot-sha256", "", "expected SHA-256 of that archive, in hex")
 	f.StringVar(&m.Join.Stake, "stake", "", "amount that each validator stakes, with its denomination; defaults to one unit of voting power")
 	return cmd
 }

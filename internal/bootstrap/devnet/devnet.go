@@ -235,6 +235,7 @@ func (o *Options) values() (map[string]any, error) {
 		"stake": power(newcomer) + denom, "genesisStake": power(first) + denom, "funds": strings.Join(all, ","), "genesisFee": p.GenesisFee,
 		"image": o.Image, "rollcallImage": o.RollcallImage, "nodeImage": o.NodeImage,
 		"run": o.run(), "init": append([]string{o.starter(), "init", "--chain-id=" + o.ChainID, "--", p.Binary}, p.Init...),
+		"validate":    []string{o.starter(), "validate", "--", p.Binary},
 		"configTOML":  fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime),
 		"appTOML":     gasPriceSetting("0"+denom) + "api.enable = true\napi.address = \"tcp://0.0.0.0:1317\"\ngrpc.address = \"0.0.0.0:9090\"\n",
 		"genesisYAML": settings, "storage": "2Gi",

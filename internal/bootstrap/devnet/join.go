@@ -15,6 +15,8 @@ type Join struct {
 	Genesis, SHA256 string
 	// Snapshot is the address of another node's data; empty for state sync.
 	Snapshot string
+	// SnapshotSHA256 is that archive's digest in hex; optional.
+	SnapshotSHA256 string
 	// RPC are nodes that others run.
 	RPC []chain.Endpoint
 	// Stake of each validator, with its denomination; one unit of voting power when empty.
@@ -29,6 +31,9 @@ func (j *Join) flags(chainID string) []string {
 	all := []string{"--join=" + chainID, "--genesis-url=" + j.public(j.Genesis), "--genesis-sha256=" + j.SHA256, "--rpc=" + strings.Join(j.publicRPC(), ",")}
 	if j.Snapshot != "" {
 		all = append(all, "--snapshot="+j.public(j.Snapshot))
+	}
+	if j.SnapshotSHA256 != "" {
+		all = append(all, "--snapshot-sha256="+j.SnapshotSHA256)
 	}
 	return all
 }

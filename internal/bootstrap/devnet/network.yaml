@@ -296,7 +296,7 @@ spec:
     spec:
       restartPolicy: Never
       serviceAccountName: genesis
-      # Only the last container gets the token. The chain's image has no access to the token or to any key.
+      # Only Rollcall's containers get the token. The chain's image has no access to the token or to any key.
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -328,11 +328,39 @@ spec:
             - {name: settings, mountPath: /settings, readOnly: true}
             - {name: work, mountPath: /work}
             - {name: tmp, mountPath: /tmp}
+        - name: draft-genesis
+          image: <rollcallImage>
+          command: [make-genesis]
+          env:
+            - {name: ROLLCALL_GENESIS_STAGE, value: draft}
+            - {name: ROLLCALL_GENESIS_STAKE, value: <genesisStake>}
+            - {name: ROLLCALL_GENESIS_FUNDS, value: <funds>}
+            - {name: ROLLCALL_GENESIS_FEE, value: <genesisFee>}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+          volumeMounts:
+            - {name: settings, mountPath: /settings, readOnly: true}
+            - {name: work, mountPath: /work}
+            - {name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+        # A stored genesis is immutable, so the chain binary validates it first.
+        - name: validate
+          image: <image>
+          command: <validate>
+          env:
+            - {name: HOME, value: /tmp}
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          resources: {requests: {cpu: 100m, memory: 128Mi}}
+          volumeMounts:
+            - {name: rollcall, mountPath: /rollcall, readOnly: true}
+            - {name: work, mountPath: /work}
+            - {name: tmp, mountPath: /tmp}
       containers:
         - name: make-genesis
           image: <rollcallImage>
           command: [make-genesis]
           env:
+            - !new {name: ROLLCALL_GENESIS_STAGE, value: store}
             - !new {name: ROLLCALL_GENESIS_STAKE, value: <genesisStake>}
             - !new {name: ROLLCALL_GENESIS_FUNDS, value: <funds>}
             - !new {name: ROLLCALL_GENESIS_FEE, value: <genesisFee>}

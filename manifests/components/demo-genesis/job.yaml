@@ -65,7 +65,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: genesis-00a4441e
+  name: genesis-b4e6c752
   labels: {app.kubernetes.io/part-of: rollcall, app.kubernetes.io/component: genesis}
 spec:
   # Retries for about ten minutes, which leaves time to fix a cause such as invalid chain-settings.
@@ -85,7 +85,7 @@ spec:
     spec:
       restartPolicy: Never
       serviceAccountName: genesis
-      # Only the last container gets the token. The chain's image has no access to the token or to any key.
+      # Only Rollcall's containers get the token. The chain's image has no access to the token or to any key.
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -108,11 +108,39 @@ spec:
             - {name: settings, mountPath: /settings, readOnly: true}
             - {name: work, mountPath: /work}
             - {name: tmp, mountPath: /tmp}
+        - name: draft-genesis
+          image: rollcall
+          command: [make-genesis]
+          env:
+            - {name: ROLLCALL_GENESIS_STAGE, value: draft}
+            - {name: ROLLCALL_GENESIS_STAKE, value: 100000000stake}
+            - {name: ROLLCALL_GENESIS_FUNDS, value: 100000000000stake}
+            - {name: ROLLCALL_GENESIS_FEE, value: ""}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+          volumeMounts:
+            - {name: settings, mountPath: /settings, readOnly: true}
+            - {name: work, mountPath: /work}
+            - {name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+        # A stored genesis is immutable, so the chain binary validates it first.
+        - name: validate
+          image: rollcall-demo-chain
+          command: [/usr/bin/rollcall-node, validate, --, demo-chain]
+          env:
+            - {name: HOME, value: /tmp}
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          resources: {requests: {cpu: 100m, memory: 128Mi}}
+          volumeMounts:
+            - {name: rollcall, mountPath: /rollcall, readOnly: true}
+            - {name: work, mountPath: /work}
+            - {name: tmp, mountPath: /tmp}
       containers:
         - name: make-genesis
           image: rollcall
           command: [make-genesis]
           env:
+            - {name: ROLLCALL_GENESIS_STAGE, value: store}
             - {name: ROLLCALL_GENESIS_STAKE, value: 100000000stake}
             - {name: ROLLCALL_GENESIS_FUNDS, value: 100000000000stake}
             - {name: ROLLCALL_GENESIS_FEE, value: ""}
