@@ -47,6 +47,9 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 		_, err = refuseNearUpgrade(ctx, s, c)
 	}
 	if err == nil {
+		err = refuseWithoutSync(ctx, s, c)
+	}
+	if err == nil {
 		err = examineStakes(ctx, s, c, p)
 	}
 	if err != nil {
