@@ -11,6 +11,8 @@ test/demo/demo.sh prepare
 test/demo/demo.sh build
 echo "==> packages that a first make demo compiles"
 go test -count=1 -v ./test/demo
+echo "==> snapshots"
+make --no-print-directory bench-snapshot
 echo "==> the program, the lock, and a thousand validators on a real API server"
 INTEGRATION_PROGRAM=$PWD/bin/rollcall CGO_ENABLED=0 go test -tags integration,bench,long -count=1 -timeout 30m -v -run '^TestBench$' ./test/integration
 if command -v chromium >/dev/null; then
