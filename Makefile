@@ -87,6 +87,10 @@ test-adopt: test-chart ## adoption of other charts' validators, and Rollcall's o
 	$(call say,adoption on the embedded cluster)
 	@test/interactions/run.sh adopt '$(ONLY)'
 
+test-recovery: ## damaged volumes, halted chains and growth after an upgrade, on the embedded cluster; ONLY selects tests
+	$(call say,recovery on the embedded cluster)
+	@test/interactions/run.sh recovery $(if $(ONLY),'$(ONLY)')
+
 SOAK ?= 20m
 test-soak: ### the simulator's random histories on the embedded cluster, from SEED for the time SOAK
 	$(call say,random histories on the embedded cluster)
@@ -226,6 +230,10 @@ ROUNDS ?= 5
 bench: ## measure times, counts and sizes against their goals; 40 minutes with ROUNDS=1
 	$(call say,benchmarks)
 	@test/bench.sh -rounds $(ROUNDS)
+
+bench-snapshot: ### of make bench, only the unpacking of a 2 GiB lz4 snapshot; needs 5 GiB in TMPDIR
+	$(call need,lz4,lz4)
+	@$(GO) test -tags bench -count=1 -timeout 30m -v -run '^TestSnapshot$$' ./test/bench
 
 bench-cold: ### where the time of a first `make demo` goes, on a machine that has nothing of it: a quarter of an hour
 	@test/bench-cold.sh

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -137,6 +138,21 @@ func copiedVolume(t *testing.T, n *network) {
 	require.Contains(t, n.awaitRefusal(t, name), parseKey(t, key).Address)
 }
 
+// hostPath returns the directory of a claim's volume, in the cluster's namespaces.
+func (n *network) hostPath(t *testing.T, name string) string {
+	t.Helper()
+	var claim *corev1.PersistentVolumeClaim
+	observe.Until(t, limit, pollInterval, "the volume of claim "+name, func(ctx context.Context) (err error) {
+		if claim, err = n.kube.CoreV1().PersistentVolumeClaims(n.namespace).Get(ctx, name, metav1.GetOptions{}); err == nil && claim.Status.Phase != corev1.ClaimBound {
+			err = errors.New("the claim is not bound")
+		}
+		return err
+	})
+	volume, err := n.kube.CoreV1().PersistentVolumes().Get(t.Context(), claim.Spec.VolumeName, metav1.GetOptions{})
+	require.NoError(t, err)
+	return volume.Spec.HostPath.Path
+}
+
 // copyClaim creates a claim with the files of another, like a restored volume snapshot.
 func (n *network) copyClaim(t *testing.T, from, to string) {
 	t.Helper()
@@ -148,18 +164,7 @@ func (n *network) copyClaim(t *testing.T, from, to string) {
 		Spec:       corev1.PersistentVolumeClaimSpec{AccessModes: source.Spec.AccessModes, Resources: source.Spec.Resources},
 	}, metav1.CreateOptions{})
 	require.NoError(t, err)
-	hostPath := func(name string) string {
-		var claim *corev1.PersistentVolumeClaim
-		n.until(t, "the volume of claim "+name, func() bool {
-			claim, err = claims.Get(t.Context(), name, metav1.GetOptions{})
-			require.NoError(t, err)
-			return claim.Status.Phase == corev1.ClaimBound
-		})
-		volume, err := n.kube.CoreV1().PersistentVolumes().Get(t.Context(), claim.Spec.VolumeName, metav1.GetOptions{})
-		require.NoError(t, err)
-		return volume.Spec.HostPath.Path
-	}
-	args := clusterArgs("exec", "--", "cp", "-a", hostPath(from)+"/.", hostPath(to))
+	args := clusterArgs("exec", "--", "cp", "-a", n.hostPath(t, from)+"/.", n.hostPath(t, to))
 	// cp fails when the running node renames a temporary file during the copy.
 	observe.Until(t, limit, pollInterval, "a copy of the volume", func(context.Context) error {
 		_, err := tryExecute(t, "", "cluster", args...)
