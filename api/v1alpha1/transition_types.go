@@ -1,7 +1,7 @@
 package v1alpha1
 
 // TransitionKind is the kind of change that is in progress for a validator.
-// +kubebuilder:validation:Enum=Restart;Rollback;Upgrade;Rotate;Handover
+// +kubebuilder:validation:Enum=Restart;Rollback;Upgrade;Rotate;Handover;Resync;Recover
 type TransitionKind string
 
 // Transition kinds.
@@ -16,6 +16,10 @@ const (
 	TransitionRotate TransitionKind = "Rotate"
 	// TransitionHandover moves the consensus key to another signer or network.
 	TransitionHandover TransitionKind = "Handover"
+	// TransitionResync replaces the chain data. It becomes a Restart once the node is synced.
+	TransitionResync TransitionKind = "Resync"
+	// TransitionRecover replaces the pod together with all others, on a halted chain.
+	TransitionRecover TransitionKind = "Recover"
 )
 
 // Transition is a change of one validator that has started and is not proven yet. It is recorded
@@ -61,18 +65,53 @@ type Transition struct {
 	// +optional
 	Side string `json:"side,omitempty"`
 	// MinSigningHeight is the height above which the new signer of a handover may sign. It is
-	// absent until the previous signer is proven to have stopped.
+	// absent until the previous signer is proven to have stopped. In a resync it is the height to
+	// which the signing state is raised.
 	// +optional
 	MinSigningHeight int64 `json:"minSigningHeight,omitempty"`
+	// Image is the node image that a recovery writes into the pod template.
+	// +kubebuilder:validation:MaxLength=512
+	// +optional
+	Image string `json:"image,omitempty"`
+	// Resync is the request of a Resync transition.
+	// +optional
+	Resync *ResyncRequest `json:"resync,omitempty"`
 	// Stalled is the reason why Rollcall cannot continue, with the action that a user must take.
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	Stalled string `json:"stalled,omitempty"`
 }
 
+// ResyncRequest specifies how a validator's chain data is replaced.
+type ResyncRequest struct {
+	// ID identifies the request. A volume carries out each ID once.
+	// +kubebuilder:validation:MaxLength=64
+	ID string `json:"id"`
+	// Snapshot is the URL of an archive. Without it, the node uses state sync.
+	// +kubebuilder:validation:MaxLength=2048
+	// +optional
+	Snapshot string `json:"snapshot,omitempty"`
+	// SHA256 is the digest of the archive, in hex.
+	// +kubebuilder:validation:MaxLength=64
+	// +optional
+	SHA256 string `json:"sha256,omitempty"`
+	// KeepOld is true when the previous data is set aside on the volume instead of being deleted.
+	// +optional
+	KeepOld bool `json:"keepOld,omitempty"`
+	// Home is the home directory of a node that does not run rollcall-node. A Job then replaces the
+	// data while the pod is stopped.
+	// +kubebuilder:validation:MaxLength=512
+	// +optional
+	Home string `json:"home,omitempty"`
+	// Replaced is true once the new data is in place.
+	// +optional
+	Replaced bool `json:"replaced,omitempty"`
+}
+
 // UpgradeSpec is the image for one upgrade plan of the chain.
+// +kubebuilder:validation:XValidation:rule="!has(self.haltHeight) || has(self.image) && size(self.image) > 0",message="haltHeight requires an image"
 type UpgradeSpec struct {
-	// Name of the plan in x/upgrade.
+	// Name of the plan in x/upgrade, or any unique name for an upgrade at a halt height.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Name string `json:"name"`
@@ -82,6 +121,11 @@ type UpgradeSpec struct {
 	// +kubebuilder:validation:Pattern=`^\S*$`
 	// +optional
 	Image string `json:"image,omitempty"`
+	// HaltHeight makes this an upgrade without a vote: Rollcall restarts the nodes with this
+	// halt-height, and deploys the image when they stop there. The image executes that block first.
+	// +kubebuilder:validation:Minimum=1
+	// +optional
+	HaltHeight int64 `json:"haltHeight,omitempty"`
 }
 
 // UpgradeStatus is a chain upgrade for which at least one node has halted.

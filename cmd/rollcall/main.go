@@ -11,6 +11,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/restorejob"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/version"
 	"github.com/rollcall-dev/rollcall/steps"
@@ -27,6 +28,8 @@ func realMain(args []string) int {
 		return step.Main(s, rest)
 	}
 	switch name {
+	case restorejob.Command:
+		return restoreVolume(rest)
 	case "--list-steps":
 		for _, s := range steps.All {
 			fmt.Println(s.Name())

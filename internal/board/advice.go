@@ -39,6 +39,7 @@ func advise(f *Facts, r *roll, s state) (all []Advice) {
 			all = append(all, Advice{"Distribute the voting power more evenly", "A validator with a third of the voting power can halt the chain alone. Delegate more stake to the other validators.", ""})
 		}
 	}
+	all = append(all, f.diagnosed(s)...)
 	if s == blocksCome || s == unheard || s == unasked {
 		all = append(all, f.resume()...)
 	}

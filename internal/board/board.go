@@ -64,6 +64,7 @@ func (b *Board) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { b.loop(ctx, b.record) })
 	wg.Go(func() { b.loop(ctx, b.follow) })
+	wg.Go(func() { b.loop(ctx, b.diagnose) })
 	wg.Wait()
 }
 

@@ -6,6 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 )
@@ -32,6 +33,8 @@ type Facts struct {
 	PodsErr error
 
 	Chain Chain
+	// Diagnosis is nil unless the chain is halted or no node responds.
+	Diagnosis *census.Diagnosis
 	// Kubectl and Plugin begin the commands that people are told, up to the namespace.
 	Kubectl, Plugin string
 }

@@ -27,11 +27,16 @@ type Source struct {
 	Pods    func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, error)
 	// Nodes makes the way to the nodes of the ordinals. If this process has none it says why.
 	Nodes func(n *v1alpha1.ValidatorNetwork, ordinals []int) (nodes chain.Observer, endpoints []chain.Endpoint, unasked string, err error)
+	// Diagnose finds the cause of a halt. It may be nil, or return no diagnosis.
+	Diagnose func(context.Context, *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error)
 }
 
 // Inside is the source of a process in the cluster, which reaches the nodes themselves.
 func Inside(s *step.Session) Source {
 	all := from(s)
+	all.Diagnose = func(ctx context.Context, n *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error) {
+		return diagnoseInside(ctx, s, n)
+	}
 	all.Nodes = func(n *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
 		var es []chain.Endpoint
 		for _, o := range ordinals {
@@ -49,6 +54,9 @@ func Inside(s *step.Session) Source {
 // server's proxy to their pods, and the witnesses only as kube.FromOutside allows.
 func Outside(s *step.Session) Source {
 	all := from(s)
+	all.Diagnose = func(ctx context.Context, n *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error) {
+		return diagnoseOutside(ctx, s, n)
+	}
 	all.Nodes = func(n *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
 		if kind := n.Spec.Chain.Adapter; !adapters.OnCometBFT(kind) {
 			return nil, nil, "With adapter " + kind + ", the chain nodes can be queried only from inside the cluster.", nil

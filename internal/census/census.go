@@ -54,6 +54,8 @@ type Validator struct {
 	// Retired is the address that the roster has, where the chain has swapped that key for
 	// Identity's since; else empty.
 	Retired string
+	// Divergence describes an app hash that differs from the chain's. Only CompareAppHashes sets it.
+	Divergence string
 }
 
 // Power in the consensus set; 0 when it isn't in it.

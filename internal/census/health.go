@@ -85,6 +85,8 @@ func (c *Census) Health(v Validator) Verdict {
 		return Verdict{Healthy, ReasonSigning, ""}
 	case signs:
 		return Verdict{Degraded, reason, message}
+	case v.Divergence != "":
+		return Verdict{Down, ReasonDiverged, v.Divergence}
 	case c.Stuck(v):
 		return Verdict{Down, ReasonStuck, "the node is stuck, while witnesses show that the chain continues"}
 	case reason != "":

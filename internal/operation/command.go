@@ -9,7 +9,7 @@ import (
 // operations may share a command.
 type Command struct {
 	Name string
-	// Argument is the parameter that the positional arguments set.
+	// Argument is the parameter that the positional arguments set; empty if the command takes none.
 	Argument string
 	// Args shows the positional arguments in the help. With "..." there may be several.
 	Args string
@@ -35,7 +35,7 @@ const (
 	RetryUnstaked              // the validators that the plan unstakes
 	RetryChanged               // all validators that the plan changes
 	RetryRestarted             // the validators that a roll was asked to restart, and noRollback
-	RetryImage                 // the image of an upgrade
+	RetryImage                 // the image of an upgrade or a recovery, and the halt height
 	RetryHandover              // the validator, the side and the minimum signing height
 )
 

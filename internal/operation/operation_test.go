@@ -58,7 +58,7 @@ func TestEveryEntryIsComplete(t *testing.T) {
 	}
 	for _, o := range operation.All {
 		_, ok := o.Parameter(o.Command.Argument)
-		require.True(t, ok, "%s lacks the parameter of its command's argument", o.Name)
+		require.True(t, ok || o.Command.Argument == "", "%s lacks the parameter of its command's argument", o.Name)
 		steps := map[string]bool{}
 		for _, s := range o.Steps {
 			require.NotEmpty(t, s.Summary, "%s: %s", o.Name, s.Name)

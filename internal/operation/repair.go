@@ -27,7 +27,7 @@ func Repair() Operation {
 		case ParamNetwork:
 			parameters = append(parameters, p,
 				Parameter{Name: ParamAfterToken, Kind: Integer, Description: "Fencing token at the time of the decision; the run exits with code 3 if another run has held the lock since."},
-				Parameter{Name: ParamResume, Kind: Boolean, Default: "false", Description: "Finish an interrupted roll, upgrade, handover or rotation, and start nothing new."},
+				Parameter{Name: ParamResume, Kind: Boolean, Default: "false", Description: "Finish an interrupted restart, upgrade, key change or resync, and start nothing new."},
 			)
 		default:
 			parameters = append(parameters, p)

@@ -64,6 +64,10 @@ type Plan struct {
 	Rolling *Rolling `json:"rolling,omitempty"`
 	// Moving is the key that a handover moves.
 	Moving *Moving `json:"moving,omitempty"`
+	// Resyncing is the chain data that a resync replaces.
+	Resyncing *Resyncing `json:"resyncing,omitempty"`
+	// Recovering is the restart of a halted chain.
+	Recovering *Recovering `json:"recovering,omitempty"`
 	// Asked is what a roll or an upgrade was told, on record from before its plan is made.
 	Asked *Request `json:"asked,omitempty"`
 	// Key is the address of the new consensus key that a rotation brings.

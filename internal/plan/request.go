@@ -14,6 +14,7 @@ type Request struct {
 	Names      []string `json:"names,omitempty"`
 	Image      string   `json:"image,omitempty"`
 	Height     int      `json:"height,omitempty"`
+	HaltHeight int      `json:"haltHeight,omitempty"`
 	NoRollback bool     `json:"noRollback,omitempty"`
 	// Entered is true when the release that recorded the request keeps upgrades in spec.upgrades.
 	Entered bool `json:"entered,omitempty"`
@@ -36,7 +37,7 @@ func (r Request) Record(name string) string {
 // MaxRecord is the CRD's limit for a recorded plan, in bytes.
 const MaxRecord = 8192
 
-// Subject returns the validator of a rotation or a handover. The plan's name counts, because an
+// Subject returns the validator of a rotation, a handover or a resync. The plan's name counts, because an
 // edit of spec.workload.names changes ordinals.
 func (p *Plan) Subject(order workload.Order) int {
 	if o, ok := order.Ordinal(p.Changes[0].Pod); ok {

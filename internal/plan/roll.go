@@ -189,7 +189,7 @@ func RestartsWhileHalted(c *census.Census, left workload.Wanted) (batch []census
 	}
 	if len(batch) == 0 {
 		return nil, fault.New(fault.Refused, "the chain is halted at height %d, so no restart of a ready validator can be proven", c.Height).
-			Hint("find the cause with kubectl rollcall doctor; if all nodes need the pod template, set the StatefulSet's updateStrategy to OnDelete and delete its pods")
+			Hint("find the cause with kubectl rollcall doctor; to restart all validators together with the pod template, run: kubectl rollcall recover")
 	}
 	return batch, nil
 }

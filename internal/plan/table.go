@@ -15,6 +15,10 @@ func (p *Plan) Write(w io.Writer) error {
 	switch {
 	case p.Rolling != nil && p.Rolling.Upgrade != nil:
 		p.Rolling.Upgrade.write(w, p)
+	case p.Resyncing != nil:
+		p.Resyncing.write(w, p)
+	case p.Recovering != nil:
+		p.Recovering.write(w, p)
 	case p.Key != "":
 		fmt.Fprintf(w, "Plan: new consensus key %s for %s, at height %d (a block every %s)\n", p.Key, p.Changes[0].Pod, p.Height, p.Interval)
 	case p.Rolling != nil:

@@ -37,7 +37,11 @@ func retryValues(source operation.RetrySource, op *v1alpha1.Operation, order wor
 	case operation.RetryRestarted:
 		return p.rollValues(order)
 	case operation.RetryImage:
-		return operation.Values{operation.ParamImage: p.image()}
+		values := operation.Values{operation.ParamImage: p.image()}
+		if p.Asked != nil && p.Asked.HaltHeight > 0 {
+			values[operation.ParamHaltHeight] = strconv.Itoa(p.Asked.HaltHeight)
+		}
+		return values
 	case operation.RetryHandover:
 		return p.Moving.values(order)
 	case operation.RetryChanged, operation.RetryUnstaked:
@@ -73,6 +77,8 @@ func (p *Plan) image() string {
 	switch {
 	case p.Rolling != nil && p.Rolling.Upgrade != nil:
 		return p.Rolling.Upgrade.Image
+	case p.Recovering != nil:
+		return p.Recovering.Image
 	case p.Asked != nil:
 		return p.Asked.Image
 	}

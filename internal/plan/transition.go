@@ -19,14 +19,21 @@ func Finisher(kind v1alpha1.TransitionKind) string {
 		return operation.Rotate
 	case v1alpha1.TransitionHandover:
 		return operation.Handover
+	case v1alpha1.TransitionResync:
+		return operation.Resync
+	case v1alpha1.TransitionRecover:
+		return operation.Recover
 	}
 	return operation.Roll
 }
 
 // Noun names a kind of transition in a sentence.
 func Noun(kind v1alpha1.TransitionKind) string {
-	if kind == v1alpha1.TransitionRotate {
+	switch kind {
+	case v1alpha1.TransitionRotate:
 		return "key rotation"
+	case v1alpha1.TransitionRecover:
+		return "recovery"
 	}
 	return strings.ToLower(string(kind))
 }

@@ -57,15 +57,14 @@ func (a Asked) Next() (chain.Upgrade, error) {
 		return chain.Upgrade{Height: a.Height}, nil
 	}
 	return chain.Upgrade{}, fault.New(fault.Config, "the chain has no upgrade planned; it is at height %d", a.Head).
-		Hint("wait until the proposal has passed; to deploy a pod template that needs no upgrade height, run: kubectl rollcall roll")
+		Hint("wait until the proposal has passed, or add --halt-height for an upgrade without a vote; to deploy a pod template that needs no upgrade height, run: kubectl rollcall roll")
 }
 
 // MakeUpgrade plans an upgrade of the pods in scope that lack the image or, without an image, the
 // template. begun is true when an earlier run has started it.
 func MakeUpgrade(c *census.Census, scope workload.Wanted, u chain.Upgrade, begun bool, image string) (*Plan, error) {
-	if s := c.Units.Set; s != nil && len(scope) > 1 && s.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {
-		return nil, fault.New(fault.Config, "StatefulSet %s starts its pods sequentially, and on a halted chain no pod may become ready", s.Name).
-			Hint("recreate the StatefulSet with podManagementPolicy: Parallel; kubectl delete --cascade=orphan keeps its pods running")
+	if err := refuseSequential(c.Units, scope); err != nil {
+		return nil, err
 	}
 	up := &Upgrading{Upgrade: u, Requested: image, Entered: true, Total: c.Power.Total}
 	p := &Plan{
@@ -110,6 +109,15 @@ func MakeUpgrade(c *census.Census, scope workload.Wanted, u chain.Upgrade, begun
 		p.Takes = census.Blocks(int(left), c.Interval)
 	}
 	return p, nil
+}
+
+// refuseSequential refuses to replace several pods together if their StatefulSet starts one at a time.
+func refuseSequential(u *workload.Units, ordinals workload.Wanted) error {
+	if s := u.Set; s != nil && len(ordinals) > 1 && s.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {
+		return fault.New(fault.Config, "StatefulSet %s starts its pods sequentially, and on a halted chain no pod may become ready", s.Name).
+			Hint("recreate the StatefulSet with podManagementPolicy: Parallel and its current replicas; kubectl delete --cascade=orphan keeps its pods running")
+	}
+	return nil
 }
 
 // write writes the first lines of an upgrade's plan.

@@ -115,6 +115,11 @@ rules:
       - validator-13-operator
       - validator-14-operator
       - validator-15-operator
+  # A resync passes its request to rollcall-node in the nodes' settings.
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [patch]
+    resourceNames: [chain-settings]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -54,6 +54,9 @@ prometheusOperator:
 # Permission to create StatefulSets, for a network with spec.workload.template.
 ownWorkloads:
   enabled: false
+# Permission to create Jobs, for a resync of nodes that do not run rollcall-node.
+resyncJob:
+  enabled: false
 # The Roles rollcall-viewer, rollcall-operator and rollcall-job-runner, without bindings.
 userRoles:
   enabled: true

@@ -406,6 +406,13 @@ spec:
                   description: UpgradeSpec is the image for one upgrade plan of the
                     chain.
                   properties:
+                    haltHeight:
+                      description: |-
+                        HaltHeight makes this an upgrade without a vote: Rollcall restarts the nodes with this
+                        halt-height, and deploys the image when they stop there. The image executes that block first.
+                      format: int64
+                      minimum: 1
+                      type: integer
                     image:
                       description: |-
                         Image of the node container from the plan's height on. When empty, the pods get their
@@ -414,13 +421,18 @@ spec:
                       pattern: ^\S*$
                       type: string
                     name:
-                      description: Name of the plan in x/upgrade.
+                      description: Name of the plan in x/upgrade, or any unique name
+                        for an upgrade at a halt height.
                       maxLength: 253
                       minLength: 1
                       type: string
                   required:
                   - name
                   type: object
+                  x-kubernetes-validations:
+                  - message: haltHeight requires an image
+                    rule: '!has(self.haltHeight) || has(self.image) && size(self.image)
+                      > 0'
                 maxItems: 64
                 type: array
                 x-kubernetes-list-map-keys:
@@ -1094,6 +1106,11 @@ spec:
                           description: Height of the chain when the change started.
                           format: int64
                           type: integer
+                        image:
+                          description: Image is the node image that a recovery writes
+                            into the pod template.
+                          maxLength: 512
+                          type: string
                         jailHeight:
                           description: |-
                             JailHeight is the height at which the chain jails the validator if it signs nothing after
@@ -1108,11 +1125,14 @@ spec:
                           - Upgrade
                           - Rotate
                           - Handover
+                          - Resync
+                          - Recover
                           type: string
                         minSigningHeight:
                           description: |-
                             MinSigningHeight is the height above which the new signer of a handover may sign. It is
-                            absent until the previous signer is proven to have stopped.
+                            absent until the previous signer is proven to have stopped. In a resync it is the height to
+                            which the signing state is raised.
                           format: int64
                           type: integer
                         noRollback:
@@ -1127,6 +1147,41 @@ spec:
                           description: RemoteSigner is true when a remote signer holds
                             ToKey.
                           type: boolean
+                        resync:
+                          description: Resync is the request of a Resync transition.
+                          properties:
+                            home:
+                              description: |-
+                                Home is the home directory of a node that does not run rollcall-node. A Job then replaces the
+                                data while the pod is stopped.
+                              maxLength: 512
+                              type: string
+                            id:
+                              description: ID identifies the request. A volume carries
+                                out each ID once.
+                              maxLength: 64
+                              type: string
+                            keepOld:
+                              description: KeepOld is true when the previous data
+                                is set aside on the volume instead of being deleted.
+                              type: boolean
+                            replaced:
+                              description: Replaced is true once the new data is in
+                                place.
+                              type: boolean
+                            sha256:
+                              description: SHA256 is the digest of the archive, in
+                                hex.
+                              maxLength: 64
+                              type: string
+                            snapshot:
+                              description: Snapshot is the URL of an archive. Without
+                                it, the node uses state sync.
+                              maxLength: 2048
+                              type: string
+                          required:
+                          - id
+                          type: object
                         side:
                           description: Side is "in" or "out" for a handover between
                             two networks.

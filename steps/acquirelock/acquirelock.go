@@ -73,7 +73,7 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 	wanted := len(s.Wanted)
 	op := s.Operation(int32(wanted), held.Token())
 	if !c.Resume { // a request without names would mean all validators
-		op.Plan = plan.Request{Names: c.Names, Image: c.Image, Height: c.Height, NoRollback: c.NoRollback}.Record(op.Type)
+		op.Plan = plan.Request{Names: c.Names, Image: c.Image, Height: c.Height, HaltHeight: c.HaltHeight, NoRollback: c.NoRollback}.Record(op.Type)
 	}
 	n, err := s.Store.UpdateStatus(ctx, held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		network.Begin(n, op, s.Now())

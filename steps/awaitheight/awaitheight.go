@@ -5,9 +5,13 @@
 // watcher and the reconcile CronJob carry out the upgrade if this run is lost. When the step
 // succeeds, the upgrade is near or has started. It follows a plan whose height changes, and fails
 // when the chain cancels or renames the plan.
+//
+// For an upgrade at a halt height, the run first restarts the validators with that setting, as a
+// roll does. The step does not check that external validators halt there too.
 package awaitheight
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -28,8 +32,9 @@ type Config struct {
 
 // Target is the image of an upgrade, and its expected height.
 type Target struct {
-	Image  string `desc:"upgrade only: image of the new binary; if empty, the image in the pod template is used"`
-	Height int    `desc:"upgrade only: height at which the upgrade must be planned when the run starts; if empty, any height is accepted"`
+	Image      string `desc:"upgrade and recover only: image of the new binary; if empty, the image in the pod template is used"`
+	Height     int    `desc:"upgrade only: height at which the upgrade must be planned when the run starts; if empty, any height is accepted"`
+	HaltHeight int    `split_words:"true" desc:"upgrade only: for an upgrade without a vote, the first block that the new binary executes"`
 }
 
 // Step is await-height.
@@ -53,7 +58,7 @@ func await(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 		return step.Result{}, fmt.Errorf("write plan: %w", err)
 	}
 	u := p.Rolling.Upgrade
-	entry, next := v1alpha1.UpgradeSpec{Name: u.Name, Image: u.Requested}, Next{Upgrade: u.Upgrade}
+	entry, next := v1alpha1.UpgradeSpec{Name: u.Name, Image: u.Requested, HaltHeight: haltHeightOf(s, u.Name)}, Next{Upgrade: u.Upgrade}
 	added := false
 	err = s.Wait(ctx, "the upgrade height", longest, pollEvery, func(ctx context.Context) (_ bool, _ string, err error) {
 		// Days may have passed since the network was read.
@@ -72,6 +77,11 @@ func await(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 		}
 		if err := next.follow(ctx, s); err != nil {
 			return false, "", err
+		}
+		if !s.Common.Resume {
+			if unset, err := checkHaltHeight(ctx, s, next.Upgrade); err != nil || unset {
+				return false, "", cmp.Or(err, ErrHaltHeightUnset)
+			}
 		}
 		if next.Away() > upgrade.Near && s.Common.Resume {
 			return false, "", fault.New(fault.Refused, "%s is not near; reconcile starts another run in time", next)
@@ -97,6 +107,13 @@ func Planned(ctx context.Context, s *step.Session, t Target) (p *plan.Plan, err 
 func preflight(ctx context.Context, s *step.Session, p *plan.Plan) error {
 	if p.Takes == "" || p.Rolling.Upgrade.Itself || s.Common.Resume {
 		return nil
+	}
+	unset, err := checkHaltHeight(ctx, s, p.Rolling.Upgrade.Upgrade)
+	if err == nil && unset && s.Held != nil {
+		err = fault.New(fault.Refused, "a node has lost its halt height").Hint("run the command again")
+	}
+	if err != nil {
+		return err
 	}
 	u, err := s.Workload.List(ctx)
 	if err != nil {

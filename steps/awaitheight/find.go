@@ -116,7 +116,7 @@ func find(ctx context.Context, s *step.Session, f *upgrade.Facts, t Target) (nex
 	}
 	next.Upgrade, err = asked.Next()
 	next.begun = next.Upgrade == asked.Unfinished && (next.begun || plan.UpgradeRecord(n, next.Name) == nil)
-	return next, err
+	return next, adviseSignalling(ctx, s, f, err)
 }
 
 // registered reports whether an upgrade that has not started has an entry with the image.
@@ -139,6 +139,10 @@ func unfinished(last *v1alpha1.Operation) (chain.Upgrade, error) {
 
 // Plan plans the upgrade from the current facts.
 func Plan(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
+	t, err := t.declare(s)
+	if err != nil {
+		return nil, err
+	}
 	f, err := upgrade.Observe(ctx, s)
 	if err != nil {
 		return nil, err

@@ -7,6 +7,7 @@
 package plan
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/awaitheight"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
+	"github.com/rollcall-dev/rollcall/steps/resync"
 	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
 
@@ -25,7 +27,9 @@ import (
 type Config struct {
 	step.Common
 	awaitheight.Target
+	resync.Source
 	waitready.Patience
+	Yes          bool `desc:"for a resync: confirms that the previous chain data is deleted"`
 	NoRollback   bool `split_words:"true" desc:"for a roll: keep the new pod template on a validator that does not sign with it, for releases that migrate data"`
 	AtOnce       int  `split_words:"true" default:"1" desc:"for a roll: maximum number of concurrent restarts"`
 	OldIsStopped bool `split_words:"true" desc:"for a handover: confirms that the remote signer that had the key is stopped and cannot sign again"`
@@ -40,7 +44,7 @@ var Step = step.New("plan", "print the operation's plan, and refuse the operatio
 // planner plans one operation, and records the plan if the run holds the lock.
 type planner func(context.Context, *step.Session, Config) (step.Result, error)
 
-// planners has an entry for each operation in the table. Roll and upgrade handle pending
+// planners has an entry for each operation in the table. Those without afterPending handle pending
 // transitions themselves.
 var planners = map[operation.Name]planner{
 	operation.ScaleUp:   afterPending(planScale),
@@ -52,6 +56,8 @@ var planners = map[operation.Name]planner{
 	operation.Handover:  afterPending(planHandover),
 	operation.Rotate:    afterPending(planRotation),
 	operation.Unjail:    afterPending(planUnjail),
+	operation.Resync:    planResync,
+	operation.Recover:   planRecovery,
 }
 
 func dispatch(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
@@ -75,17 +81,23 @@ func finishPending(ctx context.Context, s *step.Session, cfg Config) (reverted, 
 // nothing left to do then.
 func afterPending(next planner) planner {
 	return func(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-		reverted, err := finishPending(ctx, s, cfg)
-		switch {
-		case err != nil:
-			return step.Result{}, err
-		case !s.Common.Resume || !operation.Of(s.Common.Operation).Restarts:
-			return next(ctx, s, cfg)
-		case reverted != nil:
-			return step.Result{}, reverted
+		if s.Common.Resume && operation.Of(s.Common.Operation).Restarts {
+			return resume(ctx, s, cfg)
 		}
-		return nothingToDo(ctx, s, "no transition is pending")
+		if _, err := finishPending(ctx, s, cfg); err != nil {
+			return step.Result{}, err
+		}
+		return next(ctx, s, cfg)
 	}
+}
+
+// resume only finishes the pending transitions.
+func resume(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	reverted, err := finishPending(ctx, s, cfg)
+	if err := cmp.Or(err, reverted); err != nil {
+		return step.Result{}, err
+	}
+	return nothingToDo(ctx, s, "no transition is pending")
 }
 
 // nothingToDo records an empty plan, so that the later steps do not act on an earlier run's.
@@ -120,7 +132,7 @@ func accept(ctx context.Context, s *step.Session, p *plan.Plan) (step.Result, er
 		return step.Result{}, err
 	}
 	for _, change := range p.Changes {
-		if pod := u.Each[change.Ordinal].Pod; pod != nil && (p.Rolling.Upgrade == nil || !p.Rolling.Upgrade.Itself) {
+		if pod := u.Each[change.Ordinal].Pod; pod != nil && (p.Rolling == nil || p.Rolling.Upgrade == nil || !p.Rolling.Upgrade.Itself) {
 			if err := s.Workload.MayRestart(ctx, pod); err != nil {
 				return step.Result{}, err
 			}
@@ -166,6 +178,12 @@ func summary(p *plan.Plan) string {
 	}
 	if p.Rolling != nil {
 		return fmt.Sprintf("roll: %s to restart", plan.Count(len(p.Changes), "validator"))
+	}
+	if p.Resyncing != nil {
+		return fmt.Sprintf("resync of %s from %s", p.Changes[0].Pod, p.Resyncing.Source)
+	}
+	if p.Recovering != nil {
+		return fmt.Sprintf("the chain is halted: %s to restart together", plan.Count(len(p.Changes), "validator"))
 	}
 	if p.Moving != nil {
 		return "handover of the key of " + p.Changes[0].Pod

@@ -35,7 +35,15 @@ func planRoll(ctx context.Context, s *step.Session, cfg Config) (step.Result, er
 	if err != nil {
 		return step.Result{}, err
 	}
+	c, halt, err := setHaltHeight(ctx, s, cfg, c)
+	if err != nil {
+		return step.Result{}, err
+	}
 	r := rolling(s, c, cfg, before)
+	if s.Common.Resume && len(halt.Pods) > 0 { // spec.upgrades is the request for this roll
+		r = plan.StartRoll(c, s.Wanted, halt.Pods, nil)
+		r.Run = s.Common.RunUID
+	}
 	left := r.Left(c)
 	if r.Fresh && (continued || reverted != nil) && plan.FailedBefore(s.Network, c.Units, left) && !control.Disabled("failed-revisions") {
 		return step.Result{}, cmp.Or[error](reverted, fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
@@ -55,6 +63,9 @@ func planRoll(ctx context.Context, s *step.Session, cfg Config) (step.Result, er
 	}
 	if len(left) > 0 {
 		planned, err := refuseNearUpgrade(ctx, s, c)
+		if fault.Is(err, fault.Refused) && len(halt.Pods) > 0 && planned.Height == halt.Height {
+			err = nil // that upgrade needs this roll first
+		}
 		for _, o := range left {
 			if v := c.Get(o); err == nil && v != nil {
 				_, err = transition.PlanRestart(ctx, s, c, *v, r.Fresh, planned)

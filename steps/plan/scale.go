@@ -20,7 +20,7 @@ func planScale(ctx context.Context, s *step.Session, cfg Config) (step.Result, e
 	if err != nil {
 		return step.Result{}, err
 	}
-	c, err := look(ctx, s)
+	c, err := lookOrRestore(ctx, s, cfg)
 	if err != nil {
 		return step.Result{}, err
 	}

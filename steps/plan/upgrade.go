@@ -53,7 +53,7 @@ func planUpgrade(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 // refuseNearUpgrade refuses a change shortly before an upgrade that Rollcall must
 // carry out: the run could still hold the lock at the height. It returns the chain's next upgrade.
 func refuseNearUpgrade(ctx context.Context, s *step.Session, c *census.Census) (chain.Upgrade, error) {
-	a, ok := s.Adapter.(chain.Upgrader)
+	a, ok := upgrade.Upgrader(s)
 	sources := s.Sources(c)
 	if !ok || len(plan.FutureUpgrades(s.Network)) == 0 || len(sources) == 0 {
 		return chain.Upgrade{}, nil

@@ -151,6 +151,7 @@ func look(ctx context.Context, s *step.Session, c Options) (o Outcome, err error
 	if err != nil {
 		return withoutCensus(ctx, s, c, o, before, err)
 	}
+	s.CompareAppHashes(ctx, o.found)
 	upgrades, err := checkUpgrades(ctx, s, o.found)
 	if err != nil {
 		return o, err

@@ -26,7 +26,7 @@ const upgradeLead = 6 * time.Minute
 // checkUpgrades finds out whether an upgrade needs a run, and maintains the condition
 // UpgradeUnprepared. c is nil when no census could be taken.
 func checkUpgrades(ctx context.Context, s *step.Session, c *census.Census) (u drift.Upgrades, err error) {
-	a, ok := s.Adapter.(chain.Upgrader)
+	a, ok := upgrade.Upgrader(s)
 	if !ok {
 		return u, nil
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/loadkeys"
 	"github.com/rollcall-dev/rollcall/steps/plan"
 	"github.com/rollcall-dev/rollcall/steps/releaselock"
+	"github.com/rollcall-dev/rollcall/steps/restartchain"
+	"github.com/rollcall-dev/rollcall/steps/resync"
 	"github.com/rollcall-dev/rollcall/steps/roll"
 	"github.com/rollcall-dev/rollcall/steps/rotate"
 	"github.com/rollcall-dev/rollcall/steps/savestate"
@@ -26,7 +28,7 @@ import (
 // Steps are the steps that operations consist of.
 var Steps = []step.Step{
 	plan.Step, acquirelock.Step, loadkeys.Step, scale.Step, waitready.Step, stake.Step, unstake.Step, verifyconsensus.Step,
-	awaitheight.Step, roll.Step, handover.Step, rotate.Step, unjail.Step, savestate.Step, releaselock.Step,
+	awaitheight.Step, roll.Step, handover.Step, rotate.Step, unjail.Step, resync.Step, restartchain.Step, savestate.Step, releaselock.Step,
 }
 
 // Chains are the steps of each operation, in the order of the table in internal/operation.

@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/acquirelock"
+	"github.com/rollcall-dev/rollcall/steps/awaitheight"
 	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/loadkeys"
 	"github.com/rollcall-dev/rollcall/steps/releaselock"
@@ -57,15 +58,27 @@ func Operate(ctx context.Context, s *step.Session, d Decision) (step.Result, err
 	return operate(ctx, s.For(d.Operation, d.Wanted, d.Reason, d.Resume), steps)
 }
 
-// operate runs the steps, and again for as long as the chain postpones an upgrade.
+// haltHeightRolls bounds the rolls of one upgrade, in case another tool keeps removing the halt height.
+const haltHeightRolls = 3
+
+// operate runs the steps, and again for as long as the chain postpones an upgrade, or after the roll
+// that sets an upgrade's halt height.
 func operate(ctx context.Context, run *step.Session, steps []step.Step) (step.Result, error) {
 	if run.Common.Resume {
 		// An unrelated Secret must not keep a rollback from finishing. The gate checks the keys
 		// of the validators that it restarts.
 		steps = slices.DeleteFunc(slices.Clone(steps), func(s step.Step) bool { return s.Name() == loadkeys.Step.Name() })
 	}
-	for {
+	for rolls := 0; ; {
 		res, err := inOrder(ctx, run, steps)
+		if errors.Is(err, awaitheight.ErrHaltHeightUnset) && rolls < haltHeightRolls {
+			rolls++
+			// As a resumed roll, it restarts only the validators that lack the setting.
+			if res, err = operate(ctx, run.For(operation.Roll, 0, run.Common.Reason, true), Chains[operation.Roll]); err != nil {
+				return res, err
+			}
+			continue
+		}
 		if !errors.Is(err, upgrade.ErrPostponed) || run.Common.Resume {
 			return res, err
 		}

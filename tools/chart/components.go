@@ -29,6 +29,7 @@ var components = []component{
 	{dir: "components/monitoring", value: "monitoring"},
 	{dir: "components/own-workloads", value: "ownWorkloads"},
 	{dir: "components/prometheus-operator", value: "prometheusOperator"},
+	{dir: "components/resync-job", value: "resyncJob"},
 	{dir: "components/user-roles", value: "userRoles"},
 	{dir: "components/watcher", value: "watcher"},
 }

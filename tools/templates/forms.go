@@ -19,7 +19,7 @@ func parseForms() (*template.Template, error) {
 			err := forms.ExecuteTemplate(&b, name, data)
 			return indent(spaces, b.String()), err
 		},
-		"indent": indent, "join": strings.Join, "deadline": deadlineSeconds, "yamlDefault": yamlDefault, "yamlEnum": yamlEnum,
+		"indent": indent, "join": strings.Join, "deadline": deadlineSeconds, "yamlDefault": yamlDefault, "yamlEnum": yamlEnum, "yamlName": yamlName,
 	}).ParseFS(formFiles, "forms/*.yaml")
 }
 

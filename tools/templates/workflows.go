@@ -89,3 +89,11 @@ func yamlEnum(p operation.Parameter) string {
 	}
 	return "[" + strings.Join(values, ", ") + "]"
 }
+
+// yamlName quotes the name that YAML 1.1 would read as a boolean.
+func yamlName(p operation.Parameter) string {
+	if p.Name == operation.ParamYes {
+		return `"` + p.Name + `"`
+	}
+	return p.Name
+}

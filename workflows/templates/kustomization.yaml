@@ -13,4 +13,6 @@ resources:
   - handover.yaml
   - rotate.yaml
   - unjail.yaml
+  - resync.yaml
+  - recover.yaml
   - repair.yaml

@@ -33,7 +33,7 @@ spec:
   arguments:
     parameters:
       - name: operation
-        enum: [scale-up, scale-down, roll, upgrade, handover, rotate]
+        enum: [scale-up, scale-down, roll, upgrade, handover, rotate, resync, recover]
         description: "Operation to run."
       - name: validators
         description: "Desired number of validators, in decimal digits."
@@ -46,7 +46,7 @@ spec:
       - name: resume
         value: "false"
         enum: ["false", "true"]
-        description: "Finish an interrupted roll, upgrade, handover or rotation, and start nothing new."
+        description: "Finish an interrupted restart, upgrade, key change or resync, and start nothing new."
       - name: readyTimeout
         value: 10m
         description: "How long pods may take to become ready and synced or to terminate, including the provisioning of nodes and volumes."

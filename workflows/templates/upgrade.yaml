@@ -41,6 +41,9 @@ spec:
       - name: height
         value: ""
         description: "Expected upgrade height; the run fails if the chain plans another height."
+      - name: haltHeight
+        value: ""
+        description: "For an upgrade without a vote, the first block that the new binary executes; the validators are first restarted with this halt-height."
       - name: network
         value: ""
         description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."
@@ -138,6 +141,7 @@ spec:
               - {name: ROLLCALL_OPERATION, value: upgrade}
               - {name: ROLLCALL_IMAGE, value: "{{workflow.parameters.image}}"}
               - {name: ROLLCALL_HEIGHT, value: "{{workflow.parameters.height}}"}
+              - {name: ROLLCALL_HALT_HEIGHT, value: "{{workflow.parameters.haltHeight}}"}
               - {name: ROLLCALL_NETWORK, value: "{{workflow.parameters.network}}"}
               - {name: ROLLCALL_LOCK_WAIT, value: "{{workflow.parameters.lockWait}}"}
               - {name: ROLLCALL_READY_TIMEOUT, value: "{{workflow.parameters.readyTimeout}}"}

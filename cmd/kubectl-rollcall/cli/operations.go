@@ -29,7 +29,7 @@ func (o *options) operationCommands() (commands []*cobra.Command) {
 func (o *options) operationCommand(operations []operation.Operation) *cobra.Command {
 	op := operations[len(operations)-1]
 	cmd := &cobra.Command{
-		Use:     op.Command.Name + " " + op.Command.Args,
+		Use:     strings.TrimSpace(op.Command.Name + " " + op.Command.Args),
 		Short:   cmp.Or(op.Command.Short, op.Title),
 		Long:    longHelp(operations),
 		Example: op.Command.Example,
@@ -42,7 +42,14 @@ func (o *options) operationCommand(operations []operation.Operation) *cobra.Comm
 			return err
 		}
 		values := flags.values()
-		values[t.parameter] = t.value
+		if t.parameter != "" {
+			values[t.parameter] = t.value
+		}
+		if op.Name == operation.Resync {
+			if err := confirmResync(cmd, t.value, values); err != nil {
+				return err
+			}
+		}
 		if !isDryRun(values) || op.Command.PlanInCluster {
 			return t.submit(cmd, flags.runner, values)
 		}
@@ -72,6 +79,8 @@ func longHelp(operations []operation.Operation) string {
 func positionalArgs(op operation.Operation) cobra.PositionalArgs {
 	argument, _ := op.Parameter(op.Command.Argument)
 	switch several := strings.Contains(op.Command.Args, "..."); {
+	case op.Command.Argument == "":
+		return cobra.NoArgs
 	case several && argument.Required:
 		return cobra.MinimumNArgs(1)
 	case several:

@@ -28,7 +28,9 @@ type picture struct {
 	// census has the live facts; nil when none could be taken, for the reason in unread.
 	census *census.Census
 	unread error
-	wide   bool // adds columns to the text
+	// diagnosis is nil unless the chain is halted, or its nodes are down.
+	diagnosis *census.Diagnosis
+	wide      bool // adds columns to the text
 }
 
 func (o *options) status() *cobra.Command {
@@ -65,7 +67,8 @@ yaml formats contain the stored ValidatorNetwork and the lock, without live valu
 				if output.structured() {
 					return output.print(cmd.OutOrStdout(), p)
 				}
-				if p.census, p.unread = live.Census(ctx, d, n); p.unread == nil {
+				p.census, p.unread = live.Census(ctx, d, n)
+				if p.diagnosis = live.Diagnose(ctx, d, n, p.census, p.unread); p.unread == nil {
 					writeHeadline(cmd.OutOrStdout(), p.headline(standing))
 					return output.print(cmd.OutOrStdout(), p)
 				}

@@ -56,6 +56,7 @@ func (p picture) writeText(w io.Writer) error {
 		row("Not live", paint(w, yellow, fault.Clip(step.Line(step.AdaptHints(step.Plugin, p.unread)), 300)))
 	}
 	p.validatorRows(w, n, row)
+	p.diagnosisRows(w, row)
 	p.conditionRows(w, n, row)
 	pendingRows(w, n, row)
 	row("Lock", p.lock())

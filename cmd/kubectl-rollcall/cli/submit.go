@@ -62,7 +62,9 @@ func (t *target) request(cmd *cobra.Command, flags runner, values operation.Valu
 	for name, value := range values {
 		set(name, value)
 	}
-	set(t.parameter, t.value)
+	if t.parameter != "" {
+		set(t.parameter, t.value)
+	}
 	if u, err := user.Current(); err == nil {
 		set(operation.ParamUser, u.Username)
 	}

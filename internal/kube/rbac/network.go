@@ -84,7 +84,7 @@ func validators(n *v1alpha1.ValidatorNetwork, order workload.Order) workload.Wan
 
 // Rules returns the permissions that operations need for some validators of a network.
 func Rules(n *v1alpha1.ValidatorNetwork, order workload.Order, ordinals []int) []rbacv1.PolicyRule {
-	var sets, pods, secrets []string
+	var sets, pods, secrets, settings []string
 	for _, o := range ordinals {
 		// A validator whose consensus key is in no Secret may still have its operator key in one.
 		if order.PublicKey(o) == nil || order.Node(o).Secret != "" || n.Spec.Keys.OperatorSecret == "" {
@@ -92,13 +92,14 @@ func Rules(n *v1alpha1.ValidatorNetwork, order workload.Order, ordinals []int) [
 		}
 		secrets = append(secrets, census.OperatorSecretName(n, o))
 		if set := order.StatefulSet(o); set != "" {
-			sets, pods = append(sets, set), append(pods, order.Pod(o))
+			sets, pods, settings = append(sets, set), append(pods, order.Pod(o)), []string{"chain-settings"}
 		}
 	}
 	return slices.Concat(
 		byName("apps", "statefulsets", sets, "patch"),
 		byName("", "pods", pods, "delete"),
 		byName("", "secrets", secrets, "get"),
+		byName("", "configmaps", settings, "patch"), // a resync passes its request to rollcall-node there
 	)
 }
 

@@ -91,11 +91,16 @@ func (w *statefulSet) setImage(ctx context.Context, image string, c Change) erro
 		if first := renew(s.Spec.Template.Spec.InitContainers); first != nil {
 			pod["initContainers"] = first
 		}
-		spec := map[string]any{"template": map[string]any{"spec": pod}}
-		if !paused(s) { // a manifest was applied since the last pause
-			spec["updateStrategy"] = map[string]any{"rollingUpdate": map[string]int{"partition": pausePartition}}
-		}
-		return spec, nil
+		return templatePatch(s, pod), nil
 	})
 	return err
+}
+
+// templatePatch returns the spec fields that change a StatefulSet's pod spec and restart no pod.
+func templatePatch(s *appsv1.StatefulSet, pod map[string]any) map[string]any {
+	spec := map[string]any{"template": map[string]any{"spec": pod}}
+	if !paused(s) { // a manifest was applied since the last pause
+		spec["updateStrategy"] = map[string]any{"rollingUpdate": map[string]int{"partition": pausePartition}}
+	}
+	return spec
 }

@@ -37,7 +37,7 @@ func eachPod(ctx context.Context, c *kube.Clients, selector string, see func(*co
 		for i := range l.Items {
 			p := &l.Items[i]
 			node := NodeContainer(p)
-			p.Spec = corev1.PodSpec{NodeName: p.Spec.NodeName, Containers: []corev1.Container{{Name: node.Name, Image: node.Image, Command: node.Command}}}
+			p.Spec = corev1.PodSpec{NodeName: p.Spec.NodeName, Containers: []corev1.Container{{Name: node.Name, Image: node.Image, Command: node.Command, Env: haltVariable(node)}}}
 			p.ManagedFields = nil
 			see(p)
 		}

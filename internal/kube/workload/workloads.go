@@ -49,6 +49,11 @@ type Workloads interface {
 	Image(ctx context.Context, ordinal int) (string, error)
 	// SetImage changes that image. It restarts no pod.
 	SetImage(ctx context.Context, ordinals Wanted, image string, c Change) error
+	// SetHaltHeight sets the node's halt height in the pod templates; 0 removes it. It restarts no pod.
+	SetHaltHeight(ctx context.Context, ordinals Wanted, height int64, c Change) error
+	// SetRunning starts or stops the pod of a validator that has a StatefulSet of its own, whoever
+	// manages that StatefulSet.
+	SetRunning(ctx context.Context, ordinal int, running bool, c Change) error
 	// MayRestart asks the API server whether it would let this run restart a pod.
 	MayRestart(ctx context.Context, p *corev1.Pod) error
 	// Changes says that a pod has changed, until ctx ends: there is something in the channel
@@ -100,6 +105,8 @@ type Unit struct {
 	Unpinnable bool
 	// Switches is true when cosmovisor changes the binary at an upgrade.
 	Switches bool
+	// HaltHeight is the one that Rollcall has set in the pod template; 0 if there is none.
+	HaltHeight int64
 }
 
 // CanCreate reports whether Recreate can give the pod a revision.
@@ -110,7 +117,7 @@ func unitOf(s *appsv1.StatefulSet, index int) Unit {
 	node := templateNode(s)
 	u := Unit{
 		Asked: index < Replicas(s), Template: s.Status.UpdateRevision, Next: nextRevision(s, index), Image: node.Image,
-		Unobserved: !observed(s), Paused: paused(s), Override: override(s), Switches: runsCosmovisor(node),
+		Unobserved: !observed(s), Paused: paused(s), Override: override(s), Switches: runsCosmovisor(node), HaltHeight: HaltHeight(node),
 	}
 	u.Unpinnable = u.Override == OverridePinned && rolledOut(s)
 	if !onDelete(s) || u.Override != "" {

@@ -54,7 +54,12 @@ func (f *finder) accepted() (next *Repair) {
 		}
 		f.add(UpgradeIncomplete, u.Started, "is incomplete: "+u.Remaining, answer)
 	}
-	if u.Due || u.Actionable {
+	unset, repairable := f.haltHeight()
+	if repairable && next == nil {
+		next = resume(operation.Roll)
+	}
+	// An upgrade would hold the lock that the roll needs.
+	if u.Due && !unset || u.Actionable {
 		return resume(operation.Upgrade)
 	}
 	if f.c != nil && f.strategies() && next == nil {

@@ -25,7 +25,7 @@ type Difference struct {
 
 // Repair is the operation that brings the network to where it should be.
 type Repair struct {
-	Operation string // scale-up, scale-down, roll, upgrade, handover or rotate
+	Operation string // an operation of the table that has the trait Repairs
 	Wanted    int
 	// Changes is how many validators are started, stopped, staked or unstaked; by a roll,
 	// restarted.

@@ -14,7 +14,7 @@ const Halted = Kind(census.ReasonHalted)
 // chain reports a halted chain. Its members are then reported only for their pods.
 func (f *finder) chain() {
 	if h := f.c.ChainHealth(); h.State == census.Down {
-		f.add(Halted, "chain "+f.n.Spec.Chain.ChainID, fmt.Sprintf("is halted at height %d", f.c.Height), "not repaired: run kubectl rollcall doctor and check the nodes' logs")
+		f.add(Halted, "chain "+f.n.Spec.Chain.ChainID, fmt.Sprintf("is halted at height %d", f.c.Height), "not repaired: find the cause with kubectl rollcall doctor, which names the command that restarts the chain")
 	}
 }
 
@@ -28,7 +28,7 @@ func (f *finder) validator(v *census.Validator) {
 		f.leaver(v, name)
 		return
 	}
-	if f.pod(v, name) {
+	if f.diverged(v, name) || f.pod(v, name) {
 		return
 	}
 	switch v.Record.Status {

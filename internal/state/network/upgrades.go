@@ -42,6 +42,10 @@ func (s *Store) SetUpgradeEntry(ctx context.Context, entry v1alpha1.UpgradeSpec)
 		return nil, fault.New(fault.Config, "the ValidatorNetwork CRD has no field spec.upgrades").
 			Hint("update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -")
 	}
+	if err == nil && plan.UpgradeEntry(n, entry.Name).HaltHeight != entry.HaltHeight {
+		return nil, fault.New(fault.Config, "the ValidatorNetwork CRD has no field spec.upgrades.haltHeight").
+			Hint("update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -")
+	}
 	return n, err
 }
 

@@ -85,8 +85,11 @@ func FinishOnceRunning(ctx context.Context, s *step.Session, p waitready.Patienc
 // continues reports whether this run's own steps take over a validator's transition.
 func continues(s *step.Session, ordinal int) bool {
 	t := network.Transition(s.Network, ordinal)
-	if t.Kind == v1alpha1.TransitionUpgrade {
-		return s.Common.Operation == operation.Upgrade
+	if t.Kind == v1alpha1.TransitionUpgrade && s.Common.Operation == operation.Upgrade {
+		return true
+	}
+	if s.Common.Operation == operation.Resync && named(s, ordinal) && !changesKey(t) {
+		return !Resynced(s) // damaged data may be why its transition is pending
 	}
 	op := step.Operation(plan.Finisher(t.Kind))
 	return op != operation.Roll && op == s.Common.Operation && !s.Common.Resume && named(s, ordinal)
@@ -100,13 +103,13 @@ func named(s *step.Session, ordinal int) bool {
 func batches(n *v1alpha1.ValidatorNetwork, pending workload.Wanted) (all []workload.Wanted) {
 	together := map[v1alpha1.TransitionKind]workload.Wanted{}
 	for _, o := range pending {
-		if t := network.Transition(n, o); t.Stalled == "" && t.Kind != v1alpha1.TransitionRotate && t.Kind != v1alpha1.TransitionHandover {
+		if t := network.Transition(n, o); t.Stalled == "" && !changesKey(t) && t.Kind != v1alpha1.TransitionResync {
 			together[t.Kind] = append(together[t.Kind], o)
 		} else {
 			all = append(all, workload.Wanted{o})
 		}
 	}
-	for _, kind := range []v1alpha1.TransitionKind{v1alpha1.TransitionUpgrade, v1alpha1.TransitionRestart, v1alpha1.TransitionRollback} {
+	for _, kind := range []v1alpha1.TransitionKind{v1alpha1.TransitionUpgrade, v1alpha1.TransitionRestart, v1alpha1.TransitionRollback, v1alpha1.TransitionRecover} {
 		if len(together[kind]) > 0 {
 			all = slices.Insert(all, 0, together[kind])
 		}
@@ -125,6 +128,9 @@ func (g *Gate) finish(ctx context.Context, c *census.Census, batch workload.Want
 			if t.Stalled, t.JailHeight = "", 0; t.Kind == v1alpha1.TransitionRollback {
 				t.Kind, t.NoRollback = v1alpha1.TransitionRestart, true // a user has chosen what runs
 			}
+			if t.Kind == v1alpha1.TransitionResync { // its request was withdrawn, and the node works
+				t.Kind, t.Resync, t.FromRevision = v1alpha1.TransitionRestart, nil, t.ToRevision
+			}
 			t.NoRollback = t.NoRollback || changesKey(t)
 		})
 		if err != nil {
@@ -137,7 +143,7 @@ func (g *Gate) finish(ctx context.Context, c *census.Census, batch workload.Want
 	}
 	t := g.pending(first)
 	g.s.Log.Info("finishing the "+plan.Noun(t.Kind)+" of "+g.names(batch), "since", t.Height)
-	if unit := u.Each[first]; len(batch) == 1 && !unit.Asked && unit.Pod == nil && c != nil && plan.Unblocked(c, first, t) {
+	if unit := u.Each[first]; len(batch) == 1 && !unit.Asked && unit.Pod == nil && c != nil && plan.Unblocked(c, first, t) && (t.Resync == nil || t.Resync.Home == "" || !g.s.Wanted.Has(first)) {
 		return g.drop(ctx, first) // the validator was removed
 	}
 	switch t.Kind {
@@ -150,6 +156,10 @@ func (g *Gate) finish(ctx context.Context, c *census.Census, batch workload.Want
 		return g.RotatePod(ctx, first)
 	case v1alpha1.TransitionHandover:
 		return g.finishHandover(ctx, first, u.Each[first])
+	case v1alpha1.TransitionResync:
+		return g.finishResync(ctx, first, u.Each[first])
+	case v1alpha1.TransitionRecover:
+		return g.finishRecovery(ctx, batch, u)
 	}
 	var started workload.Wanted
 	for _, o := range batch {
@@ -166,7 +176,7 @@ func (g *Gate) finish(ctx context.Context, c *census.Census, batch workload.Want
 	if len(started) == 0 {
 		return nil
 	}
-	return g.conclude(ctx, started)
+	return g.conclude(ctx, started, nil)
 }
 
 func (g *Gate) finishHandover(ctx context.Context, ordinal int, unit workload.Unit) error {
@@ -199,8 +209,10 @@ func blocks(s *step.Session, c *census.Census, ordinal int, t *v1alpha1.Transiti
 		return named(s, ordinal)
 	case op == operation.ScaleUp, op == operation.Replace: // on a halted chain they bring missing pods back
 		return c != nil && !c.Halted() && (t.Stalled != "" || t.Kind != v1alpha1.TransitionRestart)
-	case op == operation.Roll && named(s, ordinal): // its restart supersedes the transition
-		return false
+	case op == operation.Roll && named(s, ordinal): // its restart supersedes the transition, but would leave a resync's request behind
+		return t.Kind == v1alpha1.TransitionResync && t.Stalled == ""
+	case op == operation.Resync: // one at a time; the gate checks that the chain can spare its validator
+		return t.Kind == v1alpha1.TransitionResync || named(s, ordinal)
 	case op == operation.Handover && named(s, ordinal) && restartsOnly(t) && t.Stalled != "": // the pod may lack only a signer
 		return false
 	}

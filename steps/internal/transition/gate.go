@@ -1,5 +1,5 @@
-// Package transition restarts validators and changes their keys, in a way that any later run can
-// finish.
+// Package transition restarts validators, changes their keys and replaces their chain data, in a way
+// that any later run can finish.
 //
 // Every pod deletion passes the Gate. Before the deletion the validator's roster entry records a
 // transition with the intended revision and key. Only proof or a rollback removes it. A transition
@@ -30,8 +30,6 @@ type Gate struct {
 	// inherited is true for transitions of an earlier run. No user follows them, so the gate
 	// does not wait for a user's action or for a halted chain.
 	inherited bool
-	// more extends the batch of the next proof, and not that of a rollback after it.
-	more MoreRestarts
 	// Gap is the longest time between two blocks that the gate has seen.
 	Gap time.Duration
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -140,7 +141,7 @@ const (
 
 // reportsKey reports whether a pod's node starts through rollcall-node.
 func reportsKey(p *corev1.Pod) bool {
-	return strings.Contains(strings.Join(workload.NodeContainer(p).Command, " "), "rollcall-node")
+	return nodepod.Runs(workload.NodeContainer(p))
 }
 
 // keyReport reads from rollcall-node's log which key it has loaded.
@@ -254,5 +255,5 @@ func (g *Gate) AwaitSigner(ctx context.Context, ordinal int) error {
 			return err
 		}
 	}
-	return g.conclude(ctx, one)
+	return g.conclude(ctx, one, nil)
 }

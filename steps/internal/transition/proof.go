@@ -144,15 +144,16 @@ type prover struct {
 	stuck    time.Time       // since when a pod fails while no block is produced
 	jailed   bool            // every validator that is left was jailed before its restart
 	blind    bool            // the last poll saw no running chain
+	recovers bool            // the batch is that of a recovery
 	extend   MoreRestarts    // nil unless the batch began on a halted chain
 }
 
 // prove waits until the validators' new pods sign. It returns the validators that are proven, those
 // that are not, and why. Both may include bystanders. The error may also be that of a node which is
 // proven, but runs with its previous settings.
-func (g *Gate) prove(ctx context.Context, ordinals workload.Wanted) (proven, left workload.Wanted, err error) {
-	p := &prover{Gate: g, Proof: NewProof(g.s, g.patience), all: ordinals, left: ordinals, extend: g.more}
-	g.more = nil
+func (g *Gate) prove(ctx context.Context, ordinals workload.Wanted, more MoreRestarts) (proven, left workload.Wanted, err error) {
+	p := &prover{Gate: g, Proof: NewProof(g.s, g.patience), all: ordinals, left: ordinals, extend: more}
+	p.recovers = g.pending(ordinals[0]).Kind == v1alpha1.TransitionRecover
 	limit := step.Limit{Blocks: int64(3 * p.Blocks), Floor: g.patience.ReadyTimeout}
 	err = g.s.WaitBlocks(ctx, "restarted validators to sign again", limit, g.patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		waiting, err := p.poll(ctx, pulse)
@@ -307,6 +308,9 @@ func (p *prover) keyless(ctx context.Context, ordinal int, pod *corev1.Pod) bool
 
 // whileHalted ends the wait on a chain that produces no blocks, where no height is a deadline.
 func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
+	if p.recovers {
+		return p.whileRecovering(ctx, pulse)
+	}
 	trouble := p.troubles()
 	switch {
 	case !p.blind || trouble == "":

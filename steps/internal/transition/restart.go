@@ -24,11 +24,7 @@ var ErrRolledBack = errors.New("was rolled back")
 // Restart records the transitions of a batch that the chain can spare, replaces its pods, and
 // waits for the proof. A new revision that does not sign is rolled back.
 func (g *Gate) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition) error {
-	ordinals, err := g.replacePods(ctx, batch)
-	if err != nil {
-		return err
-	}
-	return g.conclude(ctx, ordinals)
+	return g.RestartWhileHalted(ctx, batch, nil)
 }
 
 // MoreRestarts returns further transitions for a batch whose proof waits for a halted chain.
@@ -38,8 +34,11 @@ type MoreRestarts func(context.Context) (map[int]*v1alpha1.Transition, error)
 // the batch makes possible, and no block can then prove the batch without them. So while the chain
 // is halted, the restarts that more returns join the batch.
 func (g *Gate) RestartWhileHalted(ctx context.Context, batch map[int]*v1alpha1.Transition, more MoreRestarts) error {
-	g.more = more
-	return g.Restart(ctx, batch)
+	ordinals, err := g.replacePods(ctx, batch)
+	if err != nil {
+		return err
+	}
+	return g.conclude(ctx, ordinals, more)
 }
 
 // replacePods records the transitions of a batch and deletes its pods.
@@ -65,9 +64,10 @@ func (g *Gate) names(ordinals workload.Wanted) string {
 	return strings.Join(names, ", ")
 }
 
-// conclude proves validators whose pods were deleted, and rolls back or stalls the others.
-func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted) error {
-	proven, left, cause := g.prove(ctx, ordinals)
+// conclude proves validators whose pods were deleted, and rolls back or stalls the others. more
+// may be nil; it extends the proof of the batch, and not that of a rollback.
+func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted, more MoreRestarts) error {
+	proven, left, cause := g.prove(ctx, ordinals, more)
 	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
 		return cause // the next run continues
 	}
@@ -100,7 +100,7 @@ func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted) error {
 			if err := g.restoreRevision(ctx, left[0]); err != nil {
 				return err
 			}
-			return g.conclude(ctx, left)
+			return g.conclude(ctx, left, nil)
 		}
 	}
 	var reverting, changed workload.Wanted
@@ -209,7 +209,7 @@ func (g *Gate) rollBack(ctx context.Context, ordinals workload.Wanted, cause err
 	err := errWrongRevision
 	for attempt := 0; attempt < rollbackAttempts && errors.Is(err, errWrongRevision); attempt++ {
 		if err = g.revert(ctx, ordinals); err == nil {
-			_, _, err = g.prove(ctx, ordinals)
+			_, _, err = g.prove(ctx, ordinals, nil)
 		}
 	}
 	switch {

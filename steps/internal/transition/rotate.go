@@ -183,5 +183,5 @@ func (g *Gate) RotatePod(ctx context.Context, ordinal int) error {
 	if err := g.recreate(ctx, one); err != nil {
 		return err
 	}
-	return g.conclude(ctx, one)
+	return g.conclude(ctx, one, nil)
 }

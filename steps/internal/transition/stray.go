@@ -12,18 +12,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// A rotation or handover keeps the pod's revision. Under OnDelete, however, a template that is
+// A rotation, handover or resync keeps the pod's revision. Under OnDelete, however, a template that is
 // edited while the pod is replaced reaches the new pod without a trial.
 
 // errStrayed ends a wait whose pod got such a template.
 var errStrayed = errors.New("the new pod has an unintended revision")
 
-// strayed reports whether a key transition's pod got such a template, and may be rolled back.
+// strayed reports whether such a transition's pod got such a template, and may be rolled back.
 func (g *Gate) strayed(ordinal int, unit workload.Unit) bool {
 	t := g.pending(ordinal)
 	// An interrupted rollback may have restored the template already.
 	fromTemplate := !unit.Old || unit.Next == t.FromRevision
-	return changesKey(t) && !t.NoRollback && t.FromRevision != "" && unit.Pod != nil && unit.Revision != t.FromRevision && fromTemplate &&
+	return (changesKey(t) || t.Kind == v1alpha1.TransitionResync) && !t.NoRollback && t.FromRevision != "" && unit.Pod != nil && unit.Revision != t.FromRevision && fromTemplate &&
 		plan.Predates(g.s.Network, t.FromRevision, "") == nil && !control.Disabled("stray-revision")
 }
 

@@ -170,10 +170,10 @@ func (d *deployment) begin(ctx context.Context, next action) error {
 			network.SetUpgradeRecord(n, d.record)
 		}
 		for _, o := range halted {
-			// A key transition outlives the upgrade; a restart is superseded by it.
+			// A key transition or a resync outlives the upgrade; a restart is superseded by it.
 			t := network.Transition(n, o)
-			keys := t != nil && (t.Kind == v1alpha1.TransitionRotate || t.Kind == v1alpha1.TransitionHandover)
-			if !keys && (u.Set != nil || d.s.Wanted.Has(o) || network.Entry(n, o) != nil) {
+			outlives := t != nil && (t.Kind == v1alpha1.TransitionRotate || t.Kind == v1alpha1.TransitionHandover || t.Kind == v1alpha1.TransitionResync)
+			if !outlives && (u.Set != nil || d.s.Wanted.Has(o) || network.Entry(n, o) != nil) {
 				t = transition.Start(v1alpha1.TransitionUpgrade, d.record.Height, u.Each[o])
 				t.ToRevision, t.NoRollback = "", true
 				network.SetTransition(n, o, t)
@@ -251,6 +251,9 @@ func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, ha
 		return err
 	}
 	if err := d.s.Workload.SetImage(ctx, images, d.record.Image, d.s.Change()); err != nil {
+		return err
+	}
+	if err := d.clearHaltHeight(ctx, u, images); err != nil {
 		return err
 	}
 	return d.s.Workload.Pin(ctx, pins, d.s.Change())

@@ -77,7 +77,7 @@ func (f *Facts) consultWitnesses(ctx context.Context) error {
 
 // observeNodes gathers the facts from the network's own pods and nodes.
 func observeNodes(ctx context.Context, s *step.Session) (*Facts, error) {
-	upgrader, ok := s.Adapter.(chain.Upgrader)
+	upgrader, ok := Upgrader(s)
 	if !ok {
 		return nil, fault.New(fault.Config, "adapter %s does not report upgrade plans", s.Network.Spec.Chain.Adapter).
 			Hint("if both versions can run side by side, change the pod template, then run: kubectl rollcall roll")
@@ -173,12 +173,12 @@ func (f *Facts) stop(ctx context.Context, ordinal int) stop {
 	_, responds := f.Nodes[ordinal]
 	exit := workload.LastExit(pod)
 	if exit != nil && !responds {
-		st = parseStop(exit.Message)
+		st = f.explain(exit.Message)
 	}
 	// A node whose consensus has failed keeps running, and is not ready.
 	if st.kind == unexplained && pod != nil && (exit != nil && !responds || responds && !workload.Ready(pod)) {
 		log, _ := workload.LogTail(ctx, f.s.Clients, pod) // without the log there is no evidence
-		st = parseStop(log)
+		st = f.explain(log)
 	}
 	f.stops[ordinal] = st
 	return st

@@ -33,7 +33,7 @@ spec:
   arguments:
     parameters:
 [[- range .Parameters]]
-      - name: [[.Name]]
+      - name: [[yamlName .]]
 [[- if not .Required]]
         value: [[yamlDefault .]]
 [[- end]]

@@ -43,13 +43,16 @@ func (x *examination) nodes(ctx context.Context) {
 		return
 	case err != nil:
 		x.add(checkNodes, Failed, x.fixNodes(), "%s", step.Line(err))
+		x.halt(ctx, nil, err)
 		return
 	}
 	c, err := t.Take(ctx, census.Options{})
 	if err != nil {
 		x.withoutCensus(ctx, t, err)
+		x.halt(ctx, nil, err)
 		return
 	}
+	t.CompareAppHashes(ctx, c)
 	var problems []string
 	synced := 0
 	for _, v := range c.Validators {
@@ -66,6 +69,7 @@ func (x *examination) nodes(ctx context.Context) {
 	x.addProblems(checkNodes, fmt.Sprintf("%d nodes respond, at height %d", synced, c.Height), x.fixNodes(), problems)
 	x.witnesses(c)
 	x.consensus(c)
+	x.halt(ctx, c, nil)
 }
 
 // withoutCensus reports the nodes one by one, to explain why a census has failed.

@@ -22,6 +22,8 @@ const Timeout = 15 * time.Second
 // ErrInsideOnly is why the plugin takes no census of a chain that is not on CometBFT.
 var ErrInsideOnly = errors.New("the nodes of this chain can be queried only inside the cluster")
 
+var errNoPod = errors.New("no validator has a pod")
+
 // Taker returns a census taker that goes through the API server's proxy to the pods.
 func Taker(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
 	if !adapters.OnCometBFT(n.Spec.Chain.Adapter) {
@@ -40,7 +42,7 @@ func Taker(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) (
 		}
 	}
 	if len(ready)+len(others) == 0 {
-		return nil, errors.New("no validator has a pod")
+		return nil, errNoPod
 	}
 	slices.Sort(ready)
 	slices.Sort(others)
@@ -59,6 +61,7 @@ func Census(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) 
 	if err != nil {
 		return nil, err
 	}
+	t.CompareAppHashes(ctx, c)
 	return c, nil
 }
 

@@ -1366,6 +1366,270 @@ metadata:
   labels:
     app.kubernetes.io/name: rollcall
     app.kubernetes.io/part-of: rollcall
+  name: resync
+  namespace: {{ .Release.Namespace | toJson }}
+spec:
+  concurrencyPolicy: Forbid
+  failedJobsHistoryLimit: 20
+  jobTemplate:
+    spec:
+      activeDeadlineSeconds: 86400
+      backoffLimit: 3
+      podFailurePolicy:
+        rules:
+        - action: Ignore
+          onPodConditions:
+          - status: "True"
+            type: DisruptionTarget
+        - action: FailJob
+          onExitCodes:
+            containerName: run
+            operator: In
+            values:
+            - 2
+            - 3
+            - 4
+            - 5
+            - 7
+            - 8
+      template:
+        metadata:
+          annotations:
+            linkerd.io/inject: disabled
+            sidecar.istio.io/inject: "false"
+        spec:
+          automountServiceAccountToken: true
+          containers:
+          - command:
+            - run
+            env:
+            - name: ROLLCALL_OPERATION
+              value: resync
+            - name: ROLLCALL_LOCK_WAIT
+              value: 10m
+            - name: ROLLCALL_READY_TIMEOUT
+              value: 10m
+            - name: ROLLCALL_TROUBLE_AFTER
+              value: 45s
+            - name: ROLLCALL_RUN_KIND
+              value: Job
+            - name: ROLLCALL_RUN_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['batch.kubernetes.io/job-name']
+            - name: ROLLCALL_RUN_UID
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['batch.kubernetes.io/controller-uid']
+            - name: ROLLCALL_POD
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: ROLLCALL_HOST
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
+            - name: ROLLCALL_CLUSTER
+              valueFrom:
+                configMapKeyRef:
+                  key: name
+                  name: rollcall-cluster
+                  optional: true
+            envFrom:
+            - configMapRef:
+                name: rollcall-settings
+                optional: true
+            - secretRef:
+                name: rollcall-settings
+                optional: true
+            image: {{ include "rollcall.image" . | toJson }}
+            name: run
+            resources: {{ .Values.resources | toJson }}
+            securityContext:
+              allowPrivilegeEscalation: false
+              capabilities:
+                drop:
+                - ALL
+              readOnlyRootFilesystem: true
+            volumeMounts:
+            - mountPath: /etc/rollcall/clusters
+              name: clusters
+              readOnly: true
+            - mountPath: /etc/rollcall/ca
+              name: ca
+              readOnly: true
+            {{- with .Values.image.pullPolicy }}
+            imagePullPolicy: {{ toJson . }}
+            {{- end }}
+          enableServiceLinks: false
+          restartPolicy: Never
+          securityContext:
+            {{- if not .Values.openshift.enabled }}
+            runAsGroup: 65532
+            {{- end }}
+            runAsNonRoot: true
+            {{- if not .Values.openshift.enabled }}
+            runAsUser: 65532
+            {{- end }}
+            seccompProfile:
+              type: RuntimeDefault
+          serviceAccountName: rollcall
+          terminationGracePeriodSeconds: 30
+          volumes:
+          - name: clusters
+            secret:
+              optional: true
+              secretName: rollcall-clusters
+          - configMap:
+              name: rollcall-ca
+              optional: true
+            name: ca
+          {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 10 }}{{ end }}
+      ttlSecondsAfterFinished: 86400
+  schedule: 0 0 1 1 *
+  successfulJobsHistoryLimit: 20
+  suspend: true
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  annotations:
+    rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+  labels:
+    app.kubernetes.io/name: rollcall
+    app.kubernetes.io/part-of: rollcall
+  name: recover
+  namespace: {{ .Release.Namespace | toJson }}
+spec:
+  concurrencyPolicy: Forbid
+  failedJobsHistoryLimit: 20
+  jobTemplate:
+    spec:
+      activeDeadlineSeconds: 86400
+      backoffLimit: 3
+      podFailurePolicy:
+        rules:
+        - action: Ignore
+          onPodConditions:
+          - status: "True"
+            type: DisruptionTarget
+        - action: FailJob
+          onExitCodes:
+            containerName: run
+            operator: In
+            values:
+            - 2
+            - 3
+            - 4
+            - 5
+            - 7
+            - 8
+      template:
+        metadata:
+          annotations:
+            linkerd.io/inject: disabled
+            sidecar.istio.io/inject: "false"
+        spec:
+          automountServiceAccountToken: true
+          containers:
+          - command:
+            - run
+            env:
+            - name: ROLLCALL_OPERATION
+              value: recover
+            - name: ROLLCALL_LOCK_WAIT
+              value: 10m
+            - name: ROLLCALL_READY_TIMEOUT
+              value: 10m
+            - name: ROLLCALL_TROUBLE_AFTER
+              value: 45s
+            - name: ROLLCALL_RUN_KIND
+              value: Job
+            - name: ROLLCALL_RUN_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['batch.kubernetes.io/job-name']
+            - name: ROLLCALL_RUN_UID
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['batch.kubernetes.io/controller-uid']
+            - name: ROLLCALL_POD
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: ROLLCALL_HOST
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
+            - name: ROLLCALL_CLUSTER
+              valueFrom:
+                configMapKeyRef:
+                  key: name
+                  name: rollcall-cluster
+                  optional: true
+            envFrom:
+            - configMapRef:
+                name: rollcall-settings
+                optional: true
+            - secretRef:
+                name: rollcall-settings
+                optional: true
+            image: {{ include "rollcall.image" . | toJson }}
+            name: run
+            resources: {{ .Values.resources | toJson }}
+            securityContext:
+              allowPrivilegeEscalation: false
+              capabilities:
+                drop:
+                - ALL
+              readOnlyRootFilesystem: true
+            volumeMounts:
+            - mountPath: /etc/rollcall/clusters
+              name: clusters
+              readOnly: true
+            - mountPath: /etc/rollcall/ca
+              name: ca
+              readOnly: true
+            {{- with .Values.image.pullPolicy }}
+            imagePullPolicy: {{ toJson . }}
+            {{- end }}
+          enableServiceLinks: false
+          restartPolicy: Never
+          securityContext:
+            {{- if not .Values.openshift.enabled }}
+            runAsGroup: 65532
+            {{- end }}
+            runAsNonRoot: true
+            {{- if not .Values.openshift.enabled }}
+            runAsUser: 65532
+            {{- end }}
+            seccompProfile:
+              type: RuntimeDefault
+          serviceAccountName: rollcall
+          terminationGracePeriodSeconds: 30
+          volumes:
+          - name: clusters
+            secret:
+              optional: true
+              secretName: rollcall-clusters
+          - configMap:
+              name: rollcall-ca
+              optional: true
+            name: ca
+          {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 10 }}{{ end }}
+      ttlSecondsAfterFinished: 86400
+  schedule: 0 0 1 1 *
+  successfulJobsHistoryLimit: 20
+  suspend: true
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  annotations:
+    rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+  labels:
+    app.kubernetes.io/name: rollcall
+    app.kubernetes.io/part-of: rollcall
   name: verify
   namespace: {{ .Release.Namespace | toJson }}
 spec:
@@ -4117,6 +4381,9 @@ spec:
     - description: Expected upgrade height; the run fails if the chain plans another height.
       name: height
       value: ""
+    - description: For an upgrade without a vote, the first block that the new binary executes; the validators are first restarted with this halt-height.
+      name: haltHeight
+      value: ""
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
       name: network
       value: ""
@@ -4216,6 +4483,8 @@ spec:
           value: '{{"{{"}}workflow.parameters.image}}'
         - name: ROLLCALL_HEIGHT
           value: '{{"{{"}}workflow.parameters.height}}'
+        - name: ROLLCALL_HALT_HEIGHT
+          value: '{{"{{"}}workflow.parameters.haltHeight}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -4335,6 +4604,8 @@ spec:
           value: '{{"{{"}}workflow.parameters.image}}'
         - name: ROLLCALL_HEIGHT
           value: '{{"{{"}}workflow.parameters.height}}'
+        - name: ROLLCALL_HALT_HEIGHT
+          value: '{{"{{"}}workflow.parameters.haltHeight}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -5502,6 +5773,621 @@ kind: WorkflowTemplate
 metadata:
   annotations:
     workflows.argoproj.io/description: |
+      Stops the validator, replaces its chain data by state sync or from a snapshot archive, and
+      verifies that it signs again. The signing state is kept; a volume that has lost it gets a
+      minimum signing height. A jailed validator is unjailed if spec.safety.unjail is set. If the
+      node refuses the archive, the previous data stays.
+    workflows.argoproj.io/title: Replace a validator's chain data, and keep its signing state
+  labels:
+    app.kubernetes.io/name: rollcall
+    app.kubernetes.io/part-of: rollcall
+    {{- with .Values.argo.instanceID }}
+    workflows.argoproj.io/controller-instanceid: {{ toJson . }}
+    {{- end }}
+  name: resync
+  namespace: {{ .Release.Namespace | toJson }}
+spec:
+  activeDeadlineSeconds: 86400
+  arguments:
+    parameters:
+    - description: Name of the validator; its pod name if the validators share a StatefulSet.
+      name: names
+    - description: The URL of a tar archive, optionally compressed with lz4, zstd or gzip; if unset, the node uses state sync.
+      name: snapshot
+      value: ""
+    - description: Expected SHA-256 of the archive.
+      name: sha256
+      value: ""
+    - description: Move the previous chain data to old-data on the volume instead of deleting it.
+      enum:
+      - "false"
+      - "true"
+      name: keepOld
+      value: "false"
+    - description: Home directory of a node that does not run rollcall-node, if its command has no --home.
+      name: home
+      value: ""
+    - description: Confirm that the previous chain data is deleted, with the data that earlier resyncs have kept.
+      enum:
+      - "false"
+      - "true"
+      name: "yes"
+      value: "false"
+    - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
+      name: network
+      value: ""
+    - description: How long to wait while another run holds the lock; 0s fails immediately with exit code 3.
+      name: lockWait
+      value: 10m
+    - description: How long the replacement may make no progress, and how long the synced validator may take to sign.
+      name: readyTimeout
+      value: 10m
+    - description: How long a new pod may have a startup error, such as a missing image, before the run fails.
+      name: troubleAfter
+      value: 45s
+    - description: Print the plan and stop, without taking the lock or changing anything.
+      enum:
+      - "false"
+      - "true"
+      name: dryRun
+      value: "false"
+    - description: User who started the run, shown in the lock and in the history.
+      name: user
+      value: ""
+    - description: Reason for the run, shown to users who wait for the lock.
+      name: reason
+      value: ""
+  artifactRepositoryRef:
+    configMap: rollcall-artifacts
+    key: none
+  entrypoint: resync
+  metrics:
+    prometheus:
+    - help: Duration of a Rollcall run in seconds, by operation and by how it ended.
+      histogram:
+        buckets:
+        - 10
+        - 20
+        - 30
+        - 60
+        - 120
+        - 300
+        - 600
+        - 1800
+        - 3600
+        value: '{{"{{"}}workflow.duration}}'
+      labels:
+      - key: operation
+        value: resync
+      - key: status
+        value: '{{"{{"}}workflow.status}}'
+      name: rollcall_run_duration_seconds
+  onExit: end
+  podMetadata:
+    annotations:
+      linkerd.io/inject: disabled
+      sidecar.istio.io/inject: "false"
+    labels:
+      app.kubernetes.io/part-of: rollcall
+      rollcall.dev/operation: resync
+  podSpecPatch: |
+    enableServiceLinks: false
+    automountServiceAccountToken: true
+    terminationGracePeriodSeconds: 30
+    initContainers:
+      - name: init
+        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+    containers:
+      - name: wait
+        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+  securityContext:
+    {{- if not .Values.openshift.enabled }}
+    fsGroup: 65532
+    {{- end }}
+    {{- if not .Values.openshift.enabled }}
+    runAsGroup: 65532
+    {{- end }}
+    runAsNonRoot: true
+    {{- if not .Values.openshift.enabled }}
+    runAsUser: 65532
+    {{- end }}
+    seccompProfile:
+      type: RuntimeDefault
+  serviceAccountName: rollcall
+  templates:
+  - annotations:
+      workflows.argoproj.io/description: |
+        Runs the steps in order.
+        Each step reads the current state first, so a retry repeats all steps under the same lock.
+    containerSet:
+      containers:
+      - command:
+        - run
+        env:
+        - name: ROLLCALL_OPERATION
+          value: resync
+        - name: ROLLCALL_NAMES
+          value: '{{"{{"}}workflow.parameters.names}}'
+        - name: ROLLCALL_SNAPSHOT
+          value: '{{"{{"}}workflow.parameters.snapshot}}'
+        - name: ROLLCALL_SHA256
+          value: '{{"{{"}}workflow.parameters.sha256}}'
+        - name: ROLLCALL_KEEP_OLD
+          value: '{{"{{"}}workflow.parameters.keepOld}}'
+        - name: ROLLCALL_HOME
+          value: '{{"{{"}}workflow.parameters.home}}'
+        - name: ROLLCALL_YES
+          value: '{{"{{"}}workflow.parameters.yes}}'
+        - name: ROLLCALL_NETWORK
+          value: '{{"{{"}}workflow.parameters.network}}'
+        - name: ROLLCALL_LOCK_WAIT
+          value: '{{"{{"}}workflow.parameters.lockWait}}'
+        - name: ROLLCALL_READY_TIMEOUT
+          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
+        - name: ROLLCALL_TROUBLE_AFTER
+          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
+        - name: ROLLCALL_DRY_RUN
+          value: '{{"{{"}}workflow.parameters.dryRun}}'
+        - name: ROLLCALL_USER
+          value: '{{"{{"}}workflow.parameters.user}}'
+        - name: ROLLCALL_REASON
+          value: '{{"{{"}}workflow.parameters.reason}}'
+        - name: ROLLCALL_RUN_KIND
+          value: Workflow
+        - name: ROLLCALL_RUN_NAME
+          value: '{{"{{"}}workflow.name}}'
+        - name: ROLLCALL_RUN_UID
+          value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: ROLLCALL_HOST
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: ROLLCALL_CLUSTER
+          valueFrom:
+            configMapKeyRef:
+              key: name
+              name: rollcall-cluster
+              optional: true
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: run
+        resources: {{ .Values.resources | toJson }}
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
+      volumeMounts:
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+    name: resync
+    retryStrategy:
+      backoff:
+        duration: 2s
+        factor: 7
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
+      limit: "2"
+      retryPolicy: Always
+    volumes:
+    - name: clusters
+      secret:
+        optional: true
+        secretName: rollcall-clusters
+    - configMap:
+        name: rollcall-ca
+        optional: true
+      name: ca
+    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+    name: end
+    steps:
+    - - name: release-lock
+        template: release-lock
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
+  - annotations:
+      workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
+    containerSet:
+      containers:
+      - command:
+        - release-lock
+        env:
+        - name: ROLLCALL_OPERATION
+          value: resync
+        - name: ROLLCALL_NETWORK
+          value: '{{"{{"}}workflow.parameters.network}}'
+        - name: ROLLCALL_USER
+          value: '{{"{{"}}workflow.parameters.user}}'
+        - name: ROLLCALL_RUN_KIND
+          value: Workflow
+        - name: ROLLCALL_RUN_NAME
+          value: '{{"{{"}}workflow.name}}'
+        - name: ROLLCALL_RUN_UID
+          value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: ROLLCALL_HOST
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: ROLLCALL_CLUSTER
+          valueFrom:
+            configMapKeyRef:
+              key: name
+              name: rollcall-cluster
+              optional: true
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: release-lock
+        resources: {{ .Values.resources | toJson }}
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
+      volumeMounts:
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+    name: release-lock
+    retryStrategy:
+      backoff:
+        duration: 2s
+        factor: 7
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
+      limit: "2"
+      retryPolicy: Always
+    volumes:
+    - name: clusters
+      secret:
+        optional: true
+        secretName: rollcall-clusters
+    - configMap:
+        name: rollcall-ca
+        optional: true
+      name: ca
+    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  ttlStrategy:
+    secondsAfterCompletion: 86400
+  workflowMetadata:
+    labels:
+      app.kubernetes.io/part-of: rollcall
+      rollcall.dev/operation: resync
+{{- end }}
+{{- if (include "rollcall.argo" .) }}
+---
+apiVersion: argoproj.io/v1alpha1
+kind: WorkflowTemplate
+metadata:
+  annotations:
+    workflows.argoproj.io/description: |
+      Proves that the chain is halted, restarts all validators together with the current pod
+      template, starts the missing pods, and verifies that they sign new blocks. No pod template,
+      block or signing state is rolled back. A running chain is refused.
+    workflows.argoproj.io/title: Restart all validators of a halted chain
+  labels:
+    app.kubernetes.io/name: rollcall
+    app.kubernetes.io/part-of: rollcall
+    {{- with .Values.argo.instanceID }}
+    workflows.argoproj.io/controller-instanceid: {{ toJson . }}
+    {{- end }}
+  name: recover
+  namespace: {{ .Release.Namespace | toJson }}
+spec:
+  activeDeadlineSeconds: 86400
+  arguments:
+    parameters:
+    - description: Image with a fixed binary; if unset, the pod template keeps its image.
+      name: image
+      value: ""
+    - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
+      name: network
+      value: ""
+    - description: How long to wait while another run holds the lock; 0s fails immediately with exit code 3.
+      name: lockWait
+      value: 10m
+    - description: How long the restarted validators may take to sign new blocks.
+      name: readyTimeout
+      value: 10m
+    - description: How long a new pod may have a startup error, such as a missing image, before the run fails.
+      name: troubleAfter
+      value: 45s
+    - description: Print the plan and stop, without taking the lock or changing anything.
+      enum:
+      - "false"
+      - "true"
+      name: dryRun
+      value: "false"
+    - description: User who started the run, shown in the lock and in the history.
+      name: user
+      value: ""
+    - description: Reason for the run, shown to users who wait for the lock.
+      name: reason
+      value: ""
+  artifactRepositoryRef:
+    configMap: rollcall-artifacts
+    key: none
+  entrypoint: recover
+  metrics:
+    prometheus:
+    - help: Duration of a Rollcall run in seconds, by operation and by how it ended.
+      histogram:
+        buckets:
+        - 10
+        - 20
+        - 30
+        - 60
+        - 120
+        - 300
+        - 600
+        - 1800
+        - 3600
+        value: '{{"{{"}}workflow.duration}}'
+      labels:
+      - key: operation
+        value: recover
+      - key: status
+        value: '{{"{{"}}workflow.status}}'
+      name: rollcall_run_duration_seconds
+  onExit: end
+  podMetadata:
+    annotations:
+      linkerd.io/inject: disabled
+      sidecar.istio.io/inject: "false"
+    labels:
+      app.kubernetes.io/part-of: rollcall
+      rollcall.dev/operation: recover
+  podSpecPatch: |
+    enableServiceLinks: false
+    automountServiceAccountToken: true
+    terminationGracePeriodSeconds: 30
+    initContainers:
+      - name: init
+        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+    containers:
+      - name: wait
+        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+  securityContext:
+    {{- if not .Values.openshift.enabled }}
+    fsGroup: 65532
+    {{- end }}
+    {{- if not .Values.openshift.enabled }}
+    runAsGroup: 65532
+    {{- end }}
+    runAsNonRoot: true
+    {{- if not .Values.openshift.enabled }}
+    runAsUser: 65532
+    {{- end }}
+    seccompProfile:
+      type: RuntimeDefault
+  serviceAccountName: rollcall
+  templates:
+  - annotations:
+      workflows.argoproj.io/description: |
+        Runs the steps in order.
+        Each step reads the current state first, so a retry repeats all steps under the same lock.
+    containerSet:
+      containers:
+      - command:
+        - run
+        env:
+        - name: ROLLCALL_OPERATION
+          value: recover
+        - name: ROLLCALL_IMAGE
+          value: '{{"{{"}}workflow.parameters.image}}'
+        - name: ROLLCALL_NETWORK
+          value: '{{"{{"}}workflow.parameters.network}}'
+        - name: ROLLCALL_LOCK_WAIT
+          value: '{{"{{"}}workflow.parameters.lockWait}}'
+        - name: ROLLCALL_READY_TIMEOUT
+          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
+        - name: ROLLCALL_TROUBLE_AFTER
+          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
+        - name: ROLLCALL_DRY_RUN
+          value: '{{"{{"}}workflow.parameters.dryRun}}'
+        - name: ROLLCALL_USER
+          value: '{{"{{"}}workflow.parameters.user}}'
+        - name: ROLLCALL_REASON
+          value: '{{"{{"}}workflow.parameters.reason}}'
+        - name: ROLLCALL_RUN_KIND
+          value: Workflow
+        - name: ROLLCALL_RUN_NAME
+          value: '{{"{{"}}workflow.name}}'
+        - name: ROLLCALL_RUN_UID
+          value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: ROLLCALL_HOST
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: ROLLCALL_CLUSTER
+          valueFrom:
+            configMapKeyRef:
+              key: name
+              name: rollcall-cluster
+              optional: true
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: run
+        resources: {{ .Values.resources | toJson }}
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
+      volumeMounts:
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+    name: recover
+    retryStrategy:
+      backoff:
+        duration: 2s
+        factor: 7
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
+      limit: "2"
+      retryPolicy: Always
+    volumes:
+    - name: clusters
+      secret:
+        optional: true
+        secretName: rollcall-clusters
+    - configMap:
+        name: rollcall-ca
+        optional: true
+      name: ca
+    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+    name: end
+    steps:
+    - - name: release-lock
+        template: release-lock
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
+  - annotations:
+      workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
+    containerSet:
+      containers:
+      - command:
+        - release-lock
+        env:
+        - name: ROLLCALL_OPERATION
+          value: recover
+        - name: ROLLCALL_NETWORK
+          value: '{{"{{"}}workflow.parameters.network}}'
+        - name: ROLLCALL_USER
+          value: '{{"{{"}}workflow.parameters.user}}'
+        - name: ROLLCALL_RUN_KIND
+          value: Workflow
+        - name: ROLLCALL_RUN_NAME
+          value: '{{"{{"}}workflow.name}}'
+        - name: ROLLCALL_RUN_UID
+          value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: ROLLCALL_HOST
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: ROLLCALL_CLUSTER
+          valueFrom:
+            configMapKeyRef:
+              key: name
+              name: rollcall-cluster
+              optional: true
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: release-lock
+        resources: {{ .Values.resources | toJson }}
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
+      volumeMounts:
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+    name: release-lock
+    retryStrategy:
+      backoff:
+        duration: 2s
+        factor: 7
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
+      limit: "2"
+      retryPolicy: Always
+    volumes:
+    - name: clusters
+      secret:
+        optional: true
+        secretName: rollcall-clusters
+    - configMap:
+        name: rollcall-ca
+        optional: true
+      name: ca
+    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  ttlStrategy:
+    secondsAfterCompletion: 86400
+  workflowMetadata:
+    labels:
+      app.kubernetes.io/part-of: rollcall
+      rollcall.dev/operation: recover
+{{- end }}
+{{- if (include "rollcall.argo" .) }}
+---
+apiVersion: argoproj.io/v1alpha1
+kind: WorkflowTemplate
+metadata:
+  annotations:
+    workflows.argoproj.io/description: |
       Runs the operation that reconcile or the watcher has chosen, with the same safety checks
       as a run that a user starts.
     workflows.argoproj.io/title: Repair drift in the validator set
@@ -5525,6 +6411,8 @@ spec:
       - upgrade
       - handover
       - rotate
+      - resync
+      - recover
       name: operation
     - description: Desired number of validators, in decimal digits.
       name: validators
@@ -5534,7 +6422,7 @@ spec:
     - description: Fencing token at the time of the decision; the run exits with code 3 if another run has held the lock since.
       name: afterToken
       value: ""
-    - description: Finish an interrupted roll, upgrade, handover or rotation, and start nothing new.
+    - description: Finish an interrupted restart, upgrade, key change or resync, and start nothing new.
       enum:
       - "false"
       - "true"

@@ -1,0 +1,24 @@
+package doctor
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
+	"github.com/rollcall-dev/rollcall/internal/census"
+)
+
+// halt reports the likely cause of a halt, and the nodes by their state. failure is the error of the census.
+func (x *examination) halt(ctx context.Context, c *census.Census, failure error) {
+	d := live.Diagnose(ctx, x.d, x.n, c, failure)
+	if d == nil {
+		return
+	}
+	fix := d.Remedy
+	if d.Command != "" {
+		fix += ": " + x.plugin("%s", d.Command)
+	}
+	x.add("cause of the halt", Failed, fix, "%s: %s", d.Cause, d.Message)
+	for _, g := range d.Groups {
+		x.add("node group", Differs, "", "%s", d.Describe(g))
+	}
+}

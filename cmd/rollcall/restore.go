@@ -1,0 +1,33 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/restorejob"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// restoreVolume is the process of the Job that a resync creates. It is not a step, because its pod has
+// no access to the cluster.
+func restoreVolume(args []string) int {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	defer stop()
+	request, err := nodeapi.ParseResync(os.Getenv(nodeapi.ResyncVariable))
+	if len(args) != 1 {
+		err = fault.New(fault.Config, "%s takes the node's home directory, and its request in %s", restorejob.Command, nodeapi.ResyncVariable)
+	}
+	if err == nil {
+		err = resync.Restore(ctx, args[0], request, step.NewLogger(os.Stderr))
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "rollcall:", step.Line(err))
+	}
+	return int(fault.CodeOf(err))
+}

@@ -1,0 +1,199 @@
+package census
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// Cause is the likely cause of a halt.
+type Cause string
+
+// The causes.
+const (
+	CauseMissedUpgrade  Cause = "MissedUpgrade"
+	CauseHaltHeight     Cause = "HaltHeight"
+	CauseAppHash        Cause = "AppHashMismatch"
+	CauseBinaryFails    Cause = "BinaryFails"
+	CauseTooLittlePower Cause = "TooLittlePower"
+	CauseNoPeers        Cause = "NoPeers"
+	CauseUnknown        Cause = "Unknown"
+)
+
+// Diagnosis explains a halt.
+type Diagnosis struct {
+	Cause Cause
+	// Message names the cause and the validators that it affects.
+	Message string
+	// Remedy is what a user must do. Command, unless it is empty, has the arguments of kubectl
+	// rollcall that complete the remedy.
+	Remedy, Command string
+	// Groups are the nodes with equal state, the most voting power first.
+	Groups []Group
+	Total  int64 // voting power of the consensus set
+}
+
+// Next is the remedy with its command.
+func (d *Diagnosis) Next() string {
+	if d.Command == "" {
+		return d.Remedy
+	}
+	return d.Remedy + ": kubectl rollcall " + d.Command
+}
+
+// Group is the validators whose nodes report the same state.
+type Group struct {
+	NodeState
+	Names []string
+	Power int64
+}
+
+// NodeState is where a node has stopped. Height is 0 for a node that does not respond.
+type NodeState struct {
+	Height  int64
+	Round   int
+	AppHash string // empty if the node does not report its own
+	Version string // of the application and its image
+}
+
+// Describe returns a group in one line.
+func (d *Diagnosis) Describe(g Group) string {
+	state := "no response"
+	if g.Height > 0 {
+		state = fmt.Sprintf("height %d, round %d, app hash %.12s", g.Height, g.Round, cmp.Or(g.AppHash, "unknown"))
+	}
+	return fmt.Sprintf("%s (power %d of %d): %s, %s", listNames(g.Names), g.Power, d.Total, state, g.Version)
+}
+
+func listNames(names []string) string {
+	const most = 5
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
+}
+
+func (r nodeReport) state() NodeState {
+	s := NodeState{Round: r.inspection.Round, AppHash: r.inspection.AppHash, Version: "no pod"}
+	if r.node != nil {
+		s.Height = r.node.Height
+	}
+	if r.pod != nil {
+		s.Version = "image " + workload.NodeContainer(r.pod).Image
+	}
+	if v := r.inspection.Version; v != "" {
+		s.Version = fmt.Sprintf("version %+.40q, %s", v, s.Version)
+	}
+	return s
+}
+
+// Messages of the Cosmos SDK and CometBFT. Loggers may escape the quotes.
+var (
+	upgradeNeeded = regexp.MustCompile(`UPGRADE \\*"([^"\\]{1,253})\\*" NEEDED at|upgrade handler is missing for (\S{1,253})`)
+	haltReached   = regexp.MustCompile(`halt(?:ing node)? per configuration`)
+)
+
+// problem returns why a node cannot vote for the next block; no cause if it seems able to.
+func (r nodeReport) problem(alone bool) (cause Cause, detail string) {
+	upgrade := upgradeNeeded.FindStringSubmatch(r.log)
+	switch {
+	case r.unexecuted() && r.planned.Height == r.node.Height:
+		return CauseMissedUpgrade, r.planned.Name
+	case upgrade != nil:
+		return CauseMissedUpgrade, upgrade[1] + upgrade[2]
+	case haltReached.MatchString(r.log):
+		return CauseHaltHeight, ""
+	case r.divergence != "", reportsWrongAppHash(r.log):
+		return CauseAppHash, r.divergence
+	case r.unexecuted():
+		return CauseBinaryFails, fmt.Sprintf("block %d is stored but not executed", r.node.Height)
+	case r.node == nil && !workload.Ready(r.pod) && workload.LastExit(r.pod) != nil:
+		return CauseBinaryFails, workload.Trouble(r.pod)
+	case r.node == nil && !workload.Ready(r.pod):
+		return CauseTooLittlePower, workload.Trouble(r.pod)
+	case strings.Contains(r.log, "CONSENSUS FAILURE"):
+		return CauseBinaryFails, "the log reports CONSENSUS FAILURE"
+	case r.node != nil && r.node.Peers == 0 && !alone:
+		return CauseNoPeers, ""
+	}
+	return "", ""
+}
+
+// finding is the validators that share a problem.
+type finding struct {
+	names  []string
+	power  int64
+	detail string // of the first one that has any
+}
+
+// diagnose groups the nodes, and blames the problem that takes away the most voting power.
+func diagnose(reports []nodeReport, total int64) *Diagnosis {
+	d := &Diagnosis{Total: total}
+	responding := 0
+	for _, r := range reports {
+		i := slices.IndexFunc(d.Groups, func(g Group) bool { return g.NodeState == r.state() })
+		if i < 0 {
+			i, d.Groups = len(d.Groups), append(d.Groups, Group{NodeState: r.state()})
+		}
+		d.Groups[i].Names, d.Groups[i].Power = append(d.Groups[i].Names, r.name), d.Groups[i].Power+r.power
+		if r.node != nil {
+			responding++
+		}
+	}
+	slices.SortStableFunc(d.Groups, func(a, b Group) int { return cmp.Compare(b.Power, a.Power) })
+
+	findings, ours, able := map[Cause]finding{}, int64(0), quorum.Power{Total: total, Live: total}
+	for _, r := range reports {
+		ours += r.power
+		// The last node of a network has no peers because the others are down.
+		cause, detail := r.problem(responding == 1)
+		if f := findings[cause]; cause != "" && r.power > 0 {
+			findings[cause] = finding{append(f.names, r.name), f.power + r.power, cmp.Or(f.detail, detail)}
+			able.Live -= r.power
+		}
+	}
+	causes := []Cause{CauseMissedUpgrade, CauseHaltHeight, CauseAppHash, CauseBinaryFails, CauseTooLittlePower, CauseNoPeers}
+	worst := slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(findings[a].power, findings[b].power) })
+	switch f := findings[worst]; {
+	case f.power > 0 && (!able.OK() || ours < total):
+		d.explain(worst, f)
+	case !(quorum.Power{Total: total, Live: ours}).OK() && ours > 0:
+		d.Cause, d.Remedy = CauseTooLittlePower, "contact the operators of the other validators"
+		d.Message = fmt.Sprintf("this network's nodes show no fault, but have only %d of %d voting power", ours, total)
+	default:
+		d.Cause, d.Message = CauseUnknown, "the nodes with more than two thirds of the voting power show no fault"
+		d.Remedy, d.Command = "read the nodes' logs, then restart the nodes together", "recover"
+	}
+	return d
+}
+
+func (d *Diagnosis) explain(cause Cause, f finding) {
+	what, detail := "", fault.Clip(f.detail, 500)
+	switch d.Cause = cause; cause {
+	case CauseMissedUpgrade:
+		what, detail = fmt.Sprintf("the binary for upgrade %q is missing", detail), ""
+		d.Remedy, d.Command = "deploy the upgrade's image", "upgrade IMAGE"
+	case CauseHaltHeight:
+		what = "the configured halt height or halt time is reached"
+		d.Remedy, d.Command = "unless spec.upgrades has an entry for this height, remove the setting and restart the nodes with the next release", "recover --image IMAGE"
+	case CauseAppHash:
+		what = "the app hash differs"
+		d.Remedy, d.Command = "find out which side is right, give all nodes its binary, and replace the data of the other side", "resync NAME"
+	case CauseBinaryFails:
+		what = "the chain binary fails"
+		d.Remedy, d.Command = "read the logs; resync a node whose data is damaged, or restart all nodes with a fixed image", "recover --image IMAGE"
+	case CauseTooLittlePower:
+		what = "too little voting power is online, because no node is running"
+		d.Remedy, d.Command = "fix the pods that cannot start, and bring back the missing pods", "recover"
+	case CauseNoPeers:
+		what = "no peer is connected"
+		d.Remedy, d.Command = "check the NetworkPolicies and the peer settings, then restart the nodes together", "recover"
+	}
+	d.Message = strings.TrimSuffix(fmt.Sprintf("%s on %s (power %d of %d): %s", what, listNames(f.names), f.power, d.Total, detail), ": ")
+}

@@ -1,0 +1,104 @@
+package census
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// ReasonDiverged is the reason of a validator whose node has computed another app hash than the chain.
+const ReasonDiverged Reason = "Diverged"
+
+// CompareAppHashes sets the Divergence of a census' validators. A node that follows the chain has
+// its app hash, so only the nodes that are behind, or those of a halted chain, are queried.
+func (t *Taker) CompareAppHashes(ctx context.Context, c *Census) {
+	nodes, power := map[int]chain.Node{}, map[int]int64{}
+	var suspects []int
+	for _, v := range c.Validators {
+		if v.Node == nil {
+			continue
+		}
+		nodes[v.Ordinal], power[v.Ordinal] = *v.Node, v.Power()
+		if v.Node.Height > 0 && (c.Halted() || c.Height-v.Node.Height > maxLag) {
+			suspects = append(suspects, v.Ordinal)
+		}
+	}
+	found := t.divergences(ctx, nodes, t.inspect(ctx, suspects), power)
+	for i := range c.Validators {
+		v := &c.Validators[i]
+		v.Divergence = found[v.Ordinal]
+		if exit := workload.LastExit(v.Pod); v.NodeErr != nil && exit != nil && reportsWrongAppHash(exit.Message) {
+			v.Divergence = "the node has exited because its app hash differs from the chain's"
+		}
+	}
+}
+
+// reportsWrongAppHash finds CometBFT's messages from block validation and from the replay at startup.
+func reportsWrongAppHash(log string) bool {
+	return strings.Contains(log, "wrong Block.Header.AppHash") || strings.Contains(log, "AppHash does not match AppHash after replay")
+}
+
+// inspect returns the inspections of the nodes that respond.
+func (t *Taker) inspect(ctx context.Context, ordinals []int) map[int]chain.Inspection {
+	inspector, ok := t.Adapter.(chain.Inspector)
+	if !ok {
+		return nil
+	}
+	found, _ := askEach(ordinals, func(o int) (chain.Inspection, error) {
+		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+		defer cancel()
+		return inspector.Inspect(ctx, t.endpoint(o))
+	})
+	maps.DeleteFunc(found, func(_ int, in chain.Inspection) bool { return in.Height == 0 })
+	return found
+}
+
+// divergences describes the inspected nodes whose app hash differs from the next block's header or,
+// without such a block, from that of more voting power.
+func (t *Taker) divergences(ctx context.Context, nodes map[int]chain.Node, inspected map[int]chain.Inspection, power map[int]int64) map[int]string {
+	inspector, _ := t.Adapter.(chain.Inspector) // only an Inspector has inspected nodes
+	found, _ := askEach(slices.Sorted(maps.Keys(inspected)), func(o int) (string, error) {
+		in := inspected[o]
+		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+		defer cancel()
+		for _, ahead := range slices.Sorted(maps.Keys(nodes)) {
+			if n := nodes[ahead]; n.Height <= in.Height || n.Earliest > in.Height+1 {
+				continue
+			}
+			if agreed, err := inspector.AppHashAfter(ctx, t.endpoint(ahead), in.Height); err == nil {
+				return describeDivergence(in, agreed, "the chain has"), nil
+			}
+		}
+		return describeDivergence(in, rivalAppHash(in, inspected, power), "other nodes have"), nil
+	})
+	return found
+}
+
+// rivalAppHash returns another app hash for the same height that has at least as much voting power
+// as a node's own; the node's own if there is none. In a tie every side has a rival.
+func rivalAppHash(own chain.Inspection, inspected map[int]chain.Inspection, power map[int]int64) string {
+	support := map[string]int64{}
+	for o, in := range inspected {
+		if in.Height == own.Height {
+			support[in.AppHash] += power[o]
+		}
+	}
+	for _, hash := range slices.Sorted(maps.Keys(support)) {
+		if hash != own.AppHash && support[hash] >= support[own.AppHash] {
+			return hash
+		}
+	}
+	return own.AppHash
+}
+
+func describeDivergence(in chain.Inspection, expected, source string) string {
+	if in.AppHash == expected {
+		return ""
+	}
+	return fmt.Sprintf("the node has app hash %.12s after block %d, but %s %.12s", in.AppHash, in.Height, source, expected)
+}

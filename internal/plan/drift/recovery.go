@@ -1,0 +1,51 @@
+package drift
+
+import (
+	"fmt"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+)
+
+const (
+	// Diverged is the difference of a node that has computed another app hash than the chain.
+	Diverged = Kind(census.ReasonDiverged)
+	// HaltHeightPending is the difference of nodes whose halt height does not match spec.upgrades.
+	HaltHeightPending Kind = "HaltHeightPending"
+)
+
+// diverged reports a node with another app hash, and whether that explains the validator's state.
+// No repair deletes data: only a user can know which side is right.
+func (f *finder) diverged(v *census.Validator, name string) bool {
+	if v.Divergence == "" {
+		return false
+	}
+	f.add(Diverged, name, "has diverged: "+v.Divergence, "not repaired: compare its binary and settings with the other nodes', then run kubectl rollcall resync "+name)
+	f.stops = append(f.stops, name+" has diverged")
+	return v.Member != nil
+}
+
+// haltHeight reports nodes that lack the halt height of spec.upgrades, or keep a cancelled one.
+func (f *finder) haltHeight() (pending, repairable bool) {
+	if f.c == nil {
+		return false, false
+	}
+	h := plan.PendingHaltHeight(f.n, f.c, f.wanted)
+	if h.Empty() {
+		return false, false
+	}
+	found, answer := fmt.Sprintf("lacks halt height %d in a pod or a pod template", h.Height), "repair: set it, and restart one validator at a time"
+	if h.Height == 0 {
+		found, answer = "has a halt height without an entry in spec.upgrades", "repair: remove it, and restart one validator at a time"
+	}
+	switch late := h.RefuseLate(f.n, f.c); {
+	case late != nil:
+		answer = "not repaired: " + late.Error()
+	case f.stalled || len(h.Templates) == 0 && f.failed(h.Pods):
+		answer = "not repaired: a restart has failed; fix its cause, then run kubectl rollcall roll"
+	default:
+		repairable = true
+	}
+	f.add(HaltHeightPending, f.n.Kind+" "+f.n.Name, found, answer)
+	return true, repairable
+}

@@ -1,0 +1,115 @@
+package plan
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+)
+
+// Recovering is the restart of a halted chain.
+type Recovering struct {
+	// Image replaces that of the pod template; empty keeps it.
+	Image string `json:"image,omitempty"`
+	// Run is the UID of the run that has proven the halt.
+	Run string `json:"run,omitempty"`
+}
+
+// InSet reports whether a validator was in the consensus set when the roster was last written.
+// Without a census the roster is all that is known.
+func InSet(e v1alpha1.RosterEntry) bool {
+	return chain.Status(e.State) != chain.Moved && (e.Power > 0 || e.JoinedHeight > 0 && e.LeftHeight == 0)
+}
+
+// MissingPods returns the validators whose pods must be started so that every member of the
+// consensus set has one. It is empty where another tool starts the pods.
+func MissingPods(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted workload.Wanted) workload.Wanted {
+	var members workload.Wanted
+	for _, e := range n.Status.Roster {
+		if o := int(e.Ordinal); InSet(e) && (wanted.Has(o) || chain.Status(e.State) == chain.Bonded) {
+			members = append(members, o)
+		}
+	}
+	return u.After(members.And(u.Asked())).Without(u.Asked())
+}
+
+// Recovered returns the validators that a recovery restarts or starts. A validator keeps its pod
+// while its key or its data is being replaced, and while it needs the binary from before an upgrade.
+func Recovered(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted workload.Wanted) (all workload.Wanted) {
+	pods := u.Asked().And(MissingPods(n, u, wanted))
+	for _, e := range n.Status.Roster {
+		o, t := int(e.Ordinal), e.Transition
+		busy := t != nil && slices.Contains([]v1alpha1.TransitionKind{v1alpha1.TransitionRotate, v1alpha1.TransitionHandover, v1alpha1.TransitionResync}, t.Kind)
+		if pods.Has(o) && (u.Set != nil || wanted.Has(o) || InSet(e)) && !busy && PodPredates(n, u.Each[o]) == nil {
+			all = append(all, o)
+		}
+	}
+	return all
+}
+
+// RefuseRecovery returns why the validators must not get their pod template with an image.
+func RefuseRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals workload.Wanted, image string) error {
+	if len(n.Status.Upgrades) > 0 && !n.Status.Upgrades[0].Applied {
+		return fault.New(fault.Refused, "upgrade %q has started and is not applied", n.Status.Upgrades[0].Name).
+			Hint("finish it, with another image if necessary: kubectl rollcall upgrade IMAGE")
+	}
+	if len(ordinals) == 0 {
+		return fault.New(fault.Refused, "the roster has no validator that a recovery could restart").Hint("find the cause with: kubectl rollcall doctor")
+	}
+	if FailedBefore(n, u, ordinals) && !control.Disabled("recover-failed-template") {
+		return fault.New(fault.Refused, "a validator did not sign with the current pod template, and a recovery would give it to all validators").
+			Hint("fix or revert the pod template, then run the command again")
+	}
+	for _, o := range ordinals {
+		unit := u.Each[o]
+		if unit.Image == "" {
+			continue // its pod is created from another validator's template
+		}
+		if image != "" && image != unit.Image {
+			unit.Image, unit.Template = image, "with "+image
+		}
+		after := &workload.Units{Order: u.Order, Each: map[int]workload.Unit{o: unit}}
+		if err := RefuseRevision(n, after, o, unit.Template, chain.Upgrade{}); err != nil {
+			return err
+		}
+	}
+	if err := refuseSequential(u, ordinals); err != nil {
+		return err
+	}
+	return RefuseCopy(n, u, ordinals)
+}
+
+// MakeRecovery plans the restart of a chain that is halted at a height; 0 if no node responds.
+func MakeRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals workload.Wanted, height int64, r Recovering) *Plan {
+	p := &Plan{Operation: operation.Recover, Wanted: len(ordinals), Replicas: len(u.Asked()), Height: height, Recovering: &r}
+	for _, e := range n.Status.Roster {
+		o, what := int(e.Ordinal), "restart"
+		switch unit := u.Each[o]; {
+		case !ordinals.Has(o):
+			continue
+		case !unit.Asked:
+			what, p.Added = "start", append(p.Added, u.Order.Name(o))
+		case unit.Old || r.Image != "" && r.Image != unit.Image:
+			what = "new template"
+		}
+		p.Changes = append(p.Changes, Change{o, u.Order.Name(o), e.Address, e.Power, string(e.State), what})
+	}
+	return p
+}
+
+func (r *Recovering) write(w io.Writer, p *Plan) {
+	at, with := fmt.Sprintf("at height %d", p.Height), "the current pod template"
+	if p.Height == 0 {
+		at = "with no node responding"
+	}
+	if r.Image != "" {
+		with += " and image " + r.Image
+	}
+	fmt.Fprintf(w, "Plan: restart the chain, which is halted %s\nPods: replaced concurrently with %s, and not rolled back\n", at, with)
+}

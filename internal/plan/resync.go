@@ -1,0 +1,72 @@
+package plan
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+)
+
+// Resyncing is the replacement of one validator's chain data.
+type Resyncing struct {
+	// Source names where the data comes from. It has no credentials and no query of a URL.
+	Source  string `json:"source"`
+	KeepOld bool   `json:"keepOld,omitempty"`
+	// MayMiss is how many blocks a validator that signs may miss; 0 if it does not sign, or that is unknown.
+	MayMiss int64 `json:"mayMiss,omitempty"`
+	// Run is the UID of the run that planned this, and Synced is true once its node has synced
+	// with the new data. A retry of that run then replaces nothing.
+	Run    string `json:"run,omitempty"`
+	Synced bool   `json:"synced,omitempty"`
+}
+
+// RefuseResync returns why a validator's node must not be stopped for a resync now. mayMiss is
+// negative when the chain does not report it.
+func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Validator, mayMiss int64) error {
+	title := c.Title(v.Ordinal)
+	switch {
+	case v.Elsewhere():
+		return fault.New(fault.Refused, "another network has the key of %s", title)
+	case v.Record.Status == chain.Tombstoned:
+		return fault.New(fault.Refused, "%s is tombstoned: its key can never sign again", title).Hint("run: kubectl rollcall replace %s", c.Units.Order.Name(v.Ordinal))
+	case control.Disabled("resync-quorum"):
+		return nil
+	case c.Halted() && workload.Ready(v.Pod) && v.Divergence == "":
+		return fault.New(fault.Refused, "the chain is halted at height %d, and may need %s, whose node shows no fault", c.Height, title).Hint("find the cause with: kubectl rollcall doctor")
+	case c.Halted():
+		return nil
+	case !c.Signs(*v) || !workload.Ready(v.Pod):
+		return nil
+	}
+	need := int64(Silence + signerStart)
+	if c.Interval > 0 { // the shortest sync, and the restart that ends one which is too slow
+		need = max(need, int64(3*Outage/c.Interval))
+	}
+	return mayBeSilent(n, c, v, mayMiss, need, "a resync")
+}
+
+// MakeResync plans the resync of a validator.
+func MakeResync(c *census.Census, v census.Validator, r Resyncing) *Plan {
+	p := &Plan{Operation: operation.Resync, Wanted: c.Running(), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(), Resyncing: &r}
+	p.change(c, v, "new data", v.Power())
+	return p
+}
+
+func (r *Resyncing) write(w io.Writer, p *Plan) {
+	old := "deleted, with the data that earlier resyncs have kept"
+	if r.KeepOld {
+		old = "kept in old-data on the volume"
+	}
+	fmt.Fprintf(w, "Plan: replace a validator's chain data from %s, at height %d (a block every %s)\n", r.Source, p.Height, p.Interval)
+	fmt.Fprintf(w, "Data: the previous chain data is %s; the signing state stays\n", old)
+	if r.MayMiss > 0 {
+		fmt.Fprintf(w, "Risk: the validator is signing, and is jailed if it misses more than %d blocks\n", r.MayMiss)
+	}
+}

@@ -1,0 +1,181 @@
+package transition
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube/restorejob"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// jobReplacer stops a validator's pod, and has a Job on its volume replace the data.
+type jobReplacer struct {
+	*Gate
+	ordinal int
+}
+
+// checkJobReplacer refuses a request that no Job can carry out, and returns the node's home directory.
+func (g *Gate) checkJobReplacer(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition, set *appsv1.StatefulSet, r v1alpha1.ResyncRequest) (home string, err error) {
+	title, unit := c.Title(v.Ordinal), c.Units.Each[v.Ordinal]
+	switch {
+	case c.Units.Set != nil:
+		return "", fault.New(fault.Refused, "%s does not run rollcall-node, and its pod cannot be stopped alone in StatefulSet %s", title, set.Name).
+			Hint("start the nodes through rollcall-node, or replace the validator: kubectl rollcall replace %s", g.s.Order.Name(v.Ordinal))
+	case r.Snapshot == "":
+		return "", fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync", title).Hint("specify an archive with --snapshot URL")
+	case t.ToRevision != unit.Template: // a StatefulSet without pods forgets their revision
+		return "", fault.New(fault.Refused, "StatefulSet %s has a pending pod template, which the resync would deploy", set.Name).
+			Hint("revert the template, or deploy it first: kubectl rollcall roll %s --no-rollback", g.s.Order.Name(v.Ordinal))
+	}
+	if home, err = restorejob.Home(set, r.Home); err != nil || g.s.Held == nil {
+		return home, err
+	}
+	return home, (&jobReplacer{g, v.Ordinal}).create(ctx, home, nodeapi.Resync{ID: "check", Snapshot: r.Snapshot}, metav1.DryRunAll)
+}
+
+func (r *jobReplacer) name() string { return restorejob.Name(r.pending(r.ordinal).Resync.ID) }
+
+// create creates the Job unless it exists.
+func (r *jobReplacer) create(ctx context.Context, home string, request nodeapi.Resync, dryRun ...string) error {
+	ns := r.s.Clients.Namespace
+	set, err := r.s.Order.Set(ctx, r.s.Clients, r.ordinal)
+	if err != nil {
+		return err
+	}
+	if r.s.Common.Pod == "" {
+		return fault.New(fault.Config, "the Job that replaces the data runs Rollcall's own image, so the run must be a pod").Hint("run: kubectl rollcall resync")
+	}
+	own, err := r.s.Clients.Kube.CoreV1().Pods(ns).Get(ctx, r.s.Common.Pod, metav1.GetOptions{})
+	if err != nil {
+		return kube.Explain(err, "get", "pods", ns, r.s.Common.Pod)
+	}
+	request.ChainID = r.s.Network.Spec.Chain.ChainID
+	for _, e := range r.s.Network.Status.Roster {
+		// A URL with a password must not enter the Job.
+		if rpc := string(census.Endpoint(r.s.Network, int(e.Ordinal))); e.Signing && int(e.Ordinal) != r.ordinal && len(request.RPC) < 3 && !strings.Contains(rpc, "@") {
+			request.RPC = append(request.RPC, rpc)
+		}
+	}
+	job, err := restorejob.New(set, own, home, request)
+	if err == nil {
+		err = r.s.Held.Check(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = r.s.Clients.Kube.BatchV1().Jobs(ns).Create(ctx, job, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
+	switch {
+	case apierrors.IsAlreadyExists(err):
+		return nil
+	case apierrors.IsForbidden(err):
+		return fault.New(fault.Config, "cannot create the Job that replaces the data: %w", err).
+			Hint("install the component resync-job (docs/guides/recovery.md#nodes-without-rollcall-node)")
+	}
+	return kube.Explain(err, "create", "jobs.batch", ns, job.Name)
+}
+
+func (r *jobReplacer) replace(ctx context.Context) error {
+	title := r.s.Order.Title(r.ordinal)
+	r.s.Log.Info("stopping " + r.s.Order.Name(r.ordinal))
+	if err := r.s.Workload.SetRunning(ctx, r.ordinal, false, r.s.Change()); err != nil {
+		return err
+	}
+	err := r.follow(ctx, r.ordinal, title+" to stop", func(_ context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
+		return progress{done: unit.Pod == nil, waiting: "its pod to be gone"}, nil
+	})
+	if err != nil {
+		return err
+	}
+	if err := r.create(ctx, r.pending(r.ordinal).Resync.Home, r.request(r.ordinal)); err != nil {
+		return intactError{err}
+	}
+	return r.follow(ctx, r.ordinal, "the new chain data of "+title, func(ctx context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
+		if unit.Asked {
+			return progress{failure: fault.New(fault.Refused, "another writer has started the pod while Job %s used its volume", r.name()).
+				Hint("suspend the tool that manages StatefulSet %s during the resync", r.s.Order.StatefulSet(r.ordinal))}, nil
+		}
+		return r.poll(ctx)
+	})
+}
+
+func (r *jobReplacer) poll(ctx context.Context) (progress, error) {
+	ns := r.s.Clients.Namespace
+	job, err := r.s.Clients.Kube.BatchV1().Jobs(ns).Get(ctx, r.name(), metav1.GetOptions{})
+	if err != nil {
+		return progress{}, kube.Explain(err, "get", "jobs.batch", ns, r.name())
+	}
+	if job.Status.Succeeded > 0 {
+		return progress{done: true}, nil
+	}
+	pods, err := r.pods(ctx)
+	if err != nil {
+		return progress{}, err
+	}
+	p := progress{waiting: "a pod of Job " + r.name(), abortable: len(pods) == 0}
+	if len(pods) > 0 {
+		newest := slices.MaxFunc(pods, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
+		log, err := r.reports(ctx, &newest)
+		if err != nil {
+			return progress{}, err
+		}
+		p = reported(r.pending(r.ordinal).Resync.ID, log.Sync)
+		p.done = false // until the Job has ended
+		if trouble := workload.Trouble(&newest); trouble != "" {
+			p.waiting, p.abortable = trouble, len(pods) == 1
+		}
+		if exit := workload.LastExit(&newest); exit != nil && exit.ExitCode != 0 {
+			p.waiting = fmt.Sprintf("pod %s exited with code %d: %s", newest.Name, exit.ExitCode, lastLine(exit.Message))
+		}
+	}
+	failed := func(c batchv1.JobCondition) bool {
+		return c.Type == batchv1.JobFailed && c.Status == corev1.ConditionTrue
+	}
+	if p.failure == nil && slices.ContainsFunc(job.Status.Conditions, failed) {
+		p.failure = fault.New(fault.TimedOut, "Job %s has failed: %s", job.Name, p.waiting)
+	}
+	return p, nil
+}
+
+func (r *jobReplacer) pods(ctx context.Context) ([]corev1.Pod, error) {
+	ns := r.s.Clients.Namespace
+	list, err := r.s.Clients.Kube.CoreV1().Pods(ns).List(ctx, metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + r.name()})
+	if err != nil {
+		return nil, kube.Explain(err, "list", "pods", ns, "")
+	}
+	return list.Items, nil
+}
+
+// jobStopLimit exceeds the grace period of the Job's pod.
+const jobStopLimit = 2 * time.Minute
+
+// withdraw always interrupts the Job: the node must never share the volume with it.
+func (r *jobReplacer) withdraw(ctx context.Context, _ bool) error {
+	ns := r.s.Clients.Namespace
+	err := r.s.Clients.Kube.BatchV1().Jobs(ns).Delete(ctx, r.name(), metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
+	if err != nil && !apierrors.IsNotFound(err) {
+		return kube.Explain(err, "delete", "jobs.batch", ns, r.name())
+	}
+	err = r.s.Wait(ctx, "Job "+r.name()+" to end", jobStopLimit, 500*time.Millisecond, func(ctx context.Context) (bool, string, error) {
+		pods, err := r.pods(ctx)
+		return err == nil && len(pods) == 0, "its pods to release the volume", err
+	})
+	if err != nil {
+		return err
+	}
+	return r.s.Workload.SetRunning(ctx, r.ordinal, true, r.s.Change())
+}

@@ -1,0 +1,107 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// A node with a halt height stores that block and does not execute it, exactly as for a plan of
+// x/upgrade. So an entry of spec.upgrades with a halt height is deployed as if the chain had planned it.
+
+// Upgrader returns the source of the network's upgrade plans: the chain, and the halt heights in
+// spec.upgrades. ok is false if the adapter reports no plans.
+func Upgrader(s *step.Session) (_ chain.Upgrader, ok bool) {
+	upgrader, ok := s.Adapter.(chain.Upgrader)
+	var halts []v1alpha1.UpgradeSpec
+	for _, entry := range s.Network.Spec.Upgrades {
+		if r := plan.UpgradeRecord(s.Network, entry.Name); entry.HaltHeight > 0 && (r == nil || !r.Applied) {
+			halts = append(halts, entry)
+		}
+	}
+	if !ok || len(halts) == 0 {
+		return upgrader, ok
+	}
+	return haltPlanner{upgrader, s.Adapter, halts}, true
+}
+
+// haltPlanner adds halt heights to the plans of a chain.
+type haltPlanner struct {
+	chain.Upgrader
+	nodes chain.Observer
+	halts []v1alpha1.UpgradeSpec
+}
+
+// PlannedUpgradeAt returns the earliest upgrade whose block a node has not executed.
+func (h haltPlanner) PlannedUpgradeAt(ctx context.Context, e chain.Endpoint) (chain.Upgrade, error) {
+	next, err := h.Upgrader.PlannedUpgradeAt(ctx, e)
+	if err != nil && !errors.Is(err, chain.ErrNoUpgrades) {
+		return next, err
+	}
+	executed, err := h.executed(ctx, e)
+	for _, entry := range h.halts {
+		if entry.HaltHeight > executed && (next.Height == 0 || entry.HaltHeight < next.Height) {
+			next = chain.Upgrade{Name: entry.Name, Height: entry.HaltHeight}
+		}
+	}
+	return next, err
+}
+
+func (h haltPlanner) executed(ctx context.Context, e chain.Endpoint) (height int64, err error) {
+	inspector, ok := h.nodes.(chain.Inspector)
+	if !ok {
+		return 0, fault.New(fault.Config, "the adapter cannot verify that a node has stopped at its halt height").Hint("remove the entry with haltHeight from spec.upgrades")
+	}
+	in, err := inspector.Inspect(ctx, e)
+	return in.Height, err
+}
+
+// AppliedUpgrade implements chain.UpgradeHistory. It is asked about an upgrade that has not started and
+// is no longer planned, which for a halt height means that the previous binary has passed it.
+func (h haltPlanner) AppliedUpgrade(ctx context.Context, e chain.Endpoint, name string) (int64, error) {
+	for _, entry := range h.halts {
+		if entry.Name == name {
+			return 0, fault.New(fault.Config, "the chain has passed height %d without halting, or plans an earlier upgrade; no pod was replaced", entry.HaltHeight).
+				Hint("remove the entry %s from spec.upgrades, and choose another height", name)
+		}
+	}
+	if history, ok := h.Upgrader.(chain.UpgradeHistory); ok {
+		return history.AppliedUpgrade(ctx, e, name)
+	}
+	return 0, nil
+}
+
+// haltMessage is the error of baseapp's checkHalt.
+var haltMessage = regexp.MustCompile(`halt per configuration height ([0-9]+)`)
+
+// explain finds why a node has stopped in its log: for x/upgrade, or at a halt height of spec.upgrades.
+func (f *Facts) explain(log string) stop {
+	if m := haltMessage.FindStringSubmatch(log); m != nil {
+		height, _ := strconv.ParseInt(m[1], 10, 64) // 0 for a halt time
+		for _, entry := range f.s.Network.Spec.Upgrades {
+			if height > 0 && entry.HaltHeight == height {
+				return stop{haltedFor, chain.Upgrade{Name: entry.Name, Height: height}}
+			}
+		}
+	}
+	return parseStop(log)
+}
+
+// clearHaltHeight removes the upgrade's halt height from the templates that have its image, or have
+// just got it. In the other order, a lost pod could pass the height with the previous binary.
+func (d *deployment) clearHaltHeight(ctx context.Context, u *workload.Units, renewed workload.Wanted) error {
+	halting := slices.DeleteFunc(slices.Clone(d.scope), func(o int) bool {
+		unit := u.Each[o]
+		return unit.HaltHeight != d.record.Height || !renewed.Has(o) && unit.Image != d.record.Image
+	})
+	return d.s.Workload.SetHaltHeight(ctx, halting, 0, d.s.Change())
+}

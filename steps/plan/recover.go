@@ -1,0 +1,120 @@
+package plan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/transition"
+	"github.com/rollcall-dev/rollcall/steps/restartchain"
+)
+
+// maxImage is the CRD's limit.
+const maxImage = 512
+
+// planRecovery proves that the chain is halted, and plans the restart of all validators. A recovery
+// supersedes the pending restarts, which no block could prove.
+func planRecovery(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
+	if s.Common.Resume {
+		return resume(ctx, s, cfg)
+	}
+	image := strings.TrimSpace(cfg.Image)
+	if len(image) > maxImage || strings.ContainsFunc(image, unicode.IsSpace) {
+		return step.Result{}, fault.New(fault.Config, "the image must be a reference of at most %d characters without spaces, not %+.80q", maxImage, image)
+	}
+	gate := transition.NewGate(s, cfg.Patience)
+	height, err := gate.ProveHalt(ctx)
+	if errors.Is(err, transition.ErrNotHalted) && s.Held != nil && recovering(s) {
+		return finishRecovery(ctx, s, cfg, image)
+	}
+	if err != nil {
+		return step.Result{}, err
+	}
+	if err := explainHalt(ctx, s, height); err != nil {
+		return step.Result{}, err
+	}
+	u, err := gate.Units(ctx)
+	if err != nil {
+		return step.Result{}, err
+	}
+	batch, err := transition.PlanRecovery(ctx, s, u, height, image)
+	if missing := plan.MissingPods(s.Network, u, s.Wanted); err == nil && s.Held != nil && len(missing) > 0 {
+		err = s.Workload.MayRun(ctx, missing.And(u.Asked()))
+	}
+	if err != nil {
+		return step.Result{}, err
+	}
+	return accept(ctx, s, plan.MakeRecovery(s.Network, u, slices.Sorted(maps.Keys(batch)), height, plan.Recovering{Image: image, Run: s.Common.RunUID}))
+}
+
+// recovering reports whether an interrupted recovery may be why the chain is running.
+func recovering(s *step.Session) bool {
+	before, _ := plan.Recorded(s.Network.Status.LastOperation) // an unreadable plan is not this run's
+	return before.Recovering != nil && before.Recovering.Run == s.Common.RunUID ||
+		slices.ContainsFunc(network.InTransition(s.Network), func(o int) bool { return network.Transition(s.Network, o).Kind == v1alpha1.TransitionRecover })
+}
+
+func finishRecovery(ctx context.Context, s *step.Session, cfg Config, image string) (step.Result, error) {
+	_, err := finishPending(ctx, s, cfg)
+	if err == nil {
+		err = restartchain.Verify(ctx, s, image)
+	}
+	if err != nil {
+		return step.Result{}, err
+	}
+	return nothingToDo(ctx, s, "an interrupted recovery has restarted the chain")
+}
+
+// explainHalt prints the diagnosis. It refuses a halt that only an upgrade may end, because an
+// upgrade also records which binaries must not run again.
+func explainHalt(ctx context.Context, s *step.Session, height int64) error {
+	d, err := s.Diagnose(ctx)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Out, "Likely cause: %s\n", d.Message)
+	for _, g := range d.Groups {
+		fmt.Fprintf(s.Out, "  %s\n", d.Describe(g))
+	}
+	declared := plan.NextHaltHeight(s.Network, height)
+	if d.Cause == census.CauseMissedUpgrade || d.Cause == census.CauseHaltHeight && declared > 0 && (declared == height || height == 0) {
+		return fault.New(fault.Refused, "the chain has halted for an upgrade").Because("%s", d.Message).Hint("run: kubectl rollcall upgrade IMAGE")
+	}
+	return nil
+}
+
+// lookOrRestore takes the census of a scaling run. If a scale-up finds too few pods for a census, it
+// first starts the members that the roster records.
+func lookOrRestore(ctx context.Context, s *step.Session, cfg Config) (*census.Census, error) {
+	c, cause := look(ctx, s)
+	if !errors.Is(cause, census.ErrNoWitness) || !fault.Is(cause, fault.Transient) || s.Common.Operation != operation.ScaleUp {
+		return c, cause
+	}
+	u, err := s.Workload.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	missing := plan.MissingPods(s.Network, u, s.Wanted)
+	switch {
+	case len(missing) == 0 || len(missing.Without(u.After(s.Wanted))) > 0: // a scale-up starts no more pods than requested
+		return nil, cause
+	case s.Held == nil:
+		return nil, fault.New(fault.Transient, "no plan is possible while %s have no pod", strings.Join(u.Order.Names(missing), ", ")).Because("%w", cause).
+			Hint("start them with: kubectl rollcall scale %d", len(s.Wanted))
+	}
+	if err := transition.NewGate(s, cfg.Patience).RestoreMembers(ctx); err != nil {
+		return nil, err
+	}
+	return look(ctx, s)
+}
