@@ -23,6 +23,7 @@ jobs:
           - test-lock
           - test-names
           - test-race
+          - test-recovery
           - test-sim
           - test-sim-controls
           - test-soak

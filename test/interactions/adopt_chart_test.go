@@ -130,7 +130,8 @@ func TestAdoptChartAndPluginOfAReleaseAlone(t *testing.T) {
 
 	// Helm 3, without Argo. The network and its Role are still there.
 	sh = r.shell(n, "helm3")
-	require.Contains(t, sh(t, "helm install rollcall ./"+chartArchive+" --set argo.enabled=false"), "Operations run as Jobs")
+	notes := sh(t, "helm install rollcall ./"+chartArchive+" --set argo.enabled=false")
+	require.Contains(t, notes, "Operations run as Jobs")
 	for _, role := range []string{"rollcall-viewer", "rollcall-operator", "rollcall-job-runner"} {
 		n.kubectl(t, "create", "rolebinding", "ann-"+role, "--role="+role, "--user=ann")
 	}
@@ -141,7 +142,6 @@ func TestAdoptChartAndPluginOfAReleaseAlone(t *testing.T) {
 
 	// The notes' command resumes automatic rollouts.
 	require.Equal(t, "1000", n.kubectl(t, "get", "statefulset/validator", "-o", "jsonpath={.spec.updateStrategy.rollingUpdate.partition}"))
-	notes := sh(t, "helm install rollcall ./"+chartArchive+" --dry-run=server")
 	sh(t, strings.Replace(regexp.MustCompile(`kubectl .* patch statefulset NAME .*`).FindString(notes), "NAME", "validator", 1))
 	require.Equal(t, "0", n.kubectl(t, "get", "statefulset/validator", "-o", "jsonpath={.spec.updateStrategy.rollingUpdate.partition}"))
 }

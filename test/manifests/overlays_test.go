@@ -86,6 +86,8 @@ func documentedExample(t *testing.T) string {
 		_, after, _ = strings.Cut(after, "```yaml\n")
 		text, _, ok := strings.Cut(after, "```")
 		require.True(t, ok)
+		// The guide keeps the network in another kustomization.
+		text = strings.Replace(text, "resources:\n  - ../manifests/base\n", "resources:\n  - ../manifests/base\n  - network.yaml\n", 1)
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 	return dir

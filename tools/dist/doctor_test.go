@@ -9,10 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cosmos/go-bip39"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -91,9 +94,13 @@ func (in installation) secret(name string, data map[string][]byte) {
 // fix runs the commands that doctor prints for a check, and waits until the check passes.
 func (in installation) fix(name string) {
 	in.t.Helper()
-	out, _ := in.plugin("-n", in.ns, "doctor", "-o", "json")
 	var result struct{ Checks []doctor.Check }
-	require.NoError(in.t, json.Unmarshal([]byte(out), &result))
+	require.EventuallyWithT(in.t, func(t *assert.CollectT) {
+		out, _ := in.plugin("-n", in.ns, "doctor", "-o", "json")
+		result.Checks = nil
+		require.NoError(t, json.Unmarshal([]byte(out), &result))
+		require.True(t, slices.ContainsFunc(result.Checks, func(c doctor.Check) bool { return c.Name == name && c.Result == doctor.Failed }), out)
+	}, time.Minute, 500*time.Millisecond)
 	for _, check := range result.Checks {
 		if check.Result == doctor.Failed {
 			require.Regexp(in.t, `\b(kubectl|helm) `, check.Fix, "the fix of %q is not a command", check.Name)
@@ -130,7 +137,7 @@ func TestTheRoleOfANetworkSurvivesAReinstallAndReachesNothingElse(t *testing.T) 
 	in.secret("alice-keys", newKeys(t))
 	in.secret("bob-keys", newKeys(t))
 	in.says(in.ns, `permissions +WRONG +ServiceAccount rollcall lacks permission to patch statefulsets \(alice-node, bob-node\), `+
-		`delete pods \(alice-node-0, bob-node-0\), get secrets \(alice-keys, bob-keys.*; so does rollcall-watch`)
+		`delete pods \(alice-node-0, bob-node-0\), get secrets \(alice-keys, bob-keys\).*; so does rollcall-watch`)
 	in.fix("permissions")
 
 	in.ok(in.file("install-namespaced.yaml"), "delete", "-f", "-")
@@ -156,8 +163,7 @@ func TestANetworkWithTheDefaultNamesNeedsNoRoleOfItsOwn(t *testing.T) {
 	in.secret("validator-1-keys", newKeys(t))
 	in.says(in.ns, `(?m)^permissions +ok`, `next candidate +ok`)
 
-	out, _ := in.plugin("-n", in.ns, "doctor", "--as=ann")
-	require.Regexp(t, `your permissions +differs .*create jobs`, out)
+	in.saysTo([]string{"-n", in.ns, "--as=ann"}, `your permissions +differs .*create jobs`)
 	for _, role := range []string{"rollcall-viewer", "rollcall-operator", "rollcall-job-runner"} {
 		in.ok("", "-n", in.ns, "create", "rolebinding", "ann-"+role, "--role="+role, "--user=ann")
 	}
@@ -177,6 +183,11 @@ func TestDoctorFindsWhatWouldFailNextAndItsCommandsFixIt(t *testing.T) {
 	in.secret("alice-keys", alice)
 	in.says(in.ns, `update strategy +WRONG .*StatefulSet alice-node`, `volume claims +WRONG +helm uninstall alice deletes PersistentVolumeClaim data`,
 		`next candidate +none +Secret bob-keys of bob does not exist`)
+	in.ok("", "-n", in.ns, "annotate", "validatornetwork/net", "rollcall.dev/automatic-rollouts=true")
+	in.says(in.ns, `update strategy +differs`, `resync +none +a resync of alice would fail`)
+	in.ok("", "-n", in.ns, "annotate", "validatornetwork/net", "rollcall.dev/automatic-rollouts-")
+	in.ok("", "-n", in.ns, "apply", "-f", "../../manifests/components/resync-job/rbac.yaml")
+	in.says(in.ns, `resync +ok`)
 	in.fix("update strategy")
 	in.fix("volume claims")
 

@@ -2,6 +2,8 @@ apiVersion: rollcall.dev/v1alpha1
 kind: ValidatorNetwork
 metadata:
   name: demo
+  # The demo lets Kubernetes roll out a changed template; see components/demo/small.yaml.
+  annotations: {rollcall.dev/automatic-rollouts: "true"}
 spec:
   validators: 4
   chain:

@@ -30,17 +30,29 @@ func chart() string {
 	return "./manifests/chart"
 }
 
-// reinstall returns the command that restores Rollcall's objects, for the way it was installed.
-func (x *examination) reinstall(ctx context.Context) string {
+// helmUpgrade returns the command that upgrades Rollcall's release; empty if Helm did not install it.
+// installed is false only if Rollcall is known to be absent.
+func (x *examination) helmUpgrade(ctx context.Context) (command string, installed bool) {
 	ns := x.d.Clients.Namespace
-	l, err := x.d.Clients.Kube.BatchV1().CronJobs(ns).List(ctx, metav1.ListOptions{LabelSelector: ownObjects, Limit: 1})
-	if err == nil && len(l.Items) == 0 {
-		return fmt.Sprintf("install Rollcall in this namespace: helm install rollcall %s -n %s", chart(), ns)
+	l, err := x.d.Clients.Kube.BatchV1().CronJobs(ns).List(ctx, metav1.ListOptions{LabelSelector: ownObjects})
+	if err != nil {
+		return "", true
 	}
-	if err == nil {
-		if release := l.Items[0].Annotations["meta.helm.sh/release-name"]; release != "" {
-			return fmt.Sprintf("helm upgrade %s %s -n %s --reset-then-reuse-values", release, chart(), ns)
+	for _, j := range l.Items {
+		if release := j.Annotations["meta.helm.sh/release-name"]; release != "" {
+			return fmt.Sprintf("helm upgrade %s %s -n %s --reset-then-reuse-values", release, chart(), ns), true
 		}
 	}
-	return "apply the installation of this version again: " + x.kubectl("apply -f FILE") + ", or kubectl apply -k DIRECTORY"
+	return "", len(l.Items) > 0
+}
+
+// reinstall returns the command that restores Rollcall's objects, for the way it was installed.
+func (x *examination) reinstall(ctx context.Context) string {
+	switch upgrade, installed := x.helmUpgrade(ctx); {
+	case upgrade != "":
+		return upgrade
+	case installed:
+		return "apply the installation of this version again: " + x.kubectl("apply -f FILE") + ", or kubectl apply -k DIRECTORY"
+	}
+	return fmt.Sprintf("install Rollcall in this namespace: helm install rollcall %s -n %s", chart(), x.d.Clients.Namespace)
 }

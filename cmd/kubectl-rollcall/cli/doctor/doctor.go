@@ -101,6 +101,7 @@ func (x *examination) run(ctx context.Context, name string) {
 	x.volumes(ctx)
 	x.templates(ctx)
 	x.permissions(ctx)
+	x.resyncJob(ctx)
 	x.ownPermissions(ctx)
 	x.image(ctx)
 	x.pods(ctx)

@@ -16,6 +16,8 @@ import (
 const (
 	checkStrategy = "update strategy"
 	checkClaims   = "volume claims"
+	// automaticRollouts is the annotation with which a network's owner accepts a hazardous strategy.
+	automaticRollouts = "rollcall.dev/automatic-rollouts"
 )
 
 // hazards checks what other tools could do to the validators' workloads.
@@ -37,7 +39,9 @@ func (x *examination) hazards(ctx context.Context) {
 	}
 	before := len(x.checks)
 	for _, name := range slices.Sorted(maps.Keys(sets)) {
-		if f, found := hazard.Strategy(sets[name]); found {
+		if f, found := hazard.Strategy(sets[name]); found && x.n.Annotations[automaticRollouts] == "true" {
+			x.add(checkStrategy, Differs, "", "%s, which the annotation %s accepts", f.Message, automaticRollouts)
+		} else if found {
 			x.add(checkStrategy, Failed, f.Fix, "%s", f.Message)
 		}
 	}
