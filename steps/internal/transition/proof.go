@@ -320,7 +320,8 @@ func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
 		}
 	case p.stuck.IsZero():
 		p.stuck = time.Now()
-	case pulse.Halted() && time.Since(p.stuck) > p.patience.TroubleAfter:
+	// A roll that began on a halted chain may have left no node that could report the halt.
+	case (pulse.Halted() || p.extend != nil) && time.Since(p.stuck) > p.patience.TroubleAfter:
 		return fault.New(fault.TimedOut, "%s", trouble)
 	}
 	return nil

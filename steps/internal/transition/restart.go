@@ -125,8 +125,11 @@ func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted, more More
 		cause = g.rollBack(ctx, reverting, cause)
 	}
 	if stuck := left.Without(reverting); len(stuck) > 0 && ctx.Err() == nil {
-		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s did not sign after the restart, which cannot be undone: %w", g.names(stuck), cause).
-			Hint("%s", g.remedy(stuck, cause, "the cause")))
+		remedy := g.remedy(stuck, cause, "the cause")
+		if more != nil {
+			remedy += "; if the chain is still halted, find the cause with kubectl rollcall doctor, then run: kubectl rollcall recover"
+		}
+		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s did not sign after the restart, which cannot be undone: %w", g.names(stuck), cause).Hint("%s", remedy))
 	}
 	return cause
 }
