@@ -39,8 +39,9 @@ func (c Config) snapshotDefaults(defaults, user map[string]any) map[string]any {
 	if !chosen {
 		pruning = defaults["pruning"]
 	}
-	// The Cosmos SDK refuses to start with snapshots and this pruning.
-	if _, supported := defaults["state-sync"]; !supported || c.Join.ChainID != "" || pruning == "everything" || strings.Contains(strings.Join(c.Start, "="), "--pruning=everything") {
+	// The Cosmos SDK refuses to start with snapshots and this pruning, which a flag or a variable may set, too.
+	elsewhere := strings.ToLower(strings.Join(slices.Concat(c.Start, os.Environ()), "="))
+	if _, supported := defaults["state-sync"]; !supported || c.Join.ChainID != "" || pruning == "everything" || strings.Contains(elsewhere, "pruning=everything") {
 		return nil
 	}
 	return map[string]any{"state-sync": map[string]any{"snapshot-interval": int64(snapshotInterval)}}
