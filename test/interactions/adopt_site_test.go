@@ -35,11 +35,17 @@ type adoptSite struct {
 func newAdoptSite(t *testing.T, chart string) *adoptSite {
 	t.Helper()
 	s := &adoptSite{network: newNetwork(t, options{name: "adopt-" + chart}, t.TempDir())}
-	s.chart = filepath.Join(s.dir, chart)
-	require.NoError(t, os.CopyFS(s.chart, os.DirFS(filepath.Join("testdata", "charts", chart))))
-	require.NoError(t, os.CopyFS(filepath.Join(s.chart, "charts", "node"), os.DirFS(filepath.Join("testdata", "charts", "node"))))
 	execute(t, "", "kubectl", "create", "namespace", s.namespace)
-	return s
+	return s.withChart(t, chart)
+}
+
+// withChart returns the same site, with another chart for deploy.
+func (s *adoptSite) withChart(t *testing.T, chart string) *adoptSite {
+	t.Helper()
+	dir := filepath.Join(s.dir, chart)
+	require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join("testdata", "charts", chart))))
+	require.NoError(t, os.CopyFS(filepath.Join(dir, "charts", "node"), os.DirFS(filepath.Join("testdata", "charts", "node"))))
+	return &adoptSite{s.network, dir}
 }
 
 // close removes the namespace. It needs the test's context, so it is deferred and no cleanup.

@@ -4,13 +4,17 @@ package interactions
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"net/http"
+	"regexp"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/test/chainview"
@@ -46,6 +50,11 @@ func TestAdoptDeployments(t *testing.T) {
 	s.audit.plannedJails = []string{keys[1].address(t)}
 	s.kubectl(t, "scale", "deployment/bob-validator", "--replicas=0")
 	s.awaitReady(t, metav1.ConditionFalse)
+	s.until(t, "the metric of bob's outage", func() bool {
+		watcher := s.listPods(t, "rollcall.dev/component=watch")[0]
+		metrics, _ := s.node(watcher.Name)(t.Context(), "8080", "metrics", nil)
+		return regexp.MustCompile(`rollcall_validator_signing\{[^}]*validator="bob"[^}]*\} 0`).Match(metrics)
+	})
 	s.query(t, "bob to be jailed", func(ctx context.Context, node chainview.Node) error {
 		jailed, err := everJailed(ctx, node)
 		if err == nil && len(jailed) == 0 {
@@ -59,6 +68,8 @@ func TestAdoptDeployments(t *testing.T) {
 	s.adopt(t, s.operatorKey(t, "bob", keys[1]), s.operatorKey(t, "erin", keys[4]))
 	s.rollcall(t, "unjail", "bob")
 	require.Contains(t, s.validatorSet(t), keys[1].address(t))
+
+	s.requireSigningOnBoard(t, "bob")
 
 	pods := s.podUIDs(t)
 	s.rollcall(t, "scale", "5")
@@ -108,6 +119,53 @@ func TestAdoptBarePods(t *testing.T) {
 	require.NotContains(t, after, keys[2].address(t))
 	require.Equal(t, pods, s.podUIDs(t))
 	s.rollcall(t, "doctor")
+}
+
+// StatefulSets can be restarted beside a validator that is only watched.
+func TestAdoptMixedWorkloads(t *testing.T) {
+	t.Parallel()
+	s := newAdoptSite(t, "release")
+	defer s.close(t)
+	names := []string{"alice", "bob", "carol", "dave"}
+	keys := s.createChain(t, adoptChain{configMap: "chain", id: s.namespace, peers: adoptReleases(names...), accounts: 4})
+	for i, name := range names {
+		s.createSecret(t, name+"-keys", keys[i].files())
+	}
+	s.withChart(t, "pod").deploy(t, adoptHelm3, "alice", "keys=alice-keys")
+	for _, name := range names[1:] {
+		s.deploy(t, adoptHelm3, name, "keys="+name+"-keys", "updateStrategy=OnDelete")
+	}
+	s.installRollcall(t, adoptHelm4, false)
+	s.awaitNodes(t, 4)
+	s.adopt(t)
+
+	pods := s.podUIDs(t)
+	require.Contains(t, s.run(t, fault.Refused, "roll"), "cannot restart validator alice")
+	require.Equal(t, pods, s.podUIDs(t))
+
+	s.deploy(t, adoptHelm3, "bob", "keys=bob-keys", "updateStrategy=OnDelete", "podAnnotations.revision=second")
+	s.rollcall(t, "roll")
+	for name, uid := range s.podUIDs(t) {
+		require.Equal(t, name == "bob-chaind-0", uid != pods[name], "whether pod %s was replaced", name)
+	}
+	s.awaitReady(t, metav1.ConditionTrue)
+}
+
+// requireSigningOnBoard requires that the plugin's board shows a validator's signatures.
+func (s *adoptSite) requireSigningOnBoard(t *testing.T, name string) {
+	t.Helper()
+	p, address := s.submit(t, "board", "--port=0", "--open=false"), regexp.MustCompile(`http://127\.0\.0\.1:\d+`)
+	s.during(t, p, "the board's address", func() bool { return address.MatchString(p.output.String()) })
+	s.during(t, p, "signatures of "+name+" on the board", func() bool {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address.FindString(p.output.String())+"/data.json", http.NoBody)
+		require.NoError(t, err)
+		answer, err := http.DefaultClient.Do(request)
+		require.NoError(t, err)
+		defer answer.Body.Close()
+		var picture struct{ Validators []board.Validator }
+		require.NoError(t, json.NewDecoder(answer.Body).Decode(&picture))
+		return slices.ContainsFunc(picture.Validators, func(v board.Validator) bool { return v.Name == name && v.Votes != "" && !v.Wrong })
+	})
 }
 
 // requireNoRestarts requires that the restarting operations are refused before they start a run.

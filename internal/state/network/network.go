@@ -85,7 +85,7 @@ func Find(ctx context.Context, c *kube.Clients, name string) (*Store, error) {
 		return Open(c, names[0]), nil
 	case 0:
 		return nil, fault.New(fault.Config, "find network: %w in namespace %s", ErrNone, c.Namespace).
-			Hint("create one (kubectl apply -f network.yaml) or set ROLLCALL_NAMESPACE")
+			Hint("create one with kubectl rollcall adopt, or set ROLLCALL_NAMESPACE")
 	}
 	return nil, fault.New(fault.Config, "find network: namespace %s has several ValidatorNetworks: %s", c.Namespace, strings.Join(names, ", ")).
 		Hint("set ROLLCALL_NETWORK")
