@@ -172,7 +172,7 @@ func (s *adoptSite) requireSigningOnBoard(t *testing.T, name string) {
 func (s *adoptSite) requireNoRestarts(t *testing.T, name string) {
 	t.Helper()
 	pods := s.podUIDs(t)
-	for _, args := range [][]string{{"roll"}, {"roll", name}, {"upgrade", chainImage}, {"rotate", name}, {"handover", name}} {
+	for _, args := range [][]string{{"roll"}, {"roll", name}, {"upgrade", chainImage}, {"rotate", name}, {"handover", name}, {"resync", name}, {"recover"}} {
 		require.Contains(t, s.run(t, fault.Refused, args...), "its pod is found by the selector")
 	}
 	require.Equal(t, pods, s.podUIDs(t))
