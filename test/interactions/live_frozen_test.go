@@ -40,14 +40,14 @@ func TestLiveFrozenNode(t *testing.T) {
 		"p2p.persistent_peers = \"%s@%s:26656\"\np2p.pex = false\np2p.external_address = \"192.0.2.1:26656\"\n", sentry, liveHost(l.strangers, 2))}})
 	require.NoError(t, err)
 	n.kubectl(t, "patch", "configmap", "chain-settings", "-p", string(settings))
-	haltHeight := l.strangers.height(t) + 60
+	haltHeight := l.strangers.height(t) + 50
 	n.kubectl(t, "patch", "statefulset", "validator", "--type=json", "-p", fmt.Sprintf(`[{"op":"add","path":"/spec/template/spec/containers/0/args","value":["--halt-height=%d"]}]`, haltHeight))
 	n.rollcall(t, "roll", "--without-argo")
 	require.Equal(t, "192.0.2.1:26656", liveNodeInfo(t, n, 0).Listen, "the announced address")
 	require.Equal(t, []string{sentry}, liveDialedPeers(t, n))
 	for _, port := range []string{"1317", "9090"} {
-		_, err := n.node(n.podName(0))(t.Context(), port, "", nil)
-		require.ErrorContains(t, err, "connection refused", "port %s", port)
+		answer, _ := n.node(n.podName(0))(t.Context(), port, "", nil) // the API server's answer has the cause
+		require.Contains(t, string(answer), "connection refused", "port %s", port)
 	}
 
 	n.until(t, "Ready to report the stuck node", func() bool {
