@@ -84,7 +84,10 @@ func Validator(ctx context.Context, s *step.Session, ordinal int, limits Limits)
 
 func pick(c *census.Census, ordinal int) staking.Pick {
 	v := c.Get(ordinal)
-	if v.Record.Status != chain.Jailed {
+	// A node that fell behind before the jailing still reports its validator as bonded.
+	synced, _ := c.Synced(v)
+	outdated := v.Record.Status == chain.Bonded && v.Member == nil && !synced
+	if v.Record.Status != chain.Jailed && !outdated {
 		return staking.Pick{}
 	}
 	p := staking.Pick{Left: []census.Validator{*v}, May: 1, WaitFor: fault.Several(staking.Moving(c)), Refusal: plan.RefuseUnsynced(c, v)}
