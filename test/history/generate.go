@@ -22,7 +22,9 @@ var (
 )
 
 // IsCommand reports whether the kind runs an operation.
-func (k Kind) IsCommand() bool { return slices.Contains(commands, k) }
+func (k Kind) IsCommand() bool {
+	return slices.Contains(commands, k) || slices.Contains(operatorCommands, k)
+}
 
 // IsFault reports whether the kind is a fault, and not an action of the user.
 func (k Kind) IsFault() bool { return slices.Contains(faults, k) || k.IsLiveFault() }

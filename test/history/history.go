@@ -33,6 +33,9 @@ type Setup struct {
 	ByOrdinal   bool // spec.keys.secret uses {ordinal}
 	Sole        bool // the network manages only the first validator; the other four are external
 	Witnesses   bool // spec.chain.witnesses has two entries
+	Keyless     bool // no Secret has an operator key
+	Offline     bool // spec.keys.offline
+	Protected   bool // spec.safety.protectDelegations
 }
 
 // Options returns the fields of a setup with their names.
@@ -41,6 +44,7 @@ func (s *Setup) Options() []Option {
 		{"each", &s.Each}, {"watcher", &s.Watcher}, {"on-delete", &s.OnDelete}, {"drift.roll", &s.DriftRoll}, {"unjail", &s.Unjail},
 		{"immutable", &s.Immutable}, {"unguarded", &s.Unguarded}, {"exits-at-halt", &s.ExitsAtHalt}, {"sidecar", &s.Sidecar},
 		{"by-ordinal", &s.ByOrdinal}, {"sole", &s.Sole}, {"witnesses", &s.Witnesses},
+		{"keyless", &s.Keyless}, {"offline", &s.Offline}, {"protected", &s.Protected},
 	}
 }
 

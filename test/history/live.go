@@ -37,6 +37,7 @@ func (k Kind) IsLiveFault() bool { return k == FreezeNode || slices.Contains(wit
 func init() { Families["live"] = Live }
 
 // Live returns a random history of a sole validator among external ones, mostly with witnesses.
+// withOperator adds operator keys outside the cluster.
 func Live(seed uint64) History {
 	r := rand.New(rand.NewPCG(seed, 40))
 	oneIn := func(n int) bool { return r.IntN(n) == 0 }
@@ -70,5 +71,5 @@ func Live(seed uint64) History {
 		}
 		h.Actions = append(h.Actions, a)
 	}
-	return h
+	return withOperator(h)
 }

@@ -84,6 +84,7 @@ func (w *world) checkTransaction(tx chainmodel.Tx, before, after []chainmodel.Va
 	if w.quorum(before, up) && !w.quorum(after, up) {
 		w.violate(NoHalt, "Rollcall sends %s for %s, after which the chain has no quorum", tx.Message, v.name)
 	}
+	w.checkOperatorTransaction(tx, v, up(v, tx.Key))
 	if tx.Message == chainmodel.Rotate {
 		v.byRollcall, v.stoppedAt, v.rotatedAt = true, w.chain.Height()+2, time.Now()
 	}
@@ -99,6 +100,7 @@ func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undistur
 	if upgrade := w.chain.Upgraded().Height; a.Kind == history.Upgrade && (upgrade == 0 || w.chain.Height() <= upgrade) {
 		w.violate(Proven, "%s exits 0 before the first block after the upgrade", j.name)
 	}
+	w.checkOperatorSuccess(j, began)
 	if problem := w.unmet(j, a); undisturbed && problem != "" {
 		w.violate(Proven, "%s exits 0, but %s", j.name, problem)
 	}
@@ -122,7 +124,7 @@ func (w *world) unmet(j *job, a history.Action) string {
 	switch staked, exact := w.staked(); {
 	case a.Kind == history.Scale && exact && staked != a.N:
 		return fmt.Sprintf("%d validators are staked", staked)
-	case (a.Kind == history.Remove || a.Kind == history.Replace) && record.Power > 0 && v.elsewhere == nil:
+	case (a.Kind == history.Remove || a.Kind == history.RemoveConfirmed || a.Kind == history.Replace) && record.Power > 0 && v.elsewhere == nil:
 		return v.name + " is still staked"
 	case a.Kind == history.Reinstate && record.Power == 0:
 		return v.name + " is not staked"

@@ -47,6 +47,8 @@ type job struct {
 	work      func(context.Context, *step.Session) error
 	// finished is called when the last pod has ended.
 	finished func()
+	// file is the signed transaction that it submits, or nil.
+	file *signedFile
 
 	interruption history.Interruption
 	at           int

@@ -84,10 +84,11 @@ func keyIn(s *corev1.Secret) (k consensusKey, private bool) {
 func operatorKey(i int) []byte { return fmt.Appendf(nil, "%064x", i+1) }
 
 func (w *world) secret(i int, entry string, key []byte) *corev1.Secret {
-	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: secretName(i)}, Immutable: &w.Immutable,
-		Data: map[string][]byte{entry: key, operatorEntry: operatorKey(i)},
+	s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: secretName(i)}, Immutable: &w.Immutable, Data: map[string][]byte{entry: key}}
+	if !w.Keyless {
+		s.Data[operatorEntry] = operatorKey(i)
 	}
+	return s
 }
 
 func (w *world) setName(i int) string {
@@ -189,6 +190,7 @@ func (w *world) networkManifest(names []string) *unstructured.Unstructured {
 		spec["keys"] = map[string]any{"secret": "validator-{ordinal}-keys"}
 	}
 	w.addLiveSpec(spec)
+	w.addOperatorSpec(spec)
 	n := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
 	n.SetGroupVersionKind(v1alpha1.NetworkKind)
 	n.SetName(networkName)

@@ -52,7 +52,8 @@ var adoptions = map[history.Setup]adoption{}
 type adoption struct{ network, lock cluster.Object }
 
 func manifestOptions(s history.Setup) history.Setup {
-	return history.Setup{Each: s.Each, DriftRoll: s.DriftRoll, Unjail: s.Unjail, ByOrdinal: s.ByOrdinal, Sole: s.Sole, Witnesses: s.Witnesses}
+	return history.Setup{Each: s.Each, DriftRoll: s.DriftRoll, Unjail: s.Unjail, ByOrdinal: s.ByOrdinal, Sole: s.Sole, Witnesses: s.Witnesses,
+		Keyless: s.Keyless, Offline: s.Offline, Protected: s.Protected}
 }
 
 // Prepare lets reconcile adopt a network with the setup, once for all histories that start from

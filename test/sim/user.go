@@ -67,7 +67,7 @@ func newUser() user {
 
 // perform carries out an action, and returns its job if it is a command.
 func (w *world) perform(a history.Action) (j *job) {
-	v := w.validators[a.Validator]
+	v, runs := w.validators[a.Validator], a.Kind.IsCommand()
 	w.do(func() {
 		w.tracef("> %s", a)
 		if a.Kind.IsFault() {
@@ -76,8 +76,9 @@ func (w *world) perform(a history.Action) (j *job) {
 		}
 		w.edits, w.editedAt = w.edits+1, time.Now()
 		w.edit(a, v)
+		runs = w.prepareSubmission(a.Kind) && runs
 	})
-	if !a.Kind.IsCommand() {
+	if !runs {
 		return nil
 	}
 	// A vote needs a block, and the StatefulSet controller sees an edit before a Job starts.
@@ -234,6 +235,13 @@ func (w *world) command(a history.Action, v *validator) *job {
 			c.Operation = operation.ScaleDown
 		}
 		w.RequestCount(a.N)
+	case history.Unjail:
+		c.Operation = operation.Unjail
+	case history.SubmitSigned, history.SubmitAgain:
+		w.submit(j)
+	case history.RemoveConfirmed:
+		j.variables["AbandonDelegations"], w.confirmed = true, true
+		fallthrough
 	case history.Remove:
 		c.Operation = operation.Remove
 		w.RequestRemoval(v.name)
@@ -261,6 +269,7 @@ func (w *world) command(a history.Action, v *validator) *job {
 		if w.Commands[index] = (Command{j.effects, j.err}); j.err == nil {
 			w.checkSuccess(j, a, began, w.edits == edits)
 		}
+		w.followHint(j)
 	}
 	return w.start(string(c.Operation), j)
 }

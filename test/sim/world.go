@@ -60,6 +60,7 @@ type world struct {
 	validators []*validator
 	witnesses  [2]witness
 	user
+	operator
 	jobs    []*job
 	watcher *job
 	// writer is the job whose write is being served; nil for every other change.

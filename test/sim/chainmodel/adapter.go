@@ -117,7 +117,7 @@ func Operator(key []byte) string { return fmt.Sprintf("valoper%.6x", sha256.Sum2
 
 // Identity implements chain.Adapter.
 func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
-	operator := Operator(k.Operator)
+	operator := operatorOf(k)
 	return chain.Identity{Operator: operator, Account: operator, Address: keys.Address(k.Consensus), PubKey: k.Consensus}, nil
 }
 
@@ -132,7 +132,7 @@ func (a *Adapter) Power(amount string) (int64, error) {
 
 // Record implements chain.Adapter.
 func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, error) {
-	r, err := a.queryAny(ctx, Query{Method: methodRecord, Tx: Tx{Operator: id.Operator}})
+	r, err := a.queryAny(ctx, Query{Method: methodRecord, Tx: Tx{Operator: id.Operator, Key: id.Address}})
 	r.Record.Foreign = r.Record.Address != "" && r.Record.Address != id.Address
 	return r.Record, err
 }
@@ -165,7 +165,7 @@ func (a *Adapter) AppliedUpgrade(ctx context.Context, e chain.Endpoint, name str
 }
 
 func newTx(m Message, k keys.Validator) Tx {
-	return Tx{Message: m, Operator: Operator(k.Operator), Key: keys.Address(k.Consensus)}
+	return Tx{Message: m, Operator: operatorOf(k), Key: keys.Address(k.Consensus)}
 }
 
 // Preflight implements chain.Adapter.
@@ -186,22 +186,22 @@ func (a *Adapter) Stake(ctx context.Context, r chain.StakeRequest) (_ chain.Rece
 	if tx.Power, err = a.Power(r.Amount); err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.send(ctx, tx, r.Origin)
+	return a.send(ctx, tx, r.Keys, r.Origin)
 }
 
 // Unstake implements chain.Adapter.
 func (a *Adapter) Unstake(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
-	return a.send(ctx, newTx(Unstake, r.Keys), r.Origin)
+	return a.send(ctx, newTx(Unstake, r.Keys), r.Keys, r.Origin)
 }
 
 // Unjail implements chain.Adapter.
 func (a *Adapter) Unjail(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
-	return a.send(ctx, newTx(Unjail, r.Keys), r.Origin)
+	return a.send(ctx, newTx(Unjail, r.Keys), r.Keys, r.Origin)
 }
 
 // Rotate implements chain.Rotator.
 func (a *Adapter) Rotate(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
-	return a.send(ctx, newTx(Rotate, r.Keys), r.Origin)
+	return a.send(ctx, newTx(Rotate, r.Keys), r.Keys, r.Origin)
 }
 
 // simulate checks a transaction against the state. It waits for the end of a jail time.
@@ -220,10 +220,13 @@ func (a *Adapter) simulate(ctx context.Context, tx Tx) (Answer, error) {
 	}
 }
 
-func (a *Adapter) send(ctx context.Context, tx Tx, origin chain.Origin) (chain.Receipt, error) {
+func (a *Adapter) send(ctx context.Context, tx Tx, k keys.Validator, origin chain.Origin) (chain.Receipt, error) {
 	before, err := a.simulate(ctx, tx)
 	if err != nil || before.Done {
 		return chain.Receipt{Detail: before.Refusal}, err
+	}
+	if err := authorize(tx, k, before.Sequence, origin); err != nil {
+		return chain.Receipt{}, err
 	}
 	// The sequence makes two concurrent requests for the same change one transaction.
 	tx.Hash = fmt.Sprintf("%.8X", sha256.Sum256(fmt.Append(nil, tx, before.Sequence)))

@@ -2,6 +2,7 @@ package chainmodel
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -28,7 +29,7 @@ const (
 type Query struct {
 	Method   Method
 	From, To int64
-	Tx       Tx // or only the operator of a record
+	Tx       Tx // or only the operator of a record, or its key
 }
 
 // Answer is a node's response. Every answer includes the node's status.
@@ -85,11 +86,14 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 		}
 	case methodRecord:
 		a.Record = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: d.Executed}
+		if i := slices.IndexFunc(app.validators, func(v Validator) bool { return v.Key == q.Tx.Key }); q.Tx.Operator == "" && i >= 0 {
+			q.Tx.Operator = app.validators[i].Operator
+		}
 		if v := app.validator(q.Tx.Operator); v != nil {
 			a.Missed = v.Missed
 			a.Record = chain.Record{
 				Status: v.Status, Tokens: strconv.FormatInt(v.Power*powerReduction, 10), Power: v.Power,
-				JailedUntil: v.JailedUntil, Height: d.Executed, Address: v.Key,
+				JailedUntil: v.JailedUntil, Height: d.Executed, Address: v.Key, Operator: v.Operator,
 			}
 		}
 	case methodPlan:
