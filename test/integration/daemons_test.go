@@ -65,6 +65,9 @@ func TestDaemons(t *testing.T) {
 				conformDaemon(t, d, o)
 			})
 			t.Run("steps", func(t *testing.T) { scaleDaemon(t, d, o, row) })
+			if d.Name == "pocketd" || d.Name == "demo-chain" {
+				t.Run("offline", func(t *testing.T) { signOffline(t, d, o) })
+			}
 		})
 		if d.LiveBlockTime == 0 {
 			continue

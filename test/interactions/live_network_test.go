@@ -26,6 +26,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/test/chainview"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
+	"github.com/rollcall-dev/rollcall/test/wallet"
 )
 
 const (
@@ -40,7 +41,7 @@ const (
 type liveOptions struct {
 	name string
 	// operators are the accounts of our candidates; by default one 2-of-3 multisig.
-	operators []liveAccount
+	operators []wallet.Account
 	// maxValidators is the size of the active set; by default 3, which the strangers fill.
 	maxValidators int
 	jailAfter     int
@@ -55,7 +56,7 @@ type live struct {
 	strangers *network
 	// ours is the output of "new node". It shares the strangers' audit.
 	ours   *network
-	wallet liveWallet
+	wallet wallet.Wallet
 }
 
 // liveStart returns when our node is synced. Its validator is not staked, and the cluster has no
@@ -64,7 +65,7 @@ func liveStart(t *testing.T, o liveOptions) *live {
 	t.Helper()
 	t.Parallel()
 	if o.operators == nil {
-		o.operators = []liveAccount{liveMultisig}
+		o.operators = []wallet.Account{wallet.Multisig}
 	}
 	dir := t.TempDir()
 	l := &live{liveOptions: o}
@@ -80,7 +81,7 @@ func liveStart(t *testing.T, o liveOptions) *live {
 		}
 	})
 	l.startStrangers(t)
-	l.wallet = liveNewWallet(t, o.rotatesKeys, o.operators)
+	l.wallet = liveWallet(t, o.rotatesKeys)
 	l.strangers.awaitHealthy(t)
 	l.delegateAndFund(t)
 
@@ -125,7 +126,7 @@ func (l *live) delegateAndFund(t *testing.T) {
 		messages = append(messages, l.delegation(t, operators[validator(i)], "900000000"))
 	}
 	for _, a := range l.operators {
-		messages = append(messages, liveSend(s.operatorAddress(t), l.wallet.address(t, a), "1000000000"))
+		messages = append(messages, liveSend(s.operatorAddress(t), l.wallet.Address(t, a), "1000000000"))
 	}
 	l.transact(t, messages...)
 }
@@ -163,7 +164,7 @@ func (l *live) manifest(t *testing.T) []*unstructured.Unstructured {
 
 	var accounts []string
 	for _, a := range l.operators {
-		accounts = append(accounts, l.wallet.address(t, a))
+		accounts = append(accounts, l.wallet.Address(t, a))
 	}
 	// The cluster has its own /tmp, but sees its own directory.
 	plugin := filepath.Join(filepath.Dir(os.Getenv("KUBECONFIG")), "kubectl-rollcall-"+l.ours.namespace)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/test/wallet"
 )
 
 // The life of a sole validator whose operator is a multisig outside the cluster.
@@ -50,7 +51,7 @@ func liveStakeByMultisig(t *testing.T, l *live) {
 func liveRestart(t *testing.T, l *live) {
 	n := l.ours
 	n.patchResource(t, `{"spec": {"stake": {"validators": null}}}`)
-	n.rollcall(t, "verify", "--without-argo")
+	n.rollcall(t, "verify")
 	revision := n.changeTemplate(t)
 	n.rollcall(t, "roll", "--without-argo")
 	require.Equal(t, revision, revisionOf(n.pod(t, 0)))
@@ -64,7 +65,8 @@ func liveUpgrade(t *testing.T, l *live) {
 	p := n.submitUpgrade(t, image, "--without-argo")
 	for i := range s.validators {
 		n.during(t, p, "the halt of the stranger "+s.podName(i), func() bool {
-			return strings.Contains(s.kubectl(t, "logs", s.podName(i), "--tail=500"), "NEEDED at height")
+			log, _ := tryExecute(t, "", "kubectl", "-n", s.namespace, "logs", s.podName(i), "--tail=500") // empty during a restart
+			return strings.Contains(log, "NEEDED at height")
 		})
 		// Like a process manager, this replaces the binary and keeps the node's address.
 		s.kubectl(t, "set", "image", "pod/"+s.podName(i), "node="+image)
@@ -126,7 +128,7 @@ func liveHandover(t *testing.T, l *live) {
 // An operator with one key submits bad files and then a good one. Later a validator with a multisig
 // replaces that validator, which has a delegator by then.
 func TestLiveSignedFiles(t *testing.T) {
-	l := liveStart(t, liveOptions{name: "files", operators: []liveAccount{liveOneKey, liveMultisig}, maxValidators: 4})
+	l := liveStart(t, liveOptions{name: "files", operators: []wallet.Account{wallet.OneKey, wallet.Multisig}, maxValidators: 4})
 	liveSubmitBadFiles(t, l)
 	liveReplaceWithDelegator(t, l)
 	l.ours.awaitHealthy(t)
@@ -137,27 +139,27 @@ func liveSubmitBadFiles(t *testing.T, l *live) {
 	n := l.ours
 	l.expect(t, fault.SignatureRequired, "tx show validator-0", "scale", "1", "--without-argo")
 	request, sent := l.request(t, 0), n.transactions(t)
-	refuse := func(code fault.Code, cause, file string) {
+	refuse := func(code fault.Code, cause, content string) {
 		t.Helper()
-		l.expect(t, code, cause, "tx", "submit", file, "--without-argo")
+		l.expect(t, code, cause, "tx", "submit", liveFile(t, content), "--without-argo")
 	}
 	signEdited := func(from, to string) string {
 		edited := request
-		require.Contains(t, request.unsigned, from)
-		edited.unsigned = strings.Replace(request.unsigned, from, to, 1)
-		return l.wallet.sign(t, edited)
+		require.Contains(t, request.Unsigned, from)
+		edited.Unsigned = strings.Replace(request.Unsigned, from, to, 1)
+		return l.wallet.Sign(t, edited)
 	}
-	good := l.wallet.sign(t, request)
-	refuse(fault.Config, "it has no signature", liveFile(t, request.unsigned))
+	good := l.wallet.Sign(t, request)
+	refuse(fault.Config, "it has no signature", request.Unsigned)
 	refuse(fault.Refused, "was altered after it was prepared", signEdited(liveStake, "990000000"))
 	refuse(fault.Refused, "is for another chain", signEdited("chain="+chainID, "chain=other-1"))
-	refuse(fault.Refused, "the signature is for another chain", l.wallet.sign(t, request, "--chain-id=other-1"))
+	refuse(fault.Refused, "the signature is for another chain", l.wallet.Sign(t, request, "--chain-id=other-1"))
 	require.Equal(t, sent, n.transactions(t))
 
 	// The operator uses the sequence for a transfer.
-	transfer, account := request, l.wallet.address(t, liveOneKey)
-	transfer.unsigned = fmt.Sprintf(`{"body": {"messages": [%s]}, "auth_info": {"fee": {"gas_limit": "200000"}}}`, liveSend(account, account, "1"))
-	l.strangers.broadcastSigned(t, liveRead(t, l.wallet.sign(t, transfer)))
+	transfer, account := request, l.wallet.Address(t, wallet.OneKey)
+	transfer.Unsigned = fmt.Sprintf(`{"body": {"messages": [%s]}, "auth_info": {"fee": {"gas_limit": "200000"}}}`, liveSend(account, account, "1"))
+	l.strangers.broadcastSigned(t, l.wallet.Sign(t, transfer))
 	n.until(t, "the transfer", func() bool { return n.transactions(t) > sent })
 	refuse(fault.Refused, "is now at sequence 1", good)
 	l.expect(t, fault.SignatureRequired, "tx show validator-0", "scale", "1", "--without-argo")
@@ -166,9 +168,9 @@ func liveSubmitBadFiles(t *testing.T, l *live) {
 
 	// A file as a Windows editor saves it, signed in the other sign mode.
 	var text bytes.Buffer
-	require.NoError(t, json.Indent(&text, []byte(liveRead(t, l.wallet.sign(t, l.request(t, 0), "--sign-mode=direct"))), "", "  "))
-	windows := liveFile(t, "\ufeff"+strings.ReplaceAll(text.String(), "\n", "\r\n"))
-	n.rollcall(t, "tx", "submit", windows, "--without-argo")
+	require.NoError(t, json.Indent(&text, []byte(l.wallet.Sign(t, l.request(t, 0), "--sign-mode=direct")), "", "  "))
+	windows := "\ufeff" + strings.ReplaceAll(text.String(), "\n", "\r\n")
+	n.rollcall(t, "tx", "submit", liveFile(t, windows), "--without-argo")
 	require.Contains(t, n.validatorSet(t), l.address(t, 0))
 	refuse(fault.Refused, "was already used", windows)
 	require.Equal(t, sent+2, n.transactions(t))
@@ -177,6 +179,7 @@ func liveSubmitBadFiles(t *testing.T, l *live) {
 func liveReplaceWithDelegator(t *testing.T, l *live) {
 	n, old := l.ours, l.address(t, 0)
 	l.transact(t, l.delegation(t, n.rosterEntry(t, 0).Operator, "7000000"))
+	n.patchResource(t, `{"spec": {"safety": {"faultBudget": 0}}}`) // this chain survives no failure of a large stranger
 	replace := []string{"replace", validator(0), "--without-argo"}
 	l.expect(t, fault.Refused, "--abandon-delegations", replace...)
 	require.Nil(t, n.findPod(t, 1), "the successor's pod")

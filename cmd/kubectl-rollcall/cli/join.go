@@ -62,6 +62,9 @@ belong to the chain, and that the nodes agree.`,
   kubectl -n %[3]s get configmap chain-genesis -o jsonpath='{.data.accounts}'   # fund each account with its stake and fees
   kubectl rollcall -n %[3]s scale %[4]d   # stakes the validators when their nodes are synced
 `, plan.Count(m.Validators, "validator"), m.ChainID, m.Name, m.Validators)
+			if len(m.Operators.Addresses) > 0 {
+				fmt.Fprintf(cmd.ErrOrStderr(), "  kubectl rollcall -n %s tx show   # prints each transaction that scale prepares, and how to sign and submit it\n", m.Name)
+			}
 			return nil
 		},
 	}

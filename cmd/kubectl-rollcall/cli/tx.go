@@ -5,13 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
+	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -101,27 +101,24 @@ func showPrepared(out, errOut io.Writer, n *v1alpha1.ValidatorNetwork, names []s
 	return nil
 }
 
-// printSigningCommands uses the amino sign mode, the only one that both multisig accounts and
-// hardware wallets support.
 func printSigningCommands(w io.Writer, n *v1alpha1.ValidatorNetwork, name string, p *v1alpha1.PreparedTx) {
 	rollcall := fmt.Sprintf("kubectl rollcall -n %s --network %s tx", n.Namespace, n.Name)
-	flags := fmt.Sprintf("--offline --sign-mode amino-json --chain-id %s --account-number %s --sequence %s",
-		shellWord(n.Spec.Chain.ChainID), shellWord(p.AccountNumber), shellWord(p.Sequence))
+	commands := cosmos.SigningCommands(n.Spec.Chain.ChainID, network.Unsigned(p))
 	fmt.Fprintf(w, `
 This is the %[1]s transaction of %[2]s. Account %[3]s must sign it.
 Any other transaction of that account makes it stale. Save it, and check its contents:
   %[4]s show %[2]s > unsigned.json
 
 Sign with one key, on a computer that needs no network:
-  %[5]s tx sign unsigned.json --from KEY %[6]s --output-document signed.json
+  %[5]s %[6]s
 
 Or, for a multisig account, have each member sign, and combine the signatures:
-  %[5]s tx sign unsigned.json --from MEMBER --multisig MULTISIG %[6]s --output-document MEMBER.json
-  %[5]s tx multisign unsigned.json MULTISIG MEMBER.json... %[6]s --output-document signed.json
+  %[5]s %[7]s
+  %[5]s %[8]s
 
 Do not broadcast it yourself. This command repeats the safety checks, and finishes the operation:
   %[4]s submit signed.json
-`, p.Kind, name, p.Account, rollcall, binaryOf(n.Spec.Chain.ChainID), flags)
+`, p.Kind, name, p.Account, rollcall, binaryOf(n.Spec.Chain.ChainID), commands[0], commands[1], commands[2])
 	if p.Kind == v1alpha1.TxRotate {
 		fmt.Fprintf(w, "\nKeep the old consensus key in the Secret meanwhile. Put the key %s there just before you submit.\n", p.Key)
 	}
@@ -136,14 +133,4 @@ func binaryOf(chainID string) string {
 		}
 	}
 	return "BINARY"
-}
-
-var plainWord = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
-
-// shellWord quotes text for a POSIX shell.
-func shellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

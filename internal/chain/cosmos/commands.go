@@ -1,0 +1,32 @@
+package cosmos
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+)
+
+// SigningCommands returns the arguments of a chain's CLI that sign a transaction with one key, sign
+// it as a member of a multisig, and combine the members' signatures. They use the amino sign mode,
+// the only one that both multisig accounts and hardware wallets support.
+func SigningCommands(chainID string, tx chain.Unsigned) [3]string {
+	flags := fmt.Sprintf("--offline --sign-mode amino-json --chain-id %s --account-number %s --sequence %s --output-document",
+		shellWord(chainID), shellWord(tx.AccountNumber), shellWord(tx.Sequence))
+	return [3]string{
+		"tx sign unsigned.json --from KEY " + flags + " signed.json",
+		"tx sign unsigned.json --from MEMBER --multisig MULTISIG " + flags + " MEMBER.json",
+		"tx multisign unsigned.json MULTISIG MEMBER.json... " + flags + " signed.json",
+	}
+}
+
+var plainWord = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
+
+// shellWord quotes text for a POSIX shell.
+func shellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

@@ -1,0 +1,35 @@
+package cosmos
+
+import (
+	"crypto/ed25519"
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+)
+
+func TestWhoMayBeDisplacedFromAFullSet(t *testing.T) {
+	key := make([]byte, ed25519.PublicKeySize)
+	self, large := seat{operator: "self", power: 20}, seat{"large", 30, &validator{moniker: "Large"}}
+	small, reserved := seat{"small", 10, &validator{moniker: "Small", pubKey: key}}, seat{operator: "reserved", power: 10}
+	var asked []string
+	allow := func(addresses []string) error {
+		asked = addresses
+		return nil
+	}
+	require.NoError(t, refuseFullSet(self, []seat{large, self, small}, 2, allow))
+	require.Equal(t, []string{keys.Address(key)}, asked)
+
+	for cause, err := range map[string]error{
+		"would displace validator small": refuseFullSet(self, []seat{large, self, small}, 2, nil),
+		"that is ours":                   refuseFullSet(self, []seat{large, self, small}, 2, func([]string) error { return errors.New("that is ours") }),
+		"would stay inactive":            refuseFullSet(self, []seat{large, self}, 1, allow),
+		"currently being staked":         refuseFullSet(self, []seat{large, self, reserved}, 2, allow),
+	} {
+		require.ErrorContains(t, err, cause)
+		require.Equal(t, fault.Refused, fault.CodeOf(err))
+	}
+}
