@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
@@ -64,7 +65,9 @@ func (f *Facts) consultWitnesses(ctx context.Context) error {
 	if f.Head > 0 {
 		least = max(least, f.Head+census.Window)
 	}
-	all = slices.DeleteFunc(all, func(w census.Witness) bool { return w.Node == nil || w.Node.Height < least })
+	all = slices.DeleteFunc(all, func(w census.Witness) bool {
+		return w.Node == nil || w.Node.Height < least || f.pastHaltHeight(w.Node.Height)
+	})
 	slices.SortStableFunc(all, func(a, b census.Witness) int { return cmp.Compare(b.Node.Height, a.Node.Height) })
 	for _, w := range all {
 		if planned, err := f.upgrader.PlannedUpgradeAt(ctx, w.Endpoint); err == nil {
@@ -73,6 +76,13 @@ func (f *Facts) consultWitnesses(ctx context.Context) error {
 		}
 	}
 	return context.Cause(ctx)
+}
+
+// pastHaltHeight reports whether a height has reached a pending halt height. A witness there does not
+// show whether the other validators have halted for it, because the chain keeps no record of that.
+func (f *Facts) pastHaltHeight(height int64) bool {
+	planner, ok := f.upgrader.(haltPlanner)
+	return ok && slices.ContainsFunc(planner.halts, func(u v1alpha1.UpgradeSpec) bool { return height >= u.HaltHeight })
 }
 
 // observeNodes gathers the facts from the network's own pods and nodes.
