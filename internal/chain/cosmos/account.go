@@ -26,6 +26,7 @@ const (
 type account struct {
 	number, sequence uint64
 	key              string // type of the key that it has signed with, if it has
+	members          uint64 // of a multisig key
 }
 
 // parseAccountInfo reads an answer that has the same form for accounts of every type.
@@ -44,7 +45,7 @@ func parseBaseAccount(raw []byte) (out account, err error) {
 		case f.is(1, protowire.BytesType):
 			address = true
 		case f.is(2, protowire.BytesType):
-			out.key, _, err = unpackAny(f.bytes)
+			out.key, out.members, err = parseAccountKey(f.bytes)
 		case f.is(3, protowire.VarintType):
 			out.number = f.varint
 		case f.is(4, protowire.VarintType):
@@ -56,6 +57,21 @@ func parseBaseAccount(raw []byte) (out account, err error) {
 		err = fmt.Errorf("%w: an account without address", errWire)
 	}
 	return out, err
+}
+
+// parseAccountKey returns the type of a public key, and the number of members if it is a multisig.
+func parseAccountKey(packed []byte) (url string, members uint64, err error) {
+	url, key, err := unpackAny(packed)
+	if err != nil || url != urlMultisig {
+		return url, 0, err
+	}
+	err = fields(key, func(f field) error {
+		if f.is(2, protowire.BytesType) {
+			members++
+		}
+		return nil
+	})
+	return url, members, err
 }
 
 // parseAccount unpacks an account: a BaseAccount, or one that embeds it in its

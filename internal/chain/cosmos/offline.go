@@ -32,7 +32,9 @@ func (u unsigned) withoutSignature(acc account) []byte {
 	case "":
 		key = packAny(u.keyType, message(nil).bytes(1, secp256k1.PrivKeyFromBytes([]byte{1}).PubKey().SerializeCompressed()))
 	case urlMultisig:
-		mode = message(nil).sub(2, message(nil).sub(1, nil))
+		// From SDK 0.55, the bit array must have one bit for each member, even if none has signed.
+		bits := message(nil).uint(1, acc.members%8).bytes(2, make([]byte, (acc.members+7)/8))
+		mode = message(nil).sub(2, message(nil).sub(1, bits))
 	}
 	return txRaw(u.body(), u.authInfo(signerInfo(key, mode, u.sequence)), nil)
 }
