@@ -34,6 +34,7 @@ components:
   - ../components/cronjob
   - ../components/watcher
   - ../components/own-workloads
+  - ../components/resync-job
   - ../components/drain-guard
   - ../components/monitoring
   - ../components/user-roles

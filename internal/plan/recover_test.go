@@ -1,0 +1,69 @@
+package plan_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+)
+
+func rostered(count int) *v1alpha1.ValidatorNetwork {
+	n := network()
+	for o := range count {
+		n.Status.Roster = append(n.Status.Roster, v1alpha1.RosterEntry{Ordinal: int32(o), State: "Bonded", Power: power, JoinedHeight: 1})
+	}
+	return n
+}
+
+func TestWhomARecoveryRestarts(t *testing.T) {
+	t.Parallel()
+	n, u := rostered(5), running(5).replicas(1).Units
+	n.Status.Roster[4] = v1alpha1.RosterEntry{Ordinal: 4, State: "Unbonding", JoinedHeight: 1, LeftHeight: 90}
+	require.Equal(t, workload.Wanted{1, 2, 3}, plan.MissingPods(n, u, first(t, 4)))
+	require.Equal(t, workload.Wanted{0, 1, 2, 3}, plan.Recovered(n, u, first(t, 4)))
+
+	n.Status.Roster[1].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionHandover}
+	n.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart}
+	require.Equal(t, workload.Wanted{0, 2, 3}, plan.Recovered(n, u, first(t, 4)), "only a handover may restart a validator whose key moves")
+}
+
+func TestARecoveryDoesNotInterruptAnUpgrade(t *testing.T) {
+	t.Parallel()
+	n, u := rostered(4), running(4).parallel().Units
+	require.NoError(t, plan.RefuseRecovery(n, u, first(t, 4), ""))
+	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2", Height: 100}}
+	require.ErrorContains(t, plan.RefuseRecovery(n, u, first(t, 4), ""), `upgrade "v2" has started`)
+}
+
+func TestWhoseDataMayBeReplaced(t *testing.T) {
+	t.Parallel()
+	diverged := running(4).serving().haltedChain()
+	diverged.Get(2).Divergence = "another app hash"
+	for name, c := range map[string]struct {
+		facts   facts
+		mayMiss int64
+		refusal string
+	}{
+		"a signing validator":                {running(4).serving(), 100, ""},
+		"one that is close to jail":          {running(4).serving(), 30, "would be jailed"},
+		"one that the quorum needs":          {running(4).serving().silent(0), 100, "validator"},
+		"a silent one that is close to jail": {running(4).serving().silent(2), 1, ""},
+		"a sound node of a halted chain":     {running(4).serving().haltedChain(), 100, "may need"},
+		"a diverged node of a halted chain":  {diverged, 100, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			err := plan.RefuseResync(network(), c.facts.Census, c.facts.Get(2), c.mayMiss)
+			if c.refusal == "" {
+				require.NoError(t, err)
+				return
+			}
+			require.Equal(t, fault.Refused, fault.CodeOf(err))
+			require.ErrorContains(t, err, c.refusal)
+		})
+	}
+}
