@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,10 +16,12 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/kustomize/api/types"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
+	"github.com/rollcall-dev/rollcall/tools/internal/kustomize"
 )
 
 var chart = filepath.Join(manifests, "chart")
@@ -78,22 +81,19 @@ func byName(t *testing.T, manifest string) map[string]string {
 }
 
 func TestTheChartRendersWhatKustomizeBuilds(t *testing.T) {
+	const guard = "components/drain-guard" // it patches the watcher, so it must follow it
 	var switches, dirs []string
 	for _, c := range components[1:] {
-		switches, dirs = append(switches, c.value+".enabled=true"), append(dirs, "../"+c.dir)
+		switches = append(switches, c.value+".enabled=true")
+		if c.dir != guard {
+			dirs = append(dirs, c.dir)
+		}
 	}
-	// The drain guard patches the watcher, so it must follow it.
-	dirs = append(strings.Split(strings.Replace(strings.Join(dirs, ","), "../components/drain-guard,", "", 1), ","), "../components/drain-guard", "../components/network-roles")
-	top := t.TempDir()
-	for _, name := range []string{"manifests", "workflows"} {
-		require.NoError(t, os.CopyFS(filepath.Join(top, name), os.DirFS(filepath.Join(manifests, "..", name))))
-	}
-	kustomize := func(dirs ...string) map[string]string {
-		dir := filepath.Join(top, "manifests", "all")
-		require.NoError(t, os.MkdirAll(dir, 0o755))
-		require.NoError(t, os.WriteFile(filepath.Join(dir, "kustomization.yaml"), []byte("namespace: net\nresources: [../base]\ncomponents: ["+
-			strings.Join(dirs, ", ")+"]\nimages: [{name: rollcall, newName: ghcr.io/rollcall-dev/rollcall, newTag: dev}]\n"), 0o600))
-		objects, err := build(filepath.Dir(dir), "all")
+	built := func(more ...string) map[string]string {
+		objects, err := kustomize.Build(manifests, types.Kustomization{
+			Namespace: "net", Resources: []string{"base"}, Components: slices.Concat(dirs, []string{guard, "components/network-roles"}, more),
+			Images: []types.Image{{Name: "rollcall", NewName: "ghcr.io/rollcall-dev/rollcall", NewTag: "dev"}},
+		})
 		require.NoError(t, err)
 		var documents []string
 		for _, o := range objects {
@@ -101,7 +101,7 @@ func TestTheChartRendersWhatKustomizeBuilds(t *testing.T) {
 		}
 		return byName(t, strings.Join(documents, "---\n"))
 	}
-	for openshift, want := range map[string]map[string]string{"false": kustomize(dirs...), "true": kustomize(append(dirs, "../components/openshift")...)} {
+	for openshift, want := range map[string]map[string]string{"false": built(), "true": built("components/openshift")} {
 		withEachHelm(t, func(t *testing.T, h helm) {
 			got := byName(t, h.template(t, "--set", "argo.enabled=true,openshift.enabled="+openshift+","+strings.Join(switches, ",")))
 			require.Len(t, got, len(want))

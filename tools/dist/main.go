@@ -12,10 +12,9 @@ import (
 	"regexp"
 	"slices"
 
-	"sigs.k8s.io/kustomize/api/krusty"
 	"sigs.k8s.io/kustomize/api/types"
-	"sigs.k8s.io/kustomize/kyaml/filesys"
-	"sigs.k8s.io/yaml"
+
+	"github.com/rollcall-dev/rollcall/tools/internal/kustomize"
 )
 
 func main() {
@@ -92,10 +91,10 @@ const argoHead = `# Rollcall's WorkflowTemplates, for a cluster with Argo Workfl
 // render returns the plain manifests by file name. Every line that names the namespace is marked,
 // so that one replacement changes it.
 func render(s source) (map[string][]byte, error) {
-	components := []string{"../components/backup", "../components/cronjob", "../components/watcher", "../components/user-roles"}
-	crds, _, crdsErr := build(s, []string{"../crds"}, nil)
-	install, argo, installErr := build(s, []string{"../crds", "../base"}, components)
-	namespaced, _, namespacedErr := build(s, []string{"../base"}, slices.Concat(components, []string{"../components/network-roles"}))
+	components := []string{"components/backup", "components/cronjob", "components/watcher", "components/user-roles"}
+	crds, _, crdsErr := build(s, []string{"crds"}, nil)
+	install, argo, installErr := build(s, []string{"crds", "base"}, components)
+	namespaced, _, namespacedErr := build(s, []string{"base"}, slices.Concat(components, []string{"components/network-roles"}))
 	named := regexp.MustCompile(`(?m)^( *(?:- )?namespace: ` + regexp.QuoteMeta(s.namespace) + `)$`)
 	finish := func(head string, body []byte) []byte {
 		return append(fmt.Appendf(nil, head, s.namespace), named.ReplaceAll(body, []byte("$1 # namespace"))...)
@@ -108,29 +107,15 @@ func render(s source) (map[string][]byte, error) {
 
 // build returns the objects that every cluster accepts, and those that need Argo.
 func build(s source, resources, components []string) (plain, argo []byte, err error) {
-	dir, err := os.MkdirTemp(s.manifests, ".dist-") // kustomize needs relative paths
-	if err != nil {
-		return nil, nil, err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	raw, err := yaml.Marshal(types.Kustomization{
-		TypeMeta:  types.TypeMeta{APIVersion: types.KustomizationVersion, Kind: types.KustomizationKind},
+	objects, err := kustomize.Build(s.manifests, types.Kustomization{
 		Namespace: s.namespace, Resources: resources, Components: components,
 		Images: []types.Image{{Name: "rollcall", NewName: s.image, Digest: s.digest}},
-		Labels: []types.Label{{Pairs: map[string]string{"app.kubernetes.io/part-of": "rollcall"}}},
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := os.WriteFile(filepath.Join(dir, "kustomization.yaml"), raw, 0o600); err != nil {
-		return nil, nil, err
-	}
-	objects, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(filesys.MakeFsOnDisk(), dir)
-	if err != nil {
-		return nil, nil, err
-	}
 	var others, argos [][]byte
-	for _, o := range objects.Resources() {
+	for _, o := range objects {
 		text, err := o.AsYAML()
 		if err != nil {
 			return nil, nil, err
