@@ -73,10 +73,11 @@ func (x *examination) denied(ctx context.Context, account string, all []permissi
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
+	// An error ends only the queue, because client-go logs each request that is cancelled.
+	queue, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	allowed := make([]bool, len(all))
-	workqueue.ParallelizeUntil(ctx, concurrentReviews, len(all), func(i int) {
+	workqueue.ParallelizeUntil(queue, concurrentReviews, len(all), func(i int) {
 		var err error
 		if allowed[i], err = review(ctx, client, x.d.Clients.Namespace, account, all[i]); err != nil {
 			cancel(err)
@@ -87,7 +88,7 @@ func (x *examination) denied(ctx context.Context, account string, all []permissi
 			denied = append(denied, p)
 		}
 	}
-	return denied, context.Cause(ctx)
+	return denied, context.Cause(queue)
 }
 
 func review(ctx context.Context, client authorization.AuthorizationV1Interface, ns, account string, p permission) (allowed bool, err error) {
