@@ -39,7 +39,7 @@ func TestTheGitHubWorkflowsCallExistingTargets(t *testing.T) {
 		require.NotEmpty(t, matches, path)
 		for _, match := range matches {
 			for target := range strings.FieldsSeq(match[1] + match[2]) {
-				require.True(t, strings.Contains(string(makefile), "\n"+target+":"), "%s calls make %s", path, target)
+				require.Contains(t, string(makefile), "\n"+target+":", "%s calls make %s", path, target)
 			}
 		}
 	}

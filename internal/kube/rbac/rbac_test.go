@@ -54,7 +54,7 @@ func TestNoRuleOfANetworkAppliesToAllObjects(t *testing.T) {
 	n := network("node", "")
 	require.Empty(t, Rules(n, workload.OrderOf(n), nil))
 	for _, r := range ForNetwork(n, workload.OrderOf(n)).Role.Rules {
-		require.NotEmpty(t, r.ResourceNames, r.Resources)
+		require.NotEmpty(t, r.ResourceNames, r.Resources[0])
 		require.NotContains(t, r.ResourceNames, "")
 	}
 }
@@ -67,7 +67,7 @@ func TestTheSharedRulesReachNoKeyAndChangeNoWorkload(t *testing.T) {
 	for _, r := range shared {
 		require.NotContains(t, r.Resources, "secrets")
 		if slices.Contains(r.APIGroups, "apps") || slices.Contains(r.Resources, "pods") {
-			require.Subset(t, []string{"get", "list", "watch"}, r.Verbs, r.Resources)
+			require.Subset(t, []string{"get", "list", "watch"}, r.Verbs, r.Resources[0])
 		}
 	}
 }

@@ -18,11 +18,12 @@ func (x *examination) load(ctx context.Context, ordinal int) (keys.Validator, er
 		return keys.Validator{Ordinal: ordinal, Consensus: key, Source: "the entry " + x.order.Name(ordinal) + " of spec.workload.nodes"}, nil
 	}
 	name := census.SecretName(x.n, ordinal)
+	source := "Secret " + name
 	s, err := x.d.Clients.Kube.CoreV1().Secrets(x.n.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return keys.Validator{}, fmt.Errorf("Secret %s: %w", name, err) //nolint:staticcheck,revive // Secret is the name of a kind
+		return keys.Validator{}, fmt.Errorf("%s: %w", source, err)
 	}
-	return census.LoadKeys(x.n, s.Data, "Secret "+name, ordinal)
+	return census.LoadKeys(x.n, s.Data, source, ordinal)
 }
 
 func (x *examination) keys(ctx context.Context) {
