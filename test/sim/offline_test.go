@@ -34,20 +34,20 @@ func TestOperatorOutcomes(t *testing.T) {
 		history history.History
 		codes   []fault.Code
 	}{
-		"no key is needed":        {scenario(keyless, on(history.RollTemplate, 0), on(history.Upgrade, 0), on(history.Handover, 0)), []fault.Code{ok, ok, ok}},
-		"a key is needed":         {scenario(keyless, jail, unjail), []fault.Code{fault.Config}},
-		"unjail with a key":       {scenario(history.Setup{}, jail, unjail), []fault.Code{ok}},
-		"unjail offline":          {scenario(sole, jail, unjail, submit, again), []fault.Code{sign, ok, refused}},
-		"unjail, not synced":      {scenarios["unjail-synced"], []fault.Code{refused}},
-		"unjail, outdated record": {scenario(history.Setup{}, lasting(history.Isolate, 150), unjail), []fault.Code{refused}},
-		"rotate":                  {scenario(sole, on(history.Rotate, 0), submit), []fault.Code{sign, ok}},
-		"stake two":               {scenario(offline, scale(7), submit, submit), []fault.Code{sign, sign, ok}},
-		"unstake":                 {scenario(offline, scale(4), submit, again), []fault.Code{sign, ok, refused}},
-		"replace":                 {scenario(offline, on(history.Replace, 2), submit, submit), []fault.Code{sign, sign, ok}},
-		"a withdrawn removal":     {scenario(offline, on(history.Remove, 2), keep, on(history.Reinstate, 2), again), []fault.Code{sign, ok, refused}},
-		"a withdrawn scale-up":    {scenario(offline, scale(6), keep, scale(5), again), []fault.Code{sign, ok, refused}},
-		"a repeated command":      {scenario(offline, scale(6), keep, scale(6), again), []fault.Code{sign, sign, ok}},
-		"delegations":             {scenario(protected, on(history.Remove, 2), on(history.RemoveConfirmed, 2)), []fault.Code{refused, ok}},
+		"no key is needed":          {scenario(keyless, on(history.RollTemplate, 0), on(history.Upgrade, 0), on(history.Handover, 0)), []fault.Code{ok, ok, ok}},
+		"a key is needed":           {scenario(keyless, jail, unjail), []fault.Code{fault.Config}},
+		"unjail with a key":         {scenario(history.Setup{}, jail, unjail), []fault.Code{ok}},
+		"unjail offline":            {scenario(sole, jail, unjail, submit, again), []fault.Code{sign, ok, refused}},
+		"unjail, not synced":        {scenarios["unjail-synced"], []fault.Code{refused}},
+		"unjail after a stale read": {scenario(history.Setup{}, lasting(history.Isolate, 150), unjail), []fault.Code{ok}},
+		"rotate":                    {scenario(sole, on(history.Rotate, 0), submit), []fault.Code{sign, ok}},
+		"stake two":                 {scenario(offline, scale(7), submit, submit), []fault.Code{sign, sign, ok}},
+		"unstake":                   {scenario(offline, scale(4), submit, again), []fault.Code{sign, ok, refused}},
+		"replace":                   {scenario(offline, on(history.Replace, 2), submit, submit), []fault.Code{sign, sign, ok}},
+		"a withdrawn removal":       {scenario(offline, on(history.Remove, 2), keep, on(history.Reinstate, 2), again), []fault.Code{sign, ok, refused}},
+		"a withdrawn scale-up":      {scenario(offline, scale(6), keep, scale(5), again), []fault.Code{sign, ok, refused}},
+		"a repeated command":        {scenario(offline, scale(6), keep, scale(6), again), []fault.Code{sign, sign, ok}},
+		"delegations":               {scenario(protected, on(history.Remove, 2), on(history.RemoveConfirmed, 2)), []fault.Code{refused, ok}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := play(t, c.history, false)
