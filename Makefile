@@ -99,7 +99,7 @@ test-soak: ### the simulator's random histories on the embedded cluster, from SE
 test-long: ## the suites that take hours: all long tests, the simulator, interactions, soak and race detector
 	@$(MAKE) --no-print-directory test-race test-sim test-sim-controls test-chains test-lock
 	@$(MAKE) --no-print-directory test-steps TAGS=long
-	@$(MAKE) --no-print-directory test-e2e-all test-names test-interactions test-soak
+	@$(MAKE) --no-print-directory test-e2e-all test-names test-interactions test-soak test-live test-recovery test-adopt
 
 test-integration: test-lock-timing test-api test-steps ## the tests on real API servers
 

@@ -140,7 +140,7 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 		if cause := context.Cause(ctx); fault.CodeOf(cause) != fault.Unexpected {
 			return cause
 		}
-		return fault.New(fault.Transient, "stopped while waiting for %s: %s", w.what, last).Hint("run again to resume")
+		return fault.New(fault.Transient, "stopped while waiting for %s", w.what).Because("%s", last).Hint("run again to resume")
 	}
 	return err
 }
