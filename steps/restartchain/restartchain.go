@@ -2,7 +2,7 @@
 //
 // The plan has proven the halt. The step writes the image into the pod templates, replaces every pod
 // with the current template, and starts the pods of members that have none. It succeeds when each
-// member signs new blocks from its new pod. If the chain resumes by itself first, no ready pod is
+// member signs new blocks from its new pod. If the chain resumes by itself first, no pod that may vote is
 // deleted. The restarts are recorded in the roster first, so that any later run can finish them.
 //
 // The step never rolls back: a missing block is no evidence against a pod template. It does not change

@@ -157,14 +157,14 @@ func (g *Gate) spareRunning(ctx context.Context, batch workload.Wanted) (rest wo
 	if err != nil {
 		return nil, err
 	}
-	c, err := g.Census(ctx)
+	c, err := g.Census(ctx, batch...)
 	if err != nil {
 		return nil, err
 	}
 	prepared := g.prepared(batch)
 	rest = slices.DeleteFunc(slices.Clone(batch), func(o int) bool {
-		unit, v := u.Each[o], c.Get(o)
-		return !prepared || !unit.Asked || untouched(unit, g.pending(o)) && (workload.Ready(unit.Pod) || v.Node != nil && v.Node.Height > g.pending(o).Height)
+		unit, t := u.Each[o], g.pending(o)
+		return !prepared || !unit.Asked || untouched(unit, t) && mayVote(c, o, unit, t.Height)
 	})
 	spared := batch.Without(rest)
 	if len(spared) == 0 {
@@ -176,6 +176,16 @@ func (g *Gate) spareRunning(ctx context.Context, batch workload.Wanted) (rest wo
 			network.SetTransition(n, o, nil)
 		}
 	})
+}
+
+// mayVote reports whether a validator may take part in a chain that has resumed after a height. A
+// node that has failed at that height can stay ready, but has had no part in the second block after it.
+func mayVote(c *census.Census, ordinal int, unit workload.Unit, height int64) bool {
+	v := c.Get(ordinal)
+	if v == nil || v.Node == nil {
+		return workload.Ready(unit.Pod)
+	}
+	return v.Node.Height > height || workload.Ready(unit.Pod) && c.Height < height+2
 }
 
 // startMissing starts the pods of the members that have none, and returns them.
