@@ -23,11 +23,13 @@ var (
 
 // IsCommand reports whether the kind runs an operation.
 func (k Kind) IsCommand() bool {
-	return slices.Contains(commands, k) || slices.Contains(operatorCommands, k)
+	return slices.Contains(commands, k) || slices.Contains(operatorCommands, k) || slices.Contains(recoveryCommands, k)
 }
 
 // IsFault reports whether the kind is a fault, and not an action of the user.
-func (k Kind) IsFault() bool { return slices.Contains(faults, k) || k.IsLiveFault() }
+func (k Kind) IsFault() bool {
+	return slices.Contains(faults, k) || k.IsLiveFault() || k.IsRecoveryFault()
+}
 
 // Commands returns the kinds that run an operation.
 func Commands() []Kind { return slices.Compact(slices.Clone(commands)) }

@@ -176,6 +176,8 @@ func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool
 	// An upgrade deploys the template as the user left it, and no earlier revision can run
 	// afterwards. Rollcall knows that a template is broken only once it has rolled it back.
 	case broken(&p.Spec) && upgrade > 0 && v.disk.Executed < upgrade && !w.rolledBack:
+	// So does a recovery, because no block can show that a template is broken.
+	case broken(&p.Spec) && w.recovering(v) && !w.rolledBack:
 	default:
 		return
 	}

@@ -18,6 +18,8 @@ func (w *world) inject(a history.Action, v *validator) {
 	switch {
 	case a.Kind.IsLiveFault():
 		w.injectLive(a, v)
+	case a.Kind.IsRecoveryFault():
+		w.injectDamage(a, v)
 	case a.Kind == history.KillWatcher:
 		if w.watcher != nil {
 			w.watcher.process.kill()

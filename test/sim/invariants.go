@@ -101,6 +101,7 @@ func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undistur
 		w.violate(Proven, "%s exits 0 before the first block after the upgrade", j.name)
 	}
 	w.checkOperatorSuccess(j, began)
+	w.checkRecovered(j, a, began)
 	if problem := w.unmet(j, a); undisturbed && problem != "" {
 		w.violate(Proven, "%s exits 0, but %s", j.name, problem)
 	}
@@ -132,6 +133,8 @@ func (w *world) unmet(j *job, a history.Action) string {
 		return v.name + " does not run with the key of its Secret"
 	case j.common.Operation == operation.Handover && v.container.running() && v.container.key == record.Key:
 		return "the pod of " + v.name + " still holds the key"
+	case a.Kind == history.RecoverImage:
+		return w.unfixed(j)
 	case j.common.Operation == operation.Roll:
 		return w.unrolled(j)
 	}

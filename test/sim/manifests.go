@@ -119,6 +119,9 @@ func (w *world) containers(t template) []corev1.Container {
 	if !w.Unguarded {
 		node.Command = []string{"rollcall-node"}
 	}
+	if w.Resyncs {
+		node.VolumeMounts = []corev1.VolumeMount{{Name: "settings", MountPath: "/settings"}}
+	}
 	if !w.Sidecar {
 		return []corev1.Container{node}
 	}
@@ -149,6 +152,7 @@ func (w *world) statefulSet(i int, t template) *appsv1.StatefulSet {
 		}},
 		VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}}},
 	}}
+	w.mountSettings(&set.Spec.Template.Spec)
 	if w.OnDelete {
 		set.Spec.UpdateStrategy = appsv1.StatefulSetUpdateStrategy{Type: appsv1.OnDeleteStatefulSetStrategyType}
 	}

@@ -184,7 +184,9 @@ func (w *world) setTemplate(t template) {
 	w.template, w.rolledBack = t, false
 	containers, err := json.Marshal(w.containers(t))
 	w.must(err)
-	w.mayRoll = slices.ContainsFunc(w.jobs, func(j *job) bool { return j.common.Operation == operation.Roll && len(j.restarted) == 0 })
+	w.mayRoll = slices.ContainsFunc(w.jobs, func(j *job) bool {
+		return j.common.Operation == operation.Roll && len(j.restarted) == 0 || j.common.Operation == operation.Recover
+	})
 	for _, set := range w.cluster.AllStatefulSets() {
 		w.editedOnDelete[set.Name] = onDelete(set)
 		if set.Status.CurrentRevision == "" {
@@ -255,6 +257,8 @@ func (w *world) command(a history.Action, v *validator) *job {
 		c.Operation, j.variables["Image"] = operation.Upgrade, newImage
 	case history.Rotate:
 		c.Operation = operation.Rotate
+	case history.Resync, history.ResyncArchive, history.ResyncDamaged, history.ResyncSlow, history.Recover, history.RecoverImage:
+		w.recoveryCommand(j, a, v)
 	case history.Handover, history.HandoverOut:
 		if c.Operation, v.handover = operation.Handover, true; a.Kind == history.HandoverOut {
 			c.Side = step.Out
@@ -315,7 +319,7 @@ func (w *world) readRoster() {
 			continue
 		}
 		for _, e := range w.network().Status.Roster {
-			if e.Operator == v.operator && (chain.Status(e.State) == chain.Moved || e.Transition != nil && e.Transition.MinSigningHeight > 0) {
+			if e.Operator == v.operator && (chain.Status(e.State) == chain.Moved || e.Transition != nil && e.Transition.Resync == nil && e.Transition.MinSigningHeight > 0) {
 				w.startSigner(v, chain.Status(e.State) == chain.Moved)
 			}
 		}
@@ -331,6 +335,6 @@ func (w *world) startSigner(v *validator, elsewhere bool) {
 		return
 	}
 	height := w.chain.Height() - 1
-	v.elsewhere = &chainmodel.Node{Key: key, Version: w.chain.Version(height + 1), Disk: &chainmodel.Disk{Stored: height, Executed: height}}
+	v.elsewhere = &chainmodel.Node{Key: key, Fixed: true, Version: w.chain.Version(height + 1), Disk: &chainmodel.Disk{Stored: height, Executed: height}}
 	w.chain.Start(v.elsewhere)
 }

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
@@ -45,6 +46,7 @@ type validator struct {
 	signerKey string           // of the remote signer, once the user has started it
 	elsewhere *chainmodel.Node // in another network
 
+	volume
 	blame
 }
 
@@ -77,6 +79,9 @@ type container struct {
 	signed  bool // at least one block
 	// fellBack is true when it runs the previous settings.
 	fellBack bool
+	// replacing is the request that precedes the start of the node, and sync the last report on one.
+	replacing *replacement
+	sync      nodeapi.Sync
 }
 
 func behavior(p *corev1.PodSpec) string { return cluster.Main(p).Env[0].Value }
@@ -134,7 +139,7 @@ func (w *world) Run(p *corev1.Pod, secrets map[string]*corev1.Secret) cluster.Co
 	}
 	c := &container{w: w, pod: p, node: chainmodel.Node{
 		Host: p.Name, Disk: &v.disk, Version: version(&p.Spec), Mute: behavior(&p.Spec) == staysSilent, ExitsAtUpgrade: w.ExitsAtHalt,
-		Isolated: time.Now().Before(v.isolatedUntil),
+		Isolated: time.Now().Before(v.isolatedUntil), Fixed: fixed(&p.Spec),
 	}}
 	c.fellBack = w.badSettings && v.container != nil && v.container.pod.UID == p.UID
 	v.container = c
@@ -148,20 +153,26 @@ func (w *world) Run(p *corev1.Pod, secrets map[string]*corev1.Secret) cluster.Co
 	default:
 		v.released = true
 	}
-	if !w.Unguarded {
-		c.log = fmt.Sprintf(`{"level":"INFO","msg":"node prepared","address":%q,"remoteSigner":%t,"previousSettings":%t}`+"\n", c.key, !private, c.fellBack)
+	request := w.request(v)
+	c.prepareData(v, request, func() { c.launch(private, w.preparedFields(request)) })
+	return c
+}
+
+// launch starts the chain binary. fields are added to rollcall-node's report.
+func (c *container) launch(private bool, fields string) {
+	if !c.w.Unguarded {
+		c.log = fmt.Sprintf(`{"level":"INFO","msg":"node prepared","address":%q,"remoteSigner":%t,"previousSettings":%t%s}`+"\n", c.key, !private, c.fellBack, fields)
 	}
 	switch {
-	case behavior(&p.Spec) == crashes:
-		return c.exit(exitFailure, "unknown flag: --no-such-flag")
-	case w.badSettings && !c.fellBack:
-		return c.exit(exitBadSettings, "error in config file")
+	case behavior(&c.pod.Spec) == crashes:
+		c.exit(exitFailure, "unknown flag: --no-such-flag")
+	case c.w.badSettings && !c.fellBack:
+		c.exit(exitBadSettings, "error in config file")
 	case private:
 		c.start(c.key)
 	default:
 		c.waiting = true
 	}
-	return c
 }
 
 // refuseKey models the checks of rollcall-node before it starts with a private key.
@@ -209,13 +220,14 @@ func (c *container) Exited() (int32, bool) { return max(c.code, exitFailure), c.
 
 // Log implements cluster.Container.
 func (c *container) Log() string {
+	log := c.syncLine() + c.log
 	switch {
 	case c.node.Exited:
-		return c.log + "rollcall-node: " + c.node.Failure + "\n"
+		return log + "rollcall-node: " + c.node.Failure + "\n"
 	case c.node.Failure != "":
-		return c.log + fmt.Sprintf(`{"level":"error","err":%q,"message":"CONSENSUS FAILURE!!!"}`+"\n", c.node.Failure)
+		return log + fmt.Sprintf(`{"level":"error","err":%q,"message":"CONSENSUS FAILURE!!!"}`+"\n", c.node.Failure)
 	}
-	return c.log
+	return log
 }
 
 // Stop implements cluster.Container.
@@ -227,10 +239,11 @@ func (c *container) Stop() {
 	c.w.chain.Stop(&c.node)
 }
 
-// runSigners connects remote signers, ends isolations, and upgrades the nodes of other networks.
+// runSigners advances resyncs, connects remote signers, ends isolations, and upgrades the nodes of other networks.
 func (w *world) runSigners() {
 	for _, v := range w.validators {
 		if c := v.container; c.running() {
+			c.replaceData()
 			if c.waiting && v.signerKey != "" {
 				c.start(v.signerKey)
 			}

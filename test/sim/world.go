@@ -37,6 +37,7 @@ type Result struct {
 	// Commands are the commands that ran, in order.
 	Commands []Command
 	Duration time.Duration // of virtual time
+	Ready    bool          // the condition at the end
 }
 
 // Command is the outcome of a command.
@@ -105,7 +106,7 @@ func Run(h history.History, verbose bool) Result {
 		}
 	}
 	w.settle()
-	w.Duration = time.Since(w.began)
+	w.Duration, w.Ready = time.Since(w.began), w.condition(v1alpha1.ConditionReady)
 	w.shutDown()
 	return w.Result
 }
@@ -154,6 +155,7 @@ func (w *world) install() {
 	w.lastBlock = w.began
 	w.startStrangers()
 	w.must(w.cluster.Apply(cluster.Budgets, budget(), gitOps))
+	w.createSettings()
 	w.applyManifests()
 	if !w.Each {
 		w.patch(cluster.StatefulSets, sharedSet, cluster.Options{Manager: fieldmanager.Rollcall},
@@ -173,6 +175,7 @@ func (w *world) tick() {
 	}
 	w.cluster.Probe()
 	w.account(produced)
+	w.blamePanics()
 	w.checkNextImages(false)
 }
 

@@ -69,6 +69,8 @@ type Chain struct {
 	ID string
 	// Jailed and DoubleSigned are called when the chain punishes a validator.
 	Jailed, DoubleSigned func(Validator)
+	// PanicHeight is the block that only a fixed binary can execute; 0 for none.
+	PanicHeight int64
 
 	blocks   []block          // by height; index 0 is the genesis
 	sets     [][]chain.Member // by height, up to two above the last block

@@ -12,6 +12,10 @@ type Disk struct {
 	Stored   int64 // last block in the block store
 	Executed int64 // last block that the application has committed
 	Signed   int64 // height in priv_validator_state.json
+	// Damage is the error with which no node starts on the data.
+	Damage string
+	// Diverged is true when the app hash after the last executed block is wrong.
+	Diverged bool
 }
 
 // Node is a running node process.
@@ -20,6 +24,8 @@ type Node struct {
 	Host    string
 	Disk    *Disk
 	Version int
+	// Fixed nodes can execute the block at Chain.PanicHeight.
+	Fixed bool
 	// Key is the consensus address that the node signs with.
 	Key string
 	// Mute nodes follow the chain and never vote.
@@ -41,11 +47,24 @@ type Node struct {
 
 // Start starts a node. A binary that cannot execute the node's next block exits at once.
 func (c *Chain) Start(n *Node) {
+	if n.Failure = n.Disk.Damage; c.Panics(n) {
+		n.Failure = panicMessage
+	}
+	if n.Exited = n.Failure != ""; n.Exited {
+		return
+	}
 	if d := n.Disk; d.Executed > 0 && c.Version(d.Executed+1) != n.Version && (n.Version == 2 || d.Stored >= c.upgraded.Height && c.upgraded.Height > 0) {
 		n.Failure, n.Exited = c.mismatch(n), true
 		return
 	}
 	c.nodes = append(c.nodes, n)
+}
+
+const panicMessage = "panic: runtime error: index out of range"
+
+// Panics reports whether a node has stored a block on which its binary panics.
+func (c *Chain) Panics(n *Node) bool {
+	return !n.Fixed && n.Disk.Stored == c.PanicHeight && n.Disk.Executed == c.PanicHeight-1
 }
 
 // Stop ends a node's process.
@@ -94,10 +113,13 @@ func (c *Chain) follow(now time.Time) {
 			d.Earliest, d.Executed = c.upgraded.Height, c.upgraded.Height-1
 		}
 		for d.Executed < c.Height() && n.Failure == "" {
-			if d.Stored = d.Executed + 1; c.Version(d.Stored) == n.Version {
-				d.Executed++
-			} else {
+			switch d.Stored = d.Executed + 1; {
+			case c.Version(d.Stored) != n.Version:
 				n.Failure, n.Exited = c.mismatch(n), n.ExitsAtUpgrade || n.Version == 2 || !n.Synced
+			case c.Panics(n):
+				n.Failure, n.Exited = panicMessage, n.ExitsAtUpgrade || !n.Synced
+			default:
+				d.Executed++
 			}
 		}
 		n.Synced = true

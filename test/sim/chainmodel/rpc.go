@@ -19,6 +19,7 @@ const (
 	methodRecord  Method = "record"
 	methodPlan    Method = "plan"
 	methodApplied Method = "applied"
+	methodInspect Method = "abci_info"
 	methodCheck   Method = "simulate"
 	methodResult  Method = "tx"
 	// MethodBroadcast is the only method that changes the chain.
@@ -34,14 +35,15 @@ type Query struct {
 
 // Answer is a node's response. Every answer includes the node's status.
 type Answer struct {
-	Node    chain.Node
-	Missing bool // the node does not have the height
-	Set     chain.Set
-	Commits []chain.Commit
-	Record  chain.Record
-	Missed  int64
-	Plan    chain.Upgrade
-	Result  result
+	Node       chain.Node
+	Missing    bool // the node does not have the height
+	Set        chain.Set
+	Commits    []chain.Commit
+	Record     chain.Record
+	Missed     int64
+	Plan       chain.Upgrade
+	Result     result
+	Inspection chain.Inspection
 	// Sequence is the number of transactions that the operator has executed.
 	Sequence int64
 	// Done, Early and Refusal are the outcomes of a simulated transaction that has no effect.
@@ -96,6 +98,8 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 				JailedUntil: v.JailedUntil, Height: d.Executed, Address: v.Key, Operator: v.Operator,
 			}
 		}
+	case methodInspect:
+		a.Inspection = d.inspection()
 	case methodPlan:
 		a.Plan = app.plan
 	case methodApplied:

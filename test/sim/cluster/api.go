@@ -102,6 +102,8 @@ func (c *Cluster) patch(r Resource, name string, kind types.PatchType, patch doc
 		o = &policyv1.PodDisruptionBudget{}
 	case *corev1.Pod:
 		o = &corev1.Pod{}
+	case *corev1.ConfigMap:
+		o = &corev1.ConfigMap{}
 	default:
 		return nil, c.unsupported("patch of " + string(r))
 	}

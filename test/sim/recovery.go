@@ -1,0 +1,109 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/test/history"
+	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
+	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+)
+
+// This file has the faults that no restart ends, and the commands that end them.
+
+const (
+	// fixedTag marks an image whose binary does not panic.
+	fixedTag    = "-fixed"
+	panicNotice = 3 // blocks
+)
+
+func fixed(p *corev1.PodSpec) bool { return strings.Contains(cluster.Main(p).Image, fixedTag) }
+
+// injectDamage injects a fault that no restart ends. Only the user can end it, so the validator is stranded.
+func (w *world) injectDamage(a history.Action, v *validator) {
+	if a.Kind == history.PanicSoon {
+		if w.chain.PanicHeight == 0 {
+			w.chain.PanicHeight = w.chain.Height() + panicNotice
+			w.extendFaults(panicNotice * time.Second)
+		}
+		return
+	}
+	p, c := w.cluster.Pod(v.pod), v.container
+	if p == nil || !c.running() || !c.node.Synced {
+		return
+	}
+	w.stoppedByFault(v, 0, visibleOnChain)
+	switch v.stranded = true; a.Kind {
+	case history.CorruptData:
+		v.disk.Damage = "failed to load the application database"
+		c.exit(exitFailure, v.disk.Damage)
+	case history.Diverge:
+		v.disk.Damage, v.disk.Diverged = "wrong Block.Header.AppHash", true
+		c.node.Failure = v.disk.Damage
+	case history.LoseVolume:
+		c.exit(exitFailure, "the volume is gone")
+		w.cluster.Evict(p)
+		v.lostState, v.result.ID = max(v.lostState, v.disk.Signed), ""
+		v.disk, v.diskKey = chainmodel.Disk{}, ""
+	}
+}
+
+// blamePanics strands the validators whose binary cannot execute their next block.
+func (w *world) blamePanics() {
+	for _, v := range w.validators {
+		if c := v.container; c != nil && w.chain.Panics(&c.node) {
+			v.stranded, v.stoppedAt = true, w.chain.Height()
+		}
+	}
+}
+
+// recoveryCommand makes a job run resync or recover.
+func (w *world) recoveryCommand(j *job, a history.Action, v *validator) {
+	if a.Kind != history.Recover && a.Kind != history.RecoverImage {
+		j.common.Operation, j.variables["Yes"], j.variables["Snapshot"] = operation.Resync, true, archives[a.Kind]
+		v.resyncRequested = true
+		return
+	}
+	j.common.Operation, w.mayRoll = operation.Recover, true
+	if a.Kind == history.RecoverImage {
+		j.variables["Image"] = oldImage + fixedTag
+		if w.chain.Upgraded().Height > 0 {
+			j.variables["Image"] = newImage + fixedTag
+		}
+	}
+}
+
+// recovering reports whether a recovery has recorded the validator's restart.
+func (w *world) recovering(v *validator) bool {
+	n := w.network()
+	return n != nil && slices.ContainsFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool {
+		return e.Operator == v.operator && e.Transition != nil && e.Transition.Kind == v1alpha1.TransitionRecover
+	})
+}
+
+// checkRecovered checks a resync or a recovery that has exited 0.
+func (w *world) checkRecovered(j *job, a history.Action, began time.Time) {
+	v := w.validators[a.Validator]
+	switch {
+	case j.common.Operation == operation.Resync && v.replacedAt.Before(began):
+		w.violate(Proven, "%s exits 0, but the data of %s was not replaced", j.name, v.name)
+	case j.common.Operation == operation.Recover && w.lastBlock.Before(began):
+		w.violate(Proven, "%s exits 0 without a new block", j.name)
+	}
+}
+
+// unfixed names a pod that a recovery has restarted without its image.
+func (w *world) unfixed(j *job) string {
+	for _, v := range j.restarted {
+		if p := w.cluster.Pod(v.pod); p != nil && !fixed(&p.Spec) {
+			return fmt.Sprintf("pod %s lacks the image", p.Name)
+		}
+	}
+	return ""
+}
