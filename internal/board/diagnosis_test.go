@@ -1,0 +1,23 @@
+package board
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+)
+
+func TestTheBoardAdvisesOnTheCauseOfAHalt(t *testing.T) {
+	t.Parallel()
+	f := facts([]string{all, all, all, all})
+	f.Diagnosis = &census.Diagnosis{
+		Cause: census.CauseBinaryFails, Message: "the chain binary fails", Remedy: "restart all nodes with a fixed image", Command: "recover --image IMAGE", Total: 400,
+		Groups: []census.Group{{NodeState: census.NodeState{Version: "image chain:v1"}, Names: []string{"validator-0"}, Power: 100}},
+	}
+	require.Empty(t, f.diagnosed(f.state()), "the chain has resumed")
+	require.Equal(t, []Advice{{
+		What: "Restart all nodes with a fixed image", Run: "kubectl rollcall -n ns recover --image IMAGE",
+		Why: "The chain binary fails. validator-0 (power 100 of 400): no response, image chain:v1.",
+	}}, f.halted().diagnosed(f.state()))
+}
