@@ -154,6 +154,7 @@ func TestRecoveryRefusesBadArchives(t *testing.T) {
 		recoveryShell(t, n, subject, "test -e data/tx_index.db/previous && test ! -e snapshot.part")
 	}
 
+	n.awaitHealthy(t) // the other chain has taken CPU time from the nodes
 	refuses("other", "belongs to another chain")
 	recoveryRequireRebuilt(t, n, subject) // a healthy validator signs on with its data
 

@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -102,8 +103,12 @@ func recoveryArchive(t *testing.T, n *network, ordinal int) []byte {
 	t.Helper()
 	pids := processesOf(t, n.pod(t, ordinal))
 	signalAll(pids, syscall.SIGSTOP)
-	defer signalAll(pids, syscall.SIGCONT)
-	return recoveryCompress(t, []byte(recoveryShell(t, n, ordinal, "tar -c data")))
+	resume := sync.OnceFunc(func() { signalAll(pids, syscall.SIGCONT) })
+	defer resume()
+	plain := recoveryShell(t, n, ordinal, "tar -c data")
+	resume()
+	n.awaitHealthy(t) // until it signs again, no other validator may be stopped
+	return recoveryCompress(t, []byte(plain))
 }
 
 // recoveryOtherChain returns an archive of another chain that has the same chain ID.
