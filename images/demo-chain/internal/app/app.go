@@ -3,9 +3,9 @@
 // distribution, mint, evidence, genutil, consensus), with gov and upgrade, so
 // that it can be upgraded by a vote, and nothing else.
 //
-// It guarantees the behaviour of those modules as released; its only state
-// machine code is the optional defects for tests of recovery. It does not guarantee that its state can be
-// exported or read by another release: demo networks are made, used and thrown away.
+// It guarantees the behaviour of those modules as released; its only state machine code is the
+// optional defects for tests of recovery. It does not guarantee that its state can be exported or
+// read by another release: demo networks are made, used and thrown away.
 package app
 
 import (
@@ -71,7 +71,7 @@ func wiring(modules []*appv1alpha1.ModuleConfig) depinject.Config {
 // modules are those of a chain, but for the ones that it lacks.
 func modules(lacks ...string) []*appv1alpha1.ModuleConfig {
 	without := func(all ...string) []string {
-		return slices.DeleteFunc(all, func(name string) bool { return slices.Contains(lacks, name) })
+		return slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(lacks, name) })
 	}
 	accounts := append(release.ModuleAccounts(), []*authmodulev1.ModuleAccountPermission{
 		{Account: "fee_collector"},

@@ -3,6 +3,7 @@ package app
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	dbm "github.com/cosmos/cosmos-db"
@@ -22,7 +23,9 @@ func (o options) Get(name string) any { return o[name] }
 // agree with each other.
 func TestChainsThatBeganWithoutVotesStayWithoutThem(t *testing.T) {
 	t.Parallel()
-	for state, votes := range map[string]bool{`{"gov":{}}`: true, `{"staking":{}}`: false} {
+	// In this order, because an application without gov must not affect the next one.
+	for _, state := range []string{`{"staking":{}}`, `{"gov":{}}`} {
+		votes := strings.Contains(state, "gov")
 		home := t.TempDir()
 		require.NoError(t, os.Mkdir(filepath.Join(home, "config"), 0o755))
 		require.NoError(t, os.WriteFile(filepath.Join(home, "config", "genesis.json"), []byte(`{"app_state":`+state+`}`), 0o600))
