@@ -66,7 +66,7 @@ func Recovery(seed uint64) History {
 	if oneIn(2) {
 		remedy.Interruption, remedy.At = pick(r, interruptions), 1+r.IntN(20)
 	}
-	h.Actions = append(incident, remedy)
+	h.Actions = slices.Concat(incident, []Action{remedy})
 	for _, a := range other.Actions[:r.IntN(3)] {
 		at := pick(r, []int{0, len(incident), len(h.Actions), len(h.Actions)})
 		h.Actions = slices.Insert(h.Actions, at, a)

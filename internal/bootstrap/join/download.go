@@ -55,7 +55,7 @@ func open(ctx context.Context, what, from string, p patience) (*download, error)
 	transport.ResponseHeaderTimeout, transport.DisableCompression = p.answer, true
 	d := &download{what: what, url: from, at: chain.Endpoint(from).String(), patience: p, client: &http.Client{Transport: transport}}
 	d.ctx, d.cancel = context.WithCancel(ctx)
-	if err := d.request(); err != nil {
+	if err := d.request(); err != nil { //nolint:contextcheck // Read resumes requests, so the download holds the context
 		d.close()
 		return nil, err
 	}

@@ -115,7 +115,7 @@ func (m *monitor) outdatedAfter(ctx context.Context, e exit) *outdatedError {
 	seen := m.output.symptoms()
 	// Changed settings are the likelier cause of an unexplained failure, and are tried first.
 	if e.code == 0 || e.signaled || m.proven || m.restoring != nil || ctx.Err() != nil || m.trial.changed && !m.trial.fallback && m.verdict(e) != "" {
-		return nil
+		return nil //nolint:nilerr // a node that was stopped has not failed on outdated data
 	}
 	height := m.progress.height
 	if head, err := resync.ReadHead(m.trial.c.Home); err == nil {

@@ -46,7 +46,7 @@ func TestAfterARefusedRequestTheNodeStartsOnItsData(t *testing.T) {
 		require.False(t, log.Sync.DataLost)
 	}
 	require.DirExists(t, c.Home+"/data/application.db")
-	require.Equal(t, signed, string(read(t, stateFile(c.Home))))
+	require.JSONEq(t, signed, string(read(t, stateFile(c.Home))))
 }
 
 func TestALostSigningStateNeedsAMinimumHeightAndASilentKey(t *testing.T) {

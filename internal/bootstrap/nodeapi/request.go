@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// HaltHeightVariable, in the node container's environment, sets the chain binary's halt-height.
+	// HaltHeightVariable in the node container's environment sets the chain binary's halt-height.
 	HaltHeightVariable = "ROLLCALL_HALT_HEIGHT"
 	// ResyncVariable holds the encoded Resync for the Job that restores a volume.
 	ResyncVariable = "ROLLCALL_RESYNC"

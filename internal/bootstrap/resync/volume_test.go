@@ -176,7 +176,7 @@ func TestAnArchiveThatFitsOnlyInPlaceOfTheOldData(t *testing.T) {
 			}
 			require.Equal(t, scene.downloads, downloads.Load())
 			require.Equal(t, want, files(t, home)["data/application.db/mark"][:4])
-			require.Equal(t, signed, files(t, home)[statePath])
+			require.JSONEq(t, signed, files(t, home)[statePath])
 			require.NoDirExists(t, v.path(stagingDir))
 		})
 	}

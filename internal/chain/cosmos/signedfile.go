@@ -100,7 +100,7 @@ var offlineMemoForm = regexp.MustCompile(`^rollcall(?: token=\d+ run=\S+)? chain
 
 // RefuseOtherChain returns an error if the transaction was prepared for another chain.
 func (f *SignedFile) RefuseOtherChain(chainID string) error {
-	if m := offlineMemoForm.FindStringSubmatch(f.tx.Body.Memo); m != nil && m[1] != chainID {
+	if m := offlineMemoForm.FindStringSubmatch(f.tx.Body.Memo); len(m) > 1 && m[1] != chainID {
 		return fault.New(fault.Refused, "the transaction is for another chain").
 			Because("it was prepared for %.64q, but the network's chain is %q", m[1], chainID).
 			Hint("select the network that prepared the transaction with --context, -n or --network")

@@ -59,7 +59,7 @@ func TestSignedFiles(t *testing.T) {
 		"a newer SDK":      {content: edit(`"unordered":false`, `"unordered":false,"future":null`)},
 		"empty":            {" \n", fault.Config, "it is empty"},
 		"truncated":        {good[:200], fault.Config, "not JSON"},
-		"a mnemonic":       {"abandon abandon about", fault.Config, "not JSON"},
+		"a mnemonic":       {"abandon ability about", fault.Config, "not JSON"},
 		"too large":        {good + strings.Repeat(" ", MaxSignedSize), fault.Config, "larger than"},
 		"unsigned":         {offlineFile(t, "multi-unsigned.json"), fault.Config, "no signature"},
 		"one member":       {offlineFile(t, "multi-member.json"), fault.Config, "tx multisign"},

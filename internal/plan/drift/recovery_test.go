@@ -37,6 +37,6 @@ func TestADeclaredHaltHeightIsRolledOutUnlessItIsTooNear(t *testing.T) {
 		require.Equal(t, drift.HaltHeightPending, r.Differences[0].Kind)
 		return r
 	}
-	require.EqualValues(t, operation.Roll, find(1000).Repair.Operation)
+	require.Equal(t, operation.Roll, find(1000).Repair.Operation)
 	require.Nil(t, find(110).Repair)
 }
