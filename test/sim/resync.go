@@ -86,10 +86,10 @@ func (w *world) preparedFields(r nodeapi.Resync) string {
 
 // prepareData launches the chain binary, after the request if the volume has not carried that out yet.
 func (c *container) prepareData(v *validator, r nodeapi.Resync, launch func()) {
-	switch {
-	case r.ID == "":
+	switch r.ID {
+	case "":
 		launch()
-	case r.ID == v.result.ID:
+	case v.result.ID:
 		c.sync = v.result
 		launch()
 	default:
