@@ -119,7 +119,7 @@ func goneOn(ctx context.Context, s *step.Session, c Patience, p plan.Plan) (step
 // haltedForUpgrade reports whether the chain has reached the height of its planned upgrade.
 func haltedForUpgrade(ctx context.Context, s *step.Session) bool {
 	a, ok := s.Adapter.(chain.Upgrader)
-	if !ok || control.Disabled("planned-halt") {
+	if !ok {
 		return false
 	}
 	u, err := a.PlannedUpgrade(ctx)
