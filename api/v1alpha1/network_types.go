@@ -158,7 +158,31 @@ type SafetySpec struct {
 	// then never removes a validator.
 	// +optional
 	ProtectDelegations bool `json:"protectDelegations,omitempty"`
+	// Survive is the kind of failure domain whose loss the chain must tolerate: any one Kubernetes
+	// node, or any one zone. A change of the members is refused if it breaks this rule, or worsens a
+	// network that already breaks it. Repairs are never refused.
+	// +optional
+	Survive DomainKind `json:"survive,omitempty"`
+	// RestartSeconds is how long a validator is expected to be silent while its pod restarts; 15 if
+	// absent. The pod's grace period and a roll's slowest restart raise it. If it is set, a grace
+	// period that could get the validator jailed is shortened instead of refusing the restart.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=86400
+	// +optional
+	RestartSeconds int32 `json:"restartSeconds,omitempty"`
 }
+
+// DomainKind is a kind of failure domain.
+// +kubebuilder:validation:Enum=node;zone
+type DomainKind string
+
+// The kinds of failure domains.
+const (
+	// DomainNode is a Kubernetes node.
+	DomainNode DomainKind = "node"
+	// DomainZone is the Kubernetes nodes with one value of the label topology.kubernetes.io/zone.
+	DomainZone DomainKind = "zone"
+)
 
 // DriftPolicy specifies how reconcile responds to drift.
 // +kubebuilder:validation:Enum=adopt;restore;report
