@@ -2,12 +2,11 @@ package localnet
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
-	"net/netip"
+	"io"
+	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -19,14 +18,14 @@ import (
 )
 
 // signerPort is where a node waits for its signer.
-const signerPort = 26659
+const signerPort = "26659"
 
 // FreshState is the signing state of a key that never signed.
 const FreshState = `{"height":"0","round":0,"step":0}`
 
-// Signer is CometBFT's own remote signer, priv_val_server, with the key of one validator. It
-// gives up on a node that isn't there within a second, so it is started whenever its node
-// begins to listen, as a service manager does.
+// Signer is CometBFT's own remote signer, priv_val_server, with the key of one validator. Unlike a
+// production signer it never reconnects: it spins on a closed connection, and its node then blocks
+// in consensus. So the connection passes through a relay, which starts a process for each one.
 type Signer struct {
 	process *node
 	stop    func()
@@ -48,22 +47,21 @@ func (n *Network) StartSigner(t testing.TB, i int, key []byte, state string) *Si
 	require.NoError(t, os.WriteFile(keyPath, key, 0o600))
 	require.NoError(t, os.WriteFile(statePath, []byte(state), 0o600))
 
-	address := netip.AddrPortFrom(netip.MustParseAddr(n.facts[i].IP), signerPort)
+	address := net.JoinHostPort(n.facts[i].IP, signerPort)
 	s := &Signer{process: &node{logPath: filepath.Join(dir, "signer.log")}}
 	ctx, cancel := context.WithCancel(context.Background())
 	var loop sync.WaitGroup
 	loop.Go(func() {
-		for before, tick := false, time.Tick(pollEvery/2); ctx.Err() == nil; <-tick {
-			now := listens(address)
-			if now && !before {
-				s.kill()
-				if err := s.process.start(program, "-addr", "tcp://"+address.String(), "-chain-id", n.ChainID, "-priv-key", keyPath, "-priv-state", statePath); err != nil {
-					t.Errorf("signer of node %d: %v", i, err)
-				}
+		for tick := time.Tick(pollEvery / 2); ctx.Err() == nil; <-tick {
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp4", address)
+			if err != nil {
+				continue // the node is not listening yet
 			}
-			before = now
+			if err := s.serve(ctx, conn, program, "-chain-id", n.ChainID, "-priv-key", keyPath, "-priv-state", statePath); err != nil && ctx.Err() == nil {
+				t.Errorf("signer of node %d: %v", i, err)
+				return
+			}
 		}
-		s.kill()
 	})
 	s.stop = func() { cancel(); loop.Wait() }
 	t.Cleanup(func() {
@@ -78,25 +76,38 @@ func (n *Network) StartSigner(t testing.TB, i int, key []byte, state string) *Si
 // Stop ends the signer for good.
 func (s *Signer) Stop() { s.stop() }
 
-func (s *Signer) kill() {
-	if s.process.running() {
-		_, _ = s.process.stop(syscall.SIGKILL) // it is gone, or was
-	}
-}
-
-// listens reports whether a process listens at an address, without a connection that it
-// would take for its signer's.
-func listens(at netip.AddrPort) bool {
-	table, err := os.ReadFile("/proc/net/tcp")
+// serve runs a signer process on a connection to its node, until either side closes it or ctx ends.
+func (s *Signer) serve(ctx context.Context, toNode net.Conn, program string, args ...string) error {
+	defer func() { _ = toNode.Close() }()
+	relay, err := new(net.ListenConfig).Listen(ctx, "tcp4", "127.0.0.1:0")
 	if err != nil {
-		return false
+		return err
 	}
-	ip := at.Addr().As4()
-	local, listening := fmt.Sprintf("%08X:%04X", binary.NativeEndian.Uint32(ip[:]), at.Port()), "0A"
-	for line := range strings.Lines(string(table)) {
-		if f := strings.Fields(line); len(f) > 3 && f[1] == local && f[3] == listening {
-			return true
+	defer func() { _ = relay.Close() }()
+	if err := s.process.start(program, append(args, "-addr", "tcp://"+relay.Addr().String())...); err != nil {
+		return err
+	}
+	defer func() { _, _ = s.process.stop(syscall.SIGKILL) }() // it may have exited already
+	ctx, disconnect := context.WithCancel(ctx)
+	defer disconnect()
+	go func(exited <-chan struct{}) {
+		select {
+		case <-ctx.Done():
+		case <-exited:
 		}
+		_ = relay.Close()
+	}(s.process.done)
+	toSigner, err := relay.Accept()
+	if err != nil {
+		return fmt.Errorf("the process exited before it connected: %w", err)
 	}
-	return false
+	defer func() { _ = toSigner.Close() }()
+	forward := func(to, from net.Conn) {
+		_, _ = io.Copy(to, from) // any end of the stream ends the process
+		disconnect()
+	}
+	go forward(toNode, toSigner)
+	go forward(toSigner, toNode)
+	<-ctx.Done()
+	return nil
 }
