@@ -165,11 +165,11 @@ func (t *Taker) Idle(ctx context.Context, c *Census) bool {
 	return err == nil && p == chain.Idle
 }
 
-// Anew is how many blocks the record may be ahead of a chain whose nodes lag.
-const Anew = 10
+// RecordedLead is how many blocks the recorded height may be ahead of a chain whose nodes lag.
+const RecordedLead = 10
 
-// sameChain checks that the chain is the one that the record tells of. An installation
-// that was begun anew under its old id has other keys and stakes.
+// sameChain checks that the chain is the one that the status describes. A chain that was
+// reset under its old ID has other keys and stakes.
 func (t *Taker) sameChain(c *Census) error {
 	var height int64
 	for _, v := range c.Validators {
@@ -188,18 +188,18 @@ func (t *Taker) sameChain(c *Census) error {
 			height = max(height, w.Node.Height)
 		}
 	}
-	if height == 0 || t.Network.Status.Height <= height+Anew {
+	if height == 0 || t.Network.Status.Height <= height+RecordedLead {
 		return nil
 	}
 	if !complete { // the recorded height may be that of a node which is unavailable now
 		return fault.New(fault.Transient, "the nodes that respond are behind the chain: the best is at height %d, but the ValidatorNetwork's status records height %d", height, t.Network.Status.Height).
 			Hint("check the validators' nodes and spec.chain.witnesses: kubectl rollcall doctor")
 	}
-	return BeganAnew(t.Network, height)
+	return ResetError(t.Network, height)
 }
 
-// BeganAnew is the error for a chain at a height that the network's record is far above.
-func BeganAnew(n *v1alpha1.ValidatorNetwork, height int64) error {
+// ResetError is the error for a chain that is far below the height in the network's status.
+func ResetError(n *v1alpha1.ValidatorNetwork, height int64) error {
 	return fault.New(fault.Refused, "chain %s is at height %d, but the ValidatorNetwork's status records height %d: the chain was restarted with the same chain ID, or rolled back", n.Spec.Chain.ChainID, height, n.Status.Height).
 		Hint(`if this is intended, clear the recorded height and roster, then run the command again: kubectl -n %s patch validatornetwork %s --subresource=status --type=merge -p '{"status":{"height":null,"roster":null}}'`, n.Namespace, n.Name)
 }

@@ -322,8 +322,8 @@ func isRotated(ctx context.Context, s *step.Session, ordinal int, e *v1alpha1.Ro
 	known := chain.Identity{Operator: e.Operator, Address: e.Address}
 	r, err := s.Adapter.Record(ctx, known)
 	switch {
-	case err == nil && r.Height > 0 && s.Network.Status.Height > r.Height+census.Anew:
-		return false, census.BeganAnew(s.Network, r.Height)
+	case err == nil && r.Height > 0 && s.Network.Status.Height > r.Height+census.RecordedLead:
+		return false, census.ResetError(s.Network, r.Height)
 	case err == nil && !keeps(r.Status):
 		return false, nil
 	case err == nil && e.Operator == id.Operator && r.Address == id.Address:

@@ -23,27 +23,19 @@ const (
 // Check implements chain.Adapter. All options that are wrong are named at once.
 func (a *Adapter) Check(ctx context.Context, validators []chain.Identity) error {
 	return a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		p, height, err := ask(ctx, a, e, pathParams, nil, 0, parseParams)
-		if err != nil {
-			return err
-		}
-		records, err := a.validators(ctx, e, height)
-		if err != nil {
-			return err
-		}
-		set, err := a.Client.Set(ctx, e, height+1)
+		s, err := a.readStaking(ctx, e)
 		if err != nil {
 			return err
 		}
 		if _, err := a.keyType(ctx, e); err != nil {
 			return err
 		}
-		problems, err := a.checkPrefixes(ctx, e, records)
+		problems, err := a.checkPrefixes(ctx, e, s.records)
 		if err != nil {
 			return err
 		}
-		if p.denom != a.denom {
-			problems = append(problems, fmt.Sprintf("denom must be %s, not %s", p.denom, a.denom))
+		if s.denom != a.denom {
+			problems = append(problems, fmt.Sprintf("denom must be %s, not %s", s.denom, a.denom))
 		}
 		if a.gasPrice != nil {
 			m, err := a.market(ctx, e)
@@ -54,19 +46,38 @@ func (a *Adapter) Check(ctx context.Context, validators []chain.Identity) error 
 				problems = append(problems, problem)
 			}
 		}
-		problems = append(problems, a.checkReduction(records, set)...)
+		problems = append(problems, a.checkReduction(s.records, s.set)...)
 		hint := "correct spec.chain.options of the ValidatorNetwork"
-		if operators := a.checkOperators(records, validators); operators != nil {
+		if operators := a.checkOperators(s.records, validators); operators != nil {
 			problems, hint = append(problems, operators...), hint+", or put the operator key that owns the stake into the validator's Secret"
 		}
 		if problems != nil {
 			return fault.New(fault.Config, "the chain options do not match chain %s: %s", a.ChainID(), strings.Join(problems, "; ")).Hint("%s", hint)
 		}
-		if err := a.chosen(ctx, e, records, height); err != nil {
+		if err := a.chosen(ctx, e, s.records, s.height); err != nil {
 			return err
 		}
-		return a.checkAccounts(ctx, e, records, validators)
+		return a.checkAccounts(ctx, e, s.records, validators)
 	})
+}
+
+// stakingState is the staking module's state at one height, with the validator set of the next.
+type stakingState struct {
+	params
+	height  int64
+	records []validator
+	set     chain.Set
+}
+
+func (a *Adapter) readStaking(ctx context.Context, e chain.Endpoint) (s stakingState, err error) {
+	if s.params, s.height, err = ask(ctx, a, e, pathParams, nil, 0, parseParams); err != nil {
+		return s, err
+	}
+	if s.records, err = a.validators(ctx, e, s.height); err != nil {
+		return s, err
+	}
+	s.set, err = a.Client.Set(ctx, e, s.height+1)
+	return s, err
 }
 
 // addressPrefixes are what a chain's addresses begin with; empty where it doesn't tell.

@@ -14,29 +14,21 @@ import (
 // the adapter's own options, and omits values that are the default for the others.
 func (a *Adapter) Survey(ctx context.Context) (options map[string]string, err error) {
 	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		p, height, err := ask(ctx, a, e, pathParams, nil, 0, parseParams)
+		s, err := a.readStaking(ctx, e)
 		if err != nil {
 			return err
 		}
-		records, err := a.validators(ctx, e, height)
-		if err != nil {
-			return err
-		}
-		set, err := a.Client.Set(ctx, e, height+1)
-		if err != nil {
-			return err
-		}
-		begins, err := a.prefixes(ctx, e, records)
+		begins, err := a.prefixes(ctx, e, s.records)
 		if err != nil {
 			return err
 		}
 		// Before version 0.46 the SDK does not report the prefix of accounts.
 		begins.account = cmp.Or(begins.account, strings.TrimSuffix(begins.operator, "valoper"))
-		key, err := a.usedKey(ctx, e, records, begins)
+		key, err := a.usedKey(ctx, e, s.records, begins)
 		if err != nil {
 			return err
 		}
-		options = map[string]string{"bech32Prefix": begins.account, "denom": p.denom}
+		options = map[string]string{"bech32Prefix": begins.account, "denom": s.denom}
 		add := func(name, value, usual string) {
 			if value != "" && value != usual {
 				options[name] = value
@@ -45,7 +37,7 @@ func (a *Adapter) Survey(ctx context.Context) (options map[string]string, err er
 		add("validatorPrefix", begins.operator, begins.account+"valoper")
 		add("consensusPrefix", begins.consensus, begins.account+"valcons")
 		add("operatorKey", key, secp256k1Key)
-		if reduction := a.reduction(records, set); reduction != nil {
+		if reduction := a.reduction(s.records, s.set); reduction != nil {
 			add("powerReduction", reduction.String(), defaults["powerReduction"])
 		}
 		return nil

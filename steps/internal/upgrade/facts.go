@@ -61,7 +61,7 @@ func (f *Facts) consultWitnesses(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	least := f.s.Network.Status.Height - census.Anew
+	least := f.s.Network.Status.Height - census.RecordedLead
 	if f.Head > 0 {
 		least = max(least, f.Head+census.Window)
 	}
