@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -26,7 +27,7 @@ func pages(list func(metav1.ListOptions) (next string, err error)) error {
 }
 
 // eachPod shows the namespace's pods with a selector, those that are ending included,
-// with only the Kubernetes node and the chain node's container left of their specifications.
+// with abridged specifications.
 func eachPod(ctx context.Context, c *kube.Clients, selector string, see func(*corev1.Pod)) error {
 	return pages(func(o metav1.ListOptions) (string, error) {
 		o.LabelSelector = selector
@@ -36,11 +37,31 @@ func eachPod(ctx context.Context, c *kube.Clients, selector string, see func(*co
 		}
 		for i := range l.Items {
 			p := &l.Items[i]
-			node := NodeContainer(p)
-			p.Spec = corev1.PodSpec{NodeName: p.Spec.NodeName, Containers: []corev1.Container{{Name: node.Name, Image: node.Image, Command: node.Command, Env: haltVariable(node)}}}
-			p.ManagedFields = nil
+			p.Spec, p.ManagedFields = abridged(p), nil
 			see(p)
 		}
 		return l.Continue, nil
 	})
+}
+
+// abridged returns a pod's Kubernetes node and grace period, and its containers: first that of the
+// chain node, and then only the names and images of those with other images.
+func abridged(p *corev1.Pod) corev1.PodSpec {
+	node := NodeContainer(p)
+	containers := []corev1.Container{{Name: node.Name, Image: node.Image, Command: node.Command, Env: haltVariable(node), Lifecycle: node.Lifecycle}}
+	for _, c := range slices.Concat(p.Spec.Containers, p.Spec.InitContainers) {
+		if c.Image != node.Image {
+			containers = append(containers, corev1.Container{Name: c.Name, Image: c.Image})
+		}
+	}
+	return corev1.PodSpec{NodeName: p.Spec.NodeName, TerminationGracePeriodSeconds: p.Spec.TerminationGracePeriodSeconds, Containers: containers}
+}
+
+// Images returns the distinct images of all containers of a pod, sorted.
+func Images(p *corev1.PodSpec) (images []string) {
+	for _, c := range slices.Concat(p.InitContainers, p.Containers) {
+		images = append(images, c.Image)
+	}
+	slices.Sort(images)
+	return slices.Compact(images)
 }

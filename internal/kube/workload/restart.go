@@ -24,6 +24,8 @@ import (
 type Replacement struct {
 	Pod      *corev1.Pod
 	Revision string
+	// GraceSeconds replaces the pod's own grace period if it is positive.
+	GraceSeconds int64
 }
 
 // Revision returns the StatefulSet revision of a pod; empty for nil.
@@ -85,7 +87,7 @@ func (w sets) Pin(ctx context.Context, ordinals Wanted, c Change) error {
 
 // Recreate implements Workloads.
 func (w sets) Recreate(ctx context.Context, all []Replacement, c Change) error {
-	pods := map[string]map[string][]*corev1.Pod{} // by StatefulSet and revision
+	pods := map[string]map[string][]Replacement{} // by StatefulSet and revision
 	for _, r := range all {
 		owner := metav1.GetControllerOf(r.Pod)
 		if owner == nil || !slices.Contains(w.order.StatefulSets(), owner.Name) {
@@ -93,9 +95,9 @@ func (w sets) Recreate(ctx context.Context, all []Replacement, c Change) error {
 		}
 		set := owner.Name
 		if pods[set] == nil {
-			pods[set] = map[string][]*corev1.Pod{}
+			pods[set] = map[string][]Replacement{}
 		}
-		pods[set][r.Revision] = append(pods[set][r.Revision], r.Pod)
+		pods[set][r.Revision] = append(pods[set][r.Revision], r)
 	}
 	return w.forEach(slices.Collect(maps.Keys(pods)), func(s *statefulSet) error {
 		revisions := slices.Sorted(maps.Keys(pods[s.name]))
@@ -113,7 +115,7 @@ const restoreLimit = 10 * time.Second
 
 // recreate deletes pods under the strategy that gives their successors the revision. With more,
 // the strategy changes next, so the successors must exist before it returns.
-func (w *statefulSet) recreate(ctx context.Context, pods []*corev1.Pod, revision string, more bool, c Change) (err error) {
+func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision string, more bool, c Change) (err error) {
 	s, err := w.awaitObserved(ctx)
 	if err != nil {
 		return err
@@ -163,7 +165,7 @@ func (w *statefulSet) recreate(ctx context.Context, pods []*corev1.Pod, revision
 }
 
 // replace deletes pods and, with wait, returns only when their successors exist.
-func (w *statefulSet) replace(ctx context.Context, pods []*corev1.Pod, wait bool, c Change) error {
+func (w *statefulSet) replace(ctx context.Context, pods []Replacement, wait bool, c Change) error {
 	for _, p := range pods {
 		if err := c.Check(ctx); err != nil {
 			return err
@@ -176,16 +178,21 @@ func (w *statefulSet) replace(ctx context.Context, pods []*corev1.Pod, wait bool
 		return nil
 	}
 	for _, p := range pods {
-		if err := w.awaitSuccessor(ctx, p); err != nil {
+		if err := w.awaitSuccessor(ctx, p.Pod); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// deletePod deletes exactly this pod, with its own grace period. A pod that is gone is no error.
-func (w *statefulSet) deletePod(ctx context.Context, p *corev1.Pod, dryRun []string) error {
-	err := w.clients.Kube.CoreV1().Pods(w.clients.Namespace).Delete(ctx, p.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &p.UID}, DryRun: dryRun})
+// deletePod deletes exactly this pod, and never by force. A pod that is gone is no error.
+func (w *statefulSet) deletePod(ctx context.Context, r Replacement, dryRun []string) error {
+	p := r.Pod
+	options := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &p.UID}, DryRun: dryRun}
+	if r.GraceSeconds > 0 {
+		options.GracePeriodSeconds = &r.GraceSeconds
+	}
+	err := w.clients.Kube.CoreV1().Pods(w.clients.Namespace).Delete(ctx, p.Name, options)
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 		return nil
 	}
@@ -194,7 +201,7 @@ func (w *statefulSet) deletePod(ctx context.Context, p *corev1.Pod, dryRun []str
 
 // MayRestart implements Workloads.
 func (w sets) MayRestart(ctx context.Context, p *corev1.Pod) error {
-	return (&statefulSet{clients: w.client}).deletePod(ctx, p, []string{metav1.DryRunAll})
+	return (&statefulSet{clients: w.client}).deletePod(ctx, Replacement{Pod: p}, []string{metav1.DryRunAll})
 }
 
 // terminationSlack is how long a pod may exist after its grace period has ended.
@@ -204,7 +211,7 @@ const terminationSlack = 2 * time.Minute
 // unreachable node does.
 func StuckTerminating(p *corev1.Pod) error {
 	return fault.New(fault.TimedOut, "pod %s on node %s is still terminating after its grace period", p.Name, p.Spec.NodeName).
-		Hint("do not force-delete the pod, which may still sign; only if the node is powered off: kubectl taint node %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute", p.Spec.NodeName)
+		Hint("%s", LostNodeAdvice(p))
 }
 
 // awaitSuccessor waits until a deleted pod's successor exists.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -14,18 +15,9 @@ import (
 // RestoreTemplate implements Workloads.
 func (w sets) RestoreTemplate(ctx context.Context, ordinal int, revision string, c Change) (restored string, err error) {
 	set := w.of(ordinal)
-	r, err := w.client.Kube.AppsV1().ControllerRevisions(w.client.Namespace).Get(ctx, revision, metav1.GetOptions{})
+	template, err := revisionPatch(ctx, w.client, revision)
 	if err != nil {
-		return "", kube.Explain(err, "get", "controllerrevisions.apps", w.client.Namespace, revision)
-	}
-	// The data is a strategic merge patch that replaces the template, as kubectl rollout undo applies it.
-	var patch struct {
-		Spec struct {
-			Template json.RawMessage `json:"template"`
-		} `json:"spec"`
-	}
-	if err := json.Unmarshal(r.Data.Raw, &patch); err != nil || patch.Spec.Template == nil {
-		return "", fault.New(fault.Config, "ControllerRevision %s contains no pod template", revision)
+		return "", err
 	}
 	if err := set.pause(ctx, c); err != nil {
 		return "", err
@@ -34,10 +26,37 @@ func (w sets) RestoreTemplate(ctx context.Context, ordinal int, revision string,
 		if observed(s) && s.Status.UpdateRevision == revision {
 			return nil, nil
 		}
-		return map[string]any{"template": patch.Spec.Template}, nil
+		return map[string]any{"template": template}, nil
 	})
 	if err != nil {
 		return "", err
 	}
 	return s.Status.UpdateRevision, nil
+}
+
+// revisionPatch returns a revision's pod template as a strategic merge patch that replaces the
+// current template, as kubectl rollout undo applies it.
+func revisionPatch(ctx context.Context, c *kube.Clients, revision string) (json.RawMessage, error) {
+	r, err := c.Kube.AppsV1().ControllerRevisions(c.Namespace).Get(ctx, revision, metav1.GetOptions{})
+	if err != nil {
+		return nil, kube.Explain(err, "get", "controllerrevisions.apps", c.Namespace, revision)
+	}
+	var patch struct {
+		Spec struct {
+			Template json.RawMessage `json:"template"`
+		} `json:"spec"`
+	}
+	if err := json.Unmarshal(r.Data.Raw, &patch); err != nil || patch.Spec.Template == nil {
+		return nil, fault.New(fault.Config, "ControllerRevision %s contains no pod template", revision)
+	}
+	return patch.Spec.Template, nil
+}
+
+// RevisionTemplate returns the pod template of a StatefulSet's revision.
+func RevisionTemplate(ctx context.Context, c *kube.Clients, revision string) (t corev1.PodTemplateSpec, err error) {
+	raw, err := revisionPatch(ctx, c, revision)
+	if err == nil {
+		err = json.Unmarshal(raw, &t)
+	}
+	return t, err
 }

@@ -96,6 +96,8 @@ type Unit struct {
 	Current string
 	// Image of the node container in the pod template; empty without a StatefulSet.
 	Image string
+	// Images are those of all containers in the pod template.
+	Images []string
 	// Unobserved is true while the revisions describe an earlier spec of the StatefulSet.
 	Unobserved bool
 	// Paused is true when a template change restarts no pod.
@@ -118,6 +120,7 @@ func unitOf(s *appsv1.StatefulSet, index int) Unit {
 	u := Unit{
 		Asked: index < Replicas(s), Template: s.Status.UpdateRevision, Next: nextRevision(s, index), Image: node.Image,
 		Unobserved: !observed(s), Paused: paused(s), Override: override(s), Switches: runsCosmovisor(node), HaltHeight: HaltHeight(node),
+		Images: Images(&s.Spec.Template.Spec),
 	}
 	u.Unpinnable = u.Override == OverridePinned && rolledOut(s)
 	if !onDelete(s) || u.Override != "" {
