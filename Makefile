@@ -22,7 +22,7 @@ help-all: ## list all targets, with the single suites and the long ones
 	$(call targets,2$(comma)3)
 comma := ,
 
-demo: ## start the embedded cluster with a chain of 4 validators and scale it to 5; CHAIN=cosmos, cometbft or exec; WORKLOADS=each
+demo: ## start the embedded cluster with a chain of 4 validators and scale it to 5; CHAIN=cosmos, cometbft or exec; WORKLOADS=each; NODES=4
 	@test/demo/demo.sh demo
 
 up: ## only start the cluster, Argo, the chain and Rollcall
@@ -91,15 +91,20 @@ test-recovery: ## damaged volumes, halted chains and growth after an upgrade, on
 	$(call say,recovery on the embedded cluster)
 	@test/interactions/run.sh recovery $(if $(ONLY),'$(ONLY)')
 
+test-nodes: ## lost, frozen, partitioned and drained nodes, on an embedded cluster with four nodes; ONLY=REGEXP selects tests
+	$(call say,node faults on the embedded cluster)
+	@test/interactions/run.sh nodes '$(ONLY)'
+
 SOAK ?= 20m
-test-soak: ### the simulator's random histories on the embedded cluster, from SEED for the time SOAK
+test-soak: ### the simulator's random histories on the embedded cluster, from SEED for the time SOAK; NODES=4 adds node faults
 	$(call say,random histories on the embedded cluster)
 	@SEED=$(SEED) SOAK=$(SOAK) test/interactions/run.sh soak
 
 test-long: ## the suites that take hours: all long tests, the simulator, interactions, soak and race detector
 	@$(MAKE) --no-print-directory test-race test-sim test-sim-controls test-chains test-lock
 	@$(MAKE) --no-print-directory test-steps TAGS=long
-	@$(MAKE) --no-print-directory test-e2e-all test-names test-interactions test-soak test-live test-recovery test-adopt
+	@$(MAKE) --no-print-directory test-e2e-all test-names test-interactions test-soak test-live test-recovery test-adopt test-nodes
+	@NODES=4 $(MAKE) --no-print-directory test-soak
 
 test-integration: test-lock-timing test-api test-steps ## the tests on real API servers
 
@@ -271,7 +276,7 @@ lint-actions: ### actionlint on the GitHub workflows
 	@"$$(test/tool.sh actionlint)"
 
 # Every build tag of a test suite in this module. test/sim is a module of its own.
-LINT_TAGS = adopt,bench,browser,chain,daemons,e2e,integration,live,long,record,recovery,soak
+LINT_TAGS = adopt,bench,browser,chain,daemons,e2e,integration,live,long,nodes,record,recovery,soak
 lint-static: ### gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lint
 	$(call say,lint)
 	@test -z "$$(gofmt -l api cmd internal steps test images tools workflows)" || { gofmt -l api cmd internal steps test images tools workflows; exit 1; }

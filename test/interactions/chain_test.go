@@ -9,11 +9,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/decred/dcrd/bech32"
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/test/chainview"
 	"github.com/rollcall-dev/rollcall/test/observe"
@@ -28,6 +30,15 @@ const (
 	// or a few when its proposer is down.
 	haltThreshold = 45 * time.Second
 )
+
+// failedNodes has the names of the Kubernetes nodes that a test has made fail. Their pods do not answer.
+var failedNodes sync.Map
+
+// reachable reports whether a pod is expected to answer.
+func reachable(p *corev1.Pod) bool {
+	_, failed := failedNodes.Load(p.Spec.NodeName)
+	return !failed && p.DeletionTimestamp == nil && p.Status.PodIP != ""
+}
 
 // audit is the test's own record of what the chain did.
 type audit struct {
@@ -136,7 +147,9 @@ func (n *network) findHead(ctx context.Context, t *testing.T) error {
 	err := errors.New("no node answers at the chain's height")
 	candidates := []string{a.pod}
 	for _, p := range n.listPods(t, validatorSelector) {
-		if p.Name != a.pod && p.DeletionTimestamp == nil && p.Status.PodIP != "" {
+		if _, failed := failedNodes.Load(p.Spec.NodeName); failed && p.Name == a.pod {
+			candidates = candidates[1:]
+		} else if p.Name != a.pod && reachable(&p) {
 			candidates = append(candidates, p.Name)
 		}
 	}

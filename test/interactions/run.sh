@@ -4,8 +4,10 @@
 # selects two short scenarios. NETWORKS is the number of networks that run at the same time.
 #
 # run.sh soak: plays random histories instead, from seed SEED (default 1) for the time SOAK (20m).
-# run.sh live|recovery|adopt [REGEXP]: runs the tests behind that build tag, whose names start with
-# TestLive, TestRecovery or TestAdopt. REGEXP selects some, as for "go test -run".
+# run.sh live|recovery|adopt|nodes [REGEXP]: runs the tests behind that build tag, whose names start with
+# TestLive, TestRecovery, TestAdopt or TestNodes. REGEXP selects some, as for "go test -run".
+#
+# NODES is the number of Kubernetes nodes: 4 for the suite "nodes", otherwise 1 by default.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export CGO_ENABLED=0 GOGC=400 GOFLAGS="-trimpath -buildvcs=false -gcflags=all=-dwarf=false"
@@ -14,11 +16,12 @@ export ROLLCALL_CLUSTER=${ROLLCALL_CLUSTER:-rollcall-interactions}
 known=$(sed -n 's/^\t*scenario{"\([a-z-]*\)",.*/\1/p' test/interactions/suite_test.go)
 suite='' pattern=''
 case ${1:-} in
-soak | live | recovery | adopt)
+soak | live | recovery | adopt | nodes)
 	suite=$1 pattern=${2:-^Test${1^}} known=''
 	set --
 	;;
 esac
+[ "$suite" != nodes ] || export NODES=${NODES:-4}
 [ "$*" != sample ] || set -- replaced-secret copied-volume
 for name in "$@"; do
 	grep -qxF -- "$name" <<<"$known" || { echo "run.sh: unknown scenario $name; choose from: sample ${known//$'\n'/ }" >&2; exit 2; }

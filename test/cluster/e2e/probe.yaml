@@ -33,6 +33,11 @@ spec:
     metadata: {labels: {app: probe}}
     spec:
       terminationGracePeriodSeconds: 1
+      topologySpreadConstraints:
+      - maxSkew: 1
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
+        labelSelector: {matchLabels: {app: probe}}
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

@@ -15,6 +15,16 @@ spec:
       securityContext:
         seccompProfile:
           type: RuntimeDefault
+      # On an embedded cluster with worker nodes, the controller runs beside the
+      # control plane, so that it survives the loss of any worker.
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+            - matchExpressions:
+              - {key: rollcall.internal/worker, operator: DoesNotExist}
+      tolerations:
+      - {key: node-role.kubernetes.io/control-plane, effect: NoSchedule}
       containers:
       - name: workflow-controller
         env:

@@ -159,5 +159,12 @@ func newInternal() []*cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cluster.Init(cmd.Context(), state.Dir(args[0]), log)
 		},
+	}, {
+		Use:    cluster.WorkerCommand + " STATE NODE",
+		Hidden: true,
+		Args:   cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return cluster.Worker(cmd.Context(), state.Dir(args[0]), args[1], log)
+		},
 	}}
 }

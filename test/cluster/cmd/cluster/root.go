@@ -19,9 +19,9 @@ const longHelp = `Brings embedded Kubernetes clusters up and down: Kubernetes bu
 modules, containerd and runc from Debian, everything in namespaces and in a
 state folder of its own. No container engine is needed.
 
-There are two kinds. A full cluster has one node that runs pods, with DNS,
-Services and a default StorageClass; it needs root. A control plane
-(--control-plane) has no node, needs no rights, and is ready in seconds.
+There are two kinds. A full cluster runs pods on one node (or on several:
+--nodes), with DNS, Services and a default StorageClass; it needs root. A
+control plane (--control-plane) has no node, needs no rights, and is ready in seconds.
 
 The first "up" builds Kubernetes, which takes ten minutes or more; the result
 stays in the cache folder. Any number of clusters run side by side under
@@ -92,7 +92,7 @@ func newRoot() *cobra.Command {
 	p.StringVar(&f.state, "state", os.Getenv("ROLLCALL_STATE"), "state folder (default CACHE/clusters/NAME; variable ROLLCALL_STATE)")
 	p.StringVar(&f.cache, "cache", "", "folder of built programs and states (default $XDG_CACHE_HOME/rollcall or ~/.cache/rollcall)")
 	p.StringVar(&f.source, "source", os.Getenv("ROLLCALL_CLUSTER_SOURCE"), "folder test/cluster of the checkout (default: found upwards from here; variable ROLLCALL_CLUSTER_SOURCE)")
-	root.AddCommand(newUp(f), newDown(f), newStatus(f), newBuild(f), newPackages(), newEnv(f), newPID(f), newLoad(f), newExec(f), newReach(f))
+	root.AddCommand(newUp(f), newDown(f), newStatus(f), newBuild(f), newPackages(), newEnv(f), newPID(f), newLoad(f), newExec(f), newReach(f), newNode(f))
 	root.AddCommand(newInternal()...)
 	root.AddCommand(newActions(f)...)
 	return root

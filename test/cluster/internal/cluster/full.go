@@ -15,6 +15,8 @@ import (
 	"text/template"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/api"
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/archive"
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/packages"
@@ -23,6 +25,7 @@ import (
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/sandbox"
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/state"
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/supervisor"
+	"github.com/rollcall-dev/rollcall/test/cluster/internal/volumes"
 	"github.com/rollcall-dev/rollcall/test/gobuild"
 )
 
@@ -120,42 +123,61 @@ func (c *Cluster) pruneArchives(image string) {
 	}
 }
 
-// awaitNode waits until the node takes pods.
-func (c *Cluster) awaitNode(ctx context.Context, spec state.Spec) error {
+// awaitNodes waits until nodes take pods.
+func (c *Cluster) awaitNodes(ctx context.Context, spec state.Spec, nodes []state.Node) error {
 	client, err := api.New(c.dir.PKI(), spec.Port)
 	if err != nil {
 		return err
 	}
 	began := time.Now()
-	if err := api.WaitFor(ctx, "the node", nodeLimit, client.Condition(nodePath(spec), "Ready")); err != nil {
-		return err
+	for _, n := range nodes {
+		if err := api.WaitFor(ctx, "node "+n.Name, nodeLimit, client.Condition(nodePath(n), "Ready")); err != nil {
+			return err
+		}
+		c.opts.Log("node %s ready after %.1f s more", n.Name, time.Since(began).Seconds())
 	}
-	c.opts.Log("node ready after %.1f s more", time.Since(began).Seconds())
 	return nil
+}
+
+// onEveryNode does work for all nodes at the same time.
+func onEveryNode(spec state.Spec, work func(state.Node) error) error {
+	var group errgroup.Group
+	for _, n := range spec.Nodes() {
+		group.Go(func() error { return work(n) })
+	}
+	return group.Wait()
 }
 
 const dnsDeployment = "/apis/apps/v1/namespaces/kube-system/deployments/coredns"
 
 // importOwn imports the cluster's own images that it doesn't have yet.
 func (c *Cluster) importOwn(ctx context.Context, spec state.Spec) error {
-	present, err := c.images(ctx, spec)
-	if err != nil {
-		return err
-	}
-	for _, image := range spec.Images {
-		if !present[image] {
-			if err := c.importArchive(ctx, spec, c.archivePath(image)); err != nil {
+	return onEveryNode(spec, func(n state.Node) error {
+		present, err := c.images(ctx, spec, n)
+		if err != nil {
+			return err
+		}
+		for name, image := range spec.Images {
+			if present[image] || name == "coredns" && n.IsWorker() {
+				continue
+			}
+			if err := c.importArchive(ctx, spec, n, c.archivePath(image)); err != nil {
 				return err
 			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // applyAddons applies CoreDNS and the StorageClass.
 func (c *Cluster) applyAddons(ctx context.Context, spec state.Spec) error {
 	var manifest bytes.Buffer
 	values := map[string]string{"Image": spec.Images["coredns"], "IP": render.DNSIP, "Domain": render.Domain}
+	values["Provisioner"], values["Binding"] = "kubernetes.io/host-path", "Immediate"
+	if spec.Workers > 0 {
+		values["Provisioner"], values["Binding"] = volumes.Provisioner, "WaitForFirstConsumer"
+		values["Node"], values["Taint"] = spec.Name, render.ControlPlaneTaint
+	}
 	if err := dnsTemplate.Execute(&manifest, values); err != nil {
 		return fmt.Errorf("render manifests: %w", err)
 	}
@@ -184,22 +206,30 @@ func (c *Cluster) awaitAddons(ctx context.Context, spec state.Spec) error {
 	return nil
 }
 
-// ctr returns the command of containerd's client for the cluster's containerd.
+// ctr returns the command of containerd's client for a node's containerd.
 // The socket is reached through the sandbox's file system.
-func (c *Cluster) ctr(ctx context.Context, spec state.Spec, args ...string) (*exec.Cmd, error) {
+func (c *Cluster) ctr(ctx context.Context, spec state.Spec, n state.Node, args ...string) (*exec.Cmd, error) {
 	run, err := c.dir.Run()
 	if err != nil {
 		return nil, err
 	}
-	socket := fmt.Sprintf("/proc/%d/root%s", run.Init.PID, render.ContainerdSocket)
+	root := fmt.Sprintf("/proc/%d/root", run.Init.PID)
+	if n.IsWorker() {
+		pid, err := c.PID(ctx, n.Name)
+		if err != nil {
+			return nil, err
+		}
+		root = fmt.Sprintf("/proc/%d/root", pid)
+	}
+	socket := root + render.ContainerdSocket
 	return exec.CommandContext(ctx, spec.Programs["ctr"], append([]string{"--address", socket, "--namespace", "k8s.io"}, args...)...), nil
 }
 
-// images lists the names of the images in the cluster.
-func (c *Cluster) images(ctx context.Context, spec state.Spec) (map[string]bool, error) {
+// images lists the names of the images on a node.
+func (c *Cluster) images(ctx context.Context, spec state.Spec, n state.Node) (map[string]bool, error) {
 	present := map[string]bool{}
-	err := api.WaitFor(ctx, "containerd", nodeLimit, func(ctx context.Context) error {
-		cmd, err := c.ctr(ctx, spec, "images", "ls", "-q")
+	err := api.WaitFor(ctx, "containerd of node "+n.Name, nodeLimit, func(ctx context.Context) error {
+		cmd, err := c.ctr(ctx, spec, n, "images", "ls", "-q")
 		if err != nil {
 			return err
 		}
@@ -209,23 +239,23 @@ func (c *Cluster) images(ctx context.Context, spec state.Spec) (map[string]bool,
 		if err != nil {
 			return fmt.Errorf("list images: %w: %s", err, bytes.TrimSpace(stderr.Bytes()))
 		}
-		for _, n := range strings.Fields(string(out)) {
-			present[n] = true
+		for _, name := range strings.Fields(string(out)) {
+			present[name] = true
 		}
 		return nil
 	})
 	return present, err
 }
 
-func (c *Cluster) importArchive(ctx context.Context, spec state.Spec, path string) error {
+func (c *Cluster) importArchive(ctx context.Context, spec state.Spec, n state.Node, path string) error {
 	ctx, cancel := context.WithTimeout(ctx, importLimit)
 	defer cancel()
-	cmd, err := c.ctr(ctx, spec, "images", "import", path)
+	cmd, err := c.ctr(ctx, spec, n, "images", "import", path)
 	if err != nil {
 		return err
 	}
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("import %s: %w: %s", path, err, bytes.TrimSpace(out))
+		return fmt.Errorf("import %s on node %s: %w: %s", path, n.Name, err, bytes.TrimSpace(out))
 	}
 	return nil
 }
@@ -233,8 +263,8 @@ func (c *Cluster) importArchive(ctx context.Context, spec state.Spec, path strin
 // errNoNode is returned for what only a full cluster can do.
 var errNoNode = errors.New("this is a control plane: it has no node")
 
-// Load imports image archives (docker or OCI format), replacing images of the
-// same names.
+// Load imports image archives (docker or OCI format) on every node, replacing
+// images of the same names.
 func (c *Cluster) Load(ctx context.Context, archives []string) error {
 	spec, _, err := c.running()
 	if err != nil {
@@ -243,12 +273,15 @@ func (c *Cluster) Load(ctx context.Context, archives []string) error {
 	if spec.Mode != state.Full {
 		return fmt.Errorf("load images: %w", errNoNode)
 	}
+	if err := c.requireNoFault(spec, Cut); err != nil {
+		return fmt.Errorf("load images: %w", err)
+	}
 	for _, a := range archives {
 		began := time.Now()
 		if _, err := os.Stat(a); err != nil {
 			return fmt.Errorf("load image: %w", err)
 		}
-		if err := c.importArchive(ctx, spec, a); err != nil {
+		if err := onEveryNode(spec, func(n state.Node) error { return c.importArchive(ctx, spec, n, a) }); err != nil {
 			return err
 		}
 		c.opts.Log("loaded %s in %.1f s", a, time.Since(began).Seconds())

@@ -130,7 +130,7 @@ func Init(ctx context.Context, dir state.Dir, log *slog.Logger) error {
 		return fmt.Errorf("use the API server's port: %w", err)
 	}
 	defer listener.Close()
-	if err := mounts(dir, spec); err != nil {
+	if err := mounts(dir, spec, spec.Nodes()[0]); err != nil {
 		return err
 	}
 	if err := unix.Sethostname([]byte(spec.Name)); err != nil {
@@ -143,9 +143,13 @@ func Init(ctx context.Context, dir state.Dir, log *slog.Logger) error {
 	if err := sandbox.OpenVolumes(ctx, render.HostpathVolumes, log); err != nil {
 		return err
 	}
+	workers, err := prepareWorkers(ctx, table, dir, spec, log)
+	if err != nil {
+		return err
+	}
 	go sandbox.Forward(ctx, listener, net.JoinHostPort("127.0.0.1", fmt.Sprint(render.InnerPort)), log)
 	reach := &sandbox.Reach{Address: render.NodeIP, Machine: os.NewFile(initNetworkFD, "network"), Log: log}
-	return serve(ctx, supervisor.New(table, log, nodeComponents(dir, spec)), dir, map[string]func(string) error{
+	return serve(ctx, supervisor.New(table, log, append(nodeComponents(dir, spec), workers...)), dir, map[string]func(string) error{
 		reachOrder: func(argument string) error {
 			port, err := strconv.Atoi(argument)
 			if err != nil {
@@ -157,12 +161,13 @@ func Init(ctx context.Context, dir state.Dir, log *slog.Logger) error {
 }
 
 // mounts maps the folders that have fixed paths to folders of the state.
-func mounts(dir state.Dir, spec state.Spec) error {
+func mounts(dir state.Dir, spec state.Spec, node state.Node) error {
+	own := dir.Of(node)
 	binds := map[string]string{
-		render.KubeletRoot:     dir.Data("kubelet"),
-		render.ContainerdRoot:  dir.Data("containerd"),
+		render.KubeletRoot:     own.Data("kubelet"),
+		render.ContainerdRoot:  own.Data("containerd"),
 		render.HostpathVolumes: dir.Data("volumes"),
-		render.PodLogs:         filepath.Join(dir.Logs(), "pods"),
+		render.PodLogs:         filepath.Join(own.Logs(), "pods"),
 	}
 	for _, source := range binds {
 		if err := os.MkdirAll(source, 0o755); err != nil {
@@ -178,18 +183,22 @@ const (
 	apiServerStopLimit = time.Second
 )
 
-// nodeComponents are the components of a full cluster, each with what it waits
-// for.
+// nodeComponents are the components on the control plane's node, each with what
+// it waits for.
 func nodeComponents(dir state.Dir, spec state.Spec) []supervisor.Component {
-	environment := []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root"}
-	waits := map[string]func(context.Context) error{
+	return components(dir, render.NodeCommands(dir, spec), map[string]func(context.Context) error{
 		"kubelet":                 awaitContainerd,
 		"kube-controller-manager": awaitInnerAPI(dir),
 		"kube-scheduler":          awaitInnerAPI(dir),
 		"kube-proxy":              awaitInnerAPI(dir),
-	}
+	})
+}
+
+// components turns the commands of a node into components that log to its directory.
+func components(dir state.Dir, commands []render.Command, waits map[string]func(context.Context) error) []supervisor.Component {
+	environment := []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root"}
 	var all []supervisor.Component
-	for _, c := range render.NodeCommands(dir, spec) {
+	for _, c := range commands {
 		limit := componentStopLimit
 		if c.Name == "kube-apiserver" {
 			limit = apiServerStopLimit

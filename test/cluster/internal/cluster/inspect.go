@@ -78,23 +78,21 @@ func (c *Cluster) Status(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	checks := []struct {
-		name string
-		ask  func(context.Context) error
-	}{{fmt.Sprintf("API server https://127.0.0.1:%d", spec.Port), client.Ready}}
-	if spec.Mode == state.Full {
-		checks = append(checks, struct {
-			name string
-			ask  func(context.Context) error
-		}{"node " + spec.Name, client.Condition(nodePath(spec), "Ready")})
-	}
-	fmt.Fprintln(w)
-	for _, check := range checks {
+	report := func(name string, err error) {
 		result := "ready"
-		if err := check.ask(ctx); err != nil {
+		if err != nil {
 			healthy, result = false, err.Error()
 		}
-		fmt.Fprintf(w, "%s: %s\n", check.name, result)
+		fmt.Fprintf(w, "%s: %s\n", name, result)
+	}
+	fmt.Fprintln(w)
+	report(fmt.Sprintf("API server https://127.0.0.1:%d", spec.Port), client.Ready(ctx))
+	for _, n := range spec.Nodes() {
+		if f := faultOf(c.dir.Of(n)); f != "" {
+			report("node "+n.Name, errors.New(string(f)))
+		} else {
+			report("node "+n.Name, client.Condition(nodePath(n), "Ready")(ctx))
+		}
 	}
 	if !healthy {
 		return ErrUnhealthy
@@ -102,7 +100,7 @@ func (c *Cluster) Status(ctx context.Context, w io.Writer) error {
 	return nil
 }
 
-func nodePath(spec state.Spec) string { return "/api/v1/nodes/" + spec.Name }
+func nodePath(n state.Node) string { return "/api/v1/nodes/" + n.Name }
 
 // outerPID translates a supervisor's pid into one of this process's namespace.
 func outerPID(spec state.Spec, run state.Run, pid int) (int, error) {
@@ -178,10 +176,10 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 	}
 	// The node's condition is a few seconds old at times; containerd's answer
 	// is not.
-	if _, err := c.images(ctx, spec); err != nil {
+	if _, err := c.images(ctx, spec, spec.Nodes()[0]); err != nil {
 		return err
 	}
-	return c.awaitNode(ctx, spec)
+	return c.awaitNodes(ctx, spec, spec.Nodes()[:1])
 }
 
 // Env prints shell commands that set KUBECONFIG and PATH.

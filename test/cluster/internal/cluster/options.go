@@ -52,6 +52,11 @@ type Options struct {
 	// ProxyMode is kube-proxy's: nftables or iptables; empty means the first that
 	// the release is ready for.
 	ProxyMode string
+	// Nodes is the number of nodes that run pods; 0 means one, or what an existing cluster has.
+	// With more than one, the control plane has a further node to itself.
+	Nodes int
+	// Zones is the number of zones of these nodes; 0 means one for each node.
+	Zones int
 	// LogLines is how many lines of each component's log a failed Up quotes.
 	LogLines int
 	// Log gets one line per thing done.
@@ -87,6 +92,9 @@ func New(o Options) (*Cluster, error) {
 	}
 	if o.ProxyMode != "" && o.ProxyMode != nftables && o.ProxyMode != iptables {
 		return nil, fmt.Errorf("%w: proxy mode %q: use nftables or iptables", ErrBadOption, o.ProxyMode)
+	}
+	if err := o.checkTopology(); err != nil {
+		return nil, err
 	}
 	if o.State == "" {
 		o.State = filepath.Join(o.CacheDir, "clusters", o.Name)

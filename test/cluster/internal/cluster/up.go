@@ -132,8 +132,14 @@ func (c *Cluster) alreadyUp(ctx context.Context) (bool, error) {
 	if spec.Mode != c.opts.Mode {
 		return false, fmt.Errorf("%w: cluster %s is of mode %s: choose another --name or take it down first", ErrBadOption, c.opts.Name, spec.Mode)
 	}
+	if err := c.requireTopology(spec); err != nil {
+		return false, err
+	}
 	if !run.Daemon.Alive() {
 		return false, c.clear(ctx, spec, run)
+	}
+	if err := c.requireNoFault(spec, ""); err != nil {
+		return false, err
 	}
 	if err := c.awaitAll(ctx, spec); err != nil {
 		return false, fmt.Errorf("%s runs but isn't ready: %w", c.opts.Name, err)
@@ -164,6 +170,9 @@ func (c *Cluster) prepare(ctx context.Context, r release.Release) (state.Spec, *
 	old, err := c.dir.Spec()
 	if err == nil && spec.Port == 0 {
 		spec.Port = old.Port
+	}
+	if spec.Workers, spec.Zones = c.opts.topology(); err == nil {
+		spec.Workers, spec.Zones = old.Workers, old.Zones
 	}
 	source, err := c.source()
 	if err != nil {
@@ -302,7 +311,7 @@ func (c *Cluster) awaitAll(ctx context.Context, spec state.Spec) error {
 	if err := c.applyAddons(ctx, spec); err != nil {
 		return err
 	}
-	if err := c.awaitNode(ctx, spec); err != nil {
+	if err := c.awaitNodes(ctx, spec, spec.Nodes()); err != nil {
 		return err
 	}
 	return c.awaitAddons(ctx, spec)
@@ -331,6 +340,11 @@ func (c *Cluster) logTail(spec state.Spec) error {
 	names := []string{"daemon", "controlplane"}
 	if spec.Mode == state.Full {
 		names = []string{"daemon", "init", "containerd", "etcd", "kube-apiserver", "kube-controller-manager", "kubelet"}
+	}
+	for _, n := range spec.Nodes() {
+		if n.IsWorker() {
+			names = append(names, n.Name)
+		}
 	}
 	var b strings.Builder
 	for _, n := range names {

@@ -71,12 +71,12 @@ func readStat(pid int) (byte, uint64, error) {
 	return fields[0][0], start, nil
 }
 
-// FromNamespace finds the process that has the pid inner within the pid
-// namespace of the process init, as seen from here.
+// FromNamespace finds the child of the process init that has the pid inner within
+// init's pid namespace, as seen from here. The child may have a namespace of its own.
 func FromNamespace(init, inner int) (int, error) {
-	want, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", init))
-	if err != nil {
-		return 0, fmt.Errorf("read pid namespace of process %d: %w", init, err)
+	_, own := readPIDs(init)
+	if len(own) == 0 {
+		return 0, fmt.Errorf("read pid namespace of process %d: %w", init, os.ErrNotExist)
 	}
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -87,31 +87,24 @@ func FromNamespace(init, inner int) (int, error) {
 		if err != nil {
 			continue
 		}
-		if ns, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid)); err != nil || ns != want {
-			continue
-		}
-		if innermost(pid) == inner {
+		if parent, pids := readPIDs(pid); parent == init && len(pids) >= len(own) && pids[len(own)-1] == strconv.Itoa(inner) {
 			return pid, nil
 		}
 	}
 	return 0, fmt.Errorf("find process %d of the cluster's pid namespace: %w", inner, os.ErrNotExist)
 }
 
-// innermost is the pid of a process in its own pid namespace, 0 if unknown.
-func innermost(pid int) int {
-	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0
-	}
+// readPIDs returns the parent of a process, and its pids from this namespace
+// down to its own; none if the process is gone.
+func readPIDs(pid int) (parent int, pids []string) {
+	raw, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // empty for a process that is gone
 	for line := range strings.Lines(string(raw)) {
-		if rest, ok := strings.CutPrefix(line, "NSpid:"); ok {
-			fields := strings.Fields(rest)
-			n, err := strconv.Atoi(fields[len(fields)-1])
-			if err != nil {
-				return 0
-			}
-			return n
+		switch name, value, _ := strings.Cut(line, ":"); name {
+		case "PPid":
+			parent, _ = strconv.Atoi(strings.TrimSpace(value)) // 0 is no process
+		case "NSpid":
+			pids = strings.Fields(value)
 		}
 	}
-	return 0
+	return parent, pids
 }

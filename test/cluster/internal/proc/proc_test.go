@@ -75,7 +75,7 @@ func TestIdentity(t *testing.T) {
 
 func TestFromNamespace(t *testing.T) {
 	t.Parallel()
-	pid, err := FromNamespace(os.Getpid(), os.Getpid())
+	pid, err := FromNamespace(os.Getppid(), os.Getpid())
 	require.NoError(t, err)
 	require.Equal(t, os.Getpid(), pid)
 	_, err = FromNamespace(os.Getpid(), 1<<30)

@@ -35,10 +35,7 @@ func Certificates(s state.Spec) []pki.Cert {
 	if s.Mode == state.ControlPlane {
 		return certs
 	}
-	node := "system:node:" + s.Name
-	return append(certs,
-		pki.Cert{Name: kubeletCert, User: node, Groups: []string{"system:nodes"}},
-		pki.Cert{Name: kubeletServing, User: node, Groups: []string{"system:nodes"}, DNS: []string{s.Name}, IPs: []string{NodeIP, "127.0.0.1"}},
+	return append(append(certs, kubeletCertificates(s)...),
 		pki.Cert{Name: apiToKubelet, User: "kube-apiserver-kubelet-client", Groups: []string{"system:masters"}},
 		pki.Cert{Name: kubeProxyCert, User: "system:kube-proxy"},
 		pki.Cert{Name: schedulerCert, User: "system:kube-scheduler"},

@@ -24,10 +24,9 @@ const (
 	ServiceIP = "10.96.0.1"
 	DNSIP     = "10.96.0.10"
 	PodCIDR   = "10.244.0.0/16"
-	// NodePodCIDR is the only node's part of PodCIDR.
-	NodePodCIDR = "10.244.0.0/24"
-	NodeIP      = "10.200.0.1"
-	Domain      = "cluster.local"
+	// NodeIP is the address of the control plane's node.
+	NodeIP = "10.200.0.1"
+	Domain = "cluster.local"
 	// InnerPort is the API server's inside a full cluster's namespaces.
 	InnerPort = 6443
 )

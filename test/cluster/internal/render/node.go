@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"text/template"
 
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/pki"
@@ -50,25 +51,38 @@ func InnerKubeconfig(d state.Dir) string { return kubeconfigOf(d, adminCert) }
 // Node adds a full cluster's configuration to the files. The certificates must
 // exist.
 func Node(d state.Dir, s state.Spec, f Files) error {
-	server := fmt.Sprintf("https://127.0.0.1:%d", InnerPort)
-	for _, user := range []string{adminCert, kubeletCert, kubeProxyCert, schedulerCert, controllersCert} {
-		raw, err := Kubeconfig(s.Name, server, d.PKI(), user)
+	local := fmt.Sprintf("https://127.0.0.1:%d", InnerPort)
+	for _, user := range []string{adminCert, schedulerCert, controllersCert} {
+		raw, err := Kubeconfig(s.Name, local, d.PKI(), user)
 		if err != nil {
 			return err
 		}
 		f[kubeconfigOf(d, user)] = raw
 	}
-	for path, make := range map[string]func(state.Dir, state.Spec) ([]byte, error){
-		containerdConfig(d): containerdTOML,
-		cniConfig(d):        cniJSON,
-		kubeletConfig(d):    kubeletYAML,
-		kubeProxyConfig(d):  kubeProxyYAML,
-	} {
-		raw, err := make(d, s)
-		if err != nil {
-			return err
+	for _, n := range s.Nodes() {
+		own, server := d.Of(n), local
+		if n.IsWorker() {
+			server = fmt.Sprintf("https://%s:%d", NodeIP, InnerPort)
 		}
-		f[path] = raw
+		for user, cert := range map[string]string{kubeletCert: certOf(kubeletCert, n), kubeProxyCert: kubeProxyCert} {
+			raw, err := Kubeconfig(s.Name, server, d.PKI(), cert)
+			if err != nil {
+				return err
+			}
+			f[kubeconfigOf(own, user)] = raw
+		}
+		for path, make := range map[string]func(state.Dir, state.Spec, state.Node) ([]byte, error){
+			containerdConfig(own): containerdTOML,
+			cniConfig(own):        cniJSON,
+			kubeletConfig(own):    kubeletYAML,
+			kubeProxyConfig(own):  kubeProxyYAML,
+		} {
+			raw, err := make(d, s, n)
+			if err != nil {
+				return err
+			}
+			f[path] = raw
+		}
 	}
 	// No resolver: the cluster has no way out.
 	f[podResolvConf(d)] = []byte("# names outside of the cluster don't resolve\n")
@@ -81,7 +95,7 @@ func kubeletConfig(d state.Dir) string    { return filepath.Join(d.Config(), "ku
 func kubeProxyConfig(d state.Dir) string  { return filepath.Join(d.Config(), "kube-proxy.yaml") }
 func podResolvConf(d state.Dir) string    { return filepath.Join(d.Config(), "resolv.conf") }
 
-func containerdTOML(d state.Dir, s state.Spec) ([]byte, error) {
+func containerdTOML(d state.Dir, s state.Spec, n state.Node) ([]byte, error) {
 	var b bytes.Buffer
 	err := containerdTemplate.ExecuteTemplate(&b, "containerd.toml.tmpl", map[string]string{
 		"Root":       ContainerdRoot,
@@ -89,7 +103,7 @@ func containerdTOML(d state.Dir, s state.Spec) ([]byte, error) {
 		"Socket":     ContainerdSocket,
 		"PauseImage": s.Images["pause"],
 		"CNIBin":     s.Programs["cni"],
-		"CNIConf":    filepath.Dir(cniConfig(d)),
+		"CNIConf":    filepath.Dir(cniConfig(d.Of(n))),
 		"Runc":       s.Programs["runc"],
 	})
 	if err != nil {
@@ -101,7 +115,7 @@ func containerdTOML(d state.Dir, s state.Spec) ([]byte, error) {
 // cniJSON connects each pod by a point-to-point link: all traffic between pods
 // is routed, so Services work whether or not the kernel filters bridged
 // packets.
-func cniJSON(state.Dir, state.Spec) ([]byte, error) {
+func cniJSON(_ state.Dir, _ state.Spec, n state.Node) ([]byte, error) {
 	raw, err := json.MarshalIndent(object{
 		"cniVersion": "0.4.0",
 		"name":       "pods",
@@ -110,7 +124,7 @@ func cniJSON(state.Dir, state.Spec) ([]byte, error) {
 				"type": "host-local",
 				// In memory: pods don't outlive a restart of the cluster.
 				"dataDir": "/run/cni-ipam",
-				"ranges":  [][]object{{{"subnet": NodePodCIDR}}},
+				"ranges":  [][]object{{{"subnet": PodRange(n)}}},
 				"routes":  []object{{"dst": "0.0.0.0/0"}},
 			}},
 			{"type": "portmap", "capabilities": object{"portMappings": true}},
@@ -122,7 +136,7 @@ func cniJSON(state.Dir, state.Spec) ([]byte, error) {
 	return raw, nil
 }
 
-func kubeletYAML(d state.Dir, s state.Spec) ([]byte, error) {
+func kubeletYAML(d state.Dir, s state.Spec, n state.Node) ([]byte, error) {
 	r, err := release.Find(s.Kubernetes)
 	if err != nil {
 		return nil, err
@@ -131,7 +145,7 @@ func kubeletYAML(d state.Dir, s state.Spec) ([]byte, error) {
 		"apiVersion":               "kubelet.config.k8s.io/v1beta1",
 		"kind":                     "KubeletConfiguration",
 		"cgroupDriver":             "cgroupfs",
-		"cgroupRoot":               "/" + CgroupRoot(d, s),
+		"cgroupRoot":               "/" + NodeCgroup(d, s, n),
 		"containerRuntimeEndpoint": "unix://" + ContainerdSocket,
 		"podLogsDir":               PodLogs,
 		"volumePluginDir":          volumePlugins,
@@ -144,8 +158,8 @@ func kubeletYAML(d state.Dir, s state.Spec) ([]byte, error) {
 			"x509":      object{"clientCAFile": crt(d, pki.CA)},
 		},
 		"authorization":     object{"mode": "Webhook"},
-		"tlsCertFile":       crt(d, kubeletServing),
-		"tlsPrivateKeyFile": key(d, kubeletServing),
+		"tlsCertFile":       crt(d, certOf(kubeletServing, n)),
+		"tlsPrivateKeyFile": key(d, certOf(kubeletServing, n)),
 		// A full disk is the machine's trouble, not a reason to evict.
 		"evictionHard": object{
 			"memory.available": "100Mi",
@@ -165,18 +179,24 @@ func kubeletYAML(d state.Dir, s state.Spec) ([]byte, error) {
 	if !r.NoCgroupV1Switch {
 		config["failCgroupV1"] = false
 	}
+	if s.Workers > 0 {
+		config["nodeLeaseDurationSeconds"] = lostSeconds
+		if !n.IsWorker() {
+			config["registerWithTaints"] = []object{{"key": ControlPlaneTaint, "effect": "NoSchedule"}}
+		}
+	}
 	return marshal(config)
 }
 
-func kubeProxyYAML(d state.Dir, s state.Spec) ([]byte, error) {
+func kubeProxyYAML(d state.Dir, s state.Spec, n state.Node) ([]byte, error) {
 	sync := object{"syncPeriod": "10s", "minSyncPeriod": "0.1s"}
 	return marshal(object{
 		"apiVersion":       "kubeproxy.config.k8s.io/v1alpha1",
 		"kind":             "KubeProxyConfiguration",
 		"mode":             s.ProxyMode,
-		"clientConnection": object{"kubeconfig": kubeconfigOf(d, kubeProxyCert)},
+		"clientConnection": object{"kubeconfig": kubeconfigOf(d.Of(n), kubeProxyCert)},
 		"clusterCIDR":      PodCIDR,
-		"hostnameOverride": s.Name,
+		"hostnameOverride": n.Name,
 		// 0 leaves a value as it is: the machine's limit is read-only in a
 		// network namespace.
 		"conntrack": object{"maxPerCore": 0, "min": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"},
@@ -192,48 +212,74 @@ type Command struct {
 	Args []string
 }
 
-// NodeCommands are the components of a full cluster in the order of their
-// start.
-func NodeCommands(d state.Dir, s state.Spec) []Command {
-	kube := func(name string, args ...string) Command {
-		return Command{Name: name, Path: s.Kube, Args: append([]string{name}, args...)}
+// kube is the command of a component of Kubernetes, or of etcd.
+func kube(s state.Spec, name string, args ...[]string) Command {
+	return Command{Name: name, Path: s.Kube, Args: append([]string{name}, slices.Concat(args...)...)}
+}
+
+func containerd(d state.Dir, s state.Spec, n state.Node) Command {
+	return Command{Name: "containerd", Path: s.Programs["containerd"], Args: []string{"containerd", "--config", containerdConfig(d.Of(n))}}
+}
+
+func kubelet(d state.Dir, s state.Spec, n state.Node) Command {
+	args := []string{
+		"--config=" + kubeletConfig(d.Of(n)), "--kubeconfig=" + kubeconfigOf(d.Of(n), kubeletCert),
+		"--root-dir=" + KubeletRoot, "--cert-dir=" + filepath.Join(KubeletRoot, "pki"),
+		"--node-ip=" + Address(n), "--hostname-override=" + n.Name,
 	}
+	if n.IsWorker() {
+		args = append(args, "--node-labels="+WorkerLabel+"=true,topology.kubernetes.io/zone="+n.Zone)
+	}
+	// Nothing reads the statistics of containers, and each kubelet would collect them every 10 s.
+	return kube(s, "kubelet", args, withWorkers(s, "--housekeeping-interval=1m"))
+}
+
+func kubeProxy(d state.Dir, s state.Spec, n state.Node) Command {
+	return kube(s, "kube-proxy", []string{"--config=" + kubeProxyConfig(d.Of(n))})
+}
+
+// NodeCommands are the components on the control plane's node of a full cluster, in the order of
+// their start.
+func NodeCommands(d state.Dir, s state.Spec) []Command {
+	n := s.Nodes()[0]
 	as := func(user string) []string {
 		f := kubeconfigOf(d, user)
 		return []string{"--kubeconfig=" + f, "--authentication-kubeconfig=" + f, "--authorization-kubeconfig=" + f}
 	}
 	const etcd, etcdPeer = "http://127.0.0.1:2379", "http://127.0.0.1:2380"
 	return []Command{
-		{Name: "containerd", Path: s.Programs["containerd"], Args: []string{"containerd", "--config", containerdConfig(d)}},
-		kube("etcd",
-			"--data-dir="+d.Data("etcd"), "--unsafe-no-fsync", "--log-level=warn",
-			"--listen-client-urls="+etcd, "--advertise-client-urls="+etcd,
-			"--listen-peer-urls="+etcdPeer, "--initial-advertise-peer-urls="+etcdPeer,
-			"--initial-cluster=default="+etcdPeer),
-		kube("kube-apiserver", append(apiServerFlags(d),
-			"--etcd-servers="+etcd,
+		containerd(d, s, n),
+		kube(s, "etcd", []string{
+			"--data-dir=" + d.Data("etcd"), "--unsafe-no-fsync", "--log-level=warn",
+			"--listen-client-urls=" + etcd, "--advertise-client-urls=" + etcd,
+			"--listen-peer-urls=" + etcdPeer, "--initial-advertise-peer-urls=" + etcdPeer,
+			"--initial-cluster=default=" + etcdPeer,
+		}),
+		kube(s, "kube-apiserver", apiServerFlags(d), []string{
+			"--etcd-servers=" + etcd,
 			fmt.Sprintf("--secure-port=%d", InnerPort),
-			"--advertise-address="+NodeIP,
+			"--advertise-address=" + NodeIP,
 			"--authorization-mode=Node,RBAC",
 			"--enable-admission-plugins=NodeRestriction",
 			"--allow-privileged=true",
-			"--kubelet-client-certificate="+crt(d, apiToKubelet),
-			"--kubelet-client-key="+key(d, apiToKubelet),
-			"--kubelet-certificate-authority="+crt(d, pki.CA),
+			"--kubelet-client-certificate=" + crt(d, apiToKubelet),
+			"--kubelet-client-key=" + key(d, apiToKubelet),
+			"--kubelet-certificate-authority=" + crt(d, pki.CA),
 			"--kubelet-preferred-address-types=InternalIP",
-		)...),
-		kube("kubelet",
-			"--config="+kubeletConfig(d), "--kubeconfig="+kubeconfigOf(d, kubeletCert),
-			"--root-dir="+KubeletRoot, "--cert-dir="+filepath.Join(KubeletRoot, "pki"),
-			"--node-ip="+NodeIP, "--hostname-override="+s.Name),
-		kube("kube-controller-manager", append(append(controllerManagerFlags(d), as(adminCert)...),
+		}, withWorkers(s,
+			fmt.Sprint("--default-not-ready-toleration-seconds=", lostSeconds),
+			fmt.Sprint("--default-unreachable-toleration-seconds=", lostSeconds),
+		)),
+		kubelet(d, s, n),
+		kube(s, "kube-controller-manager", controllerManagerFlags(d), as(adminCert), []string{
 			"--enable-hostpath-provisioner=true",
-			"--flex-volume-plugin-dir="+volumePlugins,
-			"--allocate-node-cidrs=true",
-			"--cluster-cidr="+PodCIDR,
-			"--service-cluster-ip-range="+ServiceCIDR,
-		)...),
-		kube("kube-scheduler", append(as(schedulerCert), "--leader-elect=false", "--profiling=false")...),
-		kube("kube-proxy", "--config="+kubeProxyConfig(d)),
+			"--flex-volume-plugin-dir=" + volumePlugins,
+			// It would allocate in the order of registration, which differs from PodRange.
+			fmt.Sprint("--allocate-node-cidrs=", s.Workers == 0),
+			"--cluster-cidr=" + PodCIDR,
+			"--service-cluster-ip-range=" + ServiceCIDR,
+		}, withWorkers(s, fmt.Sprintf("--node-monitor-grace-period=%ds", lostSeconds), "--node-monitor-period=2s")),
+		kube(s, "kube-scheduler", as(schedulerCert), []string{"--leader-elect=false", "--profiling=false"}),
+		kubeProxy(d, s, n),
 	}
 }

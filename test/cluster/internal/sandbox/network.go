@@ -17,33 +17,47 @@ import (
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/proc"
 )
 
-// nodeDevice carries the node's address. It is a bridge without ports because
-// every kernel that runs containers has bridges, but not every one has dummy
-// devices.
+// nodeDevice carries the node's address. It is a bridge because every kernel
+// that runs containers has bridges, but not every one has dummy devices. The
+// links of workers are its ports.
 const nodeDevice = "node0"
+
+const filterBridged = "/proc/sys/net/bridge/bridge-nf-call-iptables"
 
 // Network sets up the network namespace: the node's address, and a default
 // route, without which addresses of Services couldn't be used on the node.
 func Network(table *proc.Table, ip, address string) error {
-	for _, args := range [][]string{
+	err := runAll(table, ip, [][]string{
 		{"link", "set", "lo", "up"},
 		{"link", "add", nodeDevice, "type", "bridge"},
 		{"addr", "add", address + "/24", "dev", nodeDevice},
 		{"link", "set", nodeDevice, "up"},
 		{"route", "add", "default", "dev", nodeDevice},
-	} {
-		if err := run(table, ip, args...); err != nil {
-			return err
-		}
+	})
+	if err != nil {
+		return err
 	}
-	// These belong to the network namespace. The second isn't there in every
+	// This parameter belongs to the network namespace. It isn't there in every
 	// kernel, and isn't needed with routed pods.
+	if err := os.WriteFile(filterBridged, []byte("1"), 0o644); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("enable filtering of bridged packets: %w", err)
+	}
+	return enableForwarding()
+}
+
+// enableForwarding affects only the network namespace.
+func enableForwarding() error {
 	if err := os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0o644); err != nil {
 		return fmt.Errorf("enable forwarding: %w", err)
 	}
-	err := os.WriteFile("/proc/sys/net/bridge/bridge-nf-call-iptables", []byte("1"), 0o644)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("enable filtering of bridged packets: %w", err)
+	return nil
+}
+
+func runAll(table *proc.Table, path string, commands [][]string) error {
+	for _, args := range commands {
+		if err := run(table, path, args...); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ import (
 type Mode string
 
 const (
-	// Full is a cluster of one node that runs pods.
+	// Full is a cluster that runs pods.
 	Full Mode = "full"
 	// ControlPlane is etcd, API server, controller manager and scheduler; no
 	// pod ever runs.
@@ -45,6 +45,11 @@ type Spec struct {
 	CgroupVersion int `json:"cgroupVersion,omitempty"`
 	// ProxyMode is kube-proxy's: nftables or iptables.
 	ProxyMode string `json:"proxyMode,omitempty"`
+	// Workers is the number of nodes beside that of the control plane. Without workers, that
+	// node runs all pods.
+	Workers int `json:"workers,omitempty"`
+	// Zones is the number of zones over which the workers are distributed.
+	Zones int `json:"zones,omitempty"`
 	// Images by role (pause, coredns): the reference in the cluster.
 	Images map[string]string `json:"images,omitempty"`
 	// Programs of the machine by name (containerd, runc, ...): their paths.

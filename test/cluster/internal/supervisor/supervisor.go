@@ -42,6 +42,8 @@ type Component struct {
 	Wait func(context.Context) error
 	// StopLimit is the time between SIGTERM and SIGKILL.
 	StopLimit time.Duration
+	// Cloneflags are the namespaces to create for the program.
+	Cloneflags uintptr
 }
 
 // Status is a component's state at a moment.
@@ -331,7 +333,7 @@ func (u *unit) start() (*proc.Process, error) {
 		return nil, fmt.Errorf("open log: %w", err)
 	}
 	defer out.Close()
-	return u.table.Start(proc.Spec{Path: u.Path, Args: u.Args, Env: u.Env, Stdout: out, Stderr: out})
+	return u.table.Start(proc.Spec{Path: u.Path, Args: u.Args, Env: u.Env, Stdout: out, Stderr: out, Cloneflags: u.Cloneflags})
 }
 
 // terminate stops the program: SIGTERM, and SIGKILL after the limit.

@@ -73,6 +73,11 @@ spec:
       serviceAccountName: coredns
       dnsPolicy: Default
       priorityClassName: system-cluster-critical
+{{- if .Node}}
+      # DNS survives the loss of any worker.
+      nodeSelector: {kubernetes.io/hostname: "{{.Node}}"}
+      tolerations: [{key: {{.Taint}}, effect: NoSchedule}]
+{{- end}}
       containers:
       - name: coredns
         image: {{.Image}}
@@ -102,14 +107,14 @@ spec:
   - {name: dns, port: 53, protocol: UDP}
   - {name: dns-tcp, port: 53, protocol: TCP}
 ---
-# Volumes are folders below the cluster's state folder, made by the controller
-# manager. They outlive pods, and restarts with kept state.
+# Volumes are folders below the cluster's state folder. They outlive pods, and
+# restarts with kept state. With workers, each is bound to its first pod's node.
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata:
   name: standard
   annotations:
     storageclass.kubernetes.io/is-default-class: "true"
-provisioner: kubernetes.io/host-path
+provisioner: {{.Provisioner}}
 reclaimPolicy: Delete
-volumeBindingMode: Immediate
+volumeBindingMode: {{.Binding}}
