@@ -32,8 +32,8 @@ const (
 	pollEvery   = 50 * time.Millisecond
 )
 
-// apiServer is the component's name for the tool. In a control plane it shares
-// a process with etcd and the controllers.
+// apiServer is the component's name for the tool. Unless the release is prebuilt,
+// it shares a process with etcd and the controllers.
 const apiServer = "kube-apiserver"
 
 // Config returns a copy of the administrator's client configuration, without

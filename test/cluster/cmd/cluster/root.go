@@ -15,9 +15,9 @@ import (
 
 var errUsage = errors.New("usage")
 
-const longHelp = `Brings embedded Kubernetes clusters up and down: Kubernetes built from its Go
-modules, containerd and runc from Debian, everything in namespaces and in a
-state folder of its own. No container engine is needed.
+const longHelp = `Brings embedded Kubernetes clusters up and down: Kubernetes from its Go modules
+or from conda-forge, containerd and runc from Debian, everything in namespaces
+and in a state folder of its own. No container engine is needed.
 
 There are two kinds. A full cluster runs pods on one node (or on several:
 --nodes), with DNS, Services and a default StorageClass; it needs root. A

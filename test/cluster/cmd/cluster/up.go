@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -95,7 +94,7 @@ behind but what was there before.`,
 // addKubernetes adds the flag that chooses the release for a new cluster.
 func addKubernetes(cmd *cobra.Command, to *string) {
 	cmd.Flags().StringVar(to, "kubernetes", os.Getenv("KUBERNETES"),
-		"release of a new cluster: "+strings.Join(release.Lines(), " or ")+"; one that exists keeps its own (default the first; variable KUBERNETES)")
+		"release of a new cluster: "+release.Choices()+"; all but the first need micromamba; an existing cluster keeps its release (default the first; variable KUBERNETES)")
 }
 
 // ready is the line that "up --foreground" prints when the cluster is ready.
@@ -140,7 +139,7 @@ func newBuild(f *flags) *cobra.Command {
 	var kubernetes string
 	cmd := &cobra.Command{
 		Use:   "build",
-		Short: "Build the programs into the cache, nothing else",
+		Short: "Build or install the binaries into the cache, nothing else",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := f.cluster(func(o *cluster.Options) { o.Kubernetes = kubernetes })

@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 	cliflag "k8s.io/component-base/cli/flag"
 	logsapi "k8s.io/component-base/logs/api/v1"
+	apiserver "k8s.io/kubernetes/cmd/kube-apiserver/app"
 	apiserveroptions "k8s.io/kubernetes/cmd/kube-apiserver/app/options"
 	controllermanager "k8s.io/kubernetes/cmd/kube-controller-manager/app"
 	controllermanageroptions "k8s.io/kubernetes/cmd/kube-controller-manager/app/options"
@@ -167,20 +168,20 @@ func runAPIServer(ctx context.Context, etcd string, args []string) error {
 	if err := parse("kube-apiserver", o.Flags(), append([]string{"--etcd-servers=" + etcd}, args...)); err != nil {
 		return err
 	}
-	if err := setFeatureGates(o); err != nil {
-		return err
+	if err := o.GenericServerRunOptions.ComponentGlobalsRegistry.Set(); err != nil {
+		return fmt.Errorf("set feature gates: %w", err)
 	}
 	if err := logsapi.ValidateAndApply(o.Logs, utilfeature.DefaultFeatureGate); err != nil {
 		return fmt.Errorf("set up logging: %w", err)
 	}
-	completed, err := completeAPIServer(ctx, o)
+	completed, err := o.Complete(ctx)
 	if err != nil {
 		return fmt.Errorf("complete options: %w", err)
 	}
 	if errs := completed.Validate(); len(errs) > 0 {
 		return fmt.Errorf("validate options: %w", utilerrors.NewAggregate(errs))
 	}
-	return serveAPI(ctx, completed)
+	return apiserver.Run(ctx, completed)
 }
 
 func runControllerManager(ctx context.Context, args []string) error {
@@ -193,7 +194,7 @@ func runControllerManager(ctx context.Context, args []string) error {
 	if err := parse("kube-controller-manager", o.Flags(known, disabled, aliases), args); err != nil {
 		return err
 	}
-	c, err := configureControllerManager(ctx, o, known, disabled, aliases)
+	c, err := o.Config(ctx, known, disabled, aliases)
 	if err != nil {
 		return fmt.Errorf("configure kube-controller-manager: %w", err)
 	}

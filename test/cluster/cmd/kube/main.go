@@ -11,6 +11,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -25,6 +26,7 @@ import (
 	controllermanager "k8s.io/kubernetes/cmd/kube-controller-manager/app"
 	proxy "k8s.io/kubernetes/cmd/kube-proxy/app"
 	scheduler "k8s.io/kubernetes/cmd/kube-scheduler/app"
+	kubelet "k8s.io/kubernetes/cmd/kubelet/app"
 )
 
 // exitUsage is the exit code for a component name that isn't in this binary.
@@ -47,7 +49,7 @@ func command(name string) (*cobra.Command, error) {
 	case "kube-scheduler":
 		return scheduler.NewSchedulerCommand(), nil
 	case "kubelet":
-		return kubeletCommand(), nil
+		return kubelet.NewKubeletCommand(context.Background()), nil
 	case "kube-proxy":
 		return proxy.NewProxyCommand(), nil
 	case "controlplane":

@@ -2,9 +2,12 @@ package cluster
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"path/filepath"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/test/cluster/internal/packages"
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/release"
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/state"
 	"github.com/rollcall-dev/rollcall/test/gobuild"
@@ -20,7 +23,7 @@ const (
 
 func kubeTarget(source string, r release.Release) gobuild.Target {
 	major, minor, _ := strings.Cut(r.Line, ".")
-	t := gobuild.Target{
+	return gobuild.Target{
 		Name: "kube-" + r.Line, Dir: filepath.Join(source, "cmd", "kube"), Package: ".",
 		Variables: []string{
 			versionPkg + "gitVersion=" + r.Version,
@@ -30,21 +33,56 @@ func kubeTarget(source string, r release.Release) gobuild.Target {
 			clientVersionPkg + "gitVersion=" + r.Version,
 		},
 	}
-	if r.Modules != "." {
-		t.Flags = []string{"-modfile=" + r.Modules + "/go.mod", "-tags=" + r.Tags}
+}
+
+// kube builds or installs a release, unless the cache has it, and returns the value of Spec.Kube.
+func (c *Cluster) kube(ctx context.Context, source string, r release.Release) (string, error) {
+	if !r.Prebuilt {
+		path, _, err := c.builder().Build(ctx, kubeTarget(source, r))
+		return path, err
 	}
-	return t
+	specs := r.Packages()
+	digest := fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(specs, " "))))
+	dir, _, err := c.builder().Once(ctx, "prebuilt-"+r.Line, digest, func(ctx context.Context, out string) error {
+		c.opts.Log("installing from conda-forge: %s", strings.Join(specs, " "))
+		return packages.Conda(ctx, out, specs)
+	})
+	if err != nil {
+		return "", fmt.Errorf("install Kubernetes %s from conda-forge (KUBERNETES=source builds the newest release instead): %w", r.Line, err)
+	}
+	return dir, nil
 }
 
-func corednsTarget(source string) gobuild.Target {
-	return gobuild.Target{Name: "coredns", Dir: filepath.Join(source, "coredns"), Package: "."}
+// imageBinary is the only file of one of the cluster's own images.
+type imageBinary struct {
+	name, path string
+	// tag changes whenever the binary does.
+	tag string
 }
 
-func pauseTarget(source string) gobuild.Target {
-	return gobuild.Target{Name: "pause", Dir: filepath.Join(source, "cmd", "pause"), Package: "."}
+// imageBinaries returns the binaries of the pods' sandbox and of CoreDNS. kube is the result
+// of the method kube.
+func (c *Cluster) imageBinaries(ctx context.Context, source string, r release.Release, kube string) ([]imageBinary, error) {
+	// A name in the cache ends with the digest of all that went into it.
+	digest := func(path string) string { return path[strings.LastIndexByte(path, '-')+1:] }
+	var binaries []imageBinary
+	targets := []gobuild.Target{{Name: "pause", Dir: filepath.Join(source, "cmd", "pause"), Package: "."}}
+	if r.Prebuilt {
+		binaries = append(binaries, imageBinary{"coredns", filepath.Join(kube, "bin", "coredns"), digest(kube)})
+	} else {
+		targets = append(targets, gobuild.Target{Name: "coredns", Dir: filepath.Join(source, "coredns"), Package: "."})
+	}
+	for _, t := range targets {
+		path, _, err := c.builder().Build(ctx, t)
+		if err != nil {
+			return nil, err
+		}
+		binaries = append(binaries, imageBinary{t.Name, path, digest(path)})
+	}
+	return binaries, nil
 }
 
-// Build builds the programs of the cluster's mode.
+// Build builds or installs the binaries of the cluster's release and mode.
 func (c *Cluster) Build(ctx context.Context) error {
 	source, err := c.source()
 	if err != nil {
@@ -54,18 +92,13 @@ func (c *Cluster) Build(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	targets := []gobuild.Target{kubeTarget(source, r)}
+	kube, err := c.kube(ctx, source, r)
+	if err != nil {
+		return err
+	}
+	c.opts.Log("Kubernetes %s is in %s", r.Version, kube)
 	if c.opts.Mode == state.Full {
-		targets = append(targets, corednsTarget(source), pauseTarget(source))
+		_, err = c.imageBinaries(ctx, source, r, kube)
 	}
-	for _, t := range targets {
-		path, cached, err := c.builder().Build(ctx, t)
-		if err != nil {
-			return err
-		}
-		if cached {
-			c.opts.Log("%s is built: %s", t.Name, path)
-		}
-	}
-	return nil
+	return err
 }

@@ -38,7 +38,7 @@ func TestNewChecksOptions(t *testing.T) {
 		"a negative port is refused":           {func(o *Options) { o.Port = -1 }, "port -1"},
 		"an unknown proxy mode is refused":     {func(o *Options) { o.ProxyMode = "ipvs" }, `"ipvs": use nftables or iptables`},
 		"another Kubernetes is fine":           {func(o *Options) { o.Kubernetes = "1.30" }, ""},
-		"an unknown Kubernetes is refused":     {func(o *Options) { o.Kubernetes = "1.29" }, `"1.29": use 1.37 or 1.30`},
+		"an unknown Kubernetes is refused":     {func(o *Options) { o.Kubernetes = "1.29" }, `"1.29": use 1.37, 1.34`},
 		"an unknown cgroup version is refused": {func(o *Options) { o.CgroupVersion = 3 }, "version 3"},
 	}
 	for name, c := range cases {
@@ -60,11 +60,11 @@ func TestNewChecksOptions(t *testing.T) {
 func TestAClusterKeepsItsKubernetes(t *testing.T) {
 	t.Parallel()
 	cases := map[string]struct{ own, asked, want, said string }{
-		"a new one has the demo's":                   {"", "", "1.37", ""},
+		"a new one has the newest":                   {"", "", "1.37", ""},
 		"a new one has what is asked for":            {"", "1.30", "1.30", ""},
 		"one that exists has its own":                {"1.30", "", "1.30", ""},
 		"one that exists has its own, asked or not":  {"1.30", "1.37", "1.30", "keeps its Kubernetes 1.30"},
-		"one that exists has its own, which is fine": {"1.30", "v1.30.14", "1.30", ""},
+		"one that exists has its own, which is fine": {"1.30", "v1.30.3", "1.30", ""},
 	}
 	for name, tt := range cases {
 		t.Run(name, func(t *testing.T) {

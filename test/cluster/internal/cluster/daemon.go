@@ -78,15 +78,18 @@ func holdControlPlane(ctx context.Context, dir state.Dir, spec state.Spec, self 
 	if err := dir.WriteRun(state.Run{Daemon: self}); err != nil {
 		return err
 	}
-	s := supervisor.New(proc.NewTable(), log, []supervisor.Component{{
-		Name:      "controlplane",
-		Path:      spec.Kube,
-		Args:      render.ControlPlaneArgs(dir, spec),
-		Env:       os.Environ(),
-		Log:       dir.Log("controlplane"),
-		StopLimit: controlPlaneStopLimit,
-	}})
-	return serve(ctx, s, dir, nil)
+	var components []supervisor.Component
+	for _, c := range render.ControlPlaneCommands(dir, spec) {
+		component := supervisor.Component{
+			Name: c.Name, Path: c.Path, Args: c.Args, Env: os.Environ(),
+			Log: dir.Log(c.Name), StopLimit: controlPlaneStopLimit,
+		}
+		if c.Name == "kube-controller-manager" || c.Name == "kube-scheduler" {
+			component.Wait = awaitAPIOn(dir, spec.Port)
+		}
+		components = append(components, component)
+	}
+	return serve(ctx, supervisor.New(proc.NewTable(), log, components), dir, nil)
 }
 
 // serve runs a supervisor and its control socket until ctx ends.

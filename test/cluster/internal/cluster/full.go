@@ -26,7 +26,6 @@ import (
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/state"
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/supervisor"
 	"github.com/rollcall-dev/rollcall/test/cluster/internal/volumes"
-	"github.com/rollcall-dev/rollcall/test/gobuild"
 )
 
 //go:embed addons/dns.yaml
@@ -46,7 +45,7 @@ const (
 // ErrNeedRoot is returned when a full cluster is asked for without rights.
 var ErrNeedRoot = errors.New("a full cluster needs root (namespaces, mounts, control groups): use sudo, or --control-plane")
 
-// prepareNode finds or makes what a node needs beside Kubernetes.
+// prepareNode finds or makes all that a node needs.
 func (c *Cluster) prepareNode(ctx context.Context, source string, r release.Release, spec *state.Spec) error {
 	if os.Geteuid() != 0 {
 		return ErrNeedRoot
@@ -63,16 +62,17 @@ func (c *Cluster) prepareNode(ctx context.Context, source string, r release.Rele
 	if spec.Programs, err = packages.Find(ctx, c.opts.Log); err != nil {
 		return err
 	}
+	if spec.Kube, err = c.kube(ctx, source, r); err != nil {
+		return err
+	}
+	binaries, err := c.imageBinaries(ctx, source, r, spec.Kube)
+	if err != nil {
+		return err
+	}
 	spec.Images = map[string]string{}
-	for _, t := range []gobuild.Target{pauseTarget(source), corednsTarget(source)} {
-		program, _, err := c.builder().Build(ctx, t)
-		if err != nil {
-			return err
-		}
-		// The program's file name ends with the hash of its sources.
-		hash := program[strings.LastIndexByte(program, '-')+1:]
-		spec.Images[t.Name] = registry + "/" + t.Name + ":" + hash
-		if err := c.archive(program, spec.Images[t.Name]); err != nil {
+	for _, b := range binaries {
+		spec.Images[b.name] = registry + "/" + b.name + ":" + b.tag
+		if err := c.archive(b.path, spec.Images[b.name]); err != nil {
 			return err
 		}
 	}

@@ -188,9 +188,9 @@ const (
 func nodeComponents(dir state.Dir, spec state.Spec) []supervisor.Component {
 	return components(dir, render.NodeCommands(dir, spec), map[string]func(context.Context) error{
 		"kubelet":                 awaitContainerd,
-		"kube-controller-manager": awaitInnerAPI(dir),
-		"kube-scheduler":          awaitInnerAPI(dir),
-		"kube-proxy":              awaitInnerAPI(dir),
+		"kube-controller-manager": awaitAPIOn(dir, render.InnerPort),
+		"kube-scheduler":          awaitAPIOn(dir, render.InnerPort),
+		"kube-proxy":              awaitAPIOn(dir, render.InnerPort),
 	})
 }
 
@@ -222,11 +222,11 @@ func awaitContainerd(ctx context.Context) error {
 	})
 }
 
-// awaitInnerAPI waits until the API server is ready, built-in roles included:
+// awaitAPIOn waits until the API server is ready, built-in roles included:
 // before that, these components end with an error.
-func awaitInnerAPI(dir state.Dir) func(context.Context) error {
+func awaitAPIOn(dir state.Dir, port int) func(context.Context) error {
 	return func(ctx context.Context) error {
-		client, err := api.New(dir.PKI(), render.InnerPort)
+		client, err := api.New(dir.PKI(), port)
 		if err != nil {
 			return err
 		}

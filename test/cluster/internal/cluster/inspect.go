@@ -112,7 +112,7 @@ func outerPID(spec state.Spec, run state.Run, pid int) (int, error) {
 
 // component maps the names of parts to that of the process they run in.
 func component(spec state.Spec, name string) string {
-	if spec.Mode == state.ControlPlane {
+	if spec.Mode == state.ControlPlane && !spec.Prebuilt {
 		switch name {
 		case "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler":
 			return "controlplane"

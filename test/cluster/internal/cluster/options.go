@@ -42,7 +42,7 @@ type Options struct {
 	Source string
 	Mode   state.Mode
 	// Kubernetes is the release for a new cluster, as release.Find takes it; one
-	// that exists keeps its own. Empty means the demo's.
+	// that exists keeps its own. Empty means the newest.
 	Kubernetes string
 	// Port of the API server on 127.0.0.1; 0 means the one it had before, or
 	// any free one.

@@ -166,7 +166,7 @@ func (c *Cluster) ensureEmpty() error {
 // prepare does what may take long and leaves nothing behind in the state
 // folder: packages, builds, the port.
 func (c *Cluster) prepare(ctx context.Context, r release.Release) (state.Spec, *os.File, error) {
-	spec := state.Spec{Name: c.opts.Name, Mode: c.opts.Mode, Kubernetes: r.Line, Port: c.opts.Port}
+	spec := state.Spec{Name: c.opts.Name, Mode: c.opts.Mode, Kubernetes: r.Line, Prebuilt: r.Prebuilt, Port: c.opts.Port}
 	old, err := c.dir.Spec()
 	if err == nil && spec.Port == 0 {
 		spec.Port = old.Port
@@ -179,11 +179,11 @@ func (c *Cluster) prepare(ctx context.Context, r release.Release) (state.Spec, *
 		return spec, nil, err
 	}
 	if spec.Mode == state.Full {
-		if err := c.prepareNode(ctx, source, r, &spec); err != nil {
-			return spec, nil, err
-		}
+		err = c.prepareNode(ctx, source, r, &spec)
+	} else {
+		spec.Kube, err = c.kube(ctx, source, r)
 	}
-	if spec.Kube, _, err = c.builder().Build(ctx, kubeTarget(source, r)); err != nil {
+	if err != nil {
 		return spec, nil, err
 	}
 	socket, port, err := openPort(spec.Port, spec.Mode == state.Full)
@@ -226,7 +226,7 @@ func (c *Cluster) configure(spec state.Spec) error {
 	if err := files.WriteAll(); err != nil {
 		return err
 	}
-	return link(spec.Kube, filepath.Join(c.dir.Bin(), "kubectl"))
+	return link(spec.Binary("kubectl"), filepath.Join(c.dir.Bin(), "kubectl"))
 }
 
 // link makes or replaces a symbolic link.
@@ -337,7 +337,7 @@ func (c *Cluster) awaitAPI(ctx context.Context, spec state.Spec) error {
 // person who has only the output of "up".
 func (c *Cluster) logTail(spec state.Spec) error {
 	lines := c.opts.LogLines
-	names := []string{"daemon", "controlplane"}
+	names := []string{"daemon", "controlplane", "etcd", "kube-apiserver", "kube-controller-manager"}
 	if spec.Mode == state.Full {
 		names = []string{"daemon", "init", "containerd", "etcd", "kube-apiserver", "kube-controller-manager", "kubelet"}
 	}

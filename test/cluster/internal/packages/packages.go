@@ -1,5 +1,6 @@
 // Package packages finds the machine's programs that a full cluster needs, and
-// installs those that are missing from Debian's packages.
+// installs those that are missing from Debian's packages. It also installs
+// prebuilt releases of Kubernetes from conda-forge.
 //
 // It guarantees that installing starts no service: containerd must not run on
 // the machine itself. It doesn't guarantee anything about versions; Debian 12
@@ -50,7 +51,7 @@ var cniPlugins = []string{"ptp", "host-local", "portmap", "loopback"}
 // systemDirs are searched beside PATH, which on Debian lacks them for users.
 var systemDirs = []string{"/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/local/bin", "/usr/bin", "/bin"}
 
-// installLimit bounds a run of apt-get; 20 s is usual.
+// installLimit bounds a run of apt-get or micromamba; 20 s is usual.
 const installLimit = 10 * time.Minute
 
 // ErrMissing is returned when programs are missing and can't be installed.

@@ -2,7 +2,6 @@ package release
 
 import (
 	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,26 +10,27 @@ import (
 func TestFind(t *testing.T) {
 	t.Parallel()
 	for asked, want := range map[string]string{
-		"": "1.37", "1.37": "1.37", " v1.30 ": "1.30", "1.30.14": "1.30", "V1.30.14": "1.30",
+		"": "1.37", "1.37": "1.37", "source": "1.37", "Prebuilt": "1.34", " v1.30 ": "1.30", "1.30.3": "1.30", "V1.32.3": "1.32",
 	} {
 		got, err := Find(asked)
 		require.NoError(t, err)
 		require.Equal(t, want, got.Line, "%q", asked)
 	}
-	for _, asked := range []string{"1.29", "1.3", "1.30.1", "latest"} {
+	for _, asked := range []string{"1.29", "1.35", "1.3", "1.30.1", "latest"} {
 		_, err := Find(asked)
 		require.ErrorIs(t, err, ErrUnknown)
-		require.ErrorContains(t, err, "use 1.37 or 1.30")
+		require.ErrorContains(t, err, "use 1.37, 1.34, 1.33, 1.32, 1.31, 1.30, source or prebuilt")
 	}
 }
 
-// What is stamped into the programs must be what they are built from.
-func TestModuleFilesNameTheVersions(t *testing.T) {
+// The version that is stamped into the binary must be the one that it is built from.
+func TestTheDefaultIsBuiltFromTheVersionInTheModuleFile(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases {
-		raw, err := os.ReadFile(filepath.Join("../../cmd/kube", r.Modules, "go.mod"))
-		require.NoError(t, err)
-		require.Contains(t, string(raw), "\tk8s.io/kubernetes "+r.Version+"\n")
-		require.Contains(t, string(raw), " => k8s.io/api v0"+r.Version[len("v1"):]+"\n")
-	}
+	r, err := Find("")
+	require.NoError(t, err)
+	require.False(t, r.Prebuilt)
+	raw, err := os.ReadFile("../../cmd/kube/go.mod")
+	require.NoError(t, err)
+	require.Contains(t, string(raw), "\tk8s.io/kubernetes "+r.Version+"\n")
+	require.Contains(t, string(raw), " => k8s.io/api v0"+r.Version[len("v1"):]+"\n")
 }

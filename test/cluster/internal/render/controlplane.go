@@ -67,8 +67,8 @@ func crt(d state.Dir, name string) string { return filepath.Join(d.PKI(), name+"
 func key(d state.Dir, name string) string { return filepath.Join(d.PKI(), name+".key") }
 
 // apiServerFlags are those that both modes share.
-func apiServerFlags(d state.Dir) []string {
-	return []string{
+func apiServerFlags(d state.Dir, s state.Spec) []string {
+	flags := []string{
 		"--tls-cert-file=" + crt(d, apiServerCert),
 		"--tls-private-key-file=" + key(d, apiServerCert),
 		"--client-ca-file=" + crt(d, pki.CA),
@@ -90,6 +90,12 @@ func apiServerFlags(d state.Dir) []string {
 		"--admission-control-config-file=" + admissionFile(d),
 		"--profiling=false",
 	}
+	if s.Prebuilt {
+		// Streaming lists need a newer etcd than the prebuilt one. While they are enabled, every
+		// watch without a resource version fails, such as those of Argo's controller.
+		flags = append(flags, "--feature-gates=WatchList=false")
+	}
+	return flags
 }
 
 // controllerManagerFlags are those that both modes share. The controllers run
@@ -110,17 +116,10 @@ func controllerManagerFlags(d state.Dir) []string {
 	}
 }
 
-// ControlPlaneArgs is the command of a control plane in one process, without
-// the program's path.
-func ControlPlaneArgs(d state.Dir, s state.Spec) []string {
-	args := []string{"controlplane", "--data-dir=" + d.Data("etcd")}
-	add := func(component string, flags ...string) {
-		for _, f := range flags {
-			args = append(args, "--"+component+"="+f)
-		}
-	}
-	add("apiserver", apiServerFlags(d)...)
-	add("apiserver",
+// ControlPlaneCommands are the processes of a control plane in the order of their start: one
+// for all components, or one for each if the release is prebuilt.
+func ControlPlaneCommands(d state.Dir, s state.Spec) []Command {
+	apiServer := append(apiServerFlags(d, s),
 		fmt.Sprintf("--secure-port=%d", s.Port),
 		"--bind-address=127.0.0.1",
 		// The supervisor holds the port too (bound, not listening), so that
@@ -132,8 +131,36 @@ func ControlPlaneArgs(d state.Dir, s state.Spec) []string {
 		"--endpoint-reconciler-type=none",
 		"--authorization-mode=RBAC",
 	)
-	add("controller-manager", controllerManagerFlags(d)...)
-	add("controller-manager", "--kubeconfig="+d.Kubeconfig(), "--secure-port=0")
-	add("scheduler", "--kubeconfig="+d.Kubeconfig(), "--secure-port=0", "--leader-elect=false", "--profiling=false")
-	return args
+	controllerManager := append(controllerManagerFlags(d), "--kubeconfig="+d.Kubeconfig(), "--secure-port=0")
+	scheduler := []string{"--kubeconfig=" + d.Kubeconfig(), "--secure-port=0", "--leader-elect=false", "--profiling=false"}
+	if s.Prebuilt {
+		// The API server's port is reserved for this cluster, so etcd uses it on other loopback addresses.
+		client, peer := fmt.Sprintf("http://127.0.0.2:%d", s.Port), fmt.Sprintf("http://127.0.0.3:%d", s.Port)
+		return []Command{
+			kube(s, "etcd", etcdFlags(d, client, peer)),
+			kube(s, "kube-apiserver", apiServer, []string{"--etcd-servers=" + client}),
+			kube(s, "kube-controller-manager", controllerManager),
+			kube(s, "kube-scheduler", scheduler),
+		}
+	}
+	args := []string{"--data-dir=" + d.Data("etcd")}
+	add := func(component string, flags []string) {
+		for _, f := range flags {
+			args = append(args, "--"+component+"="+f)
+		}
+	}
+	add("apiserver", apiServer)
+	add("controller-manager", controllerManager)
+	add("scheduler", scheduler)
+	return []Command{kube(s, "controlplane", args)}
+}
+
+// etcdFlags are those of a single member that serves clients and peers at these URLs.
+func etcdFlags(d state.Dir, client, peer string) []string {
+	return []string{
+		"--data-dir=" + d.Data("etcd"), "--unsafe-no-fsync", "--log-level=warn",
+		"--listen-client-urls=" + client, "--advertise-client-urls=" + client,
+		"--listen-peer-urls=" + peer, "--initial-advertise-peer-urls=" + peer,
+		"--initial-cluster=default=" + peer,
+	}
 }

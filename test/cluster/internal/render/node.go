@@ -214,7 +214,7 @@ type Command struct {
 
 // kube is the command of a component of Kubernetes, or of etcd.
 func kube(s state.Spec, name string, args ...[]string) Command {
-	return Command{Name: name, Path: s.Kube, Args: append([]string{name}, slices.Concat(args...)...)}
+	return Command{Name: name, Path: s.Binary(name), Args: append([]string{name}, slices.Concat(args...)...)}
 }
 
 func containerd(d state.Dir, s state.Spec, n state.Node) Command {
@@ -249,13 +249,8 @@ func NodeCommands(d state.Dir, s state.Spec) []Command {
 	const etcd, etcdPeer = "http://127.0.0.1:2379", "http://127.0.0.1:2380"
 	return []Command{
 		containerd(d, s, n),
-		kube(s, "etcd", []string{
-			"--data-dir=" + d.Data("etcd"), "--unsafe-no-fsync", "--log-level=warn",
-			"--listen-client-urls=" + etcd, "--advertise-client-urls=" + etcd,
-			"--listen-peer-urls=" + etcdPeer, "--initial-advertise-peer-urls=" + etcdPeer,
-			"--initial-cluster=default=" + etcdPeer,
-		}),
-		kube(s, "kube-apiserver", apiServerFlags(d), []string{
+		kube(s, "etcd", etcdFlags(d, etcd, etcdPeer)),
+		kube(s, "kube-apiserver", apiServerFlags(d, s), []string{
 			"--etcd-servers=" + etcd,
 			fmt.Sprintf("--secure-port=%d", InnerPort),
 			"--advertise-address=" + NodeIP,

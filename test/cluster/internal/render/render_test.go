@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -114,7 +115,9 @@ func TestSocketsDoNotDependOnTheStateFolder(t *testing.T) {
 func TestControlPlaneArgs(t *testing.T) {
 	t.Parallel()
 	d := state.Dir("/s")
-	args := ControlPlaneArgs(d, state.Spec{Name: "one", Mode: state.ControlPlane, Port: 20000, Kube: "/bin/kube"})
+	commands := ControlPlaneCommands(d, state.Spec{Name: "one", Mode: state.ControlPlane, Port: 20000, Kube: "/bin/kube"})
+	require.Len(t, commands, 1)
+	args := commands[0].Args
 	require.Equal(t, "controlplane", args[0])
 	for _, want := range []string{
 		"--apiserver=--secure-port=20000",
@@ -128,6 +131,22 @@ func TestControlPlaneArgs(t *testing.T) {
 	}
 	for _, a := range args {
 		require.NotContains(t, a, "0.0.0.0", "nothing may listen beyond the loopback")
+	}
+}
+
+func TestAPrebuiltReleaseHasABinaryForEachComponent(t *testing.T) {
+	t.Parallel()
+	s := fullSpec()
+	s.Kube, s.Prebuilt, s.Port = "/release", true, 20000
+	controlPlane := ControlPlaneCommands("/s", s)
+	require.Len(t, controlPlane, 4)
+	require.Contains(t, controlPlane[0].Args, "--listen-client-urls=http://127.0.0.2:20000")
+	require.Contains(t, controlPlane[1].Args, "--etcd-servers=http://127.0.0.2:20000")
+	for _, c := range append(controlPlane, NodeCommands("/s", s)...) {
+		if c.Name != "containerd" {
+			require.Equal(t, "/release/bin/"+c.Name, c.Path)
+		}
+		require.Equal(t, c.Name == "kube-apiserver", slices.Contains(c.Args, "--feature-gates=WatchList=false"), c.Name)
 	}
 }
 

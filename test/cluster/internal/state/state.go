@@ -39,8 +39,10 @@ type Spec struct {
 	Kubernetes string `json:"kubernetes"`
 	// Port of the API server on 127.0.0.1 of the machine.
 	Port int `json:"port"`
-	// Kube is the multi-call binary that the cluster runs.
+	// Kube is the multi-call binary that the cluster runs, or the directory of a prebuilt release.
 	Kube string `json:"kube"`
+	// Prebuilt is set if each component has its own binary.
+	Prebuilt bool `json:"prebuilt,omitempty"`
 	// CgroupVersion is 1 or 2; full clusters only.
 	CgroupVersion int `json:"cgroupVersion,omitempty"`
 	// ProxyMode is kube-proxy's: nftables or iptables.
@@ -54,6 +56,14 @@ type Spec struct {
 	Images map[string]string `json:"images,omitempty"`
 	// Programs of the machine by name (containerd, runc, ...): their paths.
 	Programs map[string]string `json:"programs,omitempty"`
+}
+
+// Binary is the path of etcd, kubectl or a component of Kubernetes. It must be called by that name.
+func (s Spec) Binary(name string) string {
+	if s.Prebuilt {
+		return filepath.Join(s.Kube, "bin", name)
+	}
+	return s.Kube
 }
 
 // Run is what runs now.
