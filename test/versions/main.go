@@ -1,11 +1,11 @@
-// Command versions runs the end-to-end suite's main story, a Job and a drift on pairs of
-// releases of Kubernetes and Argo Workflows, prints how each did, and, when all
-// have passed, writes the table in docs/reference/compatibility.md.
+// Command versions runs the demo and scenes of the end-to-end suite on pairs of releases of
+// Kubernetes and Argo Workflows, and prints the result of each pair.
 //
 //	go run ./test/versions [KUBERNETES+ARGO...]
 //
-// Without arguments it runs the pairs that cover every release that Rollcall
-// promises to work on. A pair that fails doesn't keep the next from running.
+// Without arguments it covers every release that the embedded cluster can run and, if all pass,
+// writes the table in docs/reference/compatibility.md. All but the newest Kubernetes need
+// micromamba. A pair that fails doesn't keep the next from running.
 package main
 
 import (
@@ -21,23 +21,31 @@ import (
 	"time"
 )
 
-// covering are the fewest pairs with each release in one: the oldest Kubernetes
-// with the oldest Argo Workflows, and the newest with the others.
-var covering = []string{"1.30+3.6", "1.37+3.7", "1.37+4.1"}
+// covering has each release of Kubernetes once, and each of Argo Workflows at least once.
+var covering = []string{"1.30+3.6", "1.31+3.6", "1.32+3.7", "1.33+3.7", "1.34+lean", "1.37+4.1"}
 
-// scenes are those of the end-to-end suite that run on each pair: the workflows, a
-// Job, and the watcher.
-const scenes = "TestDemo/main_story|TestDemo/without_Argo/kubectl_scale_and_a_Job|TestDrift/hand_scales_up"
+const (
+	// briefScenes follow the demo's own scale-up by workflow. They cover the CRD's validation rules,
+	// a workflow that fails, a scale-down by workflow, and a repair by the watcher.
+	briefScenes = "TestDemo/without_Argo/kubectl_scale_above|TestDrift/hand_scales_up|^TestRefusal$"
+	// allScenes add README's quick start and a Job.
+	allScenes = briefScenes + "|TestDemo/main_story|TestDemo/without_Argo/kubectl_scale_and_a_Job"
+)
+
+// scenesFor selects all scenes for the oldest pair, and for a pair that is requested by name. `make
+// test` runs them on the newest Kubernetes, so the releases in between need only the brief ones.
+func scenesFor(pair string, requested bool) string {
+	if requested || pair == covering[0] {
+		return allScenes
+	}
+	return briefScenes
+}
 
 const document = "docs/reference/compatibility.md"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	pairs := os.Args[1:]
-	if len(pairs) == 0 {
-		pairs = covering
-	}
-	err := run(ctx, pairs)
+	err := run(ctx, os.Args[1:])
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "versions:", err)
@@ -46,6 +54,10 @@ func main() {
 }
 
 func run(ctx context.Context, pairs []string) error {
+	requested := len(pairs) > 0
+	if !requested {
+		pairs = covering
+	}
 	for _, p := range pairs {
 		if _, _, ok := strings.Cut(p, "+"); !ok {
 			return fmt.Errorf("pair %q: write it as KUBERNETES+ARGO, like %s", p, covering[0])
@@ -61,7 +73,7 @@ func run(ctx context.Context, pairs []string) error {
 		kubernetes, argo, _ := strings.Cut(p, "+")
 		fmt.Printf("\n==> %s Kubernetes %s with Argo Workflows %s\n", time.Now().Format(time.TimeOnly), kubernetes, argo)
 		file := filepath.Join(dir, fmt.Sprint(i))
-		err := suite(ctx, kubernetes, argo, file)
+		err := suite(ctx, kubernetes, argo, scenesFor(p, requested), file)
 		if ctx.Err() != nil {
 			return errors.New("interrupted")
 		}
@@ -81,7 +93,7 @@ func run(ctx context.Context, pairs []string) error {
 			return fmt.Errorf("not every release passes; %s stays as it was", document)
 		}
 	}
-	if len(pairs) < len(covering) {
+	if requested {
 		return nil // a part of the table isn't the table
 	}
 	return write(document, all)
@@ -89,8 +101,8 @@ func run(ctx context.Context, pairs []string) error {
 
 // suite brings the demo up on a cluster of its own with these releases, and runs
 // the scenes on it. The results are written to a file.
-func suite(ctx context.Context, kubernetes, argo, results string) error {
-	cmd := exec.CommandContext(ctx, "env", "TAGS=long", "test/e2e/run.sh", "-whole", "-run", scenes, "-results", results)
+func suite(ctx context.Context, kubernetes, argo, scenes, results string) error {
+	cmd := exec.CommandContext(ctx, "env", "TAGS=long", "test/e2e/run.sh", "-run", scenes, "-results", results)
 	cmd.Env = append(os.Environ(), "KUBERNETES="+kubernetes, "ARGO="+argo)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	// It takes its cluster down before it ends.

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -63,4 +64,20 @@ func TestTheDocumentHasAPlaceForTheTable(t *testing.T) {
 func TestAPairIsTwoReleases(t *testing.T) {
 	t.Parallel()
 	require.ErrorContains(t, run(t.Context(), []string{"1.30"}), `"1.30": write it as KUBERNETES+ARGO`)
+}
+
+func TestEveryReleaseOfKubernetesIsCovered(t *testing.T) {
+	t.Parallel()
+	// The list is internal to another module.
+	source, err := os.ReadFile("../cluster/internal/release/release.go")
+	require.NoError(t, err)
+	var releases, covered []string
+	for _, match := range regexp.MustCompile(`\{Line: "([0-9.]+)"`).FindAllStringSubmatch(string(source), -1) {
+		releases = append(releases, match[1])
+	}
+	for _, pair := range covering {
+		kubernetes, _, _ := strings.Cut(pair, "+")
+		covered = append(covered, kubernetes)
+	}
+	require.ElementsMatch(t, releases, covered)
 }
