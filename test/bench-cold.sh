@@ -1,53 +1,86 @@
 #!/usr/bin/env bash
-# bench-cold.sh: what a first `make demo` takes on a machine that has nothing of it, and
-# where the time goes. It works on a copy of the last commit with caches of its own, all in
-# one folder, which it removes. Ctrl-C ends it and shows the parts so far.
+# bench-cold.sh: measures a first `make demo` twice, with prebuilt Kubernetes and with the build from
+# source, and prints the time of each phase and the ratio. Each run has a copy of the last commit and
+# empty caches, in a directory that is removed afterwards. Ctrl-C prints the phases so far.
 #
-# Processor time is the whole machine's: nothing else should be at work. Results are what the
-# Go tool has put into its cache, mostly compiled packages.
+# CPU time is the whole host's, so nothing else should run. Results are the files that Go has added
+# to its cache, mostly compiled packages.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-dir=$(mktemp -d "${TMPDIR:-/tmp}/rollcall-cold.XXXXXX")
+target=0.6
+top=$(mktemp -d "${TMPDIR:-/tmp}/rollcall-cold.XXXXXX")
+dir=$top/run
 export ROLLCALL_CLUSTER=rollcall-cold XDG_CACHE_HOME=$dir/cache GOPATH=$dir/go GOMODCACHE=$dir/go/pkg/mod GOCACHE=$dir/build
-mkdir -p "$GOCACHE"
+export MAMBA_ROOT_PREFIX=$dir/mamba CONDA_PKGS_DIRS=$dir/mamba/pkgs
+unset KUBE_CONTEXT IMAGES ARGO VERBOSE ROLLCALL_STATE ROLLCALL_DEMO_CHAIN MAKEFLAGS
 
-# now prints seconds, processor seconds and results so far.
-now() {
-	printf '%(%s)T %s %s\n' -1 \
+# mark KUBERNETES PHASE records seconds, CPU seconds and results at the start of a phase.
+mark() {
+	printf '%(%s)T %s %s %s\n' -1 \
 		"$(awk -v hz="$(getconf CLK_TCK)" '/^cpu /{printf "%d", ($2 + $3 + $4) / hz}' /proc/stat)" \
-		"$(find "$GOCACHE" -name '*-a' | wc -l)"
+		"$(find "$GOCACHE" -name '*-a' | wc -l)" "$2" >>"$top/$1"
 }
 
-# begin PART notes that a part begins.
-begin() { echo "$(now) $1" >>"$dir/parts"; }
-
-# show prints the parts.
+# show KUBERNETES prints the phases of that run.
 show() {
-	awk '
-		NR == 1 { first = $0; print "\n    wall  processor  results  part" }
+	awk -v title="KUBERNETES=$1" '
+		NR == 1 { first = $0; print "\n" title "\n    wall        CPU  results  phase" }
 		NR > 1 { row($1 - at, $2 - cpu, $3 - results, what) }
 		{ at = $1; cpu = $2; results = $3; $1 = $2 = $3 = ""; sub(/^ +/, ""); what = $0 }
-		END { split(first, f, " "); row(at - f[1], cpu - f[2], results - f[3], "in all") }
+		END { split(first, f, " "); row(at - f[1], cpu - f[2], results - f[3], "total") }
 		function row(s, c, r, w) { printf "%5d:%02d %6.1f min %8d  %s\n", int(s / 60), s % 60, c / 60, r, w }
-	' "$dir/parts"
+	' "$top/$1"
+}
+
+seconds() { awk 'NR == 1 { first = $1 } { last = $1 } END { print last - first }' "$top/$1"; }
+
+remove_run() {
+	local code=0
+	[ -d "$dir" ] || return 0
+	[ ! -x "$dir/rollcall/bin/cluster" ] || make -s -C "$dir/rollcall" down || code=1
+	chmod -R u+w "$dir"
+	rm -rf "$dir"
+	return "$code"
+}
+
+running=
+measure() {
+	mkdir -p "$GOCACHE"
+	git clone -q . "$dir/rollcall"
+	running=$1
+	mark "$1" "starting make"
+	KUBERNETES=$1 make --no-print-directory -C "$dir/rollcall" demo 2>&1 | while IFS= read -r line; do
+		[[ $line != "==> "* ]] || mark "$1" "${line#==> * }"
+		printf '%s\n' "$line"
+	done
+	mark "$1" end
+	running=
+	remove_run
 }
 
 end() {
 	code=$?
 	trap - EXIT INT TERM
-	begin end
-	show
-	[ ! -x "$dir/rollcall/bin/cluster" ] || make -s -C "$dir/rollcall" down || code=1
-	chmod -R u+w "$dir"
-	rm -rf "$dir"
+	[ -z "$running" ] || mark "$running" end
+	for kubernetes in prebuilt source; do
+		[ ! -e "$top/$kubernetes" ] || show "$kubernetes"
+	done
+	if [ "$code" = 0 ] && [ -e "$top/prebuilt" ]; then
+		awk -v a="$(seconds prebuilt)" -v b="$(seconds source)" -v target="$target" 'BEGIN {
+			printf "\nprebuilt over source: %.2f (%d s over %d s); target: at most %s, %s\n", a / b, a, b, target, a / b <= target ? "met" : "MISSED"
+		}'
+	fi
+	remove_run || code=1
+	rm -rf "$top"
 	exit "$code"
 }
 trap end EXIT
 trap 'exit 130' INT TERM
 
-git clone -q . "$dir/rollcall"
-begin "before the first word"
-make -C "$dir/rollcall" demo 2>&1 | while IFS= read -r line; do
-	[[ $line != "==> "* ]] || begin "${line#==> }"
-	printf '%s\n' "$line"
-done
+# The first run installs missing Debian packages for both, so this order cannot flatter the ratio.
+if command -v micromamba >/dev/null; then
+	measure prebuilt
+else
+	echo "micromamba is not on the PATH: measuring only the build from source, without a ratio"
+fi
+measure source
