@@ -22,11 +22,12 @@ help-all: ## list all targets, with the single suites and the long ones
 	$(call targets,2$(comma)3)
 comma := ,
 
+# Only these two targets prefer a prebuilt Kubernetes. The suites test the newest, built from source.
 demo: ## start the embedded cluster with a chain of 4 validators and scale it to 5; CHAIN=cosmos, cometbft or exec; WORKLOADS=each; NODES=4
-	@test/demo/demo.sh demo
+	@KUBERNETES=$${KUBERNETES:-auto} test/demo/demo.sh demo
 
 up: ## only start the cluster, Argo, the chain and Rollcall
-	@test/demo/demo.sh up
+	@KUBERNETES=$${KUBERNETES:-auto} test/demo/demo.sh up
 
 down: ## stop the embedded cluster and leave nothing behind
 	@test/demo/demo.sh down
@@ -185,7 +186,7 @@ test-state: ### the state: CRDs, conflicts, kills, member clusters, upgrades, ba
 	$(call say,the loss of the namespace on the embedded cluster)
 	@TAGS=long test/e2e/run.sh -run TestSurvival -whole
 
-test-versions: ### the main story and a drift on the oldest and the newest Kubernetes, and on each Argo Workflows
+test-versions: ### the demo, a drift and a refusal on Kubernetes 1.30 to 1.34 and the newest, and on each Argo Workflows; needs micromamba
 	@$(GO) run ./test/versions
 
 test-drift: ### every kind of drift, then test-soak
@@ -240,7 +241,7 @@ bench-snapshot: ### of make bench, only the unpacking of a 2 GiB lz4 snapshot; n
 	$(call need,lz4,lz4)
 	@$(GO) test -tags bench -count=1 -timeout 30m -v -run '^TestSnapshot$$' ./test/bench
 
-bench-cold: ### where the time of a first `make demo` goes, on a machine that has nothing of it: a quarter of an hour
+bench-cold: ### a first `make demo` with empty caches, with prebuilt Kubernetes and from source: the phases and the ratio; about 20 minutes
 	@test/bench-cold.sh
 
 session: ### run README's quick start on the embedded cluster and record it in test/e2e/testdata/session.txt

@@ -19,7 +19,9 @@ VERSION=$(git describe --tags --always --dirty 2>/dev/null || echo dev)
 # and collecting garbage often would cost the compilers a quarter of their time.
 export CGO_ENABLED=0 GOGC=400 GOFLAGS="-trimpath -buildvcs=false -gcflags=all=-dwarf=false"
 
-say() { printf '\033[1m==> %s\033[0m\n' "$*" | if [ -t 1 ]; then cat; else sed 's/\x1b\[[0-9;]*m//g'; fi; }
+# shellcheck source=test/demo/progress.sh
+. test/demo/progress.sh
+
 die() { echo "demo: $*" >&2; exit 1; }
 
 usage() {
@@ -42,50 +44,113 @@ Variables:
   ROLLCALL_CLUSTER  name of the embedded cluster
   CHAIN             cosmos (default): a Cosmos SDK chain; cometbft: CometBFT's kvstore;
                     exec: the Cosmos SDK chain through its command-line tool
-  KUBERNETES        release for a new embedded cluster: 1.37 or 1.30
+  KUBERNETES        release for a new embedded cluster: source (1.37, built from its Go
+                    modules), 1.30 to 1.34 or prebuilt (from conda-forge, with micromamba),
+                    or auto (prebuilt if it can be installed, otherwise source); the
+                    default is auto for make demo and make up, and source elsewhere
   ARGO              release for a new embedded cluster: 3.7, 3.6 or 4.1 (default: a lean
                     build of 3.7); an existing cluster keeps both of its releases
+  NODES             number of worker nodes of a new embedded cluster (default: one node
+                    for everything)
+  ZONES             number of zones for them (default: one per node)
   WORKLOADS         each: one StatefulSet per validator, as with Helm charts
   IMAGES            directory with the archives from build, made on this or another host;
                     with KUBE_CONTEXT, only the plugin is then compiled, unless it is in bin/
+  VERBOSE           1: print downloads and applied objects instead of writing out/demo.log
 HELP
 }
 
-# program NAME MODULE_DIR PACKAGE: builds bin/NAME.
-program() {
-	go -C "$2" build -ldflags "-s -w -X github.com/rollcall-dev/rollcall/internal/version.Version=$VERSION" -o "$PWD/bin/$1" "$3"
+# compile MODULE_DIR PACKAGE...: builds binaries into bin/. One command links them in parallel.
+compile() {
+	mkdir -p bin
+	go -C "$1" build -ldflags "-s -w -X github.com/rollcall-dev/rollcall/internal/version.Version=$VERSION" -o "$PWD/bin/" "${@:2}"
 }
 
 tools() {
-	mkdir -p bin
-	say "building the test cluster's tools"
-	program cluster test/cluster ./cmd/cluster
-	program argo-testbed test/argo ./cmd/argo-testbed
+	phase "building the test cluster's tools" "first run: about 40 s"
+	compile test/cluster ./cmd/cluster
+	compile test/argo ./cmd/argo-testbed
+}
+
+# from_source succeeds if KUBERNETES names the release that is built from its Go modules.
+from_source() {
+	local asked=${KUBERNETES:-source}
+	[ "$asked" = source ] || grep -qF "k8s.io/kubernetes v${asked#v}" test/cluster/cmd/kube/go.mod
+}
+
+# install_kubernetes installs a prebuilt release, and replaces KUBERNETES=auto by what is available.
+install_kubernetes() {
+	local asked=${KUBERNETES:-}
+	if [ "$asked" = auto ]; then
+		KUBERNETES=prebuilt
+		if ! command -v micromamba >/dev/null; then
+			KUBERNETES=source
+			note "with micromamba on the PATH, Kubernetes is downloaded instead of compiled"
+		fi
+	fi
+	! from_source || return 0
+	phase "installing Kubernetes from conda-forge" "first run: about 30 s"
+	cluster build && return
+	[ "$asked" = auto ] || exit 1
+	KUBERNETES=source
+	note "the installation failed${log_file:+ (see $log_file)}, so Kubernetes is built from source"
+}
+
+build_argo() {
+	local estimate="about 3 min"
+	! from_source || estimate="about 1 min" # Kubernetes has compiled the packages that both use
+	[ "${ARGO:-lean}" = lean ] || estimate="about 7 min"
+	phase "building Argo Workflows" "first run: $estimate"
+	bin/argo-testbed "$@" build >/dev/null
+}
+
+# The demo chain shares few packages with the other builds. At the lowest priority, it is
+# downloaded and compiled while they download, link, or wait for the cluster.
+precompiler='' precompiler_dir=''
+start_precompiler() {
+	precompiler_dir=$(mktemp -d)
+	set -m # a process group, which ends with its compilers
+	GOTMPDIR=$precompiler_dir nice -n 19 go -C images/demo-chain list -p 1 -export -deps . </dev/null >/dev/null 2>&1 3>&- 4>&- &
+	precompiler=$!
+	set +m
+}
+
+stop_precompiler() {
+	[ -n "$precompiler" ] || return 0
+	kill -- "-$precompiler" 2>/dev/null || true
+	wait "$precompiler" 2>/dev/null || true
+	rm -rf "$precompiler_dir" || true # a compiler may still be exiting
+	precompiler=
+}
+
+build_chain() {
+	phase "building the demo chain" "first run: about 2 min"
+	stop_precompiler
+	mkdir -p out
+	go run ./test/localnet/cmd/demo-chain-binary >out/demo-chain.path
 }
 
 # prepare installs Debian's packages and builds what takes long, once: it is all
 # kept in the cache folder.
 prepare() {
 	tools
-	bin/cluster packages
-	say "building Kubernetes (about 8 minutes on 2 cores, the first time)"
-	bin/cluster build
-	say "building Argo Workflows (several minutes, the first time)"
-	bin/argo-testbed build >/dev/null
-	say "building the demo chain (about 3 minutes, the first time)"
-	go run ./test/localnet/cmd/demo-chain-binary
+	cluster packages
+	install_kubernetes
+	if from_source; then
+		phase "building Kubernetes" "first run: about 7 min"
+		cluster build
+	fi
+	build_argo
+	build_chain
 }
 
 build() {
 	kind_of_chain
-	say "building Rollcall (several minutes the first time)"
-	mkdir -p bin out
-	program rollcall . ./cmd/rollcall
-	program rollcall-node . ./cmd/rollcall-node
-	program kubectl-rollcall . ./cmd/kubectl-rollcall
+	phase "building Rollcall" "first run: about 40 s"
+	mkdir -p out
+	compile . ./cmd/rollcall ./cmd/rollcall-node ./cmd/kubectl-rollcall
 	images/rollcall/image.sh bin --tag local.test/rollcall:dev --output out/rollcall.tar >out/rollcall.image
-	say "building the demo chain (several minutes the first time)"
-	go run ./test/localnet/cmd/demo-chain-binary >out/demo-chain.path
+	build_chain
 	install -m 0755 "$(cat out/demo-chain.path)" bin/demo-chain
 	if [ "$CHAIN" = exec ]; then
 		images/rollcall/image.sh bin --file "$PWD/bin/demo-chain:/usr/bin/demo-chain" --tag local.test/rollcall-exec:dev --output out/rollcall-exec.tar >out/rollcall-exec.image
@@ -93,7 +158,21 @@ build() {
 	images/demo-chain/image.sh bin --tag local.test/rollcall-demo-chain:dev --output out/demo-chain.tar >out/demo-chain.image
 }
 
-cluster() { bin/cluster --name "$NAME" "$@"; }
+# The cluster outlives this script, and must not keep the caller's output open.
+cluster() { bin/cluster --name "$NAME" "$@" 3>&- 4>&-; }
+
+start_cluster() {
+	local text="starting the cluster" estimate="about 20 s"
+	if cluster env >/dev/null 2>&1; then
+		[ "${KUBERNETES:-auto}${ARGO:-}" = auto ] || note "cluster $NAME exists and keeps its releases; to change them, run make down first"
+		KUBERNETES=
+	else
+		install_kubernetes
+		! from_source || text="building Kubernetes and $text" estimate="first run: about 7 min"
+	fi
+	phase "$text" "$estimate"
+	cluster up
+}
 
 # argo_testbed works on the embedded cluster, whose Argo it keeps.
 argo_testbed() { bin/argo-testbed --kubeconfig "$KUBECONFIG" "$@"; }
@@ -119,7 +198,7 @@ load() {
 	elif [ -n "${LOAD:-}" ]; then
 		for f in "$@"; do $LOAD "$f"; done
 	else
-		say "not loading images: set LOAD to the command that loads an archive into $CONTEXT"
+		note "not loading images: set LOAD to the command that loads an archive into $CONTEXT"
 	fi
 }
 
@@ -151,23 +230,29 @@ up() {
 	for archive in "${archives[@]}"; do
 		[ -z "$IMAGES" ] || [ -f "$archive" ] || die "IMAGES: $archive does not exist; make build writes it to out/"
 	done
+	[ -n "$CONTEXT" ] || [ "$EUID" = 0 ] || die "the embedded cluster needs root; use sudo, or set KUBE_CONTEXT to a cluster of your own"
+	if [ -z "${VERBOSE:-}" ]; then
+		echo "Downloads and applied objects are logged in out/demo.log. Estimates are for 2 cores."
+		start_log out/demo.log
+	fi
 	if [ -z "$CONTEXT" ]; then
 		tools
-		say "starting the embedded cluster (the first time builds Kubernetes: about 8 minutes on 2 cores)"
-		cluster up
+		[ -n "$IMAGES" ] || start_precompiler
+		start_cluster
 		target
-		say "building and installing Argo Workflows (several minutes the first time)"
-		argo_testbed build >/dev/null
+		build_argo --kubeconfig "$KUBECONFIG"
+		phase "installing Argo Workflows" "about 15 s"
 		# shellcheck disable=SC2046 # one archive a word
 		cluster load $(argo_testbed images)
 		argo_testbed install
 	else
+		phase "checking cluster $CONTEXT"
 		target
 		kubectl get crd workflows.argoproj.io >/dev/null || die "Argo Workflows is not installed in cluster $CONTEXT"
 	fi
 	[ -n "$IMAGES" ] || build
+	phase "starting the chain and Rollcall" "about 30 s"
 	load "${archives[@]}"
-	say "applying the CRDs, the chain and Rollcall"
 	kubectl apply --server-side --force-conflicts -k manifests/crds
 	kubectl apply --server-side -f manifests/overlays/demo/namespace.yaml
 	# So that "argo submit" and "kubectl get vnet" need no -n.
@@ -177,13 +262,16 @@ up() {
 	if [ -n "$NEW" ] && [ "$CHAIN" != cosmos ]; then # no Job makes their genesis
 		go run ./test/localnet/cmd/network --app "$APP" | kubectl apply --server-side -n $NS -f - >/dev/null
 	fi
-	local runs replicas
+	local runs
 	runs=$(kubectl -n $NS get vnet demo -o 'jsonpath={.spec.chain.adapter}' 2>/dev/null || echo "$CHAIN")
 	[ "$runs" = "$CHAIN" ] || die "the demo already runs a $runs chain; run make down first"
-	if [ "$WORKLOADS" = each ]; then
-		each
-		return
-	fi
+	if [ "$WORKLOADS" = each ]; then each; else shared; fi
+	stop_log
+}
+
+# shared starts the first validators in one StatefulSet.
+shared() {
+	local replicas
 	replicas=$(number statefulset/validator .spec.replicas)
 	if keep_replicas "$replicas"; then
 		kubectl kustomize "$OVERLAY" | apply_nodes validator
@@ -193,7 +281,6 @@ up() {
 		kubectl kustomize "$OVERLAY" | sed "s/^  replicas: 4\$/  replicas: $replicas/" | apply_nodes validator
 	fi
 	await_genesis
-	say "waiting for the validators"
 	await_pods validator
 	await_signatures
 }
@@ -206,7 +293,6 @@ each() {
 	done
 	kubectl kustomize "$OVERLAY" | kubectl apply --server-side --force-conflicts -f -
 	await_genesis
-	say "waiting for the validators"
 	for node in 0 1 2 3; do
 		await_pods "validator-$node-node"
 	done
@@ -229,7 +315,7 @@ apply_nodes() {
 	if [ "$(field "$set" .status.updatedReplicas)" = "$(field "$set" .status.replicas)" ]; then
 		kubectl -n $NS patch "$set" --type=merge -p "{\"spec\":{\"updateStrategy\":$before}}" >/dev/null
 	else
-		say "the pods of $1 keep their current template; to update them, run: kubectl rollcall roll" >&2
+		note "the pods of $1 keep their current template; to update them, run: kubectl rollcall roll"
 	fi
 }
 
@@ -242,7 +328,6 @@ await_pods() {
 await_genesis() {
 	[ -n "$NEW" ] && [ "$CHAIN" = cosmos ] || return 0
 	local job=app.kubernetes.io/component=genesis
-	say "waiting for the Job that generates the keys and the genesis"
 	kubectl -n $NS wait --for=condition=Complete --timeout=5m job -l $job && return
 	kubectl -n $NS logs -l $job --all-containers >&2 || true
 	die "the genesis Job did not complete; to find the cause, run: kubectl rollcall doctor"
@@ -252,7 +337,7 @@ await_genesis() {
 await_signatures() {
 	have_plugin
 	timeout --foreground 60 bin/kubectl-rollcall -n $NS verify >/dev/null 2>&1 ||
-		say "some validators are not signing; to list them, run: kubectl rollcall verify"
+		note "some validators are not signing; to list them, run: kubectl rollcall verify"
 }
 
 # keep_replicas REPLICAS: lets the API server keep the number of pods, whatever is
@@ -275,12 +360,12 @@ field() { kubectl -n $NS get "$1" -o jsonpath="{$2}"; }
 number() { field "$@" 2>/dev/null | grep . || echo 4; }
 
 # have_plugin builds it where IMAGES has spared the other builds.
-have_plugin() { [ -x bin/kubectl-rollcall ] || program kubectl-rollcall . ./cmd/kubectl-rollcall; }
+have_plugin() { [ -x bin/kubectl-rollcall ] || compile . ./cmd/kubectl-rollcall; }
 
-# plugin ARGUMENTS: shows a command of the plugin, and runs it.
+# plugin ESTIMATE ARGUMENTS: shows a command of the plugin, and runs it.
 plugin() {
-	say "kubectl rollcall $*"
-	bin/kubectl-rollcall -n $NS "$@"
+	phase "kubectl rollcall ${*:2}" "$1"
+	bin/kubectl-rollcall -n $NS "${@:2}"
 }
 
 run() {
@@ -290,26 +375,52 @@ run() {
 	wanted=$(number statefulset/validator .spec.replicas)
 	[ "$WORKLOADS" = one ] || wanted=$(number vnet/demo .status.wanted)
 	[ "$wanted" -ge 5 ] || wanted=5
-	plugin scale "$wanted" --reason demo
-	say "the ValidatorNetwork"
+	plugin "about 25 s" scale "$wanted" --reason demo
+	phase "kubectl get vnet"
 	kubectl -n $NS get vnet
-	plugin verify
+	plugin "" verify
+}
+
+# suggest VALIDATORS prints the commands to try next.
+suggest() {
+	local settings=${ROLLCALL_CLUSTER:+ ROLLCALL_CLUSTER=$NAME}${CONTEXT:+ KUBE_CONTEXT=$(printf %q "$CONTEXT")}
+	phase "the demo is running; make down$settings removes it. Try next:"
+	printf '\n  %-28s  # %s' "eval \"\$(make -s env$settings)\"" "point kubectl and argo at the demo" \
+		"kubectl rollcall status" "which validators sign now" \
+		"kubectl rollcall scale $1" "add validators, and prove that they sign"
+	echo
 }
 
 down() {
 	[ -z "$CONTEXT" ] || { kubectl --context "$CONTEXT" delete namespace $NS --ignore-not-found; return; }
-	[ -x bin/cluster ] || program cluster test/cluster ./cmd/cluster
+	[ -x bin/cluster ] || compile test/cluster ./cmd/cluster
 	cluster down
 	rm -rf out
 }
 
+finish() {
+	local code=$?
+	stop_precompiler
+	report_exit "$code"
+}
+trap finish EXIT
+trap 'exit 130' INT TERM
+
 case "${1:-}" in
-prepare | build | up | run | down) "$1" ;;
-demo) up && run ;;
+prepare | build | run | down) "$1" ;;
+up)
+	up
+	suggest 5
+	;;
+demo)
+	up
+	run
+	suggest 7
+	;;
 env)
 	if [ -n "$CONTEXT" ]; then
 		[ -e out/kubeconfig ] || die "run make demo first"
-		printf "export KUBECONFIG='%s'\n" "$PWD/out/kubeconfig"
+		printf "export KUBECONFIG='%s' PATH='%s':\$PATH\n" "$PWD/out/kubeconfig" "$PWD/bin"
 		exit 0
 	fi
 	[ -x bin/argo-testbed ] || die "run make demo first"
