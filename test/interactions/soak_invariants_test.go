@@ -96,7 +96,7 @@ func (s *soak) checkStops(t *testing.T) {
 	for _, stop := range s.observer.takeStops() {
 		// The old binary stops at the upgrade height, and a broken template does not sign.
 		stopped := s.upgradeHeight > 0 && s.audit.height >= s.upgradeHeight-1 && imageOf(stop.pod) == s.image
-		if stopped || broken(stop.pod) || slices.Contains(s.deleted, stop.pod.UID) {
+		if stopped || broken(stop.pod) || evictedFromLostNode(stop.pod) || slices.Contains(s.deleted, stop.pod.UID) {
 			continue
 		}
 		with := func(ordinal int) bool { return !slices.Contains(stop.down, s.podName(ordinal)) }

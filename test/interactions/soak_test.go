@@ -27,20 +27,24 @@ const (
 // TestSoak plays the simulator's random histories, each on a new devnet, and checks the invariants
 // of docs/concepts/safety.md with the test's own chain reader. A seed determines the history, not the timing.
 //
-// The cluster has one Kubernetes node, so a lost node and an isolated validator are both a frozen
-// pod. A lost reply is a kill of the API server. The setups immutable, unguarded, exits-at-halt,
-// sidecar and by-ordinal exist only in the simulator.
+// On a cluster with workers, nodes are really powered off, cut off and frozen, and each history gets
+// one more such fault. With one node, a lost node and an isolated validator are both a frozen pod.
+// A lost reply is a kill of the API server. The setups immutable, unguarded, exits-at-halt, sidecar
+// and by-ordinal exist only in the simulator.
 func TestSoak(t *testing.T) {
-	end := time.Now().Add(*soakDuration)
+	end, nodes := time.Now().Add(*soakDuration), max(1, len(workers(t)))
 	for seed := *firstSeed; seed == *firstSeed || time.Now().Before(end); seed++ {
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
 			h := history.Generate(seed)
+			if nodes > 1 {
+				h = withNodeFault(h)
+			}
 			t.Logf("history:\n%s", h)
-			s := newSoak(t, h)
+			s := newSoak(t, h, nodes > 1)
 			defer func() {
 				if t.Failed() {
 					s.logState(t)
-					t.Logf("to repeat this history: make test-soak SEED=%d SOAK=0s", seed)
+					t.Logf("to repeat this history: make test-soak SEED=%d SOAK=0s NODES=%d", seed, nodes)
 				}
 				s.delete(t)
 			}()
@@ -55,6 +59,8 @@ func TestSoak(t *testing.T) {
 type soak struct {
 	*network
 	setup history.Setup
+	// hasWorkers is true if the cluster has nodes that can fail.
+	hasWorkers bool
 	user
 	blame
 	history.Requests
@@ -68,14 +74,17 @@ type soak struct {
 	tasks, daemons []func() (done bool)
 }
 
-func newSoak(t *testing.T, h history.History) *soak {
+func newSoak(t *testing.T, h history.History, hasWorkers bool) *soak {
 	t.Helper()
-	s := &soak{setup: h.Setup, Requests: history.NewRequests()}
+	s := &soak{setup: h.Setup, hasWorkers: hasWorkers, Requests: history.NewRequests()}
 	s.network = newNetwork(t, options{
 		name: "soak", validators: history.InitialValidators, candidates: soakCandidates, jailAfter: soakJailAfter,
 		each: h.Setup.Each, onDelete: h.Setup.OnDelete, serverSide: true,
 		rotatesKeys: slices.ContainsFunc(h.Actions, func(a history.Action) bool { return a.Kind == history.Rotate }),
 	}, t.TempDir())
+	if hasWorkers {
+		s.loadUpgradeImage(t, h.Actions)
+	}
 	// Votes need an operator that keeps its stake.
 	for ordinal := history.InitialValidators - 2; ordinal >= 0; ordinal-- {
 		if !slices.ContainsFunc(h.Actions, func(a history.Action) bool { return a.Validator == ordinal }) {
@@ -120,6 +129,10 @@ func (s *soak) play(t *testing.T, actions []history.Action) {
 		s.until(t, "the delay of the history", func() bool { return !time.Now().Before(due) })
 		t.Logf("height %d: %s", s.audit.height, a)
 		s.disturbedAt = time.Now()
+		if s.hasWorkers && soakNodeFaults[a.Kind] != "" {
+			s.failNodeOf(t, a)
+			continue
+		}
 		if a.Kind.IsFault() {
 			s.inject(t, a)
 			continue
