@@ -90,6 +90,9 @@ func TestWorkers(t *testing.T) {
 
 	c.run(t, "node", "freeze", node)
 	c.run(t, "node", "kill", other)
+	c.run(t, "node", "cut", other)
+	require.Contains(t, c.refused(t, "status"), "node "+other+": killed", "a worse fault stays")
+	require.Contains(t, c.refused(t, "freeze", node), "cluster node --help")
 	require.Contains(t, c.refused(t, "load", "probe.yaml"), "node restore")
 	c.awaitField(t, "node/"+node, `{.status.conditions[?(@.type=="Ready")].status}`, "Unknown")
 	c.run(t, "down")

@@ -79,29 +79,38 @@ func (c *Cluster) Fail(ctx context.Context, f Fault, names []string) error {
 		return err
 	}
 	for _, n := range nodes {
-		own := c.dir.Of(n)
-		if had := faultOf(own); had == Killed || had == Frozen && f == Cut {
-			c.opts.Log("node %s stays %s", n.Name, had)
-			continue
+		had, next := faultOf(c.dir.Of(n)), f
+		if had == Killed || had == Frozen && f == Cut {
+			next = had
 		}
-		// The record comes first, so that Restore also undoes an interrupted command.
-		if err := recordFault(own, f); err != nil {
-			return err
-		}
-		err := c.ip(ctx, spec, sandbox.Unplug(n.Name))
-		switch {
-		case err != nil:
-		case f == Frozen:
-			err = supervisor.NewClient(own.ControlSocket()).Order(ctx, freezeOrder, n.Name)
-		case f == Killed:
-			err = supervisor.NewClient(c.dir.ControlSocket()).Do(ctx, n.Name, supervisor.Stop)
-		}
-		if err != nil {
+		if err := c.fail(ctx, spec, n, next); err != nil {
 			return fmt.Errorf("fail node %s: %w", n.Name, err)
 		}
-		c.opts.Log("node %s is %s", n.Name, f)
+		c.opts.Log("node %s is %s", n.Name, next)
 	}
 	return nil
+}
+
+func (c *Cluster) fail(ctx context.Context, spec state.Spec, n state.Node, f Fault) error {
+	own := c.dir.Of(n)
+	// The record comes first, so that Restore also undoes an interrupted command.
+	if err := recordFault(own, f); err != nil {
+		return err
+	}
+	// A worker that is killed already has no link.
+	if _, err := c.PID(ctx, n.Name); err == nil || f != Killed {
+		if err := c.ip(ctx, spec, sandbox.Unplug(n.Name)); err != nil {
+			return err
+		}
+	}
+	switch f {
+	case Frozen:
+		return supervisor.NewClient(own.ControlSocket()).Order(ctx, freezeOrder, n.Name)
+	case Killed:
+		return supervisor.NewClient(c.dir.ControlSocket()).Do(ctx, n.Name, supervisor.Stop)
+	default:
+		return nil
+	}
 }
 
 // Restore undoes the faults of workers. With wait it returns when Kubernetes reports them as ready.

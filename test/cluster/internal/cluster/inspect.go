@@ -130,6 +130,9 @@ func (c *Cluster) Do(ctx context.Context, name string, a supervisor.Action) erro
 	if err != nil {
 		return err
 	}
+	if _, err := spec.Worker(name); err == nil {
+		return fmt.Errorf("%w: %s is a node, not a component: see \"cluster node --help\"", ErrBadOption, name)
+	}
 	if err := supervisor.NewClient(c.dir.ControlSocket()).Do(ctx, component(spec, name), a); err != nil {
 		return fmt.Errorf("%s %s: %w", a, name, err)
 	}
