@@ -116,20 +116,20 @@ func containerdTOML(d state.Dir, s state.Spec, n state.Node) ([]byte, error) {
 // is routed, so Services work whether or not the kernel filters bridged
 // packets.
 func cniJSON(_ state.Dir, _ state.Spec, n state.Node) ([]byte, error) {
-	raw, err := json.MarshalIndent(object{
-		"cniVersion": "0.4.0",
-		"name":       "pods",
-		"plugins": []object{
-			{"type": "ptp", "ipam": object{
-				"type": "host-local",
-				// In memory: pods don't outlive a restart of the cluster.
-				"dataDir": "/run/cni-ipam",
-				"ranges":  [][]object{{{"subnet": PodRange(n)}}},
-				"routes":  []object{{"dst": "0.0.0.0/0"}},
-			}},
-			{"type": "portmap", "capabilities": object{"portMappings": true}},
-		},
-	}, "", "  ")
+	plugins := []object{
+		{"type": "ptp", "ipam": object{
+			"type": "host-local",
+			// In memory: pods don't outlive a restart of the cluster.
+			"dataDir": "/run/cni-ipam",
+			"ranges":  [][]object{{{"subnet": PodRange(n)}}},
+			"routes":  []object{{"dst": "0.0.0.0/0"}},
+		}},
+		{"type": "portmap", "capabilities": object{"portMappings": true}},
+	}
+	if n.IsWorker() {
+		plugins = append(plugins, object{"type": "tuning", "sysctl": object{"net.ipv4.tcp_retries2": tcpRetries}})
+	}
+	raw, err := json.MarshalIndent(object{"cniVersion": "0.4.0", "name": "pods", "plugins": plugins}, "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("render network configuration: %w", err)
 	}

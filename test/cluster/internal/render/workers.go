@@ -17,6 +17,10 @@ const (
 	// evicted. Kubernetes' defaults of 50 s and 300 s would make tests long. A kubelet renews its
 	// lease four times in this period, so a busy host does not lose a node by accident.
 	lostSeconds = 20
+	// tcpRetries makes a pod give up a connection to a lost node after 25 s, instead of Linux's
+	// 15 minutes. CometBFT rejects a peer that returns with a new address for that long: its own
+	// timeout does not fire while a write blocks.
+	tcpRetries = "6"
 )
 
 // Address is a node's address on the bridge that connects the nodes.
