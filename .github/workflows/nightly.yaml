@@ -22,11 +22,13 @@ jobs:
           - test-live
           - test-lock
           - test-names
+          - test-nodes
           - test-race
           - test-recovery
           - test-sim
           - test-sim-controls
           - test-soak
+          - test-soak NODES=4
           - test-steps TAGS=long
           - test-versions
     steps:
