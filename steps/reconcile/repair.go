@@ -84,7 +84,7 @@ func repairWith(ctx context.Context, s *step.Session, runner runs.Runner, r runs
 	if err != nil {
 		return err
 	}
-	switch end = end.Recorded(n); {
+	switch end = end.Recorded(n, o.Report.Repair.Operation); {
 	case end.Succeeded:
 		o.Ending, o.Message = Repaired, fmt.Sprintf("%s by %s", what, submitted)
 	case end.Busy():

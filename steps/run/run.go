@@ -1,8 +1,9 @@
-// Package run runs all steps of an operation in one process. Jobs use it, and so does every
-// workflow except scale-up and scale-down.
+// Package run runs all steps of an operation in one process. Jobs and workflows use it, except
+// the default entrypoints of scale-up and scale-down.
 //
 // The steps, their order and their safety checks are the same as with a container for each step.
 // The lock is released on every exit. If the process is killed, the next run takes the lock over.
+// A retry of a Workflow or Job whose operation has already succeeded only releases the lock.
 package run
 
 import (
@@ -12,7 +13,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/runs"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/acquirelock"
@@ -30,7 +33,30 @@ type Config struct{ step.Common }
 var Step = step.New("run", "run all steps of an operation in one process", run)
 
 func run(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
+	done, err := earlierSuccess(ctx, s)
+	switch {
+	case err != nil:
+		return step.Result{}, err
+	case done != nil:
+		res, err := inOrder(ctx, s, []step.Step{releaselock.Step})
+		res.Message = "an earlier attempt has succeeded: " + done.Message
+		return res, err
+	}
 	return operate(ctx, s.Together(), Chains[s.Common.Operation])
+}
+
+// earlierSuccess returns the record of an earlier attempt that has succeeded, or nil. A pod that is
+// lost after its last step is retried, although the plugin has already reported the success. To
+// repeat the operation then could undo the user's next one.
+func earlierSuccess(ctx context.Context, s *step.Session) (*v1alpha1.Operation, error) {
+	if kind := s.Common.RunKind; kind != "Workflow" && kind != "Job" || s.Common.DryRun {
+		return nil, nil
+	}
+	n, err := s.Store.Get(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return runs.Succeeded(n, s.Common.RunUID, string(s.Common.Operation)), nil
 }
 
 // Decision is an operation that a caller has decided upon itself.

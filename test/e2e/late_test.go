@@ -177,6 +177,8 @@ func instanceID(t *testing.T, d *demo) string {
 		out, code = d.rollcall(t, args...)
 		require.Zero(t, code, out)
 	}
+	// The plugin ends before Argo does, and no other controller would finish these workflows.
+	d.kubectl(t, "wait", "workflows", "-l", "workflows.argoproj.io/controller-instanceid=team-a", "--for=condition=Completed", "--timeout=2m")
 	l, err := d.dynamic.Resource(workflowResource).Namespace(namespace).List(request(t), metav1.ListOptions{LabelSelector: "workflows.argoproj.io/controller-instanceid=team-a"})
 	require.NoError(t, err)
 	require.Len(t, l.Items, 2)

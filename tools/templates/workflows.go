@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/internal/kube/runs"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
@@ -31,6 +32,9 @@ func (w workflow) Main() string {
 	}
 	return string(w.Name)
 }
+
+// OneContainer is the name of the alternative to a main template with a container for each step.
+func (workflow) OneContainer() string { return runs.OneContainer }
 
 // Containers are the steps that have a container in the main template.
 func (w workflow) Containers() []string {

@@ -258,3 +258,20 @@ spec:
             envFrom: *settings
             securityContext: *restricted
             resources: *resources
+    # kubectl rollcall selects this entrypoint, unless it differs from the template scale-up in
+    # more than its containers' names and commands.
+    - name: one-container
+      annotations:
+        workflows.argoproj.io/description: Runs the same steps in one container, which starts sooner.
+      retryStrategy: *retry
+      volumes: *volumes
+      containerSet:
+        volumeMounts: *mounts
+        containers:
+          - name: run
+            image: rollcall
+            command: [run]
+            env: *env
+            envFrom: *settings
+            securityContext: *restricted
+            resources: *resources

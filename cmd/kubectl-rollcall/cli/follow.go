@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/sethvargo/go-retry"
@@ -26,17 +27,25 @@ import (
 // if its Kubernetes node is lost.
 const drainTimeout = 5 * time.Second
 
+// startPoll is how often a pod or container that is about to start is checked.
+const startPoll = 200 * time.Millisecond
+
 // follower prints the logs of a run's pods in the background.
 type follower struct {
 	logPrinter
 	cancel      context.CancelFunc
+	end         func() // closes ended
 	ended, done chan struct{}
 }
 
 // follow starts to print the logs of the selected pods. The caller must call stop.
 func follow(ctx context.Context, s *step.Session, selector string, out, errOut io.Writer) *follower {
 	ctx, cancel := context.WithCancel(ctx)
-	f := &follower{logPrinter: logPrinter{progress: newProgress(out, errOut)}, cancel: cancel, ended: make(chan struct{}), done: make(chan struct{})}
+	f := &follower{
+		logPrinter: logPrinter{progress: newProgress(out, errOut), released: make(chan struct{}, 1)},
+		cancel:     cancel, ended: make(chan struct{}), done: make(chan struct{}),
+	}
+	f.end = sync.OnceFunc(func() { close(f.ended) })
 	go func() {
 		defer close(f.done)
 		f.followPods(ctx, s, selector, f.ended)
@@ -44,11 +53,27 @@ func follow(ctx context.Context, s *step.Session, selector string, out, errOut i
 	return f
 }
 
+// awaitRelease waits until the log of a run that has succeeded is printed up to its last step. The
+// log's stream ends only a second later.
+func (f *follower) awaitRelease() {
+	f.end()
+	timeout := time.After(drainTimeout)
+	for !f.afterRelease.Load() {
+		select {
+		case <-f.released:
+		case <-f.done:
+			return
+		case <-timeout:
+			return
+		}
+	}
+}
+
 // stop ends the output, and returns the results that were found in the logs. With drain it first
 // prints the rest of the logs.
 func (f *follower) stop(drain bool) runResults {
 	defer f.cancel()
-	close(f.ended)
+	f.end()
 	if drain {
 		select {
 		case <-f.done:
@@ -98,13 +123,18 @@ func (l *logPrinter) followPods(ctx context.Context, s *step.Session, selector s
 				l.followPod(ctx, pods, &pod)
 			}
 		}
-		if last {
+		// A short run can succeed before the kubelet reports that its pod is running.
+		if last && (len(list.Items) == 0 || printed[list.Items[len(list.Items)-1].Name]) {
 			return
+		}
+		pause, wake := time.Second, ended
+		if last {
+			pause, wake = startPoll, nil
 		}
 		select {
 		case <-ctx.Done():
-		case <-ended:
-		case <-time.After(time.Second):
+		case <-wake:
+		case <-time.After(pause):
 		}
 	}
 }
@@ -156,7 +186,7 @@ func (l *logPrinter) printTrial(image string, pod corev1.PodSpec) {
 
 // openLog opens a container's log as soon as the container has started.
 func openLog(ctx context.Context, log *rest.Request) (r io.ReadCloser, err error) {
-	err = retry.Do(ctx, retry.NewConstant(200*time.Millisecond), func(ctx context.Context) error {
+	err = retry.Do(ctx, retry.NewConstant(startPoll), func(ctx context.Context) error {
 		if r, err = log.Stream(ctx); apierrors.IsBadRequest(err) {
 			return retry.RetryableError(err) // the container is waiting to start
 		}

@@ -8,8 +8,10 @@ import (
 	"io"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/steps/releaselock"
 	"github.com/rollcall-dev/rollcall/steps/verifyconsensus"
 )
 
@@ -31,6 +33,9 @@ type runResults struct {
 	Verification *verifyconsensus.Report `json:"verification"`
 }
 
+// runStep is the step that runs all steps of an operation in one container.
+const runStep = "run"
+
 // executorLine matches the text that Argo's executor adds to a step's log.
 var executorLine = regexp.MustCompile(`^time=|^Error: exit status \d+$`)
 
@@ -41,6 +46,10 @@ type logPrinter struct {
 	// failure is the line of the step that failed in the current attempt. It is held back, because
 	// the command returns the same error unless the run is retried.
 	failure string
+	// afterRelease is true while the last step that has logged is release-lock. released receives a
+	// value when that becomes true.
+	afterRelease atomic.Bool
+	released     chan struct{}
 }
 
 // print prints a container's log, and reports whether its step failed. Lines that are not log
@@ -67,8 +76,22 @@ func (l *logPrinter) print(log io.Reader, container string) (failed bool) {
 			continue
 		}
 		l.printEntry(e)
+		l.noteStep(e.Step)
 	}
 	return failed
+}
+
+func (l *logPrinter) noteStep(step string) {
+	if step == runStep { // it logs on behalf of the other steps
+		return
+	}
+	last := step == releaselock.Step.Name()
+	if l.afterRelease.Store(last); last {
+		select {
+		case l.released <- struct{}{}:
+		default:
+		}
+	}
 }
 
 func (l *logPrinter) printEntry(e logEntry) {
@@ -77,6 +100,7 @@ func (l *logPrinter) printEntry(e logEntry) {
 	l.mu.Unlock()
 	switch {
 	case e.Message == "", e.Verification != nil: // the step prints its verification as a table too
+	case e.Step == runStep && e.Level == "INFO" && l.afterRelease.Load(): // it repeats the result of save-state
 	case e.For != "":
 		elapsed := ""
 		if d, err := time.ParseDuration(e.Elapsed); err == nil && d >= time.Second {

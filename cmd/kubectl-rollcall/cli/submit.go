@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os/user"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/rand"
@@ -15,9 +14,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/runs"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
-
-// startTimeout is how long a Workflow may wait for a controller before it is withdrawn.
-const startTimeout = time.Minute
 
 // submit submits the operation, follows the run, and returns its error.
 func (t *target) submit(cmd *cobra.Command, flags runner, values operation.Values) error {
@@ -28,20 +24,23 @@ func (t *target) submit(cmd *cobra.Command, flags runner, values operation.Value
 	}
 	fmt.Fprintf(out, "%s: %s\n", run, t.what)
 	logs := follow(ctx, t.session, run.Pods(), out, cmd.ErrOrStderr())
-	end, err := by.Follow(ctx, run, runs.Watch{StartTimeout: startTimeout, Withdraw: true, Waiting: logs.waiting})
-	t.results = logs.stop(err == nil)
-	if ctx.Err() != nil {
+	end, early, err := t.await(ctx, by, run, logs, isDryRun(values))
+	if early {
+		logs.awaitRelease()
+	}
+	t.results = logs.stop(err == nil && !early)
+	if ctx.Err() != nil && !early {
 		return fault.New(fault.Transient, "stopped following %s, which continues", run).Hint("%s", run.Inspect())
 	}
 	if err != nil {
 		return err
 	}
-	if !isDryRun(values) {
+	if !early && !isDryRun(values) {
 		n, err := t.session.Store.Get(ctx)
 		if err != nil {
 			return fmt.Errorf("cannot read the result of %s: %w", run, err)
 		}
-		end = end.Recorded(n)
+		end = end.Recorded(n, string(t.session.Common.Operation))
 	}
 	if !end.Succeeded && end.Busy() { // the step's message lists every field of the lock in one line
 		if err := currentHolder(ctx, t.session, t.network, run.String()+" could not acquire the lock; nothing was changed"); err != nil {

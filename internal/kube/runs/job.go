@@ -49,10 +49,11 @@ func (j Jobs) Submit(ctx context.Context, r Request) (Run, error) {
 		return Run{}, unsupported("CronJob", j.Namespace, c.Name, operation.ParamNoRollback)
 	}
 	job := r.job(c)
-	if _, err = j.Kube.BatchV1().Jobs(j.Namespace).Create(ctx, job, metav1.CreateOptions{}); err != nil {
+	created, err := j.Kube.BatchV1().Jobs(j.Namespace).Create(ctx, job, metav1.CreateOptions{})
+	if err != nil {
 		return Run{}, kube.Explain(err, "create", "jobs.batch", j.Namespace, job.Name)
 	}
-	return Run{Kind: jobKind, Namespace: j.Namespace, Name: job.Name}, nil
+	return Run{Kind: jobKind, Namespace: j.Namespace, Name: job.Name, UID: string(created.UID)}, nil
 }
 
 // sets reports whether a CronJob sets the variable of a parameter.

@@ -5,13 +5,14 @@ import (
 	"fmt"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // Recorded corrects an outcome with the network's status, which is authoritative. Argo may count a
 // pod that was lost with its node as succeeded, and a run that has done all its work as failed.
-// A dry run is not recorded.
-func (o Outcome) Recorded(n *v1alpha1.ValidatorNetwork) Outcome {
-	op := recordOf(n, o.UID)
+// operation is the one that the run was submitted for. A dry run is not recorded.
+func (o Outcome) Recorded(n *v1alpha1.ValidatorNetwork, operation string) Outcome {
+	op := recordOf(n, o.UID, operation)
 	switch {
 	case op == nil && o.Succeeded:
 		o.Succeeded, o.Failure = false, described("the pod is reported as succeeded, but the ValidatorNetwork's status has no such run")
@@ -27,13 +28,20 @@ func (o Outcome) Recorded(n *v1alpha1.ValidatorNetwork) Outcome {
 	return o
 }
 
-func recordOf(n *v1alpha1.ValidatorNetwork, uid string) *v1alpha1.Operation {
-	if last := n.Status.LastOperation; last != nil && last.Run.UID == uid {
-		return last
+// Succeeded returns the record of a run's operation if that has succeeded, and nil otherwise.
+func Succeeded(n *v1alpha1.ValidatorNetwork, uid, operation string) *v1alpha1.Operation {
+	if op := recordOf(n, uid, operation); op != nil && op.Phase == v1alpha1.OperationSucceeded {
+		return op
 	}
-	for i := range n.Status.History {
-		if n.Status.History[i].Run.UID == uid {
-			return &n.Status.History[i]
+	return nil
+}
+
+// recordOf returns the newest record of a run's operation. The UID alone is not enough: an upgrade
+// at a halt height first records a roll.
+func recordOf(n *v1alpha1.ValidatorNetwork, uid, operation string) *v1alpha1.Operation {
+	for _, op := range network.Operations(n) {
+		if op.Run.UID == uid && op.Type == operation {
+			return &op
 		}
 	}
 	return nil

@@ -46,6 +46,8 @@ const (
 // Run identifies a Workflow or a Job.
 type Run struct {
 	Kind, Namespace, Name string
+	// UID identifies the run in the lock and in the ValidatorNetwork's status.
+	UID string
 	// Existing is true if another client has already submitted the same request.
 	Existing bool
 }

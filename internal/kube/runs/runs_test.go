@@ -33,12 +33,13 @@ func TestShortNamesStayApart(t *testing.T) {
 func TestARunsEndIsReadFromTheRecord(t *testing.T) {
 	t.Parallel()
 	operation := func(uid string, phase v1alpha1.OperationPhase) v1alpha1.Operation {
-		return v1alpha1.Operation{Run: v1alpha1.RunReference{UID: uid}, Phase: phase, Step: "stake", Message: "no funds"}
+		return v1alpha1.Operation{Type: "upgrade", Run: v1alpha1.RunReference{UID: uid}, Phase: phase, Step: "stake", Message: "no funds"}
 	}
 	failure := func(summary string) runs.Failure { return runs.Failure{Report: fault.Report{Summary: summary}} }
 	last := operation("last", v1alpha1.OperationRunning)
 	n := &v1alpha1.ValidatorNetwork{Status: v1alpha1.ValidatorNetworkStatus{LastOperation: &last, History: []v1alpha1.Operation{
 		operation("good", v1alpha1.OperationSucceeded), operation("bad", v1alpha1.OperationFailed),
+		{Type: "roll", Run: v1alpha1.RunReference{UID: "rolled"}, Phase: v1alpha1.OperationSucceeded},
 	}}}
 	for name, c := range map[string]struct {
 		argo      runs.Outcome
@@ -52,8 +53,9 @@ func TestARunsEndIsReadFromTheRecord(t *testing.T) {
 		"the pod was lost, which Argo takes for success": {runs.Outcome{UID: "last", Succeeded: true}, false, "status shows that the run ended in step stake"},
 		"it never began, which Argo takes for success":   {runs.Outcome{UID: "other", Succeeded: true}, false, "has no such run"},
 		"it was refused before it was recorded":          {runs.Outcome{UID: "other", Failure: failure("(exit code 3)")}, false, "(exit code 3)"},
+		"only the roll for the halt height succeeded":    {runs.Outcome{UID: "rolled", Failure: failure("cancelled")}, false, "cancelled"},
 	} {
-		got := c.argo.Recorded(n)
+		got := c.argo.Recorded(n, "upgrade")
 		require.Equal(t, c.succeeded, got.Succeeded, name)
 		require.Contains(t, got.Report.Summary, c.says, name)
 	}

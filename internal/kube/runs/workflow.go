@@ -68,11 +68,10 @@ func (c *Workflows) get(ctx context.Context, name string) (*wfv1.Workflow, error
 	return c.workflows.Get(ctx, name, metav1.GetOptions{})
 }
 
-func (c *Workflows) create(ctx context.Context, w *wfv1.Workflow) error {
+func (c *Workflows) create(ctx context.Context, w *wfv1.Workflow) (*wfv1.Workflow, error) {
 	ctx, cancel := bounded(ctx)
 	defer cancel()
-	_, err := c.workflows.Create(ctx, w, metav1.CreateOptions{})
-	return err
+	return c.workflows.Create(ctx, w, metav1.CreateOptions{})
 }
 
 func (c *Workflows) template(ctx context.Context, name string) (*wfv1.WorkflowTemplate, error) {
@@ -108,20 +107,21 @@ func (c *Workflows) Submit(ctx context.Context, r Request) (Run, error) {
 		if i > 0 {
 			run.Name = fmt.Sprintf("%s-%d", run.Name, i+1)
 		}
-		err := c.create(ctx, r.workflow(run.Name))
+		w, err := c.create(ctx, r.workflow(run.Name, entrypoint(t)))
 		if err == nil {
+			run.UID = string(w.UID)
 			return run, nil
 		}
 		if !apierrors.IsAlreadyExists(err) {
 			return Run{}, kube.Explain(err, "create", "workflows.argoproj.io", c.namespace, run.Name)
 		}
-		w, err := c.get(ctx, run.Name)
+		w, err = c.get(ctx, run.Name)
 		switch {
 		case apierrors.IsNotFound(err): // deleted in the meantime
 		case err != nil:
 			return Run{}, kube.Explain(err, "get", "workflows.argoproj.io", c.namespace, run.Name)
 		case !w.Status.Fulfilled():
-			run.Existing = true
+			run.UID, run.Existing = string(w.UID), true
 			return run, nil
 		}
 	}
@@ -129,12 +129,12 @@ func (c *Workflows) Submit(ctx context.Context, r Request) (Run, error) {
 		Hint("argo list -n %s", c.namespace)
 }
 
-func (r Request) workflow(name string) *wfv1.Workflow {
+func (r Request) workflow(name, entrypoint string) *wfv1.Workflow {
 	w := &wfv1.Workflow{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{NetworkLabel: Short(r.Network, validation.LabelValueMaxLength)}}}
 	if r.Instance != nil && *r.Instance != "" {
 		w.Labels[instanceLabel] = *r.Instance
 	}
-	w.Spec.WorkflowTemplateRef = &wfv1.WorkflowTemplateRef{Name: r.Template}
+	w.Spec.WorkflowTemplateRef, w.Spec.Entrypoint = &wfv1.WorkflowTemplateRef{Name: r.Template}, entrypoint
 	add := func(name, value string) {
 		w.Spec.Arguments.Parameters = append(w.Spec.Arguments.Parameters, wfv1.Parameter{Name: name, Value: wfv1.AnyStringPtr(value)})
 	}

@@ -200,3 +200,22 @@ spec:
             envFrom: *settings
             securityContext: *restricted
             resources: *resources
+[[- if .ContainerPerStep]]
+    # kubectl rollcall selects this entrypoint, unless it differs from the template [[.Name]] in
+    # more than its containers' names and commands.
+    - name: [[.OneContainer]]
+      annotations:
+        workflows.argoproj.io/description: Runs the same steps in one container, which starts sooner.
+      retryStrategy: *retry
+      volumes: *volumes
+      containerSet:
+        volumeMounts: *mounts
+        containers:
+          - name: run
+            image: rollcall
+            command: [run]
+            env: *env
+            envFrom: *settings
+            securityContext: *restricted
+            resources: *resources
+[[- end]]

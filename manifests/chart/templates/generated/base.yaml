@@ -2569,6 +2569,107 @@ spec:
         optional: true
       name: ca
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Runs the same steps in one container, which starts sooner.
+    containerSet:
+      containers:
+      - command:
+        - run
+        env:
+        - name: ROLLCALL_OPERATION
+          value: scale-up
+        - name: ROLLCALL_VALIDATORS
+          value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
+        - name: ROLLCALL_NETWORK
+          value: '{{"{{"}}workflow.parameters.network}}'
+        - name: ROLLCALL_LOCK_WAIT
+          value: '{{"{{"}}workflow.parameters.lockWait}}'
+        - name: ROLLCALL_READY_TIMEOUT
+          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
+        - name: ROLLCALL_TROUBLE_AFTER
+          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
+        - name: ROLLCALL_DRY_RUN
+          value: '{{"{{"}}workflow.parameters.dryRun}}'
+        - name: ROLLCALL_USER
+          value: '{{"{{"}}workflow.parameters.user}}'
+        - name: ROLLCALL_REASON
+          value: '{{"{{"}}workflow.parameters.reason}}'
+        - name: ROLLCALL_RUN_KIND
+          value: Workflow
+        - name: ROLLCALL_RUN_NAME
+          value: '{{"{{"}}workflow.name}}'
+        - name: ROLLCALL_RUN_UID
+          value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_OUT
+          value: /out
+        - name: ROLLCALL_ORDER
+          value: acquire-lock load-keys plan scale wait-ready stake verify-consensus save-state release-lock
+        - name: ROLLCALL_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: ROLLCALL_HOST
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: ROLLCALL_CLUSTER
+          valueFrom:
+            configMapKeyRef:
+              key: name
+              name: rollcall-cluster
+              optional: true
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: run
+        resources: {{ .Values.resources | toJson }}
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
+      volumeMounts:
+      - mountPath: /out
+        name: out
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+    name: one-container
+    retryStrategy:
+      backoff:
+        duration: 2s
+        factor: 7
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
+      limit: "2"
+      retryPolicy: Always
+    volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: out
+    - name: clusters
+      secret:
+        optional: true
+        secretName: rollcall-clusters
+    - configMap:
+        name: rollcall-ca
+        optional: true
+      name: ca
+    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:
@@ -3411,6 +3512,109 @@ spec:
         name: ca
         readOnly: true
     name: release-lock
+    retryStrategy:
+      backoff:
+        duration: 2s
+        factor: 7
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'')'
+      limit: "2"
+      retryPolicy: Always
+    volumes:
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: out
+    - name: clusters
+      secret:
+        optional: true
+        secretName: rollcall-clusters
+    - configMap:
+        name: rollcall-ca
+        optional: true
+      name: ca
+    {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Runs the same steps in one container, which starts sooner.
+    containerSet:
+      containers:
+      - command:
+        - run
+        env:
+        - name: ROLLCALL_OPERATION
+          value: scale-down
+        - name: ROLLCALL_VALIDATORS
+          value: '{{"{{"}}workflow.parameters.validators}}'
+        - name: ROLLCALL_ABANDON_DELEGATIONS
+          value: '{{"{{"}}workflow.parameters.abandonDelegations}}'
+        - name: ROLLCALL_SIGNED_TX
+          value: '{{"{{"}}workflow.parameters.signedTx}}'
+        - name: ROLLCALL_NETWORK
+          value: '{{"{{"}}workflow.parameters.network}}'
+        - name: ROLLCALL_LOCK_WAIT
+          value: '{{"{{"}}workflow.parameters.lockWait}}'
+        - name: ROLLCALL_READY_TIMEOUT
+          value: '{{"{{"}}workflow.parameters.readyTimeout}}'
+        - name: ROLLCALL_TROUBLE_AFTER
+          value: '{{"{{"}}workflow.parameters.troubleAfter}}'
+        - name: ROLLCALL_DRY_RUN
+          value: '{{"{{"}}workflow.parameters.dryRun}}'
+        - name: ROLLCALL_USER
+          value: '{{"{{"}}workflow.parameters.user}}'
+        - name: ROLLCALL_REASON
+          value: '{{"{{"}}workflow.parameters.reason}}'
+        - name: ROLLCALL_RUN_KIND
+          value: Workflow
+        - name: ROLLCALL_RUN_NAME
+          value: '{{"{{"}}workflow.name}}'
+        - name: ROLLCALL_RUN_UID
+          value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_OUT
+          value: /out
+        - name: ROLLCALL_ORDER
+          value: acquire-lock load-keys plan unstake verify-consensus scale wait-ready save-state release-lock
+        - name: ROLLCALL_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: ROLLCALL_HOST
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: ROLLCALL_CLUSTER
+          valueFrom:
+            configMapKeyRef:
+              key: name
+              name: rollcall-cluster
+              optional: true
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: run
+        resources: {{ .Values.resources | toJson }}
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
+      volumeMounts:
+      - mountPath: /out
+        name: out
+      - mountPath: /etc/rollcall/clusters
+        name: clusters
+        readOnly: true
+      - mountPath: /etc/rollcall/ca
+        name: ca
+        readOnly: true
+    name: one-container
     retryStrategy:
       backoff:
         duration: 2s
