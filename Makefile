@@ -232,10 +232,10 @@ test-pace: ### a scale-up on a real chain that makes a block in PACE (1m), witho
 	$(call say,a chain with $(PACE) between blocks)
 	@PACE=$(PACE) $(GO) test -tags integration,long -count=1 -timeout 60m -v -run '^TestPace$$' ./test/integration
 
-ROUNDS ?= 5
-bench: ## measure times, counts and sizes against their goals; 40 minutes with ROUNDS=1
+ROUNDS ?= $(if $(ONLY),1,5)
+bench: ## measure times, counts and sizes against their goals; 40 minutes with ROUNDS=1; ONLY=speed selects the speed targets
 	$(call say,benchmarks)
-	@test/bench.sh -rounds $(ROUNDS)
+	@ONLY='$(ONLY)' test/bench.sh -rounds $(ROUNDS)
 
 bench-snapshot: ### of make bench, only the unpacking of a 2 GiB lz4 snapshot; needs 5 GiB in TMPDIR
 	$(call need,lz4,lz4)

@@ -1,28 +1,77 @@
 #!/usr/bin/env bash
-# bench.sh [flags of the end-to-end suite]: measures Rollcall and shows the figures
-# beside their goals. Counts and sizes that miss theirs fail; times are only shown.
-# The figures are in out/bench.json afterwards.
+# bench.sh [flags of the end-to-end suite]: measures Rollcall, prints the figures beside their
+# goals, and writes them to out/bench.json. A count or size that misses its goal fails the run;
+# times are only reported.
+#
+# ONLY selects parts, separated by commas. "speed" stands for the parts of the speed targets in
+# docs/reference/performance.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+
+speed=reconcile,image,batches,scale,upgrade
+on_api_server=(program lock reconcile proof board)                                  # subtests in test/integration
+on_cluster=(image growth batches scale answers costs argo watcher roll upgrade)     # subtests in test/e2e
+all=(packages snapshot "${on_api_server[@]}" page simulator "${on_cluster[@]}" names)
+
+IFS=', ' read -ra parts <<<"${ONLY:-${all[*]}}"
+IFS=', ' read -ra parts <<<"${parts[*]/#speed/$speed}"
+for part in "${parts[@]}"; do
+	[[ " ${all[*]} " == *" $part "* ]] || { echo "error: ONLY has the unknown part '$part'; choose from: speed ${all[*]}" >&2; exit 2; }
+done
+
+selected() { [[ " ${parts[*]} " == *" $1 "* ]]; }
+
+# among PARTS... prints the selected ones as alternatives of a regular expression.
+among() {
+	local part found=
+	for part; do
+		! selected "$part" || found+="|$part"
+	done
+	echo "${found#|}"
+}
+
 ROLLCALL_BENCH=$(mktemp)
 export ROLLCALL_BENCH
-trap 'rm -f "$ROLLCALL_BENCH"' EXIT
-test/demo/demo.sh prepare
-test/demo/demo.sh build
-echo "==> packages that a first make demo compiles"
-go test -count=1 -v ./test/demo
-echo "==> snapshots"
-make --no-print-directory bench-snapshot
-echo "==> the program, the lock, and a thousand validators on a real API server"
-INTEGRATION_PROGRAM=$PWD/bin/rollcall CGO_ENABLED=0 go test -tags integration,bench,long -count=1 -timeout 30m -v -run '^TestBench$' ./test/integration
-if command -v chromium >/dev/null; then
+# The figures that were measured are printed even if a later part fails.
+report() {
+	local code=$?
+	if [ "$code" = 0 ] || [ -s "$ROLLCALL_BENCH" ]; then
+		mkdir -p out
+		echo
+		go run ./test/bench/table "$ROLLCALL_BENCH" out/bench.json || code=1
+	fi
+	rm -f "$ROLLCALL_BENCH"
+	exit "$code"
+}
+trap report EXIT
+
+if selected packages; then
+	echo "==> packages that a first make demo compiles"
+	go test -count=1 -v ./test/demo
+fi
+if selected snapshot; then
+	echo "==> snapshots"
+	make --no-print-directory bench-snapshot
+fi
+subtests=$(among "${on_api_server[@]}")
+if [ -n "$subtests" ]; then
+	echo "==> on a real API server: $subtests"
+	test/demo/demo.sh prepare
+	test/demo/demo.sh build
+	INTEGRATION_PROGRAM=$PWD/bin/rollcall CGO_ENABLED=0 go test -tags integration,bench,long -count=1 -timeout 30m -v -run "^TestBench\$/^($subtests)\$" ./test/integration
+fi
+if selected page && command -v chromium >/dev/null; then
 	echo "==> the board's page in a browser"
 	CGO_ENABLED=0 go test -tags browser -count=1 -v -run '^TestHowFastThePageIs$' ./internal/board
 fi
-echo "==> the simulator"
-test/sim/run.sh bench
-echo "==> runs on the embedded cluster"
-TAGS=bench,long test/e2e/run.sh -run '^TestBench' "$@"
-mkdir -p out
-echo
-go run ./test/bench/table "$ROLLCALL_BENCH" out/bench.json
+if selected simulator; then
+	echo "==> the simulator"
+	test/sim/run.sh bench
+fi
+subtests=$(among "${on_cluster[@]}")
+pattern=${subtests:+"^TestBench\$/^($subtests)\$"}
+! selected names || pattern+="${pattern:+|}^TestBenchNames\$"
+if [ -n "$pattern" ]; then
+	echo "==> on the embedded cluster"
+	TAGS=bench,long test/e2e/run.sh -run "$pattern" "$@"
+fi

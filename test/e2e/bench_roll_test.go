@@ -19,10 +19,25 @@ import (
 	"github.com/rollcall-dev/rollcall/test/chainview"
 )
 
+// benchBatches compares a roll of 13 validators in the largest safe batches with one at a time.
+func (d *demo) benchBatches(t *testing.T) {
+	const validators = 13
+	d.at(t, validators)
+	from := d.chain().heightNow(t)
+	roll := func(atOnce string) float64 {
+		d.settledChain(t, validators)
+		return timeOf(func() { d.ok(t, "kubectl", pluginArgs("roll", "--at-once", atOnce)...) }).Seconds()
+	}
+	auto, single := roll("auto"), roll("1")
+	bench.Report(t, bench.AtMost("roll of 13 with --at-once auto, over one at a time", bench.Time, auto/single, 0.5, "times", fmt.Sprintf("%.1f s and %.1f s", auto, single)))
+	d.benchFaults(t, "the rolls of 13", from)
+}
+
 // benchRolls compares a roll of 4 with a hand that has Kubernetes restart one after another,
 // the next when the last one signs.
 func (d *demo) benchRolls(t *testing.T) {
 	d.at(t, 4)
+	first := d.chain().heightNow(t)
 	var took, byHand, gap, gapByHand []time.Duration
 	var pace float64
 	for range *rounds {
@@ -49,6 +64,7 @@ func (d *demo) benchRolls(t *testing.T) {
 	silent := d.rollWithOneSilent(t)
 	bench.Report(t, bench.AtMost("the same, with a validator that was ready and silent before", bench.Time, silent.Seconds()/pace, 4, "block times",
 		fmt.Sprintf("%.1f s", silent.Seconds())))
+	d.benchFaults(t, "the rolls of 4", first)
 }
 
 // medianPause is the time between two blocks, in seconds.
@@ -143,11 +159,12 @@ func (d *demo) rollWithOneSilent(t *testing.T) time.Duration {
 func (d *demo) benchUpgrades(t *testing.T) {
 	d.at(t, 4)
 	d.settledChain(t, 4)
-	image, height := d.plannedRelease(t, "v2")
+	from := d.chain().heightNow(t)
+	image, height := d.plannedRelease(t, "v2", blocksForVote+blocksForWorkflow)
 	d.ok(t, "kubectl", "rollcall", "-n", namespace, "upgrade", image)
 	run := d.stood(t, height)
 
-	image, height = d.plannedRelease(t, "v2 v3")
+	image, height = d.plannedRelease(t, "v2 v3", blocksForVote)
 	d.patch(t, "statefulset/"+statefulSet, m{"spec": m{"updateStrategy": m{"type": "OnDelete", "rollingUpdate": nil}}})
 	eventuallyEvery(t, 100*time.Millisecond, runLimit, "the upgrade's height", func(ctx context.Context) (bool, string) {
 		h, err := d.chain().Height(ctx)
@@ -156,16 +173,24 @@ func (d *demo) benchUpgrades(t *testing.T) {
 	d.kubectl(t, "set", "image", "statefulset/"+statefulSet, d.set(t).Spec.Template.Spec.Containers[0].Name+"="+image)
 	d.kubectl(t, "delete", "pods", "-l", "app.kubernetes.io/component=validator", "--wait=false")
 	hand := d.stood(t, height)
-	bench.Report(t, bench.AtMost("time without a block at an upgrade's height over a hand that is awake", bench.Time, run.Seconds()/hand.Seconds(), 1.2, "times",
+	bench.Report(t, bench.AtMost("time without a block in an upgrade, over the baseline", bench.Time, run.Seconds()/hand.Seconds(), 1.1, "times",
 		fmt.Sprintf("%.1f s and %.1f s", run.Seconds(), hand.Seconds())))
+	d.benchFaults(t, "the upgrades", from)
 }
+
+// How many one-second blocks an upgrade's preparation takes: the vote lasts 10 seconds, and the
+// workflow starts three pods in turn.
+const (
+	blocksForVote     = 25
+	blocksForWorkflow = 25
+)
 
 // plannedRelease brings the image of a program to the machine, and has the chain vote for the
 // last of its upgrades.
-func (d *demo) plannedRelease(t *testing.T, upgrades string) (image string, height int64) {
+func (d *demo) plannedRelease(t *testing.T, upgrades string, blocksAhead int64) (image string, height int64) {
 	t.Helper()
 	image = d.release(t, upgrades)
-	height = d.chain().heightNow(t) + voteBlocks
+	height = d.chain().heightNow(t) + blocksAhead
 	d.vote(t, upgrades[strings.LastIndexByte(upgrades, ' ')+1:], height)
 	return image, height
 }
@@ -182,7 +207,7 @@ func (d *demo) stood(t *testing.T, height int64) time.Duration {
 }
 
 // benchFaults counts what restarts must never cause, since a height at which all was well.
-func (d *demo) benchFaults(t *testing.T, from int64) {
+func (d *demo) benchFaults(t *testing.T, during string, from int64) {
 	t.Helper()
 	head := d.chain().heightNow(t)
 	now, jailed, slashed, double := d.chain().validators(t, head), 0, 0, 0
@@ -199,6 +224,6 @@ func (d *demo) benchFaults(t *testing.T, from int64) {
 			double++
 		}
 	}
-	bench.Report(t, bench.AtMost("jailed, slashed, and double signatures in rolls and upgrades", bench.Count, float64(jailed+slashed+double), 0, "",
+	bench.Report(t, bench.AtMost("jailed, slashed, and double signatures in "+during, bench.Count, float64(jailed+slashed+double), 0, "",
 		fmt.Sprintf("%d, %d and %d in %d blocks", jailed, slashed, double, head-from)))
 }

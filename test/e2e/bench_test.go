@@ -24,7 +24,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/steps"
 	"github.com/rollcall-dev/rollcall/test/bench"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
@@ -37,30 +36,22 @@ var rounds = flag.Int("rounds", 5, "how often TestBench repeats a comparison")
 // pod again. A hand doesn't wait for that; both are given it before their time runs.
 const silence = 22
 
-// TestBench compares Rollcall with a hand that does the same by the APIs as fast as
-// it can, in turns, and counts what a run costs.
+// TestBench compares Rollcall with scripted baselines that call the APIs directly, and counts what
+// a run costs. Each part can run alone; test/bench.sh selects them by name.
 func TestBench(t *testing.T) {
 	d := connect(t)
-	d.at(t, 4)
-	d.benchImage(t)
-	d.benchGrowth(t) // first: new nodes replay the whole chain, on the processors that all of them share
-	d.benchRatios(t)
-	d.benchAnswers(t)
-	d.benchCosts(t)
-	d.benchArgo(t)
-	d.benchEvents(t)
-}
+	t.Run("image", d.benchImage)
+	// These come first, because new nodes replay the whole chain on the CPUs that all nodes share.
+	t.Run("growth", d.benchGrowth)
+	t.Run("batches", d.benchBatches)
 
-// TestBenchRestarts measures restarts and upgrades. They come before TestBenchNames, which makes
-// the chain anew: what has upgraded can't go back.
-func TestBenchRestarts(t *testing.T) {
-	d := connect(t)
-	d.at(t, 4)
-	d.settledChain(t, 4)
-	from := d.chain().heightNow(t)
-	d.benchRolls(t)
-	d.benchUpgrades(t)
-	d.benchFaults(t, from)
+	t.Run("scale", d.benchScale)
+	t.Run("answers", d.benchAnswers)
+	t.Run("costs", d.benchCosts)
+	t.Run("argo", d.benchArgo)
+	t.Run("watcher", d.benchEvents)
+	t.Run("roll", d.benchRolls)
+	t.Run("upgrade", d.benchUpgrades) // last, because an upgrade cannot be undone
 }
 
 // benchImage reads what building the image printed.
@@ -82,45 +73,7 @@ func (d *demo) replicas(t *testing.T, n int) {
 	require.NoError(t, err)
 }
 
-// byHand takes 4 validators to 5, or back. It returns how long that took with the
-// wait for the same proof as Rollcall's, and without: up to the new one's first
-// signature, or stopping the old one's pod as soon as it left.
-func (d *demo) byHand(t *testing.T, to int) (careful, hasty time.Duration) {
-	t.Helper()
-	proof := int64(d.network(t, networkName).Spec.Safety.SignedBlocks)
-	start := time.Now()
-	if to == 5 {
-		d.replicas(t, 5)
-		d.synced(t, 4)
-		d.tx(t, 4, "stake")
-		hasty = d.firstSignature(t, 4).Sub(start)
-		d.later(t, proof-1)
-		return time.Since(start), hasty
-	}
-	address := d.address(t, 4)
-	d.tx(t, 4, "unstake")
-	eventuallyEvery(t, 100*time.Millisecond, runLimit, "leaving the set", func(context.Context) (bool, string) {
-		_, in := d.chain().validators(t, d.chain().heightNow(t))[address]
-		return !in, "still in it"
-	})
-	left := time.Now()
-	d.later(t, proof)
-	waited := time.Since(left)
-	d.replicas(t, 4)
-	d.untilGone(t, 4)
-	careful = time.Since(start)
-	return careful, careful - waited
-}
-
-func (d *demo) untilGone(t *testing.T, ordinal int) {
-	t.Helper()
-	eventuallyEvery(t, 100*time.Millisecond, runLimit, "the pod's end", func(ctx context.Context) (bool, string) {
-		_, err := d.kube.CoreV1().Pods(namespace).Get(ctx, workload.PodName(statefulSet, ordinal), metav1.GetOptions{})
-		return statusOf(err).Code == 404, fmt.Sprint(err)
-	})
-}
-
-// byRun does the same by a workflow, from argo submit to Succeeded.
+// byRun scales by a workflow, from argo submit to Succeeded.
 func (d *demo) byRun(t *testing.T, to int) time.Duration {
 	t.Helper()
 	operation := "scale-up"
@@ -189,54 +142,10 @@ func list(ds []time.Duration) string {
 	return strings.Join(out, " ")
 }
 
-// durations of the same change, made in three ways.
-type durations struct{ run, careful, hasty []time.Duration }
-
-func (ds *durations) byHand(careful, hasty time.Duration) {
-	ds.careful, ds.hasty = append(ds.careful, careful), append(ds.hasty, hasty)
-}
-
-// benchRatios compares runs from 4 to 5 and back with a hand.
-func (d *demo) benchRatios(t *testing.T) {
-	d.at(t, 4)
-	d.settledChain(t, 4)
-	var up, down durations
-	var byJob []time.Duration
-	for range *rounds {
-		d.later(t, silence)
-		up.byHand(d.byHand(t, 5))
-		d.settledChain(t, 5)
-		down.byHand(d.byHand(t, 4))
-
-		d.later(t, silence)
-		up.run = append(up.run, d.byRun(t, 5))
-		d.settledChain(t, 5)
-		down.run = append(down.run, d.byRun(t, 4))
-
-		d.later(t, silence)
-		byJob = append(byJob, timeOf(func() { d.ok(t, "kubectl", pluginArgs("scale", "5", "--without-argo")...) }))
-		d.settledChain(t, 5)
-		d.at(t, 4)
-	}
-	bench.Report(t, bench.AtMost("scale-up from 4 to 5 by a Job over a hand that waits for the proof", bench.Time, median(byJob)/median(up.careful), 1.25, "times",
-		fmt.Sprintf("medians %.1f s and %.1f s; by Job: %s", median(byJob), median(up.careful), list(byJob))))
-	for _, m := range []struct {
-		name string
-		of   durations
-	}{{"scale-up from 4 to 5", up}, {"scale-down from 5 to 4", down}} {
-		for _, hand := range []struct {
-			name string
-			took []time.Duration
-		}{{"a hasty hand", m.of.hasty}, {"a hand that waits for the proof", m.of.careful}} {
-			bench.Report(t, bench.AtMost(m.name+" over "+hand.name, bench.Time, median(m.of.run)/median(hand.took), 1.5, "times",
-				fmt.Sprintf("medians %.1f s and %.1f s; by run: %s; by hand: %s", median(m.of.run), median(hand.took), list(m.of.run), list(hand.took))))
-		}
-	}
-}
-
 // benchCosts counts the API requests and the memory of each step of a scale-up and a
 // scale-down.
 func (d *demo) benchCosts(t *testing.T) {
+	d.at(t, 4)
 	d.later(t, silence)
 	memory := sampleMemory(t)
 	for _, to := range []int{5, 4} {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"os/exec"
 	"slices"
@@ -33,7 +34,7 @@ func TestBench(t *testing.T) {
 	require.NotEmpty(t, os.Getenv(programVariable), "%s names the program to measure", programVariable)
 	t.Run("program", benchProgram)
 	t.Run("lock", benchLock)
-	t.Run("a thousand validators", benchThousand)
+	t.Run("reconcile", benchReconcile)
 	t.Run("proof", benchProof)
 	t.Run("board", benchBoard)
 }
@@ -170,29 +171,47 @@ func benchLock(t *testing.T) {
 // thousand is the size of the large network.
 const thousand = 1000
 
-func benchThousand(t *testing.T) {
-	c := newCrowd(t, thousand)
-	w := newWorld(t, setup{chainID: c.chainID, rpc: c.URL + "/{ordinal}", replicas: thousand, keys: []map[string][]byte{}, pod: demoPod(t), network: func(spec map[string]any) {
-		spec["validators"] = int64(thousand)
-		spec["safety"] = map[string]any{"maxValidators": int64(thousand)}
+// crowded returns a healthy network of n validators on the stand-in chain.
+func crowded(t *testing.T, n int) *world {
+	t.Helper()
+	c := newCrowd(t, n)
+	w := newWorld(t, setup{chainID: c.chainID, rpc: c.URL + "/{ordinal}", replicas: int32(n), keys: []map[string][]byte{}, pod: demoPod(t), network: func(spec map[string]any) {
+		spec["validators"] = int64(n)
+		spec["safety"] = map[string]any{"maxValidators": int64(n)}
 	}})
 	w.enroll(t, c)
-	w.declareAllReady(t, thousand)
+	w.declareAllReady(t, n)
+	return w
+}
 
-	env := map[string]string{"VALIDATORS": fmt.Sprint(thousand)}
+// cost runs a step, and returns its CPU time in seconds and its peak memory in MiB.
+func (w *world) cost(t *testing.T, step, says string, env map[string]string) (cpu, memory float64) {
+	t.Helper()
+	p := w.start(t, step, "large", env)
+	memory = p.peak()
+	e := p.wait(t)
+	require.Zero(t, e.code, "%s: %s", step, e.message.Message)
+	require.Contains(t, e.message.Message, says)
+	return (p.cmd.ProcessState.UserTime() + p.cmd.ProcessState.SystemTime()).Seconds(), memory
+}
+
+// benchReconcile measures reconcile, and the steps of a run that has nothing to do, in a large network.
+func benchReconcile(t *testing.T) {
+	// A pod has the garbage collector's defaults, whatever speeds up the compiler here.
+	t.Setenv("GOGC", "100")
+	hundred, _ := crowded(t, 100).cost(t, "reconcile", "no drift", map[string]string{"VALIDATORS": "100"})
+
+	w, env := crowded(t, thousand), map[string]string{"VALIDATORS": fmt.Sprint(thousand)}
+	cpu, memory := w.cost(t, "reconcile", "no drift", env)
+	bench.Report(t, bench.AtMost("1,000 validators: reconcile", bench.Time, cpu, 1.5, "s of CPU", ""))
+	bench.Report(t, bench.AtMost("1,000 validators: memory of reconcile", bench.Size, math.Round(memory), 52, "MiB", fmt.Sprintf("peak of %.1f MiB", memory)))
+	bench.Report(t, bench.AtMost("1,000 validators: CPU of reconcile, over that for 100", bench.Time, cpu/hundred, 12, "times", fmt.Sprintf("%.2f s and %.2f s", cpu, hundred)))
 	for _, s := range []struct{ step, says string }{
-		{"reconcile", "no drift"}, {"acquire-lock", "started by"},
-		{"plan", "nothing to do"}, {"verify-consensus", "verified at height"}, {"save-state", "1000 bonded, 1000 signing"},
+		{"acquire-lock", "started by"}, {"plan", "nothing to do"}, {"verify-consensus", "verified at height"}, {"save-state", "1000 bonded, 1000 signing"},
 	} {
-		p := w.start(t, s.step, "large", env)
-		memory := p.peak()
-		e := p.wait(t)
-		require.Zero(t, e.code, "%s: %s", s.step, e.message.Message)
-		require.Contains(t, e.message.Message, s.says)
-		cpu := p.cmd.ProcessState.UserTime() + p.cmd.ProcessState.SystemTime()
-		// Time of the processor, not of the clock: it is the same on a busy machine.
-		bench.Report(t, bench.AtMost("1,000 validators: "+s.step, bench.Time, cpu.Seconds(), 2, "s of CPU", e.message.Message))
-		bench.Report(t, bench.AtMost("1,000 validators: memory of "+s.step, bench.Size, memory, 96, "MiB", "most at a time"))
+		cpu, memory := w.cost(t, s.step, s.says, env)
+		bench.Report(t, bench.AtMost("1,000 validators: "+s.step, bench.Time, cpu, 2, "s of CPU", ""))
+		bench.Report(t, bench.AtMost("1,000 validators: memory of "+s.step, bench.Size, memory, 96, "MiB", "peak"))
 	}
 	w.must(t, "release-lock", "large", env)
 	u, err := w.networks().Get(t.Context(), "demo", metav1.GetOptions{})
