@@ -45,19 +45,11 @@ func (a *Adapter) Compare(ctx context.Context, d Described) (all []Fact, err err
 }
 
 func (a *Adapter) compare(ctx context.Context, e chain.Endpoint, d Described) (all []Fact, err error) {
-	p, height, err := ask(ctx, a, e, pathParams, nil, 0, parseParams)
+	s, err := a.readStaking(ctx, e)
 	if err != nil {
 		return nil, err
 	}
-	records, err := a.validators(ctx, e, height)
-	if err != nil {
-		return nil, err
-	}
-	set, err := a.Client.Set(ctx, e, height+1)
-	if err != nil {
-		return nil, err
-	}
-	begins, err := a.prefixes(ctx, e, records)
+	begins, err := a.prefixes(ctx, e, s.records)
 	if err != nil {
 		return nil, err
 	}
@@ -67,15 +59,15 @@ func (a *Adapter) compare(ctx context.Context, e chain.Endpoint, d Described) (a
 	equal("bech32Prefix", a.prefix, begins.account)
 	equal("validatorPrefix", a.valPrefix, begins.operator)
 	equal("consensusPrefix", a.consPrefix, begins.consensus)
-	equal("denom", a.denom, p.denom)
+	equal("denom", a.denom, s.denom)
 	reduction := ""
-	if told := a.reduction(records, set); told != nil {
+	if told := a.reduction(s.records, s.set); told != nil {
 		reduction = told.String()
 	}
 	equal("powerReduction", a.powerReduction.String(), reduction)
-	all = append(all, Fact{"commissionRate", decText(a.commission.rate), "at least " + decText(p.minCommission), a.commission.rate.Cmp(p.minCommission) < 0})
+	all = append(all, Fact{"commissionRate", decText(a.commission.rate), "at least " + decText(s.minCommission), a.commission.rate.Cmp(s.minCommission) < 0})
 
-	key, err := a.usedKey(ctx, e, records, begins)
+	key, err := a.usedKey(ctx, e, s.records, begins)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +80,7 @@ func (a *Adapter) compare(ctx context.Context, e chain.Endpoint, d Described) (a
 		return nil, err
 	}
 	all = append(all, price)
-	return a.compareNode(ctx, e, d, height, all)
+	return a.compareNode(ctx, e, d, s.height, all)
 }
 
 // usedKey returns the type of key that a staked validator's operator signs with; empty if
