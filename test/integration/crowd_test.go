@@ -212,8 +212,11 @@ func (c *crowd) commit(height int64) []byte {
 	return b
 }
 
-// query knows the stake records.
+// query knows the stake records, and that no upgrade is planned.
 func (c *crowd) query(path, data string) map[string]any {
+	if path == "/cosmos.upgrade.v1beta1.Query/CurrentPlan" {
+		return map[string]any{"code": 0, "height": fmt.Sprint(c.height()), "value": ""}
+	}
 	request, err := hex.DecodeString(data)
 	const operator = 2 // the bytes before the address: field 1 and its length
 	if i, ok := c.byOwner[string(request[min(operator, len(request)):])]; err == nil && ok && path == "/cosmos.staking.v1beta1.Query/Validator" {
