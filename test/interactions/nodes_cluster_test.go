@@ -56,17 +56,6 @@ func (n *network) kubeNode(t *testing.T, name string) *corev1.Node {
 	return node
 }
 
-// setZone changes the zone of a node until the test ends. A kubelet that restarts resets it.
-func (n *network) setZone(t *testing.T, node, zone string) {
-	t.Helper()
-	label := func(zone string) {
-		n.kubectl(t, "label", "node", node, "--overwrite", corev1.LabelTopologyZone+"="+zone)
-	}
-	before := n.kubeNode(t, node).Labels[corev1.LabelTopologyZone]
-	t.Cleanup(func() { label(before) })
-	label(zone)
-}
-
 // cordon keeps new pods off nodes until uncordon is called or the test ends.
 func (n *network) cordon(t *testing.T, nodes ...string) (uncordon func()) {
 	t.Helper()

@@ -46,7 +46,7 @@ var cniDirs = []string{"/usr/lib/cni", "/opt/cni/bin", "/usr/libexec/cni"}
 
 // cniPlugins are those that the cluster's network configuration names, and the
 // one that containerd always wants.
-var cniPlugins = []string{"ptp", "host-local", "portmap", "loopback"}
+var cniPlugins = []string{"ptp", "host-local", "portmap", "tuning", "loopback"}
 
 // systemDirs are searched beside PATH, which on Debian lacks them for users.
 var systemDirs = []string{"/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/local/bin", "/usr/bin", "/bin"}
