@@ -175,7 +175,7 @@ func (f *Facts) why(m member) string {
 
 // podProblems are the reasons that census.PodProblem gives, the most informative first.
 var podProblems = []census.Reason{
-	census.ReasonPodOverdue, census.ReasonPodCrashing, census.ReasonPodStuck,
+	census.ReasonNodeLost, census.ReasonPodOverdue, census.ReasonPodCrashing, census.ReasonPodStuck,
 	census.ReasonPodMissing, census.ReasonPodTerminating, census.ReasonPodNotReady,
 }
 
@@ -194,7 +194,7 @@ func (f *Facts) worst(ms []member) (member, census.Reason, string) {
 
 // trouble says what is wrong with the pods of validators.
 func (f *Facts) trouble(ms []member) string {
-	switch _, reason, message := f.worst(ms); {
+	switch m, reason, message := f.worst(ms); {
 	case f.Pods == nil:
 		return "Check the pods and their logs for the cause."
 	case reason == "":
@@ -204,7 +204,7 @@ func (f *Facts) trouble(ms []member) string {
 	case reason == census.ReasonPodNotReady, reason == census.ReasonPodTerminating:
 		return "The pod is not ready."
 	default:
-		return capitalize(sentence(message))
+		return strings.TrimSpace(capitalize(sentence(message)) + " " + capitalize(sentence(census.PodAdvice(f.Pods[m.ordinal], f.Now))))
 	}
 }
 

@@ -40,6 +40,8 @@ type Board struct {
 	spec   v1alpha1.ChainSpec
 	asked  []int
 	unable string
+
+	located time.Time // when the loop that reads the cluster last noted the pods' locations
 }
 
 // Options of a board.
@@ -147,10 +149,15 @@ func (b *Board) record(ctx context.Context) time.Duration {
 	})
 	if !b.now().troubled() {
 		b.note(func(f *Facts) { f.Pods, f.PodsErr = nil, nil })
+		if b.source.Zones != nil && time.Since(b.located) >= locateEvery {
+			pods, _ := b.source.Pods(ctx, n) // the permission is optional
+			b.locate(ctx, pods)
+		}
 		return recordEvery
 	}
 	pods, err := b.source.Pods(ctx, n)
 	b.note(func(f *Facts) { f.Pods, f.PodsErr = pods, err })
+	b.locate(ctx, pods)
 	return recordEvery
 }
 

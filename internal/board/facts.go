@@ -7,6 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/domains"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 )
@@ -31,6 +32,8 @@ type Facts struct {
 	// is missing; PodsErr is why they can't be.
 	Pods    map[int]*corev1.Pod
 	PodsErr error
+	// Locations are where the pods ran when they were last read, by ordinal.
+	Locations map[int]domains.Location
 
 	Chain Chain
 	// Diagnosis is nil unless the chain is halted or no node responds.

@@ -25,6 +25,8 @@ type Picture struct {
 	More   string `json:"more,omitempty"`
 	Others string `json:"others,omitempty"`
 
+	Domains []Domains `json:"domains,omitempty"`
+
 	Work       Work        `json:"work"`
 	Conditions []Condition `json:"conditions,omitempty"`
 	History    []Past      `json:"history,omitempty"`
@@ -49,6 +51,20 @@ type Power struct {
 	Faults int    `json:"faults"`
 	Needed string `json:"needed"`
 	Spare  string `json:"spare"`
+}
+
+// Domains are the failure domains of one kind.
+type Domains struct {
+	Title   string   `json:"title"`
+	Verdict string   `json:"verdict"`
+	Each    []Domain `json:"each,omitempty"`
+}
+
+// Domain is a Kubernetes node or a zone, with its share of the voting power.
+type Domain struct {
+	Name  string `json:"name"`
+	Share string `json:"share,omitempty"`
+	Halts bool   `json:"halts,omitempty"` // its loss would halt the chain
 }
 
 // Advice is something to do, why, and a command for it.

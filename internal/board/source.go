@@ -11,6 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/domains"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
@@ -25,6 +26,8 @@ type Source struct {
 	Network func(context.Context) (*v1alpha1.ValidatorNetwork, error)
 	Lock    func(context.Context, *v1alpha1.ValidatorNetwork) (lock.Standing, error)
 	Pods    func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, error)
+	// Zones returns the zones of the pods' Kubernetes nodes. Without it no failure domains are shown.
+	Zones func(context.Context, map[int]*corev1.Pod) domains.Zones
 	// Nodes makes the way to the nodes of the ordinals. If this process has none it says why.
 	Nodes func(n *v1alpha1.ValidatorNetwork, ordinals []int) (nodes chain.Observer, endpoints []chain.Endpoint, unasked string, err error)
 	// Diagnose finds the cause of a halt. It may be nil, or return no diagnosis.
@@ -126,7 +129,11 @@ func throughPod(n *v1alpha1.ValidatorNetwork, ordinal int) (chain.Endpoint, erro
 func from(s *step.Session) Source {
 	var of string // the lock that is open: it remembers what it has seen
 	var l *lock.Lock
+	var nodes domains.NodeReader
 	return Source{
+		Zones: func(ctx context.Context, pods map[int]*corev1.Pod) domains.Zones {
+			return nodes.Zones(ctx, s.Clients, pods)
+		},
 		Network: s.Store.Get,
 		Lock: func(ctx context.Context, n *v1alpha1.ValidatorNetwork) (lock.Standing, error) {
 			if l == nil || of != n.Spec.Lock.Name {

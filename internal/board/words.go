@@ -48,7 +48,7 @@ func Say(f *Facts) Picture {
 		p.Aloud = p.Headline
 	}
 	p.Title = p.Headline + " · " + n.Name
-	p.Power = r.bar(f, s)
+	p.Power, p.Domains = r.bar(f, s), failureDomains(f, r, s)
 	register(&p, f, r, s)
 	return p
 }

@@ -20,6 +20,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census/domains"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -106,6 +107,8 @@ type Census struct {
 	Others []chain.Member
 	// Witnesses are those of spec.chain.witnesses, with their responses.
 	Witnesses []Witness
+
+	zones domains.Zones // nil until ReadZones
 }
 
 // Running is how many validators the network has now, those aside that are retired: the
@@ -152,6 +155,8 @@ type Taker struct {
 	Witnesses []Witness
 	// Route returns the endpoint of a validator's node; nil uses spec.chain.rpc.
 	Route func(ordinal int) chain.Endpoint
+
+	nodeReader domains.NodeReader
 }
 
 // askEach asks about every ordinal, at most parallel at a time, and returns for each the answer

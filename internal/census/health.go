@@ -40,6 +40,7 @@ const (
 	ReasonNodeUnreachable  Reason = "NodeUnreachable"
 	ReasonPodMissing       Reason = "PodMissing"
 	ReasonPodOverdue       Reason = "PodOverdue" // still exists after its deletion time
+	ReasonNodeLost         Reason = "NodeLost"   // the pod's Kubernetes node does not respond
 	ReasonPodTerminating   Reason = "PodTerminating"
 	ReasonPodCrashing      Reason = "PodCrashing"
 	ReasonPodStuck         Reason = "PodStuck" // cannot be scheduled or started
@@ -144,7 +145,13 @@ func PodProblem(p *corev1.Pod, now time.Time) (Reason, string) {
 	}
 	switch trouble := workload.Trouble(p); {
 	case p.DeletionTimestamp != nil && now.Sub(p.DeletionTimestamp.Time) > deletionSlack:
-		return ReasonPodOverdue, fmt.Sprintf("pod %s%s is past its deletion time %s", p.Name, where, p.DeletionTimestamp.UTC().Format(time.RFC3339))
+		message := fmt.Sprintf("pod %s%s is past its deletion time %s", p.Name, where, p.DeletionTimestamp.UTC().Format(time.RFC3339))
+		if workload.NodeLost(p) {
+			message += ", and that node does not respond"
+		}
+		return ReasonPodOverdue, message
+	case workload.NodeLost(p):
+		return ReasonNodeLost, fmt.Sprintf("Kubernetes node %s of pod %s does not respond", p.Spec.NodeName, p.Name)
 	case trouble != "" && workload.CrashLooping(p):
 		return ReasonPodCrashing, trouble
 	case trouble != "":
@@ -155,6 +162,15 @@ func PodProblem(p *corev1.Pod, now time.Time) (Reason, string) {
 		return ReasonPodNotReady, fmt.Sprintf("pod %s%s is not ready", p.Name, where)
 	}
 	return "", ""
+}
+
+// PodAdvice is the safe next step for a pod that may still run on an unreachable Kubernetes node;
+// empty for any other pod.
+func PodAdvice(p *corev1.Pod, now time.Time) string {
+	if reason, _ := PodProblem(p, now); reason == ReasonNodeLost || reason == ReasonPodOverdue {
+		return workload.LostNodeAdvice(p)
+	}
+	return ""
 }
 
 // ChainHealth is the verdict on the chain.

@@ -46,6 +46,11 @@ func TestEachValidatorHasOneVerdict(t *testing.T) {
 		"it has just joined":                {"--------NN", nil, census.Degraded, census.ReasonJoining, ""},
 		"nothing explains its silence":      {silent, nil, census.Down, census.ReasonSilent, ""},
 		"its Kubernetes node is lost": {
+			silent, func(_ *census.Census, v *census.Validator) {
+				v.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}, {Type: corev1.ContainersReady, Status: corev1.ConditionTrue}}
+			}, census.Down, census.ReasonNodeLost, "Kubernetes node worker-2 of pod validator-0 does not respond",
+		},
+		"its pod is not ready": {
 			silent, func(_ *census.Census, v *census.Validator) { v.Pod.Status.Conditions = nil }, census.Down, census.ReasonPodNotReady, "validator-0 on Kubernetes node worker-2",
 		},
 		"its pod outlives its deletion": {silent, deleted(time.Minute), census.Down, census.ReasonPodOverdue, "validator-0 on Kubernetes node worker-2 is past its deletion time 2026-01-01T11:59:00Z"},

@@ -15,6 +15,7 @@ const (
 	Integer
 	Boolean
 	Duration
+	Concurrency // an AtOnce
 )
 
 // Parameter is an input of an operation. It has three spellings: lockWait in a workflow,

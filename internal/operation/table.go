@@ -186,8 +186,8 @@ before the next one restarts. A validator that does not sign with a new template
 		Own: []Parameter{
 			{Name: ParamNames, Description: "Comma-separated names of the validators to restart, or empty for all; pod names if they share a StatefulSet."},
 			{
-				Name: "atOnce", Kind: Integer, Default: "1", AlwaysSent: true,
-				Description: "Maximum number of concurrent restarts, if the quorum allows them; the first validator restarts alone.",
+				Name: "atOnce", Kind: Concurrency, Default: "1", AlwaysSent: true,
+				Description: "Maximum number of concurrent restarts, or auto for the largest batches that the quorum and the fault budget allow; the first validator restarts alone.",
 			},
 			{
 				Name: ParamNoRollback, Kind: Boolean, Default: "false", InCronJob: true,
@@ -198,6 +198,7 @@ before the next one restarts. A validator that does not sign with a new template
 		Command: Command{
 			Name: Roll, Argument: ParamNames, Args: "[NAME...]",
 			Example: `  kubectl rollcall roll --reason "new image"
+  kubectl rollcall roll --at-once auto
   kubectl rollcall roll validator-2`,
 		},
 		Retry:    RetryRestarted,

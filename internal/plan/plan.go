@@ -60,6 +60,8 @@ type Plan struct {
 	Idle []string `json:"idle,omitempty"`
 	// Delegations are the stakes of other accounts that a removal affects.
 	Delegations []Delegation `json:"delegations,omitempty"`
+	// Domains are the failure domains afterwards. The recorded plan omits them.
+	Domains []Forecast `json:"domains,omitempty"`
 	// Rolling is what a roll restarts.
 	Rolling *Rolling `json:"rolling,omitempty"`
 	// Moving is the key that a handover moves.

@@ -112,7 +112,7 @@ func StartRoll(c *census.Census, wanted, named workload.Wanted, before *Rolling)
 // away; then those outside of the set; then the others, the weakest first, and of equal ones
 // those that joined first: later ones often know the network through them. No validator that
 // signs is restarted while another member of this deployment is not Available.
-func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left workload.Wanted, atOnce int) (batch []census.Validator, waitFor string, refusal error) {
+func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left workload.Wanted, atOnce operation.AtOnce) (batch []census.Validator, waitFor string, refusal error) {
 	var silent, outside, signing, unavailable []census.Validator
 	for _, v := range c.Validators {
 		switch {
@@ -146,11 +146,10 @@ func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left workload.W
 	slices.SortStableFunc(signing, func(a, b census.Validator) int {
 		return cmp.Or(cmp.Compare(a.Power(), b.Power()), cmp.Compare(a.Ordinal, b.Ordinal))
 	})
-	k := min(mayStop(n, c, signing), max(1, atOnce))
-	if k == 0 {
+	if batch = restartBatch(n, c, signing, atOnce); len(batch) == 0 {
 		return nil, "", refuseStop(c.Power, signing[0], c)
 	}
-	return signing[:k], "", nil
+	return batch, "", nil
 }
 
 // justReady reports whether a validator may sign already, although the commits do not show it yet.
@@ -218,7 +217,7 @@ func refuseStop(p quorum.Power, v census.Validator, c *census.Census) error {
 
 // MakeRoll plans a roll: the batches as they come if each one signs again. The first is the
 // trial, which atOnce doesn't enlarge.
-func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce int) (*Plan, error) {
+func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce operation.AtOnce) (*Plan, error) {
 	p := &Plan{Operation: operation.Roll, Wanted: c.Running(), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(), Rolling: &r}
 	what := "restart"
 	if r.Fresh {
@@ -238,7 +237,7 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce 
 		p.batch(c, batch, c.Power, c.Power, c.Power)
 		return p, nil
 	}
-	for most := 1; len(left) > 0; most = atOnce {
+	for most := operation.AtOnce(1); len(left) > 0; most = atOnce {
 		batch, waitFor, err := NextRestart(n, c, left, most)
 		if err != nil {
 			return nil, err

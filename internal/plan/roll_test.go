@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
@@ -97,7 +98,7 @@ func TestTheNextRestart(t *testing.T) {
 	for name, c := range map[string]struct {
 		facts   facts
 		left    workload.Wanted
-		atOnce  int
+		atOnce  operation.AtOnce
 		want    string // ordinals
 		waits   string
 		refused string

@@ -30,6 +30,9 @@ func (p *Plan) Write(w io.Writer) error {
 	default:
 		fmt.Fprintf(w, "Plan: %s from %d to %d validators, at height %d (a block every %s)\n", p.Operation, p.Replicas, p.Wanted, p.Height, p.Interval)
 	}
+	for _, f := range p.Domains {
+		f.write(w)
+	}
 	if p.Empty() {
 		_, err := fmt.Fprintln(w, "Nothing to do.")
 		return err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // Help implements Step.
@@ -48,6 +49,8 @@ func typeName(t reflect.Type) string {
 		return "duration"
 	case reflect.TypeFor[Validators]():
 		return "number"
+	case reflect.TypeFor[operation.AtOnce]():
+		return "number|auto"
 	case reflect.TypeFor[Operation]():
 		return "word"
 	case reflect.TypeFor[Names]():

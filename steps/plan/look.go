@@ -7,6 +7,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -35,6 +37,13 @@ func look(ctx context.Context, s *step.Session) (*census.Census, error) {
 		return nil, err
 	}
 	return c, refuseRetired(c, ks)
+}
+
+// readZones reads Nodes for a plan that depends on zones, and for one that a user only inspects.
+func readZones(ctx context.Context, s *step.Session, c *census.Census, atOnce operation.AtOnce) {
+	if s.Common.DryRun || plan.NeedsZones(s.Network, atOnce) {
+		s.ReadZones(ctx, c)
+	}
 }
 
 // refuseRetired refuses Secrets that hold a key which the chain has swapped for another.

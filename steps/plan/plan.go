@@ -29,11 +29,11 @@ type Config struct {
 	awaitheight.Target
 	resync.Source
 	waitready.Patience
-	Yes          bool `desc:"for a resync: confirms that the previous chain data is deleted"`
-	NoRollback   bool `split_words:"true" desc:"for a roll: keep the new pod template on a validator that does not sign with it, for releases that migrate data"`
-	AtOnce       int  `split_words:"true" default:"1" desc:"for a roll: maximum number of concurrent restarts"`
-	OldIsStopped bool `split_words:"true" desc:"for a handover: confirms that the remote signer that had the key is stopped and cannot sign again"`
-	Floor        int  `desc:"for a handover to this network: the minimum signing height that the source network printed; if unset, the node runs without the key"`
+	Yes          bool             `desc:"for a resync: confirms that the previous chain data is deleted"`
+	NoRollback   bool             `split_words:"true" desc:"for a roll: keep the new pod template on a validator that does not sign with it, for releases that migrate data"`
+	AtOnce       operation.AtOnce `split_words:"true" default:"1" desc:"for a roll: maximum number of concurrent restarts, or auto"`
+	OldIsStopped bool             `split_words:"true" desc:"for a handover: confirms that the remote signer that had the key is stopped and cannot sign again"`
+	Floor        int              `desc:"for a handover to this network: the minimum signing height that the source network printed; if unset, the node runs without the key"`
 
 	AbandonDelegations bool `split_words:"true" desc:"confirms a removal in a network with spec.safety.protectDelegations"`
 }
@@ -151,6 +151,7 @@ func accept(ctx context.Context, s *step.Session, p *plan.Plan) (step.Result, er
 // record, without its details.
 func recordPlan(ctx context.Context, s *step.Session, p *plan.Plan) error {
 	short := *p
+	short.Domains = nil
 	b, err := json.Marshal(short)
 	if err == nil && len(b) > plan.MaxRecord {
 		short.Changes, short.Batches, short.Delegations = nil, nil, nil

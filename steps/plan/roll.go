@@ -75,10 +75,12 @@ func planRoll(ctx context.Context, s *step.Session, cfg Config) (step.Result, er
 			return step.Result{}, err
 		}
 	}
+	readZones(ctx, s, c, cfg.AtOnce)
 	p, err := plan.MakeRoll(s.Network, c, r, cfg.AtOnce)
 	if err != nil {
 		return step.Result{}, err
 	}
+	p.Predict(c.Placement())
 	return accept(ctx, s, p)
 }
 

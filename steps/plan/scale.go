@@ -47,6 +47,12 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 		_, err = refuseNearUpgrade(ctx, s, c)
 	}
 	if err == nil {
+		readZones(ctx, s, c, 1)
+		change := plan.Membership{Network: s.Network, Census: c, Operation: p.Operation, Wanted: s.Wanted, Stake: power}
+		p.Predict(change.After())
+		err = change.RefusePlan()
+	}
+	if err == nil {
 		err = refuseWithoutSync(ctx, s, c)
 	}
 	if err == nil {

@@ -26,6 +26,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -37,8 +38,8 @@ import (
 type Config struct {
 	step.Common
 	waitready.Patience
-	AtOnce        int        `split_words:"true" default:"1" desc:"maximum number of validators to restart concurrently, within the quorum rules; the first signing validator is always restarted alone"`
-	SettleTimeout step.Limit `split_words:"true" default:"10 blocks, at least 1m" desc:"how long to wait for an unavailable validator before a restart is refused; in an upgrade, how long to wait for a node that is behind"`
+	AtOnce        operation.AtOnce `split_words:"true" default:"1" desc:"maximum number of validators to restart concurrently, within the quorum rules, or auto for the largest such batches, by failure domain; the first signing validator is always restarted alone"`
+	SettleTimeout step.Limit       `split_words:"true" default:"10 blocks, at least 1m" desc:"how long to wait for an unavailable validator before a restart is refused; in an upgrade, how long to wait for a node that is behind"`
 }
 
 const summary = "restart validators one after another, and verify that each signs before the next restart"
@@ -166,7 +167,7 @@ func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, 
 		case !moves:
 			return false, fmt.Sprintf("a block after height %d", c.Height), nil
 		default:
-			chosen, refusal = r.choose(c, left)
+			chosen, refusal = r.choose(ctx, c, left)
 		}
 		if refusal != nil {
 			return false, step.Line(refusal), nil //nolint:nilerr // a refusal may pass
@@ -215,10 +216,13 @@ func lineOf(err error) string {
 }
 
 // choose returns the next batch on a running chain. The first member goes alone, as a trial.
-func (r *roller) choose(c *census.Census, left workload.Wanted) ([]census.Validator, error) {
-	atOnce := 1
+func (r *roller) choose(ctx context.Context, c *census.Census, left workload.Wanted) ([]census.Validator, error) {
+	atOnce := operation.AtOnce(1)
 	if r.tried {
 		atOnce = r.c.AtOnce
+	}
+	if atOnce > 1 && plan.NeedsZones(r.s.Network, atOnce) {
+		r.s.ReadZones(ctx, c)
 	}
 	batch, waitFor, err := plan.NextRestart(r.s.Network, c, left, atOnce)
 	if waitFor != "" {

@@ -48,13 +48,19 @@ func stake(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	if err != nil {
 		return step.Result{}, err
 	}
-	q := queue{network: s.Network, wanted: s.Wanted, power: power, failed: map[int]error{}}
+	q := queue{network: s.Network, wanted: s.Wanted, power: power, failed: map[int]error{}, rule: rule{operation: string(s.Common.Operation)}}
+	pick := func(c *census.Census) (staking.Pick, error) {
+		if !q.rule.checked && plan.NeedsZones(s.Network, 1) {
+			s.ReadZones(ctx, c)
+		}
+		return q.pick(c)
+	}
 	staked, sent := 0, 0
 	join := staking.Move{Reason: "Staked", Done: "staked", Note: staking.NoteJoined, Send: func(ctx context.Context, v census.Validator, k keys.Validator) (chain.Receipt, error) {
 		return send(ctx, s, v, k, q.displace)
 	}}
 	for {
-		batch, err := staking.NextBatch(ctx, s, c.JoinTimeout, c.SettleTimeout, q.pick)
+		batch, err := staking.NextBatch(ctx, s, c.JoinTimeout, c.SettleTimeout, pick)
 		switch {
 		case err != nil:
 		case len(batch) > 0:
@@ -64,10 +70,10 @@ func stake(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 		case len(q.starting) > 0:
 			err = q.await(ctx, s, c.Patience)
 		default:
-			return result(staked, sent), fault.ByOrdinal(q.failed)
+			return result(staked, sent), q.failures()
 		}
 		if err != nil {
-			return step.Result{}, errors.Join(fault.ByOrdinal(q.failed), err)
+			return step.Result{}, errors.Join(q.failures(), err)
 		}
 	}
 }
@@ -89,12 +95,21 @@ type queue struct {
 	network *v1alpha1.ValidatorNetwork
 	wanted  workload.Wanted
 	power   int64 // of one stake
+	rule    rule
 
 	failed   map[int]error  // why validators are left out
 	here     []int          // ordinals that have arrived; who falls behind again is waited for
 	starting []int          // those that haven't, as of the last pick
 	displace chain.Displace // for the batch of the last pick
 	since    int64          // height from which a batch that isn't full could have gone; 0 when none could
+}
+
+// failures returns why validators were left out.
+func (q *queue) failures() error {
+	if q.rule.refusal == nil {
+		return fault.ByOrdinal(q.failed)
+	}
+	return errors.Join(q.rule.refusal, fault.ByOrdinal(q.failed))
 }
 
 // await waits until more nodes have arrived.
@@ -144,13 +159,13 @@ func (q *queue) pick(c *census.Census) (staking.Pick, error) {
 	q.starting = nil
 	var ready, behind, starting []census.Validator
 	var late []string
-	waits := unproven(c)
+	waits := slices.Concat(unproven(c), q.checkRule(c))
 	var joining []census.Validator
 	for _, v := range plan.Joining(c, q.wanted) {
 		if _, err := plan.Admit(q.network, v); err != nil {
 			return staking.Pick{}, err
 		}
-		if q.failed[v.Ordinal] == nil {
+		if q.failed[v.Ordinal] == nil && !q.rule.barred.Has(v.Ordinal) {
 			joining = append(joining, v)
 		}
 	}

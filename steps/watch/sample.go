@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -28,6 +29,7 @@ const (
 type sample struct {
 	*census.Census
 	downtime map[int]chain.Downtime // by ordinal, where the chain reports it
+	survive  v1alpha1.DomainKind
 }
 
 // sampler takes samples on demand. It is independent of reconciliation, which takes no census
@@ -71,7 +73,8 @@ func takeSample(ctx context.Context, s *step.Session) (*sample, error) {
 	if err != nil {
 		return nil, err
 	}
-	found := &sample{Census: c, downtime: map[int]chain.Downtime{}}
+	s.ReadZones(ctx, c)
+	found := &sample{Census: c, downtime: map[int]chain.Downtime{}, survive: s.Network.Spec.Safety.Survive}
 	reporter, ok := s.Adapter.(chain.DowntimeReporter)
 	if !ok {
 		return found, nil

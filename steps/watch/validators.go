@@ -31,7 +31,10 @@ type validatorMetrics struct {
 
 // Describe implements prometheus.Collector.
 func (*validatorMetrics) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{validatorSigning, validatorMissed, validatorUntilJail, validatorLag, validatorStuck, lastBlockAge, blockInterval, chainIdle, witnessUp} {
+	for _, d := range []*prometheus.Desc{
+		validatorSigning, validatorMissed, validatorUntilJail, validatorLag, validatorStuck, lastBlockAge, blockInterval, chainIdle, witnessUp,
+		domainPower, domainHalts, domainUnlocated, surviveMet,
+	} {
 		to <- d
 	}
 }
@@ -53,6 +56,7 @@ func (m *validatorMetrics) Collect(to chan<- prometheus.Metric) {
 		gauge(blockInterval, s.Interval.Seconds())
 	}
 	gauge(chainIdle, one(s.Progress == census.AwaitingTx))
+	s.collectDomains(gauge)
 	for _, w := range s.Witnesses {
 		gauge(witnessUp, one(s.Follows(w)), strconv.Itoa(w.Number))
 	}

@@ -73,7 +73,7 @@ func TestMetricsAreTheOnesThatThereAre(t *testing.T) {
 			used = append(used, r.Expr)
 		}
 	}
-	require.Len(t, used, 17)
+	require.Len(t, used, 18)
 	for _, p := range board.Panels {
 		require.NotEmpty(t, p.Targets, p.Title)
 		for _, target := range p.Targets {

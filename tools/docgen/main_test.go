@@ -13,7 +13,7 @@ func TestTheReference(t *testing.T) {
 	require.NoError(t, generate(repo, dir, false))
 
 	for file, parts := range map[string][]string{
-		"cli.md":        {"\n## new devnet\n", "| `--network string` |", "| `--at-once int` | `1` |"},
+		"cli.md":        {"\n## new devnet\n", "| `--network string` |", "| `--at-once N\\|auto` | `1` |"},
 		"operations.md": {"| `--lock-wait` | `lockWait` | `ROLLCALL_LOCK_WAIT` | `10m` |", "| `ROLLCALL_READY_TIMEOUT` | `1h` |", "| `--in`, `--out` | `side` |"},
 		"steps.md":      {"\n## wait-ready\n\nThis step ", "| `ROLLCALL_TROUBLE_AFTER` | duration | `45s` |"},
 		"api.md":        {"| `spec.chain.chainID` | string | required |", "| `spec.safety.minValidators` | integer | `4` |", "| `status.roster[].address` |"},

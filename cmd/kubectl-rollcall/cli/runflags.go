@@ -73,6 +73,8 @@ func addFlag(set *pflag.FlagSet, p operation.Parameter) {
 		set.String(name, "", usage)
 	case operation.Integer:
 		set.Int(name, 0, usage)
+	case operation.Concurrency:
+		set.Var(new(operation.AtOnce), name, usage)
 	case operation.Boolean:
 		set.Bool(name, false, usage)
 	case operation.Duration:

@@ -39,9 +39,10 @@ func (o *options) status() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show which validators are signing, and the state of the network",
-		Long: `Queries the nodes for the validators that are signing now, and shows the lock, the last
-operation, drift, transitions and upgrades from the ValidatorNetwork's status. The json and
-yaml formats contain the stored ValidatorNetwork and the lock, without live values.`,
+		Long: `Queries the nodes for the validators that are signing now, and shows which Kubernetes node
+or zone the chain cannot lose. The lock, the last operation, drift, transitions and upgrades
+come from the ValidatorNetwork's status. The json and yaml formats contain the stored
+ValidatorNetwork and the lock, without live values.`,
 		Example: `  kubectl rollcall status
   kubectl rollcall status -w           # until Ctrl-C
   kubectl rollcall status -o json`,

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/board"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -57,6 +58,7 @@ func (p picture) writeText(w io.Writer) error {
 	}
 	p.validatorRows(w, n, row)
 	p.diagnosisRows(w, row)
+	p.domainRows(w, row)
 	p.conditionRows(w, n, row)
 	pendingRows(w, n, row)
 	row("Lock", p.lock())
@@ -69,7 +71,10 @@ func (p picture) writeText(w io.Writer) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	return p.writeRoster(w, n)
+	if err := p.writeRoster(w, n); err != nil {
+		return err
+	}
+	return p.writeDomains(w)
 }
 
 // recordAge states how old the stored facts are. They were read no later than the last write of
@@ -116,6 +121,9 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 		name := workload.OrderOf(n).Name(v.Ordinal)
 		if h := p.census.Health(v); live.NeedsAttention(h) && !slices.Contains(retired, name) {
 			row("Not signing", paint(w, yellow, name+": "+h.Message))
+			if advice := census.PodAdvice(v.Pod, p.census.Taken); advice != "" {
+				row("", advice)
+			}
 		}
 	}
 }

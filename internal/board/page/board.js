@@ -118,6 +118,11 @@ function work(w) {
     el('p', {class: 'quiet'}, w.said), ...steps.length ? [el('ol', {class: 'steps'}, ...steps)] : []]
 }
 
+function domains(kind) {
+  const each = (kind.each ?? []).map(d => el('li', {class: d.halts ? 'wrong' : ''}, said(d.name), el('span', {}, d.halts ? `${d.share}, its loss halts` : d.share ?? '')))
+  return [el('dt', {}, kind.title), el('dd', {}, el('p', {class: 'quiet'}, said(kind.verdict)), el('ul', {}, ...each))]
+}
+
 function headline(p) {
   $('top').className = p.mood
   document.title = p.title
@@ -136,6 +141,8 @@ function draw(p) {
   power(p.power)
   register(p)
   part('work', p.work, () => work(p.work))
+  $('spread').hidden = !p.domains
+  part('domains', p.domains, () => (p.domains ?? []).flatMap(domains))
   $('record').hidden = !p.conditions
   part('conditions', p.conditions, () => (p.conditions ?? []).flatMap(c => [el('dt', {}, c.is), el('dd', {class: 'quiet'}, said(c.said))]))
   $('past').hidden = !p.history

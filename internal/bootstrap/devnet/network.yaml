@@ -152,13 +152,17 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      # Prefer a separate Kubernetes node for each validator.
+      # Prefer the Kubernetes nodes and zones with the fewest validators. A cluster with one node still runs all.
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
+                labelSelector: {matchLabels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}}
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
                 labelSelector: {matchLabels: {app.kubernetes.io/name: <chain>, app.kubernetes.io/component: validator, rollcall.dev/network: <name>}}
       initContainers: !install
         # Installs rollcall-node, which prepares the volume and runs the chain binary.

@@ -301,6 +301,15 @@ spec:
                       ProtectDelegations makes the removal of a validator require --abandon-delegations. Reconcile
                       then never removes a validator.
                     type: boolean
+                  restartSeconds:
+                    description: |-
+                      RestartSeconds is how long a validator is expected to be silent while its pod restarts; 15 if
+                      absent. The pod's grace period and a roll's slowest restart raise it. If it is set, a grace
+                      period that could get the validator jailed is shortened instead of refusing the restart.
+                    format: int32
+                    maximum: 86400
+                    minimum: 1
+                    type: integer
                   signedBlocks:
                     default: 5
                     description: |-
@@ -310,6 +319,15 @@ spec:
                     maximum: 100
                     minimum: 1
                     type: integer
+                  survive:
+                    description: |-
+                      Survive is the kind of failure domain whose loss the chain must tolerate: any one Kubernetes
+                      node, or any one zone. A change of the members is refused if it breaks this rule, or worsens a
+                      network that already breaks it. Repairs are never refused.
+                    enum:
+                    - node
+                    - zone
+                    type: string
                   unjail:
                     description: Unjail allows scale-up and reconcile to unjail a
                       validator of the roster.

@@ -31,13 +31,17 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      # Prefer a separate Kubernetes node for each validator.
+      # Prefer the Kubernetes nodes and zones with the fewest validators. A cluster with one node still runs all.
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
+                labelSelector: {matchLabels: {app.kubernetes.io/name: demo-chain, app.kubernetes.io/component: validator, rollcall.dev/network: demo}}
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
                 labelSelector: {matchLabels: {app.kubernetes.io/name: demo-chain, app.kubernetes.io/component: validator, rollcall.dev/network: demo}}
       containers:
         - name: node

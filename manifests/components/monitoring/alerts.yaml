@@ -41,6 +41,14 @@ groups:
         annotations:
           summary: The chain will halt if one more validator fails.
           runbook: kubectl rollcall status; restore the validators that are not signing
+      - alert: RollcallSurviveNotMet
+        # A restart or a change of the members may break the rule for a while.
+        expr: rollcall_survive_met == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The chain may halt if one {{ $labels.kind }} is lost, contrary to spec.safety.survive."
+          runbook: kubectl rollcall doctor; docs/guides/failure-domains.md
       - alert: RollcallBlind
         # Time since the last reconciliation, or since startup if there was none. Standby replicas do not
         # reconcile.

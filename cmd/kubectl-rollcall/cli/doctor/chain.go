@@ -70,6 +70,8 @@ func (x *examination) nodes(ctx context.Context) {
 	x.witnesses(c)
 	x.consensus(c)
 	x.halt(ctx, c, nil)
+	t.ReadZones(ctx, c)
+	x.failureDomains(c.Placement())
 }
 
 // withoutCensus reports the nodes one by one, to explain why a census has failed.

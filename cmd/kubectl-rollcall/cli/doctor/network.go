@@ -72,7 +72,9 @@ func (x *examination) workload(ctx context.Context) {
 			problems = append(problems, fmt.Sprintf("%s is scaled to %d, but the desired count is %d", kind, r, x.wanted()))
 		}
 	}
+	var lostNode string // the advice on the first one
 	for _, o := range x.ordinals() {
+		lostNode = cmp.Or(lostNode, census.PodAdvice(units.Each[o].Pod, time.Now()))
 		switch reason, message := census.PodProblem(units.Each[o].Pod, time.Now()); reason {
 		case "":
 		case census.ReasonPodMissing:
@@ -82,7 +84,7 @@ func (x *examination) workload(ctx context.Context) {
 		}
 	}
 	x.addProblems(check, fmt.Sprintf("%d pods of %s are ready", len(x.ordinals()), kind),
-		x.kubectl("describe pod")+"; to change the count, run "+x.plugin("scale N"), problems)
+		cmp.Or(lostNode, x.kubectl("describe pod")+"; to change the count, run "+x.plugin("scale N")), problems)
 }
 
 func (x *examination) lock(ctx context.Context) {

@@ -62,6 +62,7 @@ func Census(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) 
 		return nil, err
 	}
 	t.CompareAppHashes(ctx, c)
+	t.ReadZones(ctx, c)
 	return c, nil
 }
 

@@ -47,6 +47,14 @@ data:
             annotations:
               summary: The chain will halt if one more validator fails.
               runbook: kubectl rollcall status; restore the validators that are not signing
+          - alert: RollcallSurviveNotMet
+            # A restart or a change of the members may break the rule for a while.
+            expr: rollcall_survive_met == 0
+            for: 30m
+            labels: {severity: warning}
+            annotations:
+              summary: "The chain may halt if one {{"{{"}} $labels.kind }} is lost, contrary to spec.safety.survive."
+              runbook: kubectl rollcall doctor; docs/guides/failure-domains.md
           - alert: RollcallBlind
             # Time since the last reconciliation, or since startup if there was none. Standby replicas do not
             # reconcile.
@@ -645,6 +653,62 @@ data:
               "refId": "A",
               "expr": "rollcall_chain_last_block_age_seconds",
               "legendFormat": ""
+            }
+          ]
+        },
+        {
+          "id": 17,
+          "type": "timeseries",
+          "title": "Voting power by failure domain",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 53,
+            "w": 12,
+            "h": 8
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s"
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "rollcall_domain_power",
+              "legendFormat": "{{"{{"}}kind}} {{"{{"}}domain}}"
+            }
+          ]
+        },
+        {
+          "id": 18,
+          "type": "timeseries",
+          "title": "Domains whose loss halts the chain",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 12,
+            "y": 53,
+            "w": 12,
+            "h": 8
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s"
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "rollcall_domain_loss_halts == 1",
+              "legendFormat": "{{"{{"}}kind}} {{"{{"}}domain}}"
             }
           ]
         }

@@ -74,6 +74,14 @@ spec:
       for: 2m
       labels:
         severity: critical
+    - alert: RollcallSurviveNotMet
+      annotations:
+        runbook: kubectl rollcall doctor; docs/guides/failure-domains.md
+        summary: The chain may halt if one {{"{{"}} $labels.kind }} is lost, contrary to spec.safety.survive.
+      expr: rollcall_survive_met == 0
+      for: 30m
+      labels:
+        severity: warning
     - alert: RollcallBlind
       annotations:
         runbook: kubectl logs deployment/rollcall-watch

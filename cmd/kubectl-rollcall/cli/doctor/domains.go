@@ -1,0 +1,37 @@
+package doctor
+
+import (
+	"cmp"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census/domains"
+)
+
+const domainsGuide = "docs/guides/failure-domains.md"
+
+// failureDomains reports whether the chain survives the loss of a Kubernetes node, and of a zone.
+// Only the kind that spec.safety.survive requires can fail.
+func (x *examination) failureDomains(set domains.Set) {
+	if !set.Power.OK() { // the check of consensus reports the halt
+		return
+	}
+	for _, s := range set.Spreads() {
+		result, fix := OK, set.Suggest(s.Kind)
+		if s.Kind == v1alpha1.DomainZone && s.Unlocated.Live > 0 {
+			fix = cmp.Or(fix, "label the Nodes with topology.kubernetes.io/zone; before Kubernetes 1.35, zones also need permission to get Nodes")
+		}
+		switch {
+		case s.IfLost == domains.Continues:
+		case s.Kind == x.n.Spec.Safety.Survive:
+			result = Failed
+		case s.IfLost == domains.Halts:
+			result = Differs
+		default:
+			result = Unknown
+		}
+		if fix != "" {
+			fix += " (" + domainsGuide + ")"
+		}
+		x.add("loss of a "+string(s.Kind), result, fix, "%s", s.Verdict())
+	}
+}

@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/census/domains"
+)
+
+// fewDomains is how many domains of each kind status lists without -o wide.
+const fewDomains = 8
+
+var outcomeColours = map[domains.Outcome]string{domains.Continues: green, domains.Halts: yellow, domains.Unknown: yellow}
+
+// spreads is empty without a census.
+func (p picture) spreads() []domains.Spread {
+	if p.census == nil {
+		return nil
+	}
+	return p.census.Placement().Spreads()
+}
+
+// domainRows states which single loss would halt the chain.
+func (p picture) domainRows(w io.Writer, row func(label, text string)) {
+	for _, s := range p.spreads() {
+		text, colour := s.Verdict(), outcomeColours[s.IfLost]
+		if s.Kind == p.Network.Spec.Safety.Survive && s.IfLost != domains.Continues {
+			text, colour = text+" (spec.safety.survive is not met)", red
+		}
+		row("Loss of a "+string(s.Kind), paint(w, colour, text))
+	}
+}
+
+// writeDomains lists the voting power by Kubernetes node and by zone.
+func (p picture) writeDomains(w io.Writer) error {
+	spreads := p.spreads()
+	if len(spreads) == 0 {
+		return nil
+	}
+	fmt.Fprintln(w)
+	t := newTable(w)
+	fmt.Fprintln(t, "DOMAIN\tPOWER\tSHARE\tSIGNING\tIF LOST\tVALIDATORS")
+	for _, s := range spreads {
+		line := func(d domains.Domain) {
+			names := strings.Join(d.Validators, ", ")
+			if !p.wide {
+				names = domains.Names(d.Validators, "and")
+			}
+			fmt.Fprintf(t, "%s %s\t%d\t%.1f%%\t%d\t%s\t%s\n", s.Kind, cmp.Or(d.Name, "(unknown)"), d.Power, 100*float64(d.Power)/float64(s.Total), d.Live, cmp.Or(d.IfLost, "-"), names)
+		}
+		if !p.wide {
+			s = s.Largest(fewDomains)
+		}
+		for _, d := range s.Domains {
+			line(d)
+		}
+		if s.Omitted > 0 {
+			fmt.Fprintf(t, "%s (%d more)\t\t\t\t\tlisted with -o wide\n", s.Kind, s.Omitted)
+		}
+		if s.Unlocated.Power > 0 {
+			line(s.Unlocated)
+		}
+	}
+	return t.Flush()
+}

@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+func TestStatusListsTheLargestDomains(t *testing.T) {
+	t.Parallel()
+	n := recorded()
+	c := &census.Census{
+		Units: &workload.Units{Order: workload.OrderOf(n), Each: map[int]workload.Unit{}}, Power: quorum.Power{Total: 1000, Live: 1000},
+		Commits: []chain.Commit{{Votes: map[string]chain.Vote{}}},
+	}
+	for o, zone := range []string{"a", "a", "a", "a", "a", "b", "b", "b", "c", ""} {
+		address, pod := fmt.Sprint(o), &corev1.Pod{Spec: corev1.PodSpec{NodeName: fmt.Sprint("n", o)}}
+		pod.Labels = map[string]string{corev1.LabelTopologyZone: zone}
+		c.Commits[0].Votes[address], c.Units.Each[o] = chain.ForBlock, workload.Unit{Pod: pod}
+		c.Validators = append(c.Validators, census.Validator{Ordinal: o, Identity: chain.Identity{Address: address}, Member: &chain.Member{Power: 100}, Pod: pod})
+	}
+	var brief, wide strings.Builder
+	require.NoError(t, picture{Network: n, census: c}.writeDomains(&brief))
+	require.Contains(t, brief.String(), `
+node n7         100    10.0%  100      continues  validator-7
+node (2 more)                                     listed with -o wide
+zone a          500    50.0%  500      halts      validator-0, validator-1, validator-2 and 2 more
+zone b          300    30.0%  300      unknown    validator-5, validator-6 and validator-7
+zone c          100    10.0%  100      continues  validator-8
+zone (unknown)  100    10.0%  100      -          validator-9
+`)
+	require.NoError(t, picture{Network: n, census: c, wide: true}.writeDomains(&wide))
+	require.Contains(t, wide.String(), "node n9")
+	require.Contains(t, wide.String(), "validator-3, validator-4")
+}

@@ -1,0 +1,60 @@
+package board
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/census/domains"
+)
+
+const (
+	// locateEvery is how often the pods are read while all validators sign. A pod that moves misses
+	// blocks, and the pods are read more often then.
+	locateEvery = time.Minute
+	// fewDomains is how many domains of each kind the page lists.
+	fewDomains = 8
+)
+
+// locate notes where the pods run; nil pods are those that could not be read.
+func (b *Board) locate(ctx context.Context, pods map[int]*corev1.Pod) {
+	if b.source.Zones == nil {
+		return
+	}
+	zones, locations := b.source.Zones(ctx, pods), map[int]domains.Location{}
+	for o, p := range pods {
+		locations[o] = zones.Locate(p)
+	}
+	b.located = time.Now()
+	b.note(func(f *Facts) { f.Locations = locations })
+}
+
+// failureDomains describes the voting power by Kubernetes node and by zone, while blocks are produced.
+func failureDomains(f *Facts, r *roll, s state) (all []Domains) {
+	if s != blocksCome {
+		return nil
+	}
+	set := domains.Set{Power: r.power}
+	for _, m := range r.members {
+		if m.power > 0 {
+			set.Holders = append(set.Holders, domains.Holder{Name: m.name, Location: f.Locations[m.ordinal], Power: m.power, Signs: m.place == signs})
+		}
+	}
+	for _, spread := range set.Spreads() {
+		group := Domains{Title: capitalize(domains.Noun(spread.Kind)) + "s", Verdict: capitalize(sentence(spread.Verdict()))}
+		shown := spread.Largest(fewDomains)
+		for _, d := range shown.Domains {
+			group.Each = append(group.Each, Domain{Name: plain(d.Name), Share: share(d.Power, spread.Total), Halts: d.IfLost == domains.Halts})
+		}
+		if shown.Omitted > 0 {
+			group.Each = append(group.Each, Domain{Name: fmt.Sprintf("%d more", shown.Omitted)})
+		}
+		if power := spread.Unlocated.Power; power > 0 {
+			group.Each = append(group.Each, Domain{Name: "unknown", Share: share(power, spread.Total)})
+		}
+		all = append(all, group)
+	}
+	return all
+}

@@ -1,0 +1,93 @@
+package domains
+
+import (
+	"context"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+)
+
+// Location is where a pod runs. A field is empty if it is unknown.
+type Location struct{ Node, Zone string }
+
+// In returns the name of the location's domain of a kind.
+func (l Location) In(kind v1alpha1.DomainKind) string {
+	if kind == v1alpha1.DomainZone {
+		return l.Zone
+	}
+	return l.Node
+}
+
+// Zones are the zones of Kubernetes nodes, by node name.
+type Zones map[string]string
+
+// ZonesOf returns the zones that the pods' labels show. From Kubernetes 1.35 on, the API server copies
+// the label from the Node when it binds a pod (plugin/pkg/admission/podtopologylabels).
+func ZonesOf(pods map[int]*corev1.Pod) Zones {
+	zones, contradicted := Zones{}, map[string]bool{}
+	for _, p := range pods {
+		node, zone := p.Spec.NodeName, p.Labels[corev1.LabelTopologyZone]
+		switch {
+		case node == "" || zone == "" || contradicted[node]:
+		case zones[node] != "" && zones[node] != zone: // the Node was relabeled, or a pod template is wrong
+			contradicted[node] = true
+			delete(zones, node)
+		default:
+			zones[node] = zone
+		}
+	}
+	return zones
+}
+
+// Locate returns where a pod runs, which may be nil.
+func (z Zones) Locate(p *corev1.Pod) Location {
+	if p == nil {
+		return Location{}
+	}
+	return Location{Node: p.Spec.NodeName, Zone: z[p.Spec.NodeName]}
+}
+
+// remembered is how long a NodeReader keeps what it has read, and a denial.
+const remembered = 10 * time.Minute
+
+// NodeReader reads the zones that pods do not show from their Nodes. Its zero value is ready for
+// use by one goroutine.
+type NodeReader struct {
+	since  time.Time
+	read   Zones // with an empty zone for a Node that has none
+	denied bool
+}
+
+// Zones returns the zones of the pods' Kubernetes nodes. A Node that cannot be read is left out,
+// because the permission is optional.
+func (r *NodeReader) Zones(ctx context.Context, c *kube.Clients, pods map[int]*corev1.Pod) Zones {
+	if time.Since(r.since) > remembered {
+		*r = NodeReader{since: time.Now(), read: Zones{}}
+	}
+	zones, failed := ZonesOf(pods), false
+	for _, p := range pods {
+		name := p.Spec.NodeName
+		if name == "" || zones[name] != "" {
+			continue
+		}
+		if _, known := r.read[name]; !known && !r.denied && !failed {
+			switch node, err := c.Kube.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{}); {
+			case err == nil:
+				r.read[name] = node.Labels[corev1.LabelTopologyZone]
+			case apierrors.IsNotFound(err):
+				r.read[name] = ""
+			default: // the next request would fail, too
+				r.denied, failed = apierrors.IsForbidden(err), true
+			}
+		}
+		if zone := r.read[name]; zone != "" {
+			zones[name] = zone
+		}
+	}
+	return zones
+}

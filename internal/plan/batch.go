@@ -1,0 +1,85 @@
+package plan
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/domains"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+)
+
+// restartBatch returns the signing validators that restart together; none if the chain cannot spare
+// the first. signing is sorted by power, the weakest first, which gives the largest batch.
+func restartBatch(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Validator, atOnce operation.AtOnce) []census.Validator {
+	size := func(order []census.Validator) int {
+		return survivable(n, c, order[:min(mayStop(n, c, order), max(1, int(atOnce)))])
+	}
+	batch := signing[:size(signing)]
+	if atOnce != operation.Auto || len(batch) == 0 {
+		return batch
+	}
+	// An order by domain wins a tie, but never shrinks the batch.
+	for _, order := range slices.Backward(ordersByDomain(c, signing, len(batch))) {
+		if k := size(order); k >= len(batch) && k > 1 {
+			batch = order[:k]
+		}
+	}
+	return slices.SortedFunc(slices.Values(batch), func(a, b census.Validator) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
+}
+
+// ordersByDomain returns orders of the validators that keep each zone together, and each Kubernetes
+// node within it, the preferred order first. Zones that divide into batches of the given size lead,
+// so that the others' remainders can fill a batch together.
+func ordersByDomain(c *census.Census, signing []census.Validator, size int) (orders [][]census.Validator) {
+	zones, byDomain := c.Zones(), map[string][]census.Validator{}
+	for _, v := range signing {
+		at := zones.Locate(v.Pod)
+		name := cmp.Or(at.Zone, at.Node)
+		byDomain[name] = append(byDomain[name], v)
+	}
+	var groups [][]census.Validator
+	for _, name := range slices.Sorted(maps.Keys(byDomain)) {
+		slices.SortStableFunc(byDomain[name], func(a, b census.Validator) int {
+			return cmp.Or(cmp.Compare(a.Power(), b.Power()), cmp.Compare(zones.Locate(a.Pod).Node, zones.Locate(b.Pod).Node))
+		})
+		groups = append(groups, byDomain[name])
+	}
+	slices.SortStableFunc(groups, func(a, b []census.Validator) int {
+		return cmp.Or(cmp.Compare(min(len(a)%size, 1), min(len(b)%size, 1)), cmp.Compare(len(b), len(a)))
+	})
+	// With unequal powers the first domain may not fit, while another one does.
+	const tries = 8
+	for i := range min(len(groups), tries) {
+		orders = append(orders, slices.Concat(slices.Concat(groups[i:], groups[:i])...))
+	}
+	return orders
+}
+
+// survivable returns how many of a batch, in order, may be down while spec.safety.survive still
+// holds. As with the fault budget, a single restart is always possible.
+func survivable(n *v1alpha1.ValidatorNetwork, c *census.Census, batch []census.Validator) int {
+	kind := n.Spec.Safety.Survive
+	if kind == "" || len(batch) < 2 {
+		return len(batch)
+	}
+	set, index := c.Placement(), map[string]int{}
+	for i, h := range set.Holders {
+		index[h.Name] = i
+	}
+	for i, v := range batch {
+		h := &set.Holders[index[c.Units.Order.Name(v.Ordinal)]]
+		h.Signs, set.Power.Live = false, set.Power.Live-h.Power
+		if set.By(kind).IfLost != domains.Continues {
+			return max(i, 1)
+		}
+	}
+	return len(batch)
+}
+
+// NeedsZones reports whether a decision depends on zones, so that a run must read them.
+func NeedsZones(n *v1alpha1.ValidatorNetwork, atOnce operation.AtOnce) bool {
+	return n.Spec.Safety.Survive == v1alpha1.DomainZone || atOnce == operation.Auto
+}

@@ -1,0 +1,47 @@
+package plan
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/census/domains"
+)
+
+// shownDomains bounds the domains of each kind in a plan, which is a step's output.
+const shownDomains = 8
+
+// Forecast is the distribution of the voting power after a plan.
+type Forecast struct {
+	domains.Spread
+	Verdict string `json:"verdict"`
+}
+
+// Predict adds the failure domains of the resulting consensus set to the plan.
+func (p *Plan) Predict(after domains.Set) {
+	for _, s := range after.Spreads() {
+		f := Forecast{s.Largest(shownDomains), s.Verdict()}
+		f.Unlocated.Validators = nil
+		for i := range f.Domains {
+			f.Domains[i].Validators = nil
+		}
+		p.Domains = append(p.Domains, f)
+	}
+}
+
+func (f Forecast) write(w io.Writer) {
+	var parts []string
+	for _, d := range f.Domains {
+		parts = append(parts, fmt.Sprintf("%s %d", d.Name, d.Power))
+	}
+	if f.Omitted > 0 {
+		parts = append(parts, fmt.Sprintf("%d more", f.Omitted))
+	}
+	if f.Unlocated.Power > 0 {
+		parts = append(parts, fmt.Sprintf("unknown %d", f.Unlocated.Power))
+	}
+	if f.External > 0 {
+		parts = append(parts, fmt.Sprintf("external %d", f.External))
+	}
+	fmt.Fprintf(w, "Power by %s afterwards: %s\n  %s\n", f.Kind, strings.Join(parts, ", "), f.Verdict)
+}

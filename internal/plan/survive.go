@@ -1,0 +1,146 @@
+package plan
+
+import (
+	"fmt"
+	"math/big"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/domains"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+)
+
+// Membership is a change of the members, which spec.safety.survive judges by its end state. The
+// states in between cannot be judged: four validators in four zones become eight by way of five.
+type Membership struct {
+	Network   *v1alpha1.ValidatorNetwork
+	Census    *census.Census
+	Operation string
+	Wanted    workload.Wanted
+	// Stake is the voting power of one new stake.
+	Stake int64
+}
+
+// Newcomers are the joining validators whose stake is no repair.
+func (m Membership) Newcomers() []census.Validator {
+	return slices.DeleteFunc(m.joining(), m.returns)
+}
+
+func (m Membership) joining() []census.Validator {
+	if m.Operation == operation.ScaleDown || m.Operation == operation.Remove { // they stake nothing
+		return nil
+	}
+	return Joining(m.Census, m.Wanted)
+}
+
+// returns reports whether a joining validator has left the set without a request.
+func (m Membership) returns(v census.Validator) bool {
+	return v.Record.Status == chain.Jailed || slices.ContainsFunc(m.Network.Status.Roster, func(e v1alpha1.RosterEntry) bool {
+		return int(e.Ordinal) == v.Ordinal && e.JoinedHeight > 0 && e.LeftHeight == 0
+	})
+}
+
+// After returns the consensus set once the joining validators sign and the leaving ones have left.
+func (m Membership) After() domains.Set {
+	c := m.Census
+	set, zones := c.Placement(), c.Zones()
+	leaves := map[string]bool{}
+	for _, v := range Leaving(c, m.Wanted) {
+		leaves[c.Units.Order.Name(v.Ordinal)] = true
+	}
+	set.Holders = slices.DeleteFunc(set.Holders, func(h domains.Holder) bool {
+		if leaves[h.Name] {
+			if set.Power.Total -= h.Power; h.Signs {
+				set.Power.Live -= h.Power
+			}
+		}
+		return leaves[h.Name]
+	})
+	for _, v := range m.joining() {
+		power := JoinPower(v, m.Stake)
+		set.Power.Total, set.Power.Live = set.Power.Total+power, set.Power.Live+power
+		set.Holders = append(set.Holders, domains.Holder{Name: c.Units.Order.Name(v.Ordinal), Location: zones.Locate(v.Pod), Power: power, Signs: true})
+	}
+	return set
+}
+
+// Judged reports whether the rule applies: it is set, and the change is more than a repair or the
+// rest of an accepted removal.
+func (m Membership) Judged() bool {
+	if m.Network.Spec.Safety.Survive == "" || m.Census.Halted() {
+		return false
+	}
+	c, members := m.Census, workload.Members(m.Network)
+	failed := 0 // leaving validators, whose replacement is a repair
+	for _, v := range Leaving(c, m.Wanted) {
+		switch {
+		case v.Pod != nil && c.Signs(v):
+			if len(members) == 0 || slices.Contains(members, c.Units.Order.Name(v.Ordinal)) {
+				return true
+			}
+		// A tombstoned record stays for ever, and must not excuse every later scale-up.
+		case v.Record.Status != chain.Tombstoned || m.Operation == operation.Replace:
+			failed++
+		}
+	}
+	return len(m.Newcomers()) > failed
+}
+
+// RefusePlan returns a fault.Refused error if the change breaks the rule wherever its new pods are
+// scheduled. A scale-up that also repairs a validator is left to RefuseStake, which lets the repair pass.
+func (m Membership) RefusePlan() error {
+	repairs := func(v census.Validator) bool {
+		return m.Wanted.Has(v.Ordinal) && (v.Member != nil && v.Pod == nil || v.Member == nil && m.returns(v))
+	}
+	if !m.Judged() || m.Operation == operation.ScaleUp && slices.ContainsFunc(m.Census.Validators, repairs) {
+		return nil
+	}
+	after := m.After()
+	for i, h := range after.Holders {
+		if h.Signs && h.Node == "" { // at best, it gets a domain of its own
+			own := "of " + h.Name
+			after.Holders[i].Location = domains.Location{Node: own, Zone: own}
+		}
+	}
+	return m.refuse(after, "choose other validators or another count")
+}
+
+// RefuseStake returns a fault.Refused error if the Newcomers, where their pods run, break the rule.
+func (m Membership) RefuseStake() error {
+	if !m.Judged() {
+		return nil
+	}
+	return m.refuse(m.After(), "the new pods keep running without a stake: move them, or undo the change")
+}
+
+func (m Membership) refuse(set domains.Set, otherwise string) error {
+	kind := m.Network.Spec.Safety.Survive
+	before, after := m.Census.Placement().By(kind), set.By(kind)
+	if after.IfLost == domains.Continues {
+		return nil
+	}
+	if after.Unlocated.Live > 0 {
+		return fault.New(fault.Refused, "spec.safety.survive: %s cannot be checked for this change", kind).
+			Because("the %s of %s is unknown", domains.Noun(kind), domains.Names(after.Unlocated.Validators, "and")).
+			Hint("label the Nodes with topology.kubernetes.io/zone and let Rollcall read them (docs/guides/failure-domains.md), or remove spec.safety.survive")
+	}
+	if remaining(after).Cmp(remaining(before)) >= 0 { // so the rule was broken before
+		return nil
+	}
+	verb, now := "break", ""
+	if before.IfLost == domains.Halts {
+		verb, now = "further violate", fmt.Sprintf("; now %d of %d would sign", before.Live-before.Heaviest().Live, before.Total)
+	}
+	return fault.New(fault.Refused, "the change would %s spec.safety.survive: %s", verb, kind).
+		Because("afterwards, %s%s", after.Verdict(), now).
+		Hint("%s; kubectl rollcall status shows the voting power in each %s, which must stay below a third", otherwise, domains.Noun(kind))
+}
+
+// remaining is the share of the voting power that signs after the worst single loss.
+func remaining(s domains.Spread) *big.Rat {
+	return big.NewRat(s.Live-s.Heaviest().Live, max(s.Total, 1))
+}
