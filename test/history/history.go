@@ -37,6 +37,7 @@ type Setup struct {
 	Offline     bool // spec.keys.offline
 	Protected   bool // spec.safety.protectDelegations
 	Resyncs     bool // the pods mount a settings ConfigMap, and rollcall-node carries out its requests
+	Large       bool // up to LargeValidators, two pods on each Kubernetes node, and rolls with --at-once auto
 }
 
 // Options returns the fields of a setup with their names.
@@ -45,7 +46,7 @@ func (s *Setup) Options() []Option {
 		{"each", &s.Each}, {"watcher", &s.Watcher}, {"on-delete", &s.OnDelete}, {"drift.roll", &s.DriftRoll}, {"unjail", &s.Unjail},
 		{"immutable", &s.Immutable}, {"unguarded", &s.Unguarded}, {"exits-at-halt", &s.ExitsAtHalt}, {"sidecar", &s.Sidecar},
 		{"by-ordinal", &s.ByOrdinal}, {"sole", &s.Sole}, {"witnesses", &s.Witnesses},
-		{"keyless", &s.Keyless}, {"offline", &s.Offline}, {"protected", &s.Protected}, {"resyncs", &s.Resyncs},
+		{"keyless", &s.Keyless}, {"offline", &s.Offline}, {"protected", &s.Protected}, {"resyncs", &s.Resyncs}, {"large", &s.Large},
 	}
 }
 

@@ -29,7 +29,6 @@ const (
 	budgetName  = "validator"
 
 	initialValidators = history.InitialValidators
-	maxValidators     = 9
 	stakePower        = 100
 
 	oldImage = "chain:v1"
@@ -47,6 +46,14 @@ const (
 	operatorEntry = "operator.mnemonic"
 )
 
+// maxValidators returns the number of validators that have keys.
+func (w *world) maxValidators() int {
+	if w.Large {
+		return history.LargeValidators
+	}
+	return 9
+}
+
 func validatorName(i int) string { return workload.PodName(sharedSet, i) }
 
 func secretName(i int) string { return validatorName(i) + "-keys" }
@@ -59,7 +66,7 @@ type consensusKey struct {
 
 // consensusKeys are the validators' first keys, followed by keys for rotations.
 var consensusKeys = sync.OnceValue(func() (all []consensusKey) {
-	for i := range 2 * maxValidators {
+	for i := range 2 * history.LargeValidators {
 		private := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i)}, ed25519.SeedSize))
 		public := ed25519.PublicKey(private[ed25519.SeedSize:])
 		k := consensusKey{address: keys.Address(public)}
@@ -137,7 +144,7 @@ func (w *world) statefulSet(i int, t template) *appsv1.StatefulSet {
 		labels[workload.ValidatorLabel] = validatorName(i)
 		keysVolume = corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secretName(i)}}
 	} else {
-		for o := range maxValidators {
+		for o := range w.maxValidators() {
 			source := &corev1.SecretProjection{LocalObjectReference: corev1.LocalObjectReference{Name: secretName(o)}}
 			keysVolume.Projected.Sources = append(keysVolume.Projected.Sources, corev1.VolumeProjection{Secret: source})
 		}
@@ -179,7 +186,7 @@ func (w *world) networkManifest(names []string) *unstructured.Unstructured {
 		"validators": int64(initialValidators),
 		"chain":      map[string]any{"chainID": chainID, "rpc": "http://{pod}"},
 		"stake":      map[string]any{"amount": fmt.Sprintf("%d000000stake", stakePower)},
-		"safety":     map[string]any{"maxValidators": int64(maxValidators), "signedBlocks": int64(3), "unjail": w.Unjail},
+		"safety":     map[string]any{"maxValidators": int64(w.maxValidators()), "signedBlocks": int64(3), "unjail": w.Unjail},
 		"drift":      map[string]any{"roll": w.DriftRoll},
 	}
 	if w.Each {

@@ -57,7 +57,7 @@ type user struct {
 	history.Requests
 }
 
-func newUser() user {
+func newUser(maxValidators int) user {
 	u := user{template: template{image: oldImage}, Requests: history.NewRequests(), editedOnDelete: map[string]bool{}}
 	for i := range maxValidators {
 		u.names = append(u.names, validatorName(i))
@@ -154,7 +154,7 @@ func (w *world) patch(r cluster.Resource, name string, opts cluster.Options, for
 // moveName reorders the names, unless the Secrets depend on their order.
 func (w *world) moveName() {
 	if w.Each && !w.ByOrdinal {
-		w.names = slices.Concat(w.names[maxValidators-1:], w.names[:maxValidators-1])
+		w.names = slices.Concat(w.names[len(w.names)-1:], w.names[:len(w.names)-1])
 		w.must(w.cluster.Apply(cluster.Networks, w.networkManifest(w.names), gitOps))
 	}
 }
@@ -213,7 +213,7 @@ func (w *world) planUpgrade(kind history.Kind) {
 func (w *world) putNewKey(v *validator) {
 	key, private := keyIn(w.cluster.Secret(secretName(v.index)))
 	if private && key.address == v.diskKey && key.address == w.chain.Validator(v.operator).Key {
-		w.replaceSecret(v, privateEntry, consensusKeys()[maxValidators+w.rotations].private)
+		w.replaceSecret(v, privateEntry, consensusKeys()[w.maxValidators()+w.rotations].private)
 		w.rotations++
 	}
 }
@@ -266,6 +266,9 @@ func (w *world) command(a history.Action, v *validator) *job {
 	default:
 		c.Operation, j.variables["NoRollback"] = operation.Roll, a.Kind == history.RollNoRollback
 		w.mayRoll, w.noRollback = true, w.noRollback || a.Kind == history.RollNoRollback
+		if w.Large {
+			j.variables["AtOnce"] = operation.Auto
+		}
 	}
 	index, edits, began := len(w.Commands), w.edits, time.Now()
 	w.Commands = append(w.Commands, Command{})

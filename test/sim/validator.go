@@ -111,7 +111,7 @@ func version(p *corev1.PodSpec) int {
 // Place implements cluster.Runtime.
 func (w *world) Place(p *corev1.Pod) (string, time.Duration) {
 	node := w.owner(p.Name).index
-	if w.Immutable {
+	if w.Immutable || w.Large {
 		node /= 2
 	}
 	return "node-" + strconv.Itoa(node), w.delay(2500)

@@ -139,8 +139,8 @@ func (w *world) install() {
 	var genesis []chainmodel.Validator
 	w.cluster = cluster.New(w.clock, w)
 	w.cluster.Changed, w.cluster.ControllerDeletes, w.cluster.Fail = w.changed, w.controllerDeletes, w.must
-	w.user = newUser()
-	for i := range maxValidators {
+	w.user = newUser(w.maxValidators())
+	for i := range w.maxValidators() {
 		v := &validator{index: i, name: validatorName(i), pod: w.podName(i), operator: chainmodel.Operator(operatorKey(i))}
 		key := consensusKeys()[i]
 		if i < initialValidators {

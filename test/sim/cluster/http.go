@@ -101,6 +101,8 @@ func (c *connection) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 	switch _, known := kinds[q.resource]; {
 	case q.resource == "workflowtemplates": // there is no Argo
 		err = apierrors.NewNotFound(q.resource.group(), q.name)
+	case strings.HasPrefix(r.URL.Path, "/api/v1/"+string(Nodes)): // the permission is optional
+		err = apierrors.NewForbidden(Nodes.group(), "", nil)
 	case !namespaced || !known:
 		err = c.cluster.unsupported(r.Method + " " + r.URL.Path)
 	case r.Method == http.MethodGet:

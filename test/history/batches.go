@@ -1,0 +1,38 @@
+package history
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+// LargeValidators is the most validators that a Large network can have. Three of them may restart together.
+const LargeValidators = 13
+
+func init() { Families["batches"] = Batches }
+
+// Batches returns a random history of a network that grows until validators may restart together,
+// and then rolls with --at-once auto. The roll may be interrupted, and a fault or another command may follow.
+func Batches(seed uint64) History {
+	r := rand.New(rand.NewPCG(seed, 44))
+	oneIn := func(n int) bool { return r.IntN(n) == 0 }
+	h := History{Seed: seed, Setup: Setup{Large: true, Each: oneIn(3), Watcher: oneIn(3), OnDelete: oneIn(6), Unguarded: oneIn(3), Unjail: oneIn(4)}}
+	// The trial of the first validator takes about ten effects, and so does each batch.
+	const effects = 45
+	roll := Action{Kind: pick(r, []Kind{Roll, Roll, RollTemplate, RollTemplate, RollTemplate, RollSilent})}
+	if !oneIn(4) {
+		roll.Interruption, roll.At = pick(r, interruptions), 1+r.IntN(effects)
+	}
+	h.Actions = []Action{{Kind: Scale, N: pick(r, []int{10, LargeValidators, LargeValidators})}, roll}
+	if oneIn(3) {
+		return h
+	}
+	next := Action{
+		Kind:      pick(r, []Kind{DeletePod, CrashNode, LoseNode, Isolate, Drain, Roll, RollOne, Remove, EditTemplate, Reapply}),
+		Validator: r.IntN(InitialValidators), During: 1 + r.IntN(effects), Delay: time.Duration(r.IntN(60)) * 100 * time.Millisecond,
+	}
+	if next.Kind == LoseNode || next.Kind == Isolate {
+		next.N = pick(r, []int{10, 25, 45})
+	}
+	h.Actions = append(h.Actions, next)
+	return h
+}
