@@ -26,7 +26,7 @@ const censusTimeout = 8 * time.Second
 // censusAfterFailure returns the facts on which Ready rests after a failed run; nil when there
 // are none, and Ready then becomes false.
 func (s *Session) censusAfterFailure(ctx context.Context) *census.Census {
-	if ctx.Err() != nil || s.Adapter == nil || s.Network.Status.Bonded == 0 {
+	if ctx.Err() != nil || s.Adapter == nil || s.Network == nil || s.Network.Status.Bonded == 0 { // a failed write leaves no network
 		return nil
 	}
 	// The lock is no longer renewed, and must last until the failure is recorded.

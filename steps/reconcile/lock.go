@@ -50,17 +50,25 @@ func releaseAbandoned(ctx context.Context, s *step.Session, n *v1alpha1.Validato
 	if is.Busy() {
 		wait = is.Info.TTL + lateRenewal
 	}
-	held, err := l.Acquire(ctx, wait)
-	if err == nil {
-		_, err = s.Store.UpdateStatus(ctx, held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-			named := n.Status.LockHolder != ""
-			n.Status.LockHolder = ""
-			return named
-		})
-		err = errors.Join(err, held.Release(context.WithoutCancel(ctx)))
-	}
-	if err != nil && !fault.Is(err, fault.LockBusy) {
+	if _, err := free(ctx, s, l, wait); err != nil {
 		return is, err
 	}
 	return lockStanding(ctx, s, n)
+}
+
+// free acquires and releases the lock, which fences its holder. It returns false if the lock stays busy.
+func free(ctx context.Context, s *step.Session, l *lock.Lock, wait time.Duration) (bool, error) {
+	held, err := l.Acquire(ctx, wait)
+	if fault.Is(err, fault.LockBusy) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	_, err = s.Store.UpdateStatus(ctx, held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		named := n.Status.LockHolder != ""
+		n.Status.LockHolder = ""
+		return named
+	})
+	return true, errors.Join(err, held.Release(context.WithoutCancel(ctx)))
 }

@@ -4,7 +4,8 @@
 // another run is in progress. The step starts at most one repair, based on facts that no other run
 // has changed since. It reports drift that it may not repair. The repair is a workflow in the
 // namespace. If no Argo controller runs the workflow, the same steps run in this process, with the
-// same rules. The step releases the lock of a run that has ended. If no ValidatorNetwork exists
+// same rules. The step releases the lock of a run that has ended, or that has not renewed it for the
+// TTL, such as one on a lost Kubernetes node. If no ValidatorNetwork exists
 // yet, the step succeeds without an effect. It does not guarantee that the network has the desired
 // state afterwards: the CronJob and the watcher reconcile again.
 //
@@ -129,6 +130,11 @@ func look(ctx context.Context, s *step.Session, c Options) (o Outcome, err error
 			o.guard(ctx, s, c.Guard, true)
 		}
 		if before, err = releaseAbandoned(ctx, s, n, before); err != nil {
+			return o, err
+		}
+	} else if silent(s, before) {
+		o.guard(ctx, s, c.Guard, true)
+		if before, err = releaseSilent(ctx, s, n, before); err != nil {
 			return o, err
 		}
 	}

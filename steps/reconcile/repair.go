@@ -46,6 +46,12 @@ func repair(ctx context.Context, s *step.Session, c Settings, o *Outcome) error 
 	switch {
 	case errors.Is(err, runs.ErrNoArgo):
 		s.Log.Info("Argo is not installed: the repair runs in this process", "repair", what, "reason", reason)
+	case errors.Is(err, errNoProgress), errors.Is(err, errNotStarted) && token == 0:
+		o.Ending, o.Message = Busy, "the repair is left to the next reconciliation: "+step.Line(err)
+		return nil
+	case errors.Is(err, errNotStarted):
+		s.Log.Warn("the repair runs in this process; the workflow is refused if it starts later", "repair", what, "why", step.Line(err))
+		o.Workflow = ""
 	case runs.NoController(err) && ctx.Err() == nil:
 		s.Event(ctx, network.Warning, "NoController", err.Error())
 		if token == 0 { // without a token, a controller that starts later would repeat the repair
@@ -74,7 +80,7 @@ func repairWith(ctx context.Context, s *step.Session, runner runs.Runner, r runs
 		s.Log.Info("submitted a workflow", "workflow", submitted.Name, "repair", what, "reason", r.Parameters[operation.ParamReason])
 		s.Event(ctx, network.Normal, "Repairing", fmt.Sprintf("%s: submitted %s", what, submitted))
 	}
-	end, err := runner.Follow(ctx, submitted, runs.Watch{StartTimeout: startTimeout, Phase: func(phase, progress string) {
+	end, err := follow(ctx, s, runner, submitted, o.token, runs.Watch{StartTimeout: startTimeout, Phase: func(phase, progress string) {
 		s.Log.Info("waiting: repair", "workflow", submitted.Name, "phase", phase, "progress", progress)
 	}})
 	if err != nil {

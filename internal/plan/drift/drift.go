@@ -51,6 +51,7 @@ const (
 	TransitionPending  Kind = "TransitionPending"  // a restart or key change is not proven, and no run continues it
 	MixedRevisions     Kind = "MixedRevisions"     // a lost pod would be recreated from an earlier revision
 	StrategyOverridden Kind = "StrategyOverridden" // a StatefulSet still has the OnDelete that a run has set
+	NodeLost           Kind = "NodeLost"           // the Kubernetes node of a validator's pod does not respond
 	UpgradePending     Kind = "UpgradePending"     // the height of an entry of spec.upgrades is near
 	UpgradeIncomplete  Kind = "UpgradeIncomplete"  // a node lacks the binary of a started upgrade, or would lose it
 )
@@ -59,7 +60,7 @@ const (
 var Kinds = []Kind{
 	Wish, Replicas, OutOfBounds, Unstaked, Staked, Jailed, Tombstoned, Waiting, Silent, PodMissing, PodStuck, Foreign, StateLost, RunDied, TemplateWaits,
 	OrderChanged, OrderContradicted, Halted, TransitionPending, MixedRevisions, StrategyOverridden, UpgradePending, UpgradeIncomplete,
-	Diverged, HaltHeightPending,
+	Diverged, HaltHeightPending, NodeLost,
 }
 
 // Options of a comparison.

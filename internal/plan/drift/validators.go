@@ -90,8 +90,11 @@ func (f *finder) pod(v *census.Validator, name string) bool {
 		f.add(PodMissing, name, "has no pod: "+f.c.Units.Each[v.Ordinal].Lacks, "not repaired: another tool manages its workload")
 	case reason == census.ReasonPodMissing:
 		f.add(PodMissing, name, "has no pod", "none: Kubernetes recreates the pod")
+	case workload.NodeLost(v.Pod):
+		f.add(NodeLost, name, "is on Kubernetes node "+v.Pod.Spec.NodeName+", which does not respond", "not repaired: "+workload.LostNodeAdvice(v.Pod))
+		f.stops = append(f.stops, name+" is on a lost Kubernetes node")
 	case reason == census.ReasonPodOverdue:
-		f.add(PodStuck, name, problem, "not repaired: check the Kubernetes node, and never force-delete the pod while that node may still run it")
+		f.add(PodStuck, name, problem, "not repaired: "+workload.LostNodeAdvice(v.Pod))
 		f.stops = append(f.stops, name+" is stuck terminating")
 	case reason == census.ReasonPodCrashing, reason == census.ReasonPodStuck:
 		f.add(PodStuck, name, problem, "not repaired: fix the pod (kubectl describe pod "+f.order.Pod(v.Ordinal)+")")

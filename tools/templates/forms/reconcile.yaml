@@ -8,7 +8,8 @@ metadata:
 spec:
   schedule: "*/5 * * * *"
   timeZone: Etc/UTC
-  concurrencyPolicy: Forbid
+  # A Job on a lost Kubernetes node never ends, and must not block the schedule. The lock serializes repairs.
+  concurrencyPolicy: Allow
   startingDeadlineSeconds: 120
   successfulJobsHistoryLimit: 3
   failedJobsHistoryLimit: 3

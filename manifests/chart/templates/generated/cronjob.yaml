@@ -92,7 +92,7 @@ metadata:
   name: reconcile
   namespace: {{ .Release.Namespace | toJson }}
 spec:
-  concurrencyPolicy: Forbid
+  concurrencyPolicy: Allow
   failedJobsHistoryLimit: 3
   jobTemplate:
     metadata:

@@ -1,0 +1,35 @@
+package lock
+
+import (
+	"context"
+	"time"
+)
+
+// Overdue reports whether the holder seems to have missed a renewal, which is due after a third of
+// the TTL. It compares the clocks of two hosts, so it is only a reason to call AwaitExpiry.
+func (s Standing) Overdue(now time.Time) bool {
+	at := s.Info.RenewedAt
+	return s.Busy() && (at == nil || now.Sub(at.Time).Abs() > s.Info.TTL*2/5)
+}
+
+// AwaitExpiry waits until the current holding has not been renewed for its TTL, after which Acquire
+// on the same Lock takes it over. It returns false as soon as the holder renews or ends.
+func (l *Lock) AwaitExpiry(ctx context.Context) (expired bool, err error) {
+	w := l.newWaiter(ctx)
+	defer w.stop()
+	first, err := l.Look(ctx)
+	for now := first; err == nil; now, err = l.Look(ctx) {
+		switch i := now.Info; {
+		case !now.Busy() || i.Token != first.Info.Token || !i.RenewedAt.Equal(first.Info.RenewedAt):
+			return false, nil
+		case i.Silent >= i.TTL:
+			return true, nil
+		default:
+			w.report(i, i.Silent, i.TTL)
+		}
+		if err := w.sleep(ctx, l.poll(), false); err != nil {
+			return false, l.interrupted(&now.Info, err)
+		}
+	}
+	return false, err
+}
