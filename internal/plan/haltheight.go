@@ -65,7 +65,7 @@ func (h HaltHeightChange) RefuseLate(n *v1alpha1.ValidatorNetwork, c *census.Cen
 	if h.Height == 0 || len(h.Pods) == 0 || c.Interval <= 0 {
 		return nil
 	}
-	each := Outage + time.Duration(2*n.Spec.Safety.SignedBlocks)*c.Interval
+	each := RestartTime(n) + time.Duration(2*n.Spec.Safety.SignedBlocks)*c.Interval
 	need := int64(time.Duration(len(h.Pods)) * each / c.Interval)
 	if h.Height-c.Height >= need {
 		return nil

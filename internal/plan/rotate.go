@@ -9,7 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// Outage is how long a validator is silent at most while its pod is restarted, if all is well.
+// Outage is the default of spec.safety.restartSeconds.
 const Outage = 15 * time.Second
 
 // MakeRotation plans a new consensus key for one validator: the chain takes it first, then the
@@ -26,7 +26,7 @@ func MakeRotation(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, key
 	if c.Alive(v.Identity.Address) {
 		need := int64(n.Spec.Safety.SignedBlocks)
 		if c.Interval > 0 {
-			need += int64(Outage / c.Interval)
+			need += int64(LeastOutage(n, v.Pod) / c.Interval)
 		}
 		if remote {
 			need += Silence

@@ -57,6 +57,9 @@ ownWorkloads:
 # Permission to create Jobs, for a resync of nodes that do not run rollcall-node.
 resyncJob:
   enabled: false
+# A ClusterRole to read Nodes and PersistentVolumes. A restart is then refused if its pod could not be scheduled again.
+nodeReader:
+  enabled: false
 # The Roles rollcall-viewer, rollcall-operator and rollcall-job-runner, without bindings.
 userRoles:
   enabled: true

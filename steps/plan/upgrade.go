@@ -79,6 +79,9 @@ func refuseKeyRestart(ctx context.Context, s *step.Session, c *census.Census, or
 	planned, err := refuseNearUpgrade(ctx, s, c)
 	if unit := c.Units.Each[ordinal]; err == nil && unit.Pod != nil {
 		err = plan.RefuseRevision(s.Network, c.Units, ordinal, unit.Revision, planned)
+		if err == nil {
+			err = transition.RefuseNoReturn(ctx, s, c.Units, ordinal, unit.Revision)
+		}
 	}
 	if err != nil || control.Disabled("stale-key") {
 		return err

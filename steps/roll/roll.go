@@ -101,18 +101,31 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 		if len(batch) == 0 {
 			break
 		}
+		if r.Fresh && !r.halted {
+			if waited, err := r.gate.PullImages(ctx, r.Ordinals, batch); err != nil {
+				return step.Result{}, err
+			} else if waited {
+				continue
+			}
+		}
 		for o := range batch {
 			r.times[o]++
 		}
+		var skipped workload.Wanted
 		if r.halted {
 			err = r.gate.RestartWhileHalted(ctx, batch, r.failedSince)
 		} else {
-			err = r.gate.Restart(ctx, batch)
+			skipped, err = r.gate.Restart(ctx, batch)
 		}
 		if err != nil {
 			return step.Result{}, err
 		}
-		r.tried = r.tried || members
+		for _, o := range skipped {
+			if r.times[o]--; r.times[o] == 0 {
+				delete(r.times, o)
+			}
+		}
+		r.tried = r.tried || members && len(skipped) == 0
 	}
 	restarted := 0
 	for _, times := range r.times {
@@ -178,7 +191,7 @@ func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, 
 		for _, v := range chosen {
 			members = members || v.Member != nil
 			if refusal == nil && !halted {
-				refusal = transition.CheckJailRisk(ctx, r.s, c, v, batch[v.Ordinal])
+				refusal = r.gate.CheckJailRisk(ctx, c, v, batch[v.Ordinal])
 			}
 		}
 		return refusal == nil, lineOf(refusal), nil

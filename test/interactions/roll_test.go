@@ -9,13 +9,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// The pod of a roll is evicted while the first validator has an image that does not exist.
+// The pod of a roll is evicted while the first validator has an image that does not exist. The Role is
+// that of an earlier release, so the roll cannot find that out in advance.
 func evictedRoll(t *testing.T, n *network) {
+	n.forbidPulls(t)
 	before, good := n.podUIDs(t), revisionOf(n.pod(t, 0))
 	bad := n.setImage(t, missingImage)
 	p := n.submit(t, "roll", "--ready-timeout=60s")
@@ -40,6 +43,17 @@ func evictedRoll(t *testing.T, n *network) {
 	require.Contains(t, n.resource(t).Status.FailedRevisions, bad)
 	n.requireOnlyRestarted(t, before, 0)
 	n.setImage(t, n.image)
+}
+
+// forbidPulls removes the permission to create pods from the network's Role.
+func (n *network) forbidPulls(t *testing.T) {
+	t.Helper()
+	roles := n.kube.RbacV1().Roles(n.namespace)
+	role, err := roles.Get(t.Context(), "rollcall-network-"+n.namespace, metav1.GetOptions{})
+	require.NoError(t, err)
+	role.Rules = slices.DeleteFunc(role.Rules, func(r rbacv1.PolicyRule) bool { return slices.Contains(r.Verbs, "create") })
+	_, err = roles.Update(t.Context(), role, metav1.UpdateOptions{})
+	require.NoError(t, err)
 }
 
 // The node cannot start with the settings in the ConfigMap, which are not part of the pod template.

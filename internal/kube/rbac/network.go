@@ -23,6 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/pullpod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -53,8 +54,9 @@ func ForNetwork(n *v1alpha1.ValidatorNetwork, order workload.Order) Grant {
 	kind := func(name string) metav1.TypeMeta {
 		return metav1.TypeMeta{APIVersion: rbacv1.SchemeGroupVersion.String(), Kind: name}
 	}
+	all := validators(n, order)
 	g := Grant{
-		Role: &rbacv1.Role{TypeMeta: kind("Role"), ObjectMeta: meta, Rules: Rules(n, order, validators(n, order))},
+		Role: &rbacv1.Role{TypeMeta: kind("Role"), ObjectMeta: meta, Rules: append(Rules(n, order, all), pullRules(order, all)...)},
 		Binding: &rbacv1.RoleBinding{
 			TypeMeta: kind("RoleBinding"), ObjectMeta: *meta.DeepCopy(),
 			RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: meta.Name},
@@ -101,6 +103,21 @@ func Rules(n *v1alpha1.ValidatorNetwork, order workload.Order, ordinals []int) [
 		byName("", "secrets", secrets, "get"),
 		byName("", "configmaps", settings, "patch"), // a resync passes its request to rollcall-node there
 	)
+}
+
+// pullRules returns the optional permissions with which a roll pulls images in advance. RBAC cannot
+// restrict a creation by name, but the permission to patch a StatefulSet already amounts to any pod.
+func pullRules(order workload.Order, ordinals []int) []rbacv1.PolicyRule {
+	var pods []string
+	for _, o := range ordinals {
+		if order.StatefulSet(o) != "" {
+			pods = append(pods, pullpod.Name(order.Pod(o)))
+		}
+	}
+	if len(pods) == 0 {
+		return nil
+	}
+	return append(byName("", "pods", pods, "delete"), rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"create"}})
 }
 
 // byName returns one rule, or none without names: a rule without resourceNames applies to all objects.

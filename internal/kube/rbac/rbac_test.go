@@ -34,7 +34,7 @@ func TestTheRoleNamesEveryListedValidator(t *testing.T) {
 	n := network("{name}-node", "keys", "a", "b", "c", "d")
 	g := ForNetwork(n, workload.OrderOf(n))
 	require.Equal(t, []string{"a-node", "b-node", "c-node", "d-node"}, namesFor(g.Role.Rules, "patch", "statefulsets"))
-	require.Equal(t, []string{"a-node-0", "b-node-0", "c-node-0", "d-node-0"}, namesFor(g.Role.Rules, "delete", "pods"))
+	require.Equal(t, []string{"a-node-0", "b-node-0", "c-node-0", "d-node-0", "a-node-0-pull", "b-node-0-pull", "c-node-0-pull", "d-node-0-pull"}, namesFor(g.Role.Rules, "delete", "pods"))
 	require.Equal(t, []string{"keys"}, namesFor(g.Role.Rules, "get", "secrets"))
 	require.Equal(t, "rollcall-network-net", g.Binding.RoleRef.Name)
 	require.Contains(t, g.Binding.Subjects, rbacv1.Subject{Kind: "ServiceAccount", Name: "rollcall-watch", Namespace: "ns"})
@@ -46,15 +46,15 @@ func TestTheRoleOfASharedStatefulSetCoversRetiredValidatorsAndAReplacement(t *te
 	n.Spec.Retired = []string{"node-1"}
 	rules := ForNetwork(n, workload.OrderOf(n)).Role.Rules
 	require.Equal(t, []string{"node"}, namesFor(rules, "patch", "statefulsets"))
-	require.Equal(t, []string{"node-0", "node-1", "node-2", "node-3"}, namesFor(rules, "delete", "pods"))
+	require.Equal(t, []string{"node-0", "node-1", "node-2", "node-3", "node-0-pull", "node-1-pull", "node-2-pull", "node-3-pull"}, namesFor(rules, "delete", "pods"))
 }
 
-func TestNoRuleOfANetworkAppliesToAllObjects(t *testing.T) {
+func TestNoRuleOfANetworkAppliesToAllExistingObjects(t *testing.T) {
 	t.Parallel()
 	n := network("node", "")
 	require.Empty(t, Rules(n, workload.OrderOf(n), nil))
 	for _, r := range ForNetwork(n, workload.OrderOf(n)).Role.Rules {
-		require.NotEmpty(t, r.ResourceNames, r.Resources[0])
+		require.Equal(t, slices.Equal(r.Verbs, []string{"create"}), len(r.ResourceNames) == 0, r.Resources[0])
 		require.NotContains(t, r.ResourceNames, "")
 	}
 }

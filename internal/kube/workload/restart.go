@@ -26,7 +26,12 @@ type Replacement struct {
 	Revision string
 	// GraceSeconds replaces the pod's own grace period if it is positive.
 	GraceSeconds int64
+	// Deadline is when the facts that permit the deletion are outdated; zero for never.
+	Deadline time.Time
 }
+
+// ErrLate is the error for a pod that was not deleted, because its Deadline had passed.
+var ErrLate = errors.New("the checks for the restart are outdated")
 
 // Revision returns the StatefulSet revision of a pod; empty for nil.
 func Revision(p *corev1.Pod) string {
@@ -169,6 +174,9 @@ func (w *statefulSet) replace(ctx context.Context, pods []Replacement, wait bool
 	for _, p := range pods {
 		if err := c.Check(ctx); err != nil {
 			return err
+		}
+		if !p.Deadline.IsZero() && time.Now().After(p.Deadline) {
+			return fault.New(fault.Transient, "pod %s was not deleted: %w", p.Pod.Name, ErrLate)
 		}
 		if err := w.deletePod(ctx, p, nil); err != nil {
 			return err

@@ -4,8 +4,6 @@
 // Every pod deletion passes the Gate. Before the deletion the validator's roster entry records a
 // transition with the intended revision and key. Only proof or a rollback removes it. A transition
 // that needs a user is marked as stalled, with the command to run.
-//
-// The gate does not check that the scheduler can place the new pod.
 package transition
 
 import (
@@ -32,6 +30,12 @@ type Gate struct {
 	inherited bool
 	// Gap is the longest time between two blocks that the gate has seen.
 	Gap time.Duration
+
+	last        *census.Census  // the latest one; nil before the first
+	slowest     time.Duration   // the longest outage of a proven restart, if it exceeded the expected one
+	late        time.Duration   // how much longer than decisionLife the API server has needed
+	pulled      bool            // PullImages has run
+	unscheduled workload.Wanted // whose pods had no Kubernetes node at the last poll of a proof
 }
 
 // NewGate returns the gate for a run's own transitions.
@@ -43,6 +47,7 @@ func (g *Gate) Census(ctx context.Context, subjects ...int) (*census.Census, err
 	if err != nil {
 		return nil, err
 	}
+	g.last = c
 	for i := 1; i < len(c.Commits); i++ {
 		g.Gap = max(g.Gap, c.Commits[i].Time.Sub(c.Commits[i-1].Time))
 	}
@@ -159,6 +164,11 @@ func (g *Gate) Delete(ctx context.Context, pods []workload.Replacement) error {
 
 // recreate deletes the pods that the validators' transitions replace, if they still exist.
 func (g *Gate) recreate(ctx context.Context, ordinals workload.Wanted) error {
+	return g.recreateBefore(ctx, ordinals, time.Time{})
+}
+
+// recreateBefore is recreate with a workload.Replacement.Deadline.
+func (g *Gate) recreateBefore(ctx context.Context, ordinals workload.Wanted, deadline time.Time) error {
 	u, err := g.Pause(ctx)
 	if err != nil {
 		return err
@@ -173,7 +183,7 @@ func (g *Gate) recreate(ctx context.Context, ordinals workload.Wanted) error {
 		if t.Kind != v1alpha1.TransitionRestart && !unit.CanCreate(revision) {
 			revision = unit.Next // the pod is of no use as it is
 		}
-		pods = append(pods, workload.Replacement{Pod: unit.Pod, Revision: revision})
+		pods = append(pods, workload.Replacement{Pod: unit.Pod, Revision: revision, GraceSeconds: g.graceSeconds(unit.Pod, t), Deadline: deadline})
 	}
 	return g.Delete(ctx, pods)
 }

@@ -2,6 +2,7 @@ package transition
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -37,13 +38,11 @@ func restartsOnly(t *v1alpha1.Transition) bool {
 }
 
 // PlanRestart returns the transition that restarts a validator, with the pod template if fresh.
-// It refuses a restart whose revision or key is not the intended one.
+// It refuses a restart whose revision or key is not the intended one, or whose pod could not return.
 func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, fresh bool, planned chain.Upgrade) (*v1alpha1.Transition, error) {
 	unit := c.Units.Each[v.Ordinal]
 	t := Start(v1alpha1.TransitionRestart, c.Height, unit)
-	switch problem, _ := census.PodProblem(unit.Pod, s.Now()); {
-	case problem == census.ReasonPodOverdue:
-		return nil, fault.New(fault.Refused, "%w", workload.StuckTerminating(unit.Pod))
+	switch {
 	case unit.Pod == nil && !unit.Asked:
 		return nil, fault.New(fault.Refused, "%s has no pod to restart, because it has not been started", c.Title(v.Ordinal)).
 			Hint("finish the scale-up first: kubectl rollcall scale %d", len(s.Wanted))
@@ -51,6 +50,9 @@ func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v censu
 		t.FromRevision, t.ToRevision = unit.Next, unit.Next
 	case fresh || control.Disabled("keep-revision") && unit.Old:
 		t.ToRevision = unit.Template
+	}
+	if err := RefuseNoReturn(ctx, s, c.Units, v.Ordinal, t.ToRevision); err != nil {
+		return nil, err
 	}
 	if err := plan.RefuseRevision(s.Network, c.Units, v.Ordinal, t.ToRevision, planned); err != nil {
 		return nil, err
@@ -124,27 +126,37 @@ func MayMiss(ctx context.Context, s *step.Session, v *census.Validator) int64 {
 
 // CheckJailRisk sets the height at which the chain would jail a restarted validator, and refuses
 // the restart of one that signs and cannot miss the blocks of a restart.
-func CheckJailRisk(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
+func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
 	signs := c.Alive(v.Identity.Address)
 	// A pod is ready some blocks before its validator signs.
-	starting := v.Pod != nil && workload.Trouble(v.Pod) == "" && (!workload.Ready(v.Pod) || time.Since(workload.Started(v.Pod)) < plan.Outage)
+	starting := v.Pod != nil && workload.Trouble(v.Pod) == "" && (!workload.Ready(v.Pod) || time.Since(workload.Started(v.Pod)) < g.restartTime())
 	// A synced node may have just recovered, and a rollback would then save its validator.
 	synced, _ := c.Synced(&v)
 	recovering := synced && revertible(t) && !control.Disabled("recovering-deadline")
 	if !signs && !starting && !recovering {
 		return nil // the restart is its only chance, however long it takes
 	}
-	blocks := MayMiss(ctx, s, &v)
-	if blocks < 0 || !signs && !starting && time.Duration(blocks)*c.Interval < 2*plan.Outage {
+	blocks := MayMiss(ctx, g.s, &v)
+	budget := time.Duration(blocks) * c.Interval
+	grace := plan.Grace(g.s.Network, v.Pod, budget)
+	outage := max(g.restartTime(), grace)
+	if blocks < 0 || !signs && !starting && budget < 2*outage {
 		return nil
 	}
-	need, what := plan.Outage, "a restart takes"
+	need, what := outage, "a restart takes"
 	if revertible(t) {
-		need, what = 2*plan.Outage, "a restart and its rollback take"
+		need, what = 2*outage, "a restart and its rollback take"
 	}
-	if signs && time.Duration(blocks)*c.Interval < need && !control.Disabled("restart-jail-risk") {
-		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Interval), what, need).
-			Hint("run the command again after the validator has signed more blocks")
+	if signs && budget < need && !control.Disabled("restart-jail-risk") {
+		hint := "run the command again after the validator has signed more blocks"
+		switch {
+		case grace > g.restartTime():
+			hint = fmt.Sprintf("if the node stops well within its grace period of %s, set spec.safety.restartSeconds to the time of a restart; otherwise %s", grace, hint)
+		case outage == g.slowest:
+			hint = "an earlier restart of this run took that long; find out why, then run the command again"
+		}
+		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Interval), what, need.Round(time.Second)).
+			Hint("%s", hint)
 	}
 	t.JailHeight = c.Height + blocks
 	return refuseBlindTrial(c, v.Ordinal, t, blocks)

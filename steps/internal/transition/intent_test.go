@@ -53,11 +53,13 @@ func TestNoValidatorIsRestartedIntoJail(t *testing.T) {
 			s.Adapter = c.adapter
 			n := &v1alpha1.ValidatorNetwork{}
 			n.Spec.Workload.StatefulSet = "validator"
+			s.Network = n
+			g := &Gate{s: s}
 			k := &census.Census{Height: 10, Interval: time.Second, Units: &workload.Units{Order: workload.OrderOf(n)},
 				Commits: []chain.Commit{{Height: 9, Votes: map[string]chain.Vote{signs: chain.ForBlock, silent: chain.Absent}}}}
 			v := census.Validator{Identity: chain.Identity{Address: c.who}, Member: &chain.Member{Address: c.who, Power: 1}, Pod: c.pod}
 			restart := Start(v1alpha1.TransitionRestart, k.Height, workload.Unit{})
-			err := CheckJailRisk(t.Context(), s, k, v, restart)
+			err := g.CheckJailRisk(t.Context(), k, v, restart)
 			if c.refused != "" {
 				require.True(t, fault.Is(err, fault.Refused))
 				require.ErrorContains(t, err, c.refused)
@@ -65,15 +67,56 @@ func TestNoValidatorIsRestartedIntoJail(t *testing.T) {
 			}
 			require.NoError(t, err)
 			after := func(blocks int64) bool {
-				return jailIsNear(&census.Census{Height: k.Height + blocks, Interval: time.Second}, &v, restart)
+				return g.jailIsNear(&census.Census{Height: k.Height + blocks, Interval: time.Second}, &v, restart)
 			}
 			require.False(t, after(c.deadline))
 			require.Equal(t, c.deadline > 0, after(cmp.Or(c.deadline, 1e6)+1))
 			restart.ToRevision = "new"
-			require.Equal(t, c.deadline == 15, CheckJailRisk(t.Context(), s, k, v, restart) != nil, "a new template needs the blocks of two restarts")
+			require.Equal(t, c.deadline == 15, g.CheckJailRisk(t.Context(), k, v, restart) != nil, "a new template needs the blocks of two restarts")
 			require.Equal(t, c.deadline > 15, after(c.deadline), "a rollback needs a larger reserve")
 			restart.Kind = v1alpha1.TransitionRollback
 			require.False(t, after(1e6), "nothing follows a rollback")
+		})
+	}
+}
+
+func TestTheExpectedOutageFitsTheCluster(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		grace, configured, missedBefore int64 // seconds, which are blocks
+		preStop                         bool
+		refused                         string
+		shortened                       int64
+	}{
+		"a short grace period":                 {grace: 20},
+		"a usual grace period is shortened":    {grace: 60, shortened: 25},
+		"a long grace period":                  {grace: 300, refused: "a restart takes up to 5m0s"},
+		"a grace period for a hook":            {grace: 60, preStop: true, refused: "a restart takes up to 1m0s"},
+		"a long grace period that is not used": {grace: 300, configured: 30, shortened: 30},
+		"a slow cluster":                       {grace: 20, configured: 90, refused: "a restart takes up to 1m30s"},
+		"an earlier restart was slow":          {grace: 20, missedBefore: 55, refused: "a restart takes up to 55s"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := &step.Session{Log: slog.New(slog.DiscardHandler)}
+			s.Adapter, s.Network = jailer{blocks: 50}, &v1alpha1.ValidatorNetwork{}
+			s.Network.Spec.Safety.RestartSeconds = int32(c.configured)
+			k := &census.Census{Height: 100, Interval: time.Second, Units: &workload.Units{},
+				Commits: []chain.Commit{{Height: 99, Votes: map[string]chain.Vote{"A": chain.ForBlock}}}}
+			pod := &corev1.Pod{Spec: corev1.PodSpec{TerminationGracePeriodSeconds: &c.grace, Containers: []corev1.Container{{Name: "node"}}}}
+			if c.preStop {
+				pod.Spec.Containers[0].Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{}}
+			}
+			g, v := &Gate{s: s, last: k}, census.Validator{Identity: chain.Identity{Address: "A"}, Member: &chain.Member{Address: "A", Power: 1}, Pod: pod}
+			g.noteOutage(k, &v, &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: 98 - c.missedBefore, JailHeight: 200, Pod: "earlier"})
+			restart := Start(v1alpha1.TransitionRestart, k.Height, workload.Unit{})
+			err := g.CheckJailRisk(t.Context(), k, v, restart)
+			if c.refused != "" {
+				require.ErrorContains(t, err, c.refused)
+				return
+			}
+			require.NoError(t, err)
+			require.Equal(t, c.shortened, g.graceSeconds(pod, restart))
 		})
 	}
 }

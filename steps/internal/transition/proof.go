@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -75,24 +76,6 @@ func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height i
 	}
 	return ""
 }
-
-// jailIsNear reports whether a validator has missed so many blocks that only the time for a
-// rollback is left. It always gets the time of one restart.
-func jailIsNear(c *census.Census, v *census.Validator, t *v1alpha1.Transition) bool {
-	if t.JailHeight == 0 || t.Kind == v1alpha1.TransitionRollback || v == nil || c.Interval <= 0 || c.Streak(v.Identity.Address) > 0 {
-		return false
-	}
-	outage := max(minOutageBlocks, int64(plan.Outage/c.Interval))
-	reserve := outage * 3 / 2
-	if revertible(t) { // a rollback on a busy node takes several times as long
-		reserve = max(reserve, min(4*outage, (t.JailHeight-t.Height)/2))
-	}
-	return c.Height > max(t.Height+outage, t.JailHeight-reserve) && !control.Disabled("jail-deadline")
-}
-
-// minOutageBlocks is what a restart costs on a slow chain: a census lags the head, and a node
-// joins consensus only at a block boundary.
-const minOutageBlocks = 4
 
 // remaining formats the blocks until the chain jails a validator; empty when that is unknown.
 func remaining(t *v1alpha1.Transition, height int64) string {
@@ -213,10 +196,11 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 		if unit := u.Each[o]; !unit.Asked && unit.Pod == nil && (v == nil || v.Member == nil) {
 			missing = "" // removed meanwhile
 		}
-		if p.failure = verdict(c, v, t, missing); p.failure != nil {
+		if p.failure = p.verdict(c, v, t, missing); p.failure != nil {
 			return "", nil //nolint:nilerr // the wait would retry an error with this code
 		}
 		if missing == "" {
+			p.noteOutage(c, v, t)
 			p.left = p.left.Without(workload.Wanted{o})
 			continue
 		}
@@ -235,13 +219,13 @@ func (p *prover) restartMore(ctx context.Context) error {
 	if err != nil || len(batch) == 0 {
 		return err
 	}
-	added, err := p.replacePods(ctx, batch)
+	added, err := p.replacePods(ctx, batch, time.Time{})
 	p.all, p.left = p.all.And(added), p.left.And(added)
 	return err
 }
 
 // verdict returns why waiting longer for a validator would do harm or cannot help.
-func verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transition, missing string) error {
+func (g *Gate) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transition, missing string) error {
 	if v == nil {
 		return nil
 	}
@@ -251,7 +235,7 @@ func verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transition, miss
 		return fault.New(fault.TimedOut, "the new pod of %s runs with consensus key %s instead of %s%s", title, v.Node.Address, t.ToKey, remaining(t, c.Height))
 	case t.Kind == v1alpha1.TransitionRestart && t.ToRevision != t.FromRevision && t.JailHeight > 0 && v.Record.Status == chain.Jailed:
 		return fault.New(fault.TimedOut, "the chain has jailed %s", title)
-	case missing != "" && v.Member != nil && jailIsNear(c, v, t):
+	case missing != "" && v.Member != nil && g.jailIsNear(c, v, t):
 		return fault.New(fault.TimedOut, "%s is not signing%s: waited for it %s", title, remaining(t, c.Height), missing)
 	}
 	return nil
@@ -259,11 +243,12 @@ func verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transition, miss
 
 // checkPods verifies the new pods' revisions, and ends the wait for one that cannot start.
 func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
+	p.unscheduled = slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return !workload.Unscheduled(u.Each[o].Pod) })
 	for _, o := range p.left {
 		t, unit := p.pending(o), u.Each[o]
-		if problem, _ := census.PodProblem(unit.Pod, p.s.Now()); problem == census.ReasonPodOverdue {
-			p.failure = fault.New(fault.TimedOut, "%w: %w", errInconclusive, workload.StuckTerminating(unit.Pod))
-			return nil
+		if err := unreachable(unit.Pod, p.s.Now()); err != nil {
+			p.failure = fault.New(fault.TimedOut, "%w: %w", errInconclusive, err)
+			return nil //nolint:nilerr // the wait would retry an error with this code
 		}
 		if unit.Pod == nil || string(unit.Pod.UID) == t.Pod {
 			continue

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
@@ -22,9 +23,43 @@ import (
 var ErrRolledBack = errors.New("was rolled back")
 
 // Restart records the transitions of a batch that the chain can spare, replaces its pods, and
-// waits for the proof. A new revision that does not sign is rolled back.
-func (g *Gate) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition) error {
-	return g.RestartWhileHalted(ctx, batch, nil)
+// waits for the proof. A new revision that does not sign is rolled back. It skips the validators whose
+// deletion was delayed, for example by a network outage: the chain may have come to need them.
+func (g *Gate) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition) (skipped workload.Wanted, err error) {
+	var deadline time.Time
+	if !control.Disabled("outdated-restart") {
+		deadline = time.Now().Add(decisionLife + g.late)
+	}
+	ordinals, err := g.replacePods(ctx, batch, deadline)
+	if errors.Is(err, workload.ErrLate) {
+		g.late += decisionLife // a cluster that is always this slow must not prevent the roll
+		skipped, err = g.dropUntouched(ctx, ordinals)
+	}
+	if ordinals = ordinals.Without(skipped); err != nil || len(ordinals) == 0 {
+		return skipped, err
+	}
+	return skipped, g.conclude(ctx, ordinals, nil)
+}
+
+// decisionLife is how long after its checks a pod may be deleted.
+const decisionLife = 15 * time.Second
+
+// dropUntouched removes the transitions whose pods were not deleted, and returns their validators.
+func (g *Gate) dropUntouched(ctx context.Context, ordinals workload.Wanted) (dropped workload.Wanted, err error) {
+	u, err := g.Pause(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range ordinals {
+		if untouched(u.Each[o], g.pending(o)) {
+			if err := g.drop(ctx, o); err != nil {
+				return nil, err
+			}
+			g.s.Log.Info("checking again before the restart, which was delayed", "validator", g.s.ID(o))
+			dropped = append(dropped, o)
+		}
+	}
+	return dropped, nil
 }
 
 // MoreRestarts returns further transitions for a batch whose proof waits for a halted chain.
@@ -34,7 +69,7 @@ type MoreRestarts func(context.Context) (map[int]*v1alpha1.Transition, error)
 // the batch makes possible, and no block can then prove the batch without them. So while the chain
 // is halted, the restarts that more returns join the batch.
 func (g *Gate) RestartWhileHalted(ctx context.Context, batch map[int]*v1alpha1.Transition, more MoreRestarts) error {
-	ordinals, err := g.replacePods(ctx, batch)
+	ordinals, err := g.replacePods(ctx, batch, time.Time{})
 	if err != nil {
 		return err
 	}
@@ -42,7 +77,7 @@ func (g *Gate) RestartWhileHalted(ctx context.Context, batch map[int]*v1alpha1.T
 }
 
 // replacePods records the transitions of a batch and deletes its pods.
-func (g *Gate) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition) (workload.Wanted, error) {
+func (g *Gate) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition, deadline time.Time) (workload.Wanted, error) {
 	ordinals := workload.Wanted(slices.Sorted(maps.Keys(batch)))
 	if err := g.Begin(ctx, batch); err != nil {
 		return nil, err
@@ -53,7 +88,7 @@ func (g *Gate) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transiti
 		return nil, err
 	}
 	g.s.Log.Info("restarting "+g.names(ordinals), "revision", batch[ordinals[0]].ToRevision)
-	return ordinals, g.recreate(ctx, ordinals)
+	return ordinals, g.recreateBefore(ctx, ordinals, deadline)
 }
 
 func (g *Gate) names(ordinals workload.Wanted) string {
@@ -71,8 +106,12 @@ func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted, more More
 	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
 		return cause // the next run continues
 	}
+	blameless := g.onlyUnscheduled(ctx, left)
+	if blameless {
+		cause = fault.New(fault.TimedOut, "%w: %w", errUnscheduled, cause)
+	}
 	if len(proven) > 0 {
-		if err := g.complete(ctx, proven, cause == nil); err != nil {
+		if err := g.complete(ctx, proven, cause == nil || blameless); err != nil {
 			return err
 		}
 	}
@@ -118,6 +157,9 @@ func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted, more More
 		return err
 	}
 	reverting = reverting.And(bystanders)
+	if blameless && len(bystanders) == 0 {
+		changed = nil // the rollback only ensures that the pod has a proven revision once it is scheduled
+	}
 	if err := g.noteFailure(ctx, changed, reverting); err != nil {
 		return err
 	}
@@ -140,6 +182,9 @@ func (g *Gate) remedy(ordinals workload.Wanted, err error, broken string) string
 	names := strings.Join(g.s.Order.Names(ordinals), " ")
 	if errors.Is(err, errKeyless) {
 		return fmt.Sprintf("restore the private key and run kubectl rollcall roll %s, or move the key: kubectl rollcall handover %s", names, names)
+	}
+	if len(ordinals.Without(g.unscheduled)) == 0 {
+		return "make a Kubernetes node available for the pod, for example with kubectl uncordon; reconcile then completes the restart"
 	}
 	return fmt.Sprintf("fix %s, then run: kubectl rollcall roll %s", broken, names)
 }
@@ -167,7 +212,7 @@ func (g *Gate) complete(ctx context.Context, ordinals workload.Wanted, clean boo
 
 // noteFailure records the failed revisions and, in the same write, the rollbacks.
 func (g *Gate) noteFailure(ctx context.Context, changed, reverting workload.Wanted) error {
-	if len(changed) == 0 {
+	if len(changed)+len(reverting) == 0 {
 		return nil
 	}
 	u, err := g.Units(ctx)
@@ -180,7 +225,7 @@ func (g *Gate) noteFailure(ctx context.Context, changed, reverting workload.Want
 	}
 	// Other validators' own StatefulSets usually wait with the same change.
 	for _, o := range u.Asked() {
-		if u.Set == nil && u.Each[o].Old {
+		if u.Set == nil && u.Each[o].Old && len(changed) > 0 {
 			failed = append(failed, u.Each[o].Template)
 		}
 	}
@@ -233,6 +278,11 @@ func (g *Gate) rollBack(ctx context.Context, ordinals workload.Wanted, cause err
 	}
 	if _, err := g.Pause(ctx); err != nil {
 		return err
+	}
+	if errors.Is(cause, errUnscheduled) {
+		g.s.Event(ctx, network.Warning, "Unscheduled", all+" keeps its previous revision: "+step.Line(cause))
+		return fault.New(fault.TimedOut, "%s %w before the pod template was tried: %w", all, ErrRolledBack, cause).
+			Hint("check that the pods can be scheduled, then run: kubectl rollcall roll")
 	}
 	g.s.Event(ctx, network.Warning, "PutBack", all+" was rolled back: "+step.Line(cause))
 	return fault.New(fault.TimedOut, "%s did not sign with the new pod template and %w: %w", all, ErrRolledBack, cause).

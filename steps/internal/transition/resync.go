@@ -187,15 +187,15 @@ func (g *Gate) follow(ctx context.Context, ordinal int, what string, poll func(c
 		} else if p.mark != mark {
 			mark, advanced = p.mark, time.Now()
 		}
-		switch problem, _ := census.PodProblem(unit.Pod, g.s.Now()); {
+		switch lost := unreachable(unit.Pod, g.s.Now()); {
 		case p.done || p.failure != nil:
 		case g.strayed(ordinal, unit):
 			p.failure = errStrayed
-		case problem == census.ReasonPodOverdue:
-			p.failure = fault.New(fault.TimedOut, "%w: %w", errInconclusive, workload.StuckTerminating(unit.Pod))
+		case lost != nil:
+			p.failure = fault.New(fault.TimedOut, "%w: %w", errInconclusive, lost)
 		case g.upgradeWaits(ctx, pulse):
 			p.failure = fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", errInconclusive)
-		case p.abortable && c != nil && jailIsNear(c, c.Get(ordinal), t) && !control.Disabled("resync-deadline"):
+		case p.abortable && c != nil && g.jailIsNear(c, c.Get(ordinal), t) && !control.Disabled("resync-deadline"):
 			p.failure = intactError{fault.New(fault.TimedOut, "%w%s: %s", errTooSlow, remaining(t, c.Height), p.waiting).
 				Hint("use a faster source, or replace the validator: kubectl rollcall replace %s", g.s.Order.Name(ordinal))}
 		case stuck != nil:

@@ -1,0 +1,50 @@
+package plan
+
+import (
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// usualGrace covers the grace periods of Kubernetes' default and of generated manifests. A longer one
+// is a sign that the node needs the time.
+const usualGrace = time.Minute
+
+// RestartTime is how long a validator is silent during a restart if its node stops promptly.
+func RestartTime(n *v1alpha1.ValidatorNetwork) time.Duration {
+	if s := n.Spec.Safety.RestartSeconds; s > 0 {
+		return time.Duration(s) * time.Second
+	}
+	return Outage
+}
+
+// OwnGrace is the termination grace period in a pod's spec; 0 for nil.
+func OwnGrace(p *corev1.Pod) time.Duration {
+	if p == nil || p.Spec.TerminationGracePeriodSeconds == nil {
+		return 0
+	}
+	return time.Duration(*p.Spec.TerminationGracePeriodSeconds) * time.Second
+}
+
+// Grace is the grace period with which a pod is deleted if its validator is jailed after an outage of
+// untilJail. It is shortened to half of that time, unless the pod seems to need it and
+// spec.safety.restartSeconds does not state otherwise.
+func Grace(n *v1alpha1.ValidatorNetwork, p *corev1.Pod, untilJail time.Duration) time.Duration {
+	own, hooks := OwnGrace(p), workload.NodeContainer(p).Lifecycle
+	switch needed := own > usualGrace || hooks != nil && hooks.PreStop != nil; {
+	case control.Disabled("restart-grace"):
+		return 0
+	case needed && n.Spec.Safety.RestartSeconds == 0:
+		return own
+	}
+	return min(own, max(RestartTime(n), untilJail/2))
+}
+
+// LeastOutage is the outage that a validator must be able to afford for the restart of its pod.
+func LeastOutage(n *v1alpha1.ValidatorNetwork, p *corev1.Pod) time.Duration {
+	return max(RestartTime(n), Grace(n, p, 0))
+}

@@ -1,0 +1,149 @@
+package transition
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube/pullpod"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// kubeletLimit is how long a kubelet may take to report on a new pod.
+const kubeletLimit = 30 * time.Second
+
+// PullImages makes the Kubernetes nodes of a roll's validators pull the new images of their templates,
+// so that no validator misses blocks during a pull. It does so once, before the first batch with a ready
+// pod, and refuses the roll if a pull fails. If it has waited, the batch must be chosen again.
+func (g *Gate) PullImages(ctx context.Context, roll workload.Wanted, batch map[int]*v1alpha1.Transition) (waited bool, err error) {
+	u := g.last.Units
+	if g.pulled || !slices.ContainsFunc(slices.Collect(maps.Keys(batch)), func(o int) bool { return workload.Ready(u.Each[o].Pod) }) {
+		return false, nil
+	}
+	g.pulled = true
+	started, err := g.startPulls(ctx, u, roll)
+	defer g.removePulls(ctx, u, started)
+	switch {
+	case ctx.Err() != nil || fault.Is(err, fault.LockLost):
+		return false, err
+	case apierrors.IsForbidden(err) && kube.Refusal(err.Error()) == "":
+		g.s.Log.Warn("images are not pulled in advance: permission to create pods is missing", "do", "kubectl rollcall rbac --apply")
+	case err != nil:
+		g.s.Log.Warn("images are not pulled in advance", "error", step.Line(err))
+	}
+	if len(started) == 0 {
+		return false, nil
+	}
+	return true, g.awaitPulls(ctx, u, started)
+}
+
+// startPulls creates one pod for each Kubernetes node and list of images, and returns their validators.
+func (g *Gate) startPulls(ctx context.Context, u *workload.Units, roll workload.Wanted) (started workload.Wanted, err error) {
+	pods, seen := g.s.Clients.Kube.CoreV1().Pods(g.s.Clients.Namespace), map[string]bool{}
+	for _, o := range roll {
+		unit := u.Each[o]
+		if !unit.Old || !workload.Ready(unit.Pod) || unit.Pod.Spec.NodeName == "" {
+			continue
+		}
+		has := workload.Images(&unit.Pod.Spec)
+		images := slices.DeleteFunc(slices.Clone(unit.Images), func(image string) bool { return slices.Contains(has, image) })
+		key := fmt.Sprint(unit.Pod.Spec.NodeName, images)
+		if len(images) == 0 || seen[key] {
+			continue
+		}
+		seen[key] = true
+		set, err := g.s.Order.Set(ctx, g.s.Clients, o)
+		if err == nil {
+			err = g.s.Held.Check(ctx)
+		}
+		if err != nil {
+			return started, err
+		}
+		pod, options := pullpod.New(unit.Pod, &set.Spec.Template.Spec, images), metav1.CreateOptions{FieldManager: fieldmanager.Rollcall}
+		if _, err = pods.Create(ctx, pod, options); apierrors.IsAlreadyExists(err) { // of a run that was killed
+			g.removePulls(ctx, u, workload.Wanted{o})
+			_, err = pods.Create(ctx, pod, options)
+		}
+		if err != nil {
+			return started, err
+		}
+		g.s.Log.Info("pulling "+strings.Join(images, ", "), "node", unit.Pod.Spec.NodeName)
+		started = append(started, o)
+	}
+	return started, nil
+}
+
+// removePulls deletes pull pods. One that remains is deleted with the validator's pod.
+func (g *Gate) removePulls(ctx context.Context, u *workload.Units, ordinals workload.Wanted) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
+	defer cancel()
+	for _, o := range ordinals {
+		_ = g.s.Clients.Kube.CoreV1().Pods(g.s.Clients.Namespace).Delete(ctx, pullpod.Name(u.Each[o].Pod.Name), metav1.DeleteOptions{})
+	}
+}
+
+// awaitPulls returns an error only on evidence that an image cannot be pulled.
+func (g *Gate) awaitPulls(ctx context.Context, u *workload.Units, left workload.Wanted) error {
+	began, troubles := time.Now(), map[int]workload.Diagnosis{}
+	err := g.s.Wait(ctx, "the new images", g.patience.ReadyTimeout, time.Second, func(ctx context.Context) (bool, string, error) {
+		for _, o := range left {
+			validator := u.Each[o].Pod
+			pod, err := g.s.Clients.Kube.CoreV1().Pods(g.s.Clients.Namespace).Get(ctx, pullpod.Name(validator.Name), metav1.GetOptions{})
+			if apierrors.IsNotFound(err) {
+				pod = &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Deleted"}}
+			} else if err != nil {
+				return false, "", kube.Explain(err, "get", "pods", g.s.Clients.Namespace, pullpod.Name(validator.Name))
+			}
+			switch pulled, trouble := pullpod.Progress(pod); {
+			case pulled:
+			case pod.Status.Phase == corev1.PodFailed, len(pod.Status.ContainerStatuses) == 0 && time.Since(began) > kubeletLimit:
+				g.s.Log.Warn("the pod that pulls the images has not started", "node", validator.Spec.NodeName, "reason", pod.Status.Reason)
+			case trouble.Outlook == workload.Lasting:
+				troubles = map[int]workload.Diagnosis{o: trouble}
+				return true, "", nil
+			default:
+				if trouble.Outlook == workload.Passing || troubles[o].Text == "" { // a back-off may not repeat the cause
+					troubles[o] = trouble
+				}
+				continue
+			}
+			left = left.Without(workload.Wanted{o})
+			delete(troubles, o)
+		}
+		return len(left) == 0, plan.Count(len(left), "pull") + " to finish", nil
+	})
+	if ctx.Err() != nil || err != nil && !fault.Is(err, fault.TimedOut) {
+		return err
+	}
+	if i := slices.IndexFunc(left, func(o int) bool { return troubles[o].Text != "" }); i >= 0 {
+		return g.refusePull(ctx, u, left[i], troubles[left[i]].Text)
+	}
+	if err != nil {
+		g.s.Log.Warn("the roll continues although not all images are pulled", "error", step.Line(err))
+	}
+	return nil
+}
+
+// refusePull records the template as failed, so that reconcile does not roll it out again.
+func (g *Gate) refusePull(ctx context.Context, u *workload.Units, ordinal int, cause string) error {
+	unit := u.Each[ordinal]
+	if err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.NoteFailedRevisions(n, unit.Template) }); err != nil {
+		return err
+	}
+	return fault.New(fault.Refused, "Kubernetes node %s cannot pull a new image of %s, so no ready validator was restarted", unit.Pod.Spec.NodeName, u.Order.Title(ordinal)).
+		Because("%s", cause).Hint("fix the image or its pull secret in StatefulSet %s, then run: kubectl rollcall roll", u.Order.StatefulSet(ordinal))
+}
