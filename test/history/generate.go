@@ -28,7 +28,7 @@ func (k Kind) IsCommand() bool {
 
 // IsFault reports whether the kind is a fault, and not an action of the user.
 func (k Kind) IsFault() bool {
-	return slices.Contains(faults, k) || k.IsLiveFault() || k.IsRecoveryFault()
+	return slices.Contains(faults, k) || k.IsLiveFault() || k.IsRecoveryFault() || k.IsNodeFault()
 }
 
 // Commands returns the kinds that run an operation.

@@ -32,6 +32,9 @@ type Setup struct {
 	Sidecar     bool // another container precedes the node's
 	ByOrdinal   bool // spec.keys.secret uses {ordinal}
 	Sole        bool // the network manages only the first validator; the other four are external
+	NodeStatus  bool // the conditions of a pod show that its Kubernetes node is lost
+	NodeReader  bool // Rollcall may read Nodes and PersistentVolumes
+	SlowStop    bool // a pod uses up its grace period of 60 seconds
 	Witnesses   bool // spec.chain.witnesses has two entries
 	Keyless     bool // no Secret has an operator key
 	Offline     bool // spec.keys.offline
@@ -46,6 +49,7 @@ func (s *Setup) Options() []Option {
 		{"each", &s.Each}, {"watcher", &s.Watcher}, {"on-delete", &s.OnDelete}, {"drift.roll", &s.DriftRoll}, {"unjail", &s.Unjail},
 		{"immutable", &s.Immutable}, {"unguarded", &s.Unguarded}, {"exits-at-halt", &s.ExitsAtHalt}, {"sidecar", &s.Sidecar},
 		{"by-ordinal", &s.ByOrdinal}, {"sole", &s.Sole}, {"witnesses", &s.Witnesses},
+		{"node-status", &s.NodeStatus}, {"node-reader", &s.NodeReader}, {"slow-stop", &s.SlowStop},
 		{"keyless", &s.Keyless}, {"offline", &s.Offline}, {"protected", &s.Protected}, {"resyncs", &s.Resyncs}, {"large", &s.Large},
 	}
 }

@@ -53,7 +53,7 @@ func (n *network) kubectl(t *testing.T, args ...string) string {
 	return execute(t, "", "kubectl", append([]string{"-n", n.namespace}, args...)...)
 }
 
-// invocation is a command of the plugin that runs in the background.
+// invocation is a command that runs in the background.
 type invocation struct {
 	cmd    *exec.Cmd
 	output observe.Output
@@ -64,8 +64,13 @@ type invocation struct {
 func (n *network) submit(t *testing.T, args ...string) *invocation {
 	t.Helper()
 	t.Logf("height %d: kubectl rollcall %s", n.audit.height, strings.Join(args, " "))
-	p := &invocation{done: make(chan struct{})}
-	p.cmd = exec.CommandContext(t.Context(), "kubectl-rollcall", append([]string{"-n", n.namespace}, args...)...)
+	return background(t, exec.CommandContext(t.Context(), "kubectl-rollcall", append([]string{"-n", n.namespace}, args...)...))
+}
+
+// background starts a command, and logs its output if the test fails.
+func background(t *testing.T, cmd *exec.Cmd) *invocation {
+	t.Helper()
+	p := &invocation{cmd: cmd, done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = &p.output, &p.output
 	require.NoError(t, p.cmd.Start())
 	go func() {

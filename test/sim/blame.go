@@ -195,6 +195,7 @@ func (w *world) account(produced bool) {
 	}
 	commit := w.chain.Commit(w.chain.Height())
 	attended := !w.abandoned || slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && !j.process.killed && !j.process.returned })
+	attended = attended && !w.holderIsLost() // the lock's TTL delays the successor of such a process
 	for _, r := range w.chain.Validators() {
 		switch v := w.operatedBy(r.Operator); {
 		case commit.Signed(r.Key):

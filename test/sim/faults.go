@@ -20,6 +20,8 @@ func (w *world) inject(a history.Action, v *validator) {
 		w.injectLive(a, v)
 	case a.Kind.IsRecoveryFault():
 		w.injectDamage(a, v)
+	case a.Kind.IsNodeFault():
+		w.injectNodeFault(a, v)
 	case a.Kind == history.KillWatcher:
 		if w.watcher != nil {
 			w.watcher.process.kill()
@@ -36,7 +38,7 @@ func (w *world) inject(a history.Action, v *validator) {
 	case a.Kind == history.Isolate:
 		w.stoppedByFault(v, length, visibleOnChain)
 		v.isolatedUntil = time.Now().Add(length)
-	case a.Kind == history.LoseNode:
+	case a.Kind == history.LoseNode && p.Spec.NodeName != "":
 		for _, other := range w.cluster.AllPods() {
 			if other.Spec.NodeName == p.Spec.NodeName {
 				w.stoppedByFault(w.owner(other.Name), length, visibleOnChain)

@@ -73,6 +73,7 @@ type process struct {
 	returned   bool
 	reads      int // at the time readAt
 	readAt     time.Time
+	lostUntil  time.Time // its Kubernetes node is cut off
 }
 
 func (w *world) start(name string, j *job) *job {
@@ -106,6 +107,9 @@ func (w *world) startPod(j *job) {
 	go func() {
 		err := j.work(ctx, session)
 		cancel()
+		if d := p.outage(); d > 0 { // Kubernetes learns of the exit only when the node returns
+			time.Sleep(d)
+		}
 		w.clock.Submit(j.name, func() { //nolint:contextcheck // a retry is a new process
 			if p.returned = true; !p.killed {
 				p.end(err)
@@ -153,15 +157,18 @@ func (p *process) kill() {
 func (w *world) shutDown() {
 	w.do(func() {
 		for _, j := range w.jobs {
-			j.ended, j.process.killed = true, true
+			j.ended, j.process.killed, j.process.lostUntil = true, true, time.Time{}
 			j.process.terminate()
 		}
 	})
-	w.clock.Drain(5 * time.Minute)
+	w.clock.Drain(10 * time.Minute)
 }
 
 // Read implements cluster.Caller.
 func (p *process) Read(ctx context.Context, serve func() error) error {
+	if err := p.reach(ctx); err != nil {
+		return err
+	}
 	p.w.clock.Lock()
 	defer p.w.clock.Unlock()
 	if !time.Now().Equal(p.readAt) {

@@ -159,6 +159,9 @@ func (w *world) statefulSet(i int, t template) *appsv1.StatefulSet {
 		}},
 		VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}}},
 	}}
+	if w.SlowStop {
+		set.Spec.Template.Spec.TerminationGracePeriodSeconds = new(int64(60))
+	}
 	w.mountSettings(&set.Spec.Template.Spec)
 	if w.OnDelete {
 		set.Spec.UpdateStrategy = appsv1.StatefulSetUpdateStrategy{Type: appsv1.OnDeleteStatefulSetStrategyType}

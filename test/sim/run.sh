@@ -47,7 +47,7 @@ sharded() {
 # The tests of the simulator itself: the chain model conforms, commands work, and seeds repeat.
 check_simulator() {
 	CGO_ENABLED=0 go test -vet=off ./chainmodel
-	simulate -test.run='^Test(EachCommandAlone|SoleValidator|Remedies|RecoveryRemedies|AutomaticBatches|SameSeedGivesSameTrace|Shrink)$' "$@"
+	simulate -test.run='^Test(EachCommandAlone|SoleValidator|Remedies|RecoveryRemedies|AutomaticBatches|NodeOutcomes|SameSeedGivesSameTrace|Shrink)$' "$@"
 }
 
 case $mode in

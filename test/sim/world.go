@@ -71,6 +71,7 @@ type world struct {
 	// faultsUntil is when the last injected fault ends.
 	faultsUntil time.Time
 	lastBlock   time.Time
+	cordonedAt  time.Time
 
 	decoded     *v1alpha1.ValidatorNetwork
 	decodedFrom cluster.Object
@@ -139,6 +140,7 @@ func (w *world) install() {
 	var genesis []chainmodel.Validator
 	w.cluster = cluster.New(w.clock, w)
 	w.cluster.Changed, w.cluster.ControllerDeletes, w.cluster.Fail = w.changed, w.controllerDeletes, w.must
+	w.cluster.NodeOptions = cluster.NodeOptions{Status: w.NodeStatus, Readable: w.NodeReader, SlowStop: w.SlowStop}
 	w.user = newUser(w.maxValidators())
 	for i := range w.maxValidators() {
 		v := &validator{index: i, name: validatorName(i), pod: w.podName(i), operator: chainmodel.Operator(operatorKey(i))}
@@ -185,6 +187,7 @@ func (w *world) changed(c cluster.Change) {
 	case *corev1.Pod:
 		if old, ok := c.Old.(*corev1.Pod); !ok {
 			w.tracef("pod %s is created: %s", o.Name, describe(&o.Spec))
+			w.blameUnscheduled(o)
 			w.checkCreated(o)
 		} else if old.DeletionTimestamp == nil && o.DeletionTimestamp != nil && w.writer != nil {
 			w.writer.restarted = append(w.writer.restarted, w.owner(o.Name))

@@ -235,6 +235,9 @@ func (c *Cluster) DeletePod(name string, opts metav1.DeleteOptions) error {
 		return nil
 	}
 	deleted, grace := *p, p.Spec.TerminationGracePeriodSeconds
+	if opts.GracePeriodSeconds != nil {
+		grace = opts.GracePeriodSeconds
+	}
 	deleted.DeletionTimestamp, deleted.DeletionGracePeriodSeconds = new(metav1.NewTime(now().Add(time.Duration(*grace)*time.Second))), grace
 	c.Put(Pods, &deleted)
 	return nil

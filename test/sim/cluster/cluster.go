@@ -1,8 +1,9 @@
 // Package cluster is a model of one namespace of a Kubernetes cluster.
 //
 // The StatefulSet controller, the defaults of built-in kinds, and the defaulting, pruning and CEL
-// rules of the CRDs are Kubernetes' own code. The storage, managed fields, watches, evictions and
-// the kubelet are models. There is no RBAC, admission, OpenAPI validation or scheduler.
+// rules of the CRDs are Kubernetes' own code. The storage, managed fields, watches, evictions,
+// cordons and the kubelet are models. There is no admission or OpenAPI validation, and RBAC denies
+// only the creation of pods and, optionally, the reading of Nodes.
 package cluster
 
 import (
@@ -62,6 +63,8 @@ type Cluster struct {
 	ControllerDeletes func(*corev1.Pod)
 	// Fail reports an error in the model itself.
 	Fail func(error)
+	// NodeOptions must be set before the first pod is created.
+	NodeOptions NodeOptions
 
 	clock   *clock.Clock
 	objects map[Resource][]Object // by name

@@ -101,8 +101,10 @@ func (c *connection) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 	switch _, known := kinds[q.resource]; {
 	case q.resource == "workflowtemplates": // there is no Argo
 		err = apierrors.NewNotFound(q.resource.group(), q.name)
-	case strings.HasPrefix(r.URL.Path, "/api/v1/"+string(Nodes)): // the permission is optional
-		err = apierrors.NewForbidden(Nodes.group(), "", nil)
+	case strings.HasPrefix(r.URL.Path, "/api/v1/"+string(Nodes)), r.URL.Path == "/api/v1/"+string(Volumes):
+		response, err = c.serveNodes(r)
+	case q.resource == Pods && r.Method == http.MethodPost: // so no image is pulled in advance
+		err = forbidden(Pods)
 	case !namespaced || !known:
 		err = c.cluster.unsupported(r.Method + " " + r.URL.Path)
 	case r.Method == http.MethodGet:

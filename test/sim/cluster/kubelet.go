@@ -54,6 +54,7 @@ type podWorker struct {
 	failures    int // of the probe, in a row
 	timer       int // only the newest scheduled step runs
 	status      corev1.ContainerStatus
+	unscheduled bool // its node is cordoned
 }
 
 // kubelet models the kubelets of all Kubernetes nodes.
@@ -62,13 +63,15 @@ type kubelet struct {
 	runtime Runtime
 	workers []*podWorker
 	lost    map[string]bool
+	// cordoned is until when a node accepts no pod.
+	cordoned map[string]time.Time
 	// cached are the immutable Secrets by node. A kubelet stops watching such a Secret, and keeps
 	// its copy while any pod on the node references the name (watch_based_manager.go).
 	cached map[string]map[string]*corev1.Secret
 }
 
 func newKubelet(c *Cluster, r Runtime) *kubelet {
-	return &kubelet{c: c, runtime: r, lost: map[string]bool{}, cached: map[string]map[string]*corev1.Secret{}}
+	return &kubelet{c: c, runtime: r, lost: map[string]bool{}, cordoned: map[string]time.Time{}, cached: map[string]map[string]*corev1.Secret{}}
 }
 
 func (k *kubelet) worker(pod string) *podWorker {
@@ -98,12 +101,20 @@ func (k *kubelet) schedule(p *corev1.Pod) {
 	w := &podWorker{name: p.Name, node: node, status: corev1.ContainerStatus{
 		Name: c.Name, Image: c.Image, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ContainerCreating"}},
 	}}
-	p.Spec.NodeName, p.Status = node, w.podStatus()
+	if wait := time.Until(k.cordoned[node]); wait > 0 {
+		w.unscheduled, node, delay = true, "", delay+wait
+	}
+	p.Spec.NodeName, p.Status = node, k.podStatus(w)
 	k.workers = append(k.workers, w)
 	k.after(w, delay, k.start)
 }
 
-func (w *podWorker) podStatus() corev1.PodStatus {
+func (k *kubelet) podStatus(w *podWorker) corev1.PodStatus {
+	if w.unscheduled {
+		return corev1.PodStatus{Phase: corev1.PodPending, Conditions: []corev1.PodCondition{
+			{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "1 node(s) were unschedulable"},
+		}}
+	}
 	s := corev1.PodStatus{Phase: corev1.PodPending, ContainerStatuses: []corev1.ContainerStatus{w.status}, Conditions: []corev1.PodCondition{
 		{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}, {Type: corev1.PodReady, Status: corev1.ConditionFalse, LastTransitionTime: now()},
 	}}
@@ -113,12 +124,20 @@ func (w *podWorker) podStatus() corev1.PodStatus {
 	if w.status.Ready {
 		s.Conditions[1].Status = corev1.ConditionTrue
 	}
+	if k.c.NodeOptions.Status {
+		s.Conditions = append(s.Conditions, corev1.PodCondition{Type: corev1.ContainersReady, Status: s.Conditions[1].Status})
+	}
+	if k.lost[w.node] { // the node lifecycle controller changes only this condition
+		s.Conditions[1].Status = corev1.ConditionFalse
+	}
 	return s
 }
 
 func (k *kubelet) report(w *podWorker) {
 	p := *k.c.Pod(w.name)
-	p.Status = w.podStatus()
+	if p.Status = k.podStatus(w); !w.unscheduled {
+		p.Spec.NodeName = w.node
+	}
 	k.c.Put(Pods, &p)
 }
 
@@ -134,7 +153,11 @@ func (k *kubelet) terminate(w *podWorker) {
 		w.running.Stop()
 		w.running = nil
 	}
-	k.after(w, removalDelay, func(w *podWorker) {
+	delay := removalDelay
+	if k.c.NodeOptions.SlowStop {
+		delay += time.Until(k.c.Pod(w.name).DeletionTimestamp.Time)
+	}
+	k.after(w, delay, func(w *podWorker) {
 		k.workers = slices.DeleteFunc(k.workers, func(other *podWorker) bool { return other == w })
 		k.c.Remove(Pods, w.name)
 		maps.DeleteFunc(k.cached[w.node], func(name string, _ *corev1.Secret) bool {
@@ -172,6 +195,10 @@ func (k *kubelet) secrets(p *corev1.Pod) map[string]*corev1.Secret {
 }
 
 func (k *kubelet) start(w *podWorker) {
+	if w.unscheduled {
+		w.unscheduled = false
+		k.report(w)
+	}
 	p := k.c.Pod(w.name)
 	if w.running = k.runtime.Run(p, k.secrets(p)); w.running == nil {
 		w.status.State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{
@@ -246,8 +273,8 @@ func (k *kubelet) LoseNode(node string, d time.Duration) {
 	if d > nodeGrace {
 		k.c.clock.After(nodeGrace, func() {
 			each(func(w *podWorker) {
-				w.status.Ready = false
 				k.report(w)
+				w.status.Ready = false
 			})
 		})
 	}
