@@ -34,7 +34,7 @@ func nodesScenarios(t *testing.T, name string, scenarios ...scenario) {
 // nodesFailure runs a command that must fail with a code, and returns its output.
 func nodesFailure(t *testing.T, n *network, want fault.Code, args ...string) string {
 	t.Helper()
-	p := n.submit(t, append(args, "--without-argo")...)
+	p := n.submit(t, args...)
 	n.requireExit(t, p, want)
 	t.Log(p.output.String())
 	return p.output.String()
@@ -68,7 +68,7 @@ func nodesPowerOff(t *testing.T, n *network) {
 	require.Equal(t, metav1.ConditionFalse, n.condition(t, v1alpha1.ConditionReady))
 	require.Empty(t, n.kubectl(t, "get", "job", stuck, "-o", "jsonpath={.status.conditions}"), "the first Job must still be stuck")
 
-	require.Contains(t, nodesFailure(t, n, fault.Refused, "roll", validator(3)), "kubectl taint node "+node)
+	require.Contains(t, nodesFailure(t, n, fault.Refused, "roll", validator(3), "--without-argo"), "kubectl taint node "+node)
 	for _, p := range n.listPods(t, validatorSelector) {
 		require.Equal(t, before[p.Name], p.UID, "pod %s was replaced", p.Name)
 	}

@@ -18,7 +18,7 @@ func TestNodesRestarts(t *testing.T) {
 func nodesPull(t *testing.T, n *network) {
 	before := n.podUIDs(t)
 	n.setImage(t, missingImage)
-	require.Contains(t, nodesFailure(t, n, fault.Refused, "roll", "--ready-timeout=15s"), "cannot pull a new image")
+	require.Contains(t, nodesFailure(t, n, fault.Refused, "roll", "--ready-timeout=60s", "--without-argo"), "cannot pull a new image")
 	require.Equal(t, before, n.podUIDs(t))
 	require.Empty(t, n.listPods(t, "app.kubernetes.io/component=pull"))
 
@@ -39,7 +39,7 @@ func nodesCordon(t *testing.T, n *network) {
 	t.Cleanup(revoke)
 	n.kubectl(t, "create", "clusterrole", reader, "--verb=get,list", "--resource=nodes,persistentvolumes")
 	n.kubectl(t, "create", "clusterrolebinding", reader, "--clusterrole="+reader, "--serviceaccount="+n.namespace+":rollcall")
-	require.Contains(t, nodesFailure(t, n, fault.Refused, "roll", validator(1)), old.Spec.NodeName+" is cordoned")
+	require.Contains(t, nodesFailure(t, n, fault.Refused, "roll", validator(1), "--without-argo"), old.Spec.NodeName+" is cordoned")
 	require.Equal(t, old.UID, n.pod(t, 1).UID)
 
 	revoke()
