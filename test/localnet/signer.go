@@ -24,8 +24,9 @@ const signerPort = "26659"
 const FreshState = `{"height":"0","round":0,"step":0}`
 
 // Signer is CometBFT's own remote signer, priv_val_server, with the key of one validator. Unlike a
-// production signer it never reconnects: it spins on a closed connection, and its node then blocks
-// in consensus. So the connection passes through a relay, which starts a process for each one.
+// production signer it cannot reconnect: it spins on a closed connection, and leaves a failed one
+// open, so that its node waits for a handshake on that one while the next attempt times out. The
+// node then blocks in consensus. So a relay starts a new process for each connection.
 type Signer struct {
 	process *node
 	stop    func()
@@ -76,7 +77,7 @@ func (n *Network) StartSigner(t testing.TB, i int, key []byte, state string) *Si
 // Stop ends the signer for good.
 func (s *Signer) Stop() { s.stop() }
 
-// serve runs a signer process on a connection to its node, until either side closes it or ctx ends.
+// serve runs a signer process on a connection to its node, until either side gives it up or ctx ends.
 func (s *Signer) serve(ctx context.Context, toNode net.Conn, program string, args ...string) error {
 	defer func() { _ = toNode.Close() }()
 	relay, err := new(net.ListenConfig).Listen(ctx, "tcp4", "127.0.0.1:0")
@@ -108,6 +109,8 @@ func (s *Signer) serve(ctx context.Context, toNode net.Conn, program string, arg
 	}
 	go forward(toNode, toSigner)
 	go forward(toSigner, toNode)
-	<-ctx.Done()
+	if again, err := relay.Accept(); err == nil { // the process has abandoned its connection
+		_ = again.Close()
+	}
 	return nil
 }
