@@ -187,7 +187,7 @@ before the next one restarts. A validator that does not sign with a new template
 			{Name: ParamNames, Description: "Comma-separated names of the validators to restart, or empty for all; pod names if they share a StatefulSet."},
 			{
 				Name: "atOnce", Kind: Concurrency, Default: "1", AlwaysSent: true,
-				Description: "Maximum number of concurrent restarts, or auto for the largest batches that the quorum and the fault budget allow; the first validator restarts alone.",
+				Description: "Maximum number of concurrent restarts, or auto for the largest safe batches; the first validator restarts alone.",
 			},
 			{
 				Name: ParamNoRollback, Kind: Boolean, Default: "false", InCronJob: true,

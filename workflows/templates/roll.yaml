@@ -39,7 +39,7 @@ spec:
         description: "Comma-separated names of the validators to restart, or empty for all; pod names if they share a StatefulSet."
       - name: atOnce
         value: "1"
-        description: "Maximum number of concurrent restarts, or auto for the largest batches that the quorum and the fault budget allow; the first validator restarts alone."
+        description: "Maximum number of concurrent restarts, or auto for the largest safe batches; the first validator restarts alone."
       - name: noRollback
         value: "false"
         enum: ["false", "true"]

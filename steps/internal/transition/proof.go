@@ -248,7 +248,7 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 		t, unit := p.pending(o), u.Each[o]
 		if err := unreachable(unit.Pod, p.s.Now()); err != nil {
 			p.failure = fault.New(fault.TimedOut, "%w: %w", errInconclusive, err)
-			return nil //nolint:nilerr // the wait would retry an error with this code
+			return nil
 		}
 		if unit.Pod == nil || string(unit.Pod.UID) == t.Pod {
 			continue

@@ -4276,7 +4276,7 @@ spec:
     - description: Comma-separated names of the validators to restart, or empty for all; pod names if they share a StatefulSet.
       name: names
       value: ""
-    - description: Maximum number of concurrent restarts, or auto for the largest batches that the quorum and the fault budget allow; the first validator restarts alone.
+    - description: Maximum number of concurrent restarts, or auto for the largest safe batches; the first validator restarts alone.
       name: atOnce
       value: "1"
     - description: Keep the new pod template on a validator that does not sign with it, for releases that migrate data.
