@@ -2,7 +2,6 @@ package comet
 
 import (
 	"context"
-	"crypto/ed25519"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -17,6 +16,9 @@ const (
 	perPage = 100
 	// parallelCommits is how many commits are asked for at the same time.
 	parallelCommits = 8
+	// parallelSignatures lowers that for a large set: a commit takes about 1 KiB of memory for each
+	// signature until it is verified.
+	parallelSignatures = 2000
 	// maxCommits bounds one call of Commits: a day of 1 s blocks is not what it
 	// is for.
 	maxCommits = 10000
@@ -177,7 +179,7 @@ func (c *Client) Commits(ctx context.Context, e chain.Endpoint, from, to int64) 
 	defer cancel(nil)
 	heights := make(chan int64)
 	var wg sync.WaitGroup
-	workers := int64(parallelCommits)
+	workers := int64(min(parallelCommits, max(1, parallelSignatures/len(out[to-from].Votes))))
 	if c.isWitness(e) {
 		workers = 1
 	}
@@ -251,11 +253,10 @@ func (c *Client) readCommit(ctx context.Context, e chain.Endpoint, height int64,
 			return fault.New(fault.Chain, "%s %w (commit %d): signature %d is from %s, but the validator at that index is %s",
 				e, ErrGarbage, height, i, s.address, members[i].Address)
 		}
-		// Batch verification would need another dependency, and saves only 30 ms for each 1,000 signatures.
-		if s.vote != chain.Absent && members[i].keyType == keyEd25519 && !ed25519.Verify(members[i].PubKey, h.signBytes(s), s.bytes) {
-			return fault.New(fault.Chain, "%s %w (commit %d): the signature of %s is invalid", e, ErrGarbage, height, s.address)
-		}
 		votes[members[i].Address] = s.vote
+	}
+	if address, found := h.invalidSignature(members); found {
+		return fault.New(fault.Chain, "%s %w (commit %d): the signature of %s is invalid", e, ErrGarbage, height, address)
 	}
 	*into = chain.Commit{Height: height, Time: h.time, Votes: votes}
 	c.commits.put(commitOf{e, height}, *into)

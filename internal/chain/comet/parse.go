@@ -356,6 +356,7 @@ func parseCommit(raw []byte) (signedHeader, error) {
 		chainID: h.ChainID, height: int64(*h.Height), time: *h.Time,
 		validatorsHash: strings.ToUpper(h.ValidatorsHash), canonical: *r.Canonical,
 		round: *c.Round, block: blockID{hash: c.Block.Hash, partsTotal: c.Block.Parts.Total, partsHash: c.Block.Parts.Hash},
+		signatures: make([]signature, 0, len(c.Signatures)),
 	}
 	for i, s := range c.Signatures {
 		switch {

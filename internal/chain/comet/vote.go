@@ -2,7 +2,9 @@ package comet
 
 import (
 	"encoding/binary"
+	"slices"
 
+	"github.com/hdevalence/ed25519consensus"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -10,6 +12,9 @@ import (
 
 // precommit is the type of the votes that make a commit.
 const precommit = 2
+
+// maxVoteSize is enough for a vote with the longest chain ID.
+const maxVoteSize = 176
 
 // signBytes is what a validator signed for its part of the commit: the length
 // and the protobuf CanonicalVote{1: type, 2: height, 3: round (both sfixed64),
@@ -31,7 +36,7 @@ func (h signedHeader) signBytes(s signature) []byte {
 	embed := func(b []byte, n protowire.Number, v []byte) []byte {
 		return protowire.AppendBytes(protowire.AppendTag(b, n, protowire.BytesType), v)
 	}
-	vote := varint(nil, 1, precommit)
+	vote := varint(make([]byte, 0, maxVoteSize), 1, precommit)
 	vote = fixed(vote, 2, h.height)
 	vote = fixed(vote, 3, int64(h.round))
 	if s.vote == chain.ForBlock {
@@ -43,4 +48,36 @@ func (h signedHeader) signBytes(s signature) []byte {
 	vote = embed(vote, 5, stamp)
 	vote = embed(vote, 6, []byte(h.chainID))
 	return protowire.AppendBytes(nil, vote)
+}
+
+// batchSize is how many signatures are verified together, which halves the CPU time. A larger batch
+// only takes more memory.
+const batchSize = 32
+
+// invalidSignature returns the address of the first member whose Ed25519 signature is invalid.
+//
+// It applies the rules of ZIP-215, as CometBFT does. crypto/ed25519 is stricter: any validator could
+// craft a signature that the chain accepts and that it rejects.
+func (h signedHeader) invalidSignature(members []member) (address string, found bool) {
+	var signers []int
+	for i, s := range h.signatures {
+		if s.vote != chain.Absent && members[i].keyType == keyEd25519 {
+			signers = append(signers, i)
+		}
+	}
+	for batch := range slices.Chunk(signers, batchSize) {
+		verifier := ed25519consensus.NewPreallocatedBatchVerifier(len(batch))
+		for _, i := range batch {
+			verifier.Add(members[i].PubKey, h.signBytes(h.signatures[i]), h.signatures[i].bytes)
+		}
+		if verifier.Verify() {
+			continue
+		}
+		for _, i := range batch {
+			if s := h.signatures[i]; !ed25519consensus.Verify(members[i].PubKey, h.signBytes(s), s.bytes) {
+				return s.address, true
+			}
+		}
+	}
+	return "", false
 }
