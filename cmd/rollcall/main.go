@@ -8,6 +8,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
+	"runtime/debug"
 	"text/tabwriter"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -15,9 +17,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/version"
 	"github.com/rollcall-dev/rollcall/steps"
+	"github.com/rollcall-dev/rollcall/steps/reconcile"
 )
 
-func main() { os.Exit(realMain(os.Args)) }
+// reconcileGCPercent replaces Go's default of 100 in the step that runs on a schedule. It shrinks the
+// heap by a third for more CPU time, which the steps that users wait for should not spend.
+const reconcileGCPercent = 25
+
+func main() {
+	runtime.MemProfileRate = 0 // nothing reads the heap profile
+	os.Exit(realMain(os.Args))
+}
 
 func realMain(args []string) int {
 	name, rest := filepath.Base(args[0]), args[1:]
@@ -25,6 +35,9 @@ func realMain(args []string) int {
 		name, rest = rest[0], rest[1:]
 	}
 	if s, ok := steps.Find(name); ok {
+		if name == reconcile.Step.Name() && os.Getenv("GOGC") == "" {
+			debug.SetGCPercent(reconcileGCPercent)
+		}
 		return step.Main(s, rest)
 	}
 	switch name {

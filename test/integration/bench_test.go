@@ -197,8 +197,8 @@ func (w *world) cost(t *testing.T, step, says string, env map[string]string) (cp
 
 // benchReconcile measures reconcile, and the steps of a run that has nothing to do, in a large network.
 func benchReconcile(t *testing.T) {
-	// A pod has the garbage collector's defaults, whatever speeds up the compiler here.
-	t.Setenv("GOGC", "100")
+	// A pod has no GOGC, whatever speeds up the compiler here.
+	t.Setenv("GOGC", "")
 	hundred, _ := crowded(t, 100).cost(t, "reconcile", "no drift", map[string]string{"VALIDATORS": "100"})
 
 	w, env := crowded(t, thousand), map[string]string{"VALIDATORS": fmt.Sprint(thousand)}

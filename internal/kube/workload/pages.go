@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"reflect"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -10,9 +11,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// perPage bounds the memory that a list takes: most of it are specifications that nobody
-// here reads.
-const perPage = 100
+// perPage bounds the memory of a list. Decoding a page takes about 50 KiB for each pod, most of it
+// for specifications that are then discarded.
+const perPage = 40
 
 // pages reads a list page by page. list reads one, and returns where the next one begins.
 func pages(list func(metav1.ListOptions) (next string, err error)) error {
@@ -27,18 +28,22 @@ func pages(list func(metav1.ListOptions) (next string, err error)) error {
 }
 
 // eachPod shows the namespace's pods with a selector, those that are ending included,
-// with abridged specifications.
+// with abridged specifications. Pods may share their list of containers.
 func eachPod(ctx context.Context, c *kube.Clients, selector string, see func(*corev1.Pod)) error {
+	var previous []corev1.Container
 	return pages(func(o metav1.ListOptions) (string, error) {
 		o.LabelSelector = selector
 		l, err := c.Kube.CoreV1().Pods(c.Namespace).List(ctx, o)
 		if err != nil {
 			return "", kube.Explain(err, "list", "pods", c.Namespace, "")
 		}
-		for i := range l.Items {
-			p := &l.Items[i]
-			p.Spec, p.ManagedFields = abridged(p), nil
-			see(p)
+		for _, p := range l.Items { // a copy, so that a kept pod does not keep its page in memory
+			p.Spec, p.ManagedFields = abridged(&p), nil
+			if reflect.DeepEqual(p.Spec.Containers, previous) {
+				p.Spec.Containers = previous
+			}
+			previous = p.Spec.Containers
+			see(&p)
 		}
 		return l.Continue, nil
 	})

@@ -23,6 +23,7 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	if c.Units.Set != nil { // pods of workloads of their own have no selector in common
 		st.Selector = metav1.FormatLabelSelector(c.Units.Set.Spec.Selector)
 	}
+	skipped := c.Units.Order.Skipped() // once, because it visits every member
 	for _, v := range c.Validators {
 		e := Ensure(n, v.Ordinal)
 		e.Address, e.Operator = v.Identity.Address, v.Identity.Operator
@@ -38,7 +39,7 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 		if e.Signing || (v.Member == nil && e.LeftHeight > 0) {
 			e.Tx = "" // proven
 		}
-		if v.Pod != nil && !c.Units.Order.IsIdle(v.Ordinal) {
+		if v.Pod != nil && !c.Units.Order.IsRetired(v.Ordinal) && !skipped.Has(v.Ordinal) {
 			st.Validators++
 		}
 	}

@@ -69,9 +69,12 @@ func upgraded(object document, upgrades []Upgrade) document {
 	if len(upgrades) == 0 {
 		return object
 	}
-	object = runtime.DeepCopyJSON(object)
+	current, changed := runtime.DeepCopyJSON(object), false
 	for _, u := range upgrades {
-		u(object)
+		changed = u(current) || changed
 	}
-	return object
+	if !changed {
+		return object // a large roster is then kept once
+	}
+	return current
 }
