@@ -17,9 +17,13 @@ type Forecast struct {
 	Verdict string `json:"verdict"`
 }
 
-// Predict adds the failure domains of the resulting consensus set to the plan.
+// Predict adds the failure domains of the resulting consensus set to the plan. It omits a kind of
+// which no domain is known.
 func (p *Plan) Predict(after domains.Set) {
 	for _, s := range after.Spreads() {
+		if !s.Located() {
+			continue
+		}
 		f := Forecast{s.Largest(shownDomains), s.Verdict()}
 		f.Unlocated.Validators = nil
 		for i := range f.Domains {

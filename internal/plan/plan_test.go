@@ -65,6 +65,14 @@ func (f facts) add(o int, s chain.Status) facts {
 	return f
 }
 
+// spares adds n validators that have no stake.
+func (f facts) spares(n int) facts {
+	for range n {
+		f.add(len(f.Validators), chain.Unstaked)
+	}
+	return f
+}
+
 // holds adds a validator outside of the set for which the chain holds a stake.
 func (f facts) holds(o int, s chain.Status, power int64) facts {
 	f.add(o, s).Get(o).Record.Power = power
@@ -140,13 +148,6 @@ func transactions(p *plan.Plan) string {
 
 func TestMakeDecidesWhoMoves(t *testing.T) {
 	t.Parallel()
-	few := func(n int, more int) facts {
-		f := running(n)
-		for o := n; o < n+more; o++ {
-			f.add(o, chain.Unstaked)
-		}
-		return f
-	}
 	for name, c := range map[string]struct {
 		facts          facts
 		op             string
@@ -158,16 +159,16 @@ func TestMakeDecidesWhoMoves(t *testing.T) {
 		"as many as there are: nothing": {facts: running(4), op: "scale-up", wanted: 4},
 		"as few as there are: nothing":  {facts: running(4), op: "scale-down", wanted: 4},
 		"one more": {
-			facts: few(4, 1), op: "scale-up", wanted: 5,
+			facts: running(4).spares(1), op: "scale-up", wanted: 5,
 			txs: "stake validator-4", batches: "4", added: []string{"validator-4"},
 		},
 		"four to seven goes in batches that the live power carries": {
-			facts: few(4, 3), op: "scale-up", wanted: 7,
+			facts: running(4).spares(3), op: "scale-up", wanted: 7,
 			txs: "stake validator-4, stake validator-5, stake validator-6", batches: "4|5 6",
 			added: []string{"validator-4", "validator-5", "validator-6"},
 		},
 		"a pod that runs but was never staked is staked": {
-			facts: few(4, 1).replicas(5), op: "scale-up", wanted: 5, txs: "stake validator-4", batches: "4",
+			facts: running(4).spares(1).replicas(5), op: "scale-up", wanted: 5, txs: "stake validator-4", batches: "4",
 		},
 		"one that is bonded already and waits for the set gets nothing": {
 			facts: running(4).add(4, chain.Bonded).replicas(5), op: "scale-up", wanted: 5,

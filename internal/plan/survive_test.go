@@ -47,13 +47,6 @@ func TestTheRuleToSurviveAZone(t *testing.T) {
 	accepted := func(n *v1alpha1.ValidatorNetwork) {
 		n.Status.Members = []string{"validator-0", "validator-1", "validator-2", "validator-3", "validator-4", "validator-5"}
 	}
-	plus := func(n, more int) facts {
-		f := running(n)
-		for o := n; o < n+more; o++ {
-			f.add(o, chain.Unstaked)
-		}
-		return f
-	}
 	for name, c := range map[string]struct {
 		facts       facts
 		operation   string
@@ -61,24 +54,24 @@ func TestTheRuleToSurviveAZone(t *testing.T) {
 		status      func(*v1alpha1.ValidatorNetwork)
 		plan, stake string // parts of the refusals
 	}{
-		"a fifth validator in a fifth zone": {facts: plus(4, 1).placed("abcde"), operation: up, wanted: first(t, 5)},
-		"a fifth validator in a zone of four": {facts: plus(4, 1).placed("abcda"), operation: up, wanted: first(t, 5),
+		"a fifth validator in a fifth zone": {facts: running(4).spares(1).placed("abcde"), operation: up, wanted: first(t, 5)},
+		"a fifth validator in a zone of four": {facts: running(4).spares(1).placed("abcda"), operation: up, wanted: first(t, 5),
 			plan: breaks, stake: "losing zone a would halt the chain: 300 of 500 voting power would sign, and more than 333 is required"},
-		"a pod that does not exist may get a zone of its own": {facts: plus(4, 1).placed("abcd."), operation: up, wanted: first(t, 5), stake: "cannot be checked"},
-		"only the end state counts":                           {facts: plus(4, 3).placed("abcdabc"), operation: up, wanted: first(t, 7)},
+		"a pod that does not exist may get a zone of its own": {facts: running(4).spares(1).placed("abcd."), operation: up, wanted: first(t, 5), stake: "cannot be checked"},
+		"only the end state counts":                           {facts: running(4).spares(3).placed("abcdabc"), operation: up, wanted: first(t, 7)},
 		"a removal that leaves a third in a zone":             {facts: running(7).placed("abcdabc"), operation: down, wanted: first(t, 6), plan: breaks},
 		"a removal that was accepted":                         {facts: running(7).placed("abcdabc"), operation: down, wanted: first(t, 6), status: accepted},
 		"a removal while another validator is down":           {facts: running(7).silent(0).placed("abcdefg"), operation: down, wanted: first(t, 6), plan: breaks},
 		"a removal does not count on a jailed validator":      {facts: running(7).holds(7, chain.Jailed, 100).placed("abcdabce"), operation: remove, wanted: workload.Wanted{0, 1, 2, 3, 4, 5, 7}, plan: breaks},
-		"an improvement that is not enough":                   {facts: plus(4, 1).placed("aabcd"), operation: up, wanted: first(t, 5)},
-		"a replacement that changes nothing":                  {facts: plus(4, 1).placed("aabbb"), operation: replace, wanted: workload.Wanted{0, 1, 2, 4}},
+		"an improvement that is not enough":                   {facts: running(4).spares(1).placed("aabcd"), operation: up, wanted: first(t, 5)},
+		"a replacement that changes nothing":                  {facts: running(4).spares(1).placed("aabbb"), operation: replace, wanted: workload.Wanted{0, 1, 2, 4}},
 		"a change for the worse":                              {facts: running(5).placed("aabcd"), operation: down, wanted: first(t, 4), plan: "is required; now 300 of 500 would sign"},
 		"unjailing is a repair":                               {facts: running(4).holds(4, chain.Jailed, 100).placed("abcda"), operation: up, wanted: first(t, 5)},
-		"so is the return of a lost stake":                    {facts: plus(4, 1).placed("abcda"), operation: up, wanted: first(t, 5), status: joined},
+		"so is the return of a lost stake":                    {facts: running(4).spares(1).placed("abcda"), operation: up, wanted: first(t, 5), status: joined},
 		"so is the removal of a silent validator":             {facts: running(5).silent(4).placed("?????"), operation: down, wanted: first(t, 4)},
 		"so is the replacement of a tombstoned validator":     {facts: running(3).add(3, chain.Tombstoned).add(4, chain.Unstaked).placed("abcda"), operation: replace, wanted: workload.Wanted{0, 1, 2, 4}},
 		"which excuses no later scale-up":                     {facts: running(4).add(4, chain.Tombstoned).add(5, chain.Unstaked).placed("abcdea"), operation: up, wanted: workload.Wanted{0, 1, 2, 3, 5}, plan: breaks, stake: breaks},
-		"a missing pod returns before a stake is refused":     {facts: plus(5, 1).placed("abcd.a"), operation: up, wanted: first(t, 6), stake: "would further violate"},
+		"a missing pod returns before a stake is refused":     {facts: running(5).spares(1).placed("abcd.a"), operation: up, wanted: first(t, 6), stake: "would further violate"},
 		"unknown zones are not guessed":                       {facts: running(5).placed("abc?e"), operation: down, wanted: first(t, 4), plan: "the zone of validator-3 is unknown"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -120,4 +113,12 @@ func TestAPlanShowsTheDomainsAfterwards(t *testing.T) {
 Power by zone afterwards: a 400, b 300, c 200, d 100, unknown 100, external 100
   losing zone a would halt the chain: 800 of 1200 voting power would sign, and more than 800 is required
 `)
+}
+
+func TestAPlanOmitsZonesInAClusterWithoutThem(t *testing.T) {
+	t.Parallel()
+	p := &plan.Plan{}
+	p.Predict(running(4).placed("????").Placement())
+	require.Len(t, p.Domains, 1)
+	require.Equal(t, v1alpha1.DomainNode, p.Domains[0].Kind)
 }

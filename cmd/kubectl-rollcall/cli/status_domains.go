@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
@@ -14,12 +15,15 @@ const fewDomains = 8
 
 var outcomeColours = map[domains.Outcome]string{domains.Continues: green, domains.Halts: yellow, domains.Unknown: yellow}
 
-// spreads is empty without a census.
+// spreads is empty without a census. A kind of which no domain is known appears only with -o wide,
+// or if spec.safety.survive names it.
 func (p picture) spreads() []domains.Spread {
 	if p.census == nil {
 		return nil
 	}
-	return p.census.Placement().Spreads()
+	return slices.DeleteFunc(p.census.Placement().Spreads(), func(s domains.Spread) bool {
+		return !s.Located() && !p.wide && s.Kind != p.Network.Spec.Safety.Survive
+	})
 }
 
 // domainRows states which single loss would halt the chain.

@@ -118,6 +118,9 @@ func (s Spread) without(live int64) Outcome {
 	return Continues
 }
 
+// Located reports whether the domain of at least one validator is known. Many clusters have no zones.
+func (s Spread) Located() bool { return len(s.Domains) > 0 }
+
 // Heaviest returns the domain with the most live power; the zero value if there is none.
 func (s Spread) Heaviest() Domain {
 	if len(s.Domains) == 0 {
