@@ -34,8 +34,8 @@ func (t *troubles) stuck(ordinal int, cause string) *stuckError {
 		Hint("fix the pod and run the command again; for details: %s", details)}
 }
 
-// preparing is how long a pod's volumes and sandbox may take before its events are
-// read, and how often they are.
+// preparing is how long a pod's volumes and sandbox may take before the delay is reported, and how
+// often its events are then read.
 const preparing = 5 * time.Second
 
 // crashMemory is for how long a container may run and still count as one that
@@ -81,6 +81,9 @@ func (t *troubles) see(ctx context.Context, pods map[int]*corev1.Pod, wanted wor
 }
 
 func (t *troubles) diagnose(ctx context.Context, p *corev1.Pod, last *trouble, now time.Time) workload.Diagnosis {
+	if p.Spec.NodeName == "" && now.Sub(p.CreationTimestamp.Time) < preparing {
+		return workload.Diagnosis{} // the scheduler rejects every new pod until its claims are bound
+	}
 	d := workload.Diagnose(p)
 	if d.Text != "" || !workload.Creating(p) {
 		return d

@@ -106,3 +106,13 @@ func TestAPodThatWasReplacedBeginsAnew(t *testing.T) {
 	}
 	require.NotNil(t, k.hopeless(now))
 }
+
+func TestANewPodIsNotReportedWhileItsClaimBinds(t *testing.T) {
+	t.Parallel()
+	k, created := newTroubles(time.Minute, workload.Order{}, nil), time.Unix(100, 0)
+	pods := map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{Name: "validator-4", CreationTimestamp: metav1.NewTime(created)}, Status: unscheduled()}}
+	k.see(t.Context(), pods, workload.Wanted{4}, created.Add(time.Second))
+	require.Empty(t, k.text(4))
+	k.see(t.Context(), pods, workload.Wanted{4}, created.Add(preparing))
+	require.Contains(t, k.text(4), "cannot be scheduled")
+}
