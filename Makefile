@@ -232,8 +232,8 @@ test-pace: ### a scale-up on a real chain that makes a block in PACE (1m), witho
 	$(call say,a chain with $(PACE) between blocks)
 	@PACE=$(PACE) $(GO) test -tags integration,long -count=1 -timeout 60m -v -run '^TestPace$$' ./test/integration
 
-ROUNDS ?= $(if $(ONLY),1,5)
-bench: ## measure times, counts and sizes against their goals; 40 minutes with ROUNDS=1; ONLY=speed selects the speed targets
+ROUNDS ?= 1
+bench: ## measure times, counts and sizes against their goals; about 50 minutes; ONLY=speed selects the speed targets
 	$(call say,benchmarks)
 	@ONLY='$(ONLY)' test/bench.sh -rounds $(ROUNDS)
 

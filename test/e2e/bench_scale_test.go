@@ -30,6 +30,9 @@ type scaleWay struct {
 	took  map[int][]time.Duration
 }
 
+// fewestScaleRounds gives a median even with -rounds 1: one block more or less changes a ratio by a tenth.
+const fewestScaleRounds = 3
+
 // benchScale compares each way to scale with the baseline that waits for the same proof.
 func (d *demo) benchScale(t *testing.T) {
 	d.at(t, 4)
@@ -44,7 +47,7 @@ func (d *demo) benchScale(t *testing.T) {
 		{name: "the plugin with a Job", goals: map[int]float64{5: 1.2}, scale: func(to int) time.Duration { return d.byPlugin(t, to, "--without-argo") }},
 		{name: "argo submit", goals: map[int]float64{5: 1.7, 4: 2.2}, scale: func(to int) time.Duration { return d.byRun(t, to) }},
 	}
-	for range *rounds {
+	for range max(*rounds, fewestScaleRounds) {
 		for _, way := range append([]*scaleWay{baseline}, ways...) {
 			if way.took == nil {
 				way.took = map[int][]time.Duration{}

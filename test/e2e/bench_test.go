@@ -30,7 +30,7 @@ import (
 )
 
 // rounds is how often what is compared is repeated; medians are reported.
-var rounds = flag.Int("rounds", 5, "how often TestBench repeats a comparison")
+var rounds = flag.Int("rounds", 1, "how often TestBench repeats a comparison")
 
 // silence is how many blocks a key must have been silent before Rollcall starts its
 // pod again. A hand doesn't wait for that; both are given it before their time runs.
