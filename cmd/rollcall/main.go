@@ -22,7 +22,7 @@ import (
 
 // reconcileGCPercent replaces Go's default of 100 in the step that runs on a schedule. It shrinks the
 // heap by a third for more CPU time, which the steps that users wait for should not spend.
-const reconcileGCPercent = 25
+const reconcileGCPercent = 30
 
 func main() {
 	runtime.MemProfileRate = 0 // nothing reads the heap profile
