@@ -116,7 +116,7 @@ const (
 	Unstaked   Status = "Unstaked"   // no record, or a record without stake
 	Waiting    Status = "Waiting"    // staked, but outside the active set (max_validators)
 	Bonded     Status = "Bonded"     // the record says bonded; the set at a height decides whether it joined
-	Unstaking  Status = "Unstaking"  // left by its own wish; funds are still locked
+	Unstaking  Status = "Unstaking"  // left voluntarily; funds are still locked
 	Jailed     Status = "Jailed"     // put out for misbehaviour or downtime, can come back
 	Tombstoned Status = "Tombstoned" // put out for ever; the key must never be used again
 	// Moved is no answer of a chain: another network has the validator's key, by a handover,

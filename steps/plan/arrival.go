@@ -53,7 +53,7 @@ func planArrival(ctx context.Context, s *step.Session, k keys.Validator, floor i
 	if err := s.Workload.MayRun(ctx, u.After(s.Wanted).And(u.Asked())); err != nil {
 		return step.Result{}, err
 	}
-	// Before the wish: who is wanted, and not marked, would be staked.
+	// Before the members are recorded: a desired validator without the mark would be staked.
 	s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		network.Enroll(n, map[int]chain.Identity{m.Ordinal: id})
 		network.NoteSigners(n, map[int]bool{m.Ordinal: k.Remote})
@@ -68,7 +68,7 @@ func planArrival(ctx context.Context, s *step.Session, k keys.Validator, floor i
 		return true
 	})
 	if err == nil {
-		err = recordWish(ctx, s)
+		err = recordMembers(ctx, s)
 	}
 	if err == nil {
 		err = recordPlan(ctx, s, p)

@@ -68,7 +68,7 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 	if err != nil || s.Held == nil {
 		return res, err
 	}
-	// Before the wish is on record: what may not be done must change nothing.
+	// Before the members are recorded: a refused operation must change nothing.
 	if len(p.Added)+len(p.Removed) > 0 {
 		pods := c.Units.After(s.Wanted)
 		if len(p.Added) > 0 { // those that are to go, go later
@@ -78,7 +78,7 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 			return step.Result{}, err
 		}
 	}
-	if err := recordWish(ctx, s); err != nil {
+	if err := recordMembers(ctx, s); err != nil {
 		return step.Result{}, err
 	}
 	if !p.Empty() {
@@ -90,8 +90,8 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 	return res, nil
 }
 
-// recordWish records the run's validators as the network's members.
-func recordWish(ctx context.Context, s *step.Session) (err error) {
+// recordMembers records the run's validators as the network's members.
+func recordMembers(ctx context.Context, s *step.Session) (err error) {
 	if s.Network, err = s.Steady(ctx); err != nil {
 		return err
 	}

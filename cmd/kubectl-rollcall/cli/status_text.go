@@ -101,8 +101,8 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 	if p.Lock != nil {
 		f.Token = p.Lock.Token
 	}
-	wish := network.DesiredFor(n, f)
-	counts := fmt.Sprintf("%d desired", wish.Wanted)
+	desired := network.DesiredFor(n, f)
+	counts := fmt.Sprintf("%d desired", desired.Wanted)
 	if s.Height > 0 {
 		counts += fmt.Sprintf(", %d running, %d in consensus, %d signing, %d jailed", s.Validators, s.Bonded, s.Signing, s.Jailed)
 	}
@@ -111,8 +111,8 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 	if len(retired) > 0 {
 		row("Retired", strings.Join(retired, ", "))
 	}
-	if wish.Overridden != nil {
-		row("Overridden", paint(w, yellow, wish.Advice(n)))
+	if desired.Overridden != nil {
+		row("Overridden", paint(w, yellow, desired.Advice(n)))
 	}
 	if p.census == nil {
 		return

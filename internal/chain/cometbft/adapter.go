@@ -129,7 +129,7 @@ func notKVStore(e chain.Endpoint, why string) error {
 
 // Preflight implements chain.Adapter.
 func (a *Adapter) Preflight(ctx context.Context, r chain.StakeRequest) error {
-	key, power, err := a.wish(r.Keys, r.Amount)
+	key, power, err := a.keyAndPower(r.Keys, r.Amount)
 	if err != nil {
 		return err
 	}
@@ -142,14 +142,14 @@ func (a *Adapter) Preflight(ctx context.Context, r chain.StakeRequest) error {
 // Stake implements chain.Adapter. A validator that has power already is left as
 // it is.
 func (a *Adapter) Stake(ctx context.Context, r chain.StakeRequest) (chain.Receipt, error) {
-	key, power, err := a.wish(r.Keys, r.Amount)
+	key, power, err := a.keyAndPower(r.Keys, r.Amount)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
 	return a.change(ctx, key, power, r.Origin)
 }
 
-func (a *Adapter) wish(k keys.Validator, amount string) (ed25519.PublicKey, int64, error) {
+func (a *Adapter) keyAndPower(k keys.Validator, amount string) (ed25519.PublicKey, int64, error) {
 	id, err := a.Identity(k)
 	if err != nil {
 		return nil, 0, err

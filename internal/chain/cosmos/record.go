@@ -120,7 +120,7 @@ func (f facts) foreign(id chain.Identity) bool {
 	return keys.Address(f.record.pubKey) != id.Address
 }
 
-// left reports whether the validator left by its own wish: it withdrew so much
+// left reports whether the validator left voluntarily: it withdrew so much
 // of its own stake that the chain put it out, which looks like being jailed. A
 // part is left of the stake of one that was slashed below its minimum, too: that one has
 // a time in jail, and its set was left at another height than that of a withdrawal.

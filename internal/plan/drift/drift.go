@@ -32,7 +32,7 @@ type Kind string
 
 // The kinds of differences.
 const (
-	Wish          Kind = "WishChanged"     // another number is wanted than the last operation had
+	Wish          Kind = "WishChanged"     // the desired count differs from that of the last operation
 	Replicas      Kind = "ReplicasChanged" // the StatefulSet was scaled by somebody else
 	OutOfBounds   Kind = "OutOfBounds"     // the StatefulSet has fewer or more pods than safety allows
 	Unstaked      Kind = "NotStaked"       // runs, but has no stake

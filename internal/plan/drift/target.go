@@ -10,7 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// target decides which validators the network should have, from the wish, the StatefulSet
+// target decides which validators the network should have, from the desired count, the StatefulSet
 // and the policy.
 func (f *finder) target() {
 	is := f.c.Running()
@@ -89,7 +89,7 @@ func (f *finder) scaled(asked network.Desired, desired, is int) {
 	}
 }
 
-// desiredIsNewer reports whether the wish came after the StatefulSet was scaled last: what
+// desiredIsNewer reports whether the desired count was set after the StatefulSet was scaled last: what
 // changed last is what somebody wants.
 func (f *finder) desiredIsNewer(asked network.Desired) bool {
 	if asked.New != nil {

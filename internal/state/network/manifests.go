@@ -161,13 +161,13 @@ func Scaler(set *appsv1.StatefulSet) (by string, means bool) {
 	return "a manifest without replicas", false
 }
 
-// Facts are what a wish may depend on beside the network's own object. Zero: not known.
+// Facts are what the desired count may depend on besides the network's own object. Zero: not known.
 type Facts struct {
 	Runs  int32 // replicas of the StatefulSet
 	Token int64 // highest fencing token that the lock remembers
 }
 
-// Target is the wish for those who look at what runs already: where nobody has said a
+// Target is the desired count for callers that observe a running network: if nobody has set a
 // number, it stays.
 func Target(n *v1alpha1.ValidatorNetwork, f Facts) int32 {
 	if w := DesiredFor(n, f).Wanted; w > 0 {

@@ -33,12 +33,12 @@ func (x *examination) set(ctx context.Context) *appsv1.StatefulSet {
 // manifests looks at who else writes the numbers that Rollcall works with.
 func (x *examination) manifests(ctx context.Context) {
 	const check = "manifests"
-	wish := network.DesiredFor(x.n, network.Facts{Runs: x.n.Status.Validators})
+	desired := network.DesiredFor(x.n, network.Facts{Runs: x.n.Status.Validators})
 	switch {
-	case wish.Copied != "":
-		x.add(check, Failed, "remove spec.wanted from the manifest, because Rollcall manages this field; to set the count, run "+x.plugin("scale N"), "%s applies a ValidatorNetwork with spec.wanted", wish.Copied)
-	case wish.Overridden != nil:
-		x.add(check, Differs, "", "%s", wish.Advice(x.n))
+	case desired.Copied != "":
+		x.add(check, Failed, "remove spec.wanted from the manifest, because Rollcall manages this field; to set the count, run "+x.plugin("scale N"), "%s applies a ValidatorNetwork with spec.wanted", desired.Copied)
+	case desired.Overridden != nil:
+		x.add(check, Differs, "", "%s", desired.Advice(x.n))
 	}
 	set := x.set(ctx)
 	if set == nil {
@@ -51,7 +51,7 @@ func (x *examination) manifests(ctx context.Context) {
 		}
 	}
 	if len(by) == 0 {
-		if wish.Copied == "" && wish.Overridden == nil {
+		if desired.Copied == "" && desired.Overridden == nil {
 			x.add(check, OK, "", "no manifest sets a conflicting validator count")
 		}
 		return
