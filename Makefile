@@ -233,7 +233,7 @@ test-pace: ### a scale-up on a real chain that makes a block in PACE (1m), witho
 	@PACE=$(PACE) $(GO) test -tags integration,long -count=1 -timeout 60m -v -run '^TestPace$$' ./test/integration
 
 ROUNDS ?= 1
-bench: ## measure times, counts and sizes against their goals; about 50 minutes; ONLY=speed selects the speed targets
+bench: ## measure times, counts and sizes against their goals; over an hour; ONLY=speed selects the speed targets
 	$(call say,benchmarks)
 	@ONLY='$(ONLY)' test/bench.sh -rounds $(ROUNDS)
 

@@ -46,7 +46,7 @@ remove_run() {
 running=
 measure() {
 	mkdir -p "$GOCACHE"
-	git clone -q . "$dir/rollcall"
+	git -c advice.detachedHead=false clone -q . "$dir/rollcall"
 	running=$1
 	mark "$1" "starting make"
 	KUBERNETES=$1 make --no-print-directory -C "$dir/rollcall" demo 2>&1 | while IFS= read -r line; do

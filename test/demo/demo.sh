@@ -67,7 +67,7 @@ compile() {
 }
 
 tools() {
-	phase "building the test cluster's tools" "first run: about 40 s"
+	phase "building the test cluster's tools" "first run: about 1 min"
 	compile test/cluster ./cmd/cluster
 	compile test/argo ./cmd/argo-testbed
 }
@@ -137,7 +137,7 @@ prepare() {
 	cluster packages
 	install_kubernetes
 	if from_source; then
-		phase "building Kubernetes" "first run: about 7 min"
+		phase "building Kubernetes" "first run: about 8 min"
 		cluster build
 	fi
 	build_argo
@@ -168,7 +168,7 @@ start_cluster() {
 		KUBERNETES=
 	else
 		install_kubernetes
-		! from_source || text="building Kubernetes and $text" estimate="first run: about 7 min"
+		! from_source || text="building Kubernetes and $text" estimate="first run: about 8 min"
 	fi
 	phase "$text" "$estimate"
 	cluster up
