@@ -204,39 +204,7 @@ before the next one restarts. A validator that does not sign with a new template
 		Retry:    RetryRestarted,
 		Restarts: true, Resumes: true, Repairs: true,
 	},
-	{
-		Name:  Upgrade,
-		Title: "Deploy a new binary at the chain's upgrade height",
-		Description: `Adds the image to spec.upgrades for the chain's planned upgrade, and waits for the upgrade
-height without holding the lock. Each node that halts there gets the image and must sign
-above that height. An upgrade is never rolled back. If the run is lost, the watcher or the
-reconcile CronJob carries out the upgrade.`,
-		Activity: "deploys the chain upgrade",
-		// The lock is acquired only when the height is near, and no key is needed.
-		Steps: slices.Concat([]Step{
-			{Name: "await-height", Summary: "record the upgrade and wait until its height is near"},
-			acquireLock, makePlan,
-			{Name: "roll", Summary: "replace each pod when its node halts, and verify that it signs again"},
-		}, end),
-		Own: []Parameter{
-			{Name: ParamImage, Description: "Image with the new binary; optional if the pod template already has it."},
-			{Name: "height", Kind: Integer, Description: "Expected upgrade height; the run fails if the chain plans another height."},
-			{
-				Name: ParamHaltHeight, Kind: Integer,
-				Description: "For an upgrade without a vote, the first block that the new binary executes; the validators are first restarted with this halt-height.",
-			},
-			readyTimeout.with("1h", "How long the new binary may take until each validator signs, including migrations."),
-		},
-		Command: Command{
-			Name: Upgrade, Argument: ParamImage, Args: "[IMAGE]", Exclusive: []string{"height", "halt-height"},
-			Notes: "Without an image, the pods get their current pod template.",
-			Example: `  kubectl rollcall upgrade registry.example.com/chain:v2
-  kubectl rollcall upgrade registry.example.com/chain:v2.0.1 --halt-height 48000
-  kubectl rollcall upgrade --dry-run`,
-		},
-		Retry:    RetryImage,
-		Restarts: true, Resumes: true, Repairs: true, WaitsForHeight: true,
-	},
+	upgradeOperation,
 	{
 		Name:  Handover,
 		Title: "Move a validator's consensus key to another signer",
@@ -320,51 +288,6 @@ validator, but never a validator of this network. First fix the cause of the jai
 		},
 		Retry: RetryChanged,
 	},
-	{
-		Name:  Resync,
-		Title: "Replace a validator's chain data, and keep its signing state",
-		Description: `Stops the validator, replaces its chain data by state sync or from a snapshot archive, and
-verifies that it signs again. The signing state is kept; a volume that has lost it gets a
-minimum signing height. A jailed validator is unjailed if spec.safety.unjail is set. If the
-node refuses the archive, the previous data stays.`,
-		Activity: "replaces a validator's chain data",
-		Steps:    slices.Concat(begin, []Step{{Name: "resync", Summary: "replace the chain data and verify that the validator signs again"}}, end),
-		Own: []Parameter{
-			oneValidator,
-			{Name: "snapshot", Description: "The URL of a tar archive, optionally compressed with lz4, zstd or gzip; if unset, the node uses state sync."},
-			{Name: "sha256", Description: "Expected SHA-256 of the archive."},
-			{Name: ParamKeepOld, Kind: Boolean, Default: "false", Description: "Move the previous chain data to old-data on the volume instead of deleting it."},
-			{Name: "home", Description: "Home directory of a node that does not run rollcall-node, if its command has no --home."},
-			{Name: ParamYes, Kind: Boolean, Default: "false", Description: "Confirm that the previous chain data is deleted, with the data that earlier resyncs have kept."},
-			readyTimeout.with("10m", "How long the replacement may make no progress, and how long the synced validator may take to sign."),
-		},
-		Command: Command{
-			Name: Resync, Argument: ParamNames, Args: "NAME", PlanInCluster: true,
-			Notes: "The command asks before it deletes data, unless --yes or --keep-old is set.",
-			Example: `  kubectl rollcall resync validator-2 --reason "corrupt database"
-  kubectl rollcall resync validator-2 --snapshot https://snapshots.example.com/chain.tar.lz4 --yes`,
-		},
-		// Reconcile only finishes a resync that a user has started.
-		Restarts: true, Repairs: true,
-	},
-	{
-		Name:  Recover,
-		Title: "Restart all validators of a halted chain",
-		Description: `Proves that the chain is halted, restarts all validators together with the current pod
-template, starts the missing pods, and verifies that they sign new blocks. No pod template,
-block or signing state is rolled back. A running chain is refused.`,
-		Activity: "restarts the halted chain",
-		Steps:    slices.Concat(begin, []Step{{Name: "restart-chain", Summary: "restart all validators together and verify new blocks"}}, end),
-		Own: []Parameter{
-			{Name: ParamImage, Description: "Image with a fixed binary; if unset, the pod template keeps its image."},
-			readyTimeout.with("10m", "How long the restarted validators may take to sign new blocks."),
-		},
-		Command: Command{
-			Name: Recover, PlanInCluster: true,
-			Example: `  kubectl rollcall recover --dry-run
-  kubectl rollcall recover --image registry.example.com/chain:v2.0.1`,
-		},
-		Retry:    RetryImage,
-		Restarts: true, Repairs: true,
-	},
+	resyncOperation,
+	recoverOperation,
 }

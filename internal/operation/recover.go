@@ -1,0 +1,24 @@
+package operation
+
+import "slices"
+
+var recoverOperation = Operation{
+	Name:  Recover,
+	Title: "Restart all validators of a halted chain",
+	Description: `Proves that the chain is halted, restarts all validators together with the current pod
+template, starts the missing pods, and verifies that they sign new blocks. No pod template,
+block or signing state is rolled back. A running chain is refused.`,
+	Activity: "restarts the halted chain",
+	Steps:    slices.Concat(begin, []Step{{Name: "restart-chain", Summary: "restart all validators together and verify new blocks"}}, end),
+	Own: []Parameter{
+		{Name: ParamImage, Description: "Image with a fixed binary; if unset, the pod template keeps its image."},
+		readyTimeout.with("10m", "How long the restarted validators may take to sign new blocks."),
+	},
+	Command: Command{
+		Name: Recover, PlanInCluster: true,
+		Example: `  kubectl rollcall recover --dry-run
+  kubectl rollcall recover --image registry.example.com/chain:v2.0.1`,
+	},
+	Retry:    RetryImage,
+	Restarts: true, Repairs: true,
+}

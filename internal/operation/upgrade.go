@@ -1,0 +1,37 @@
+package operation
+
+import "slices"
+
+var upgradeOperation = Operation{
+	Name:  Upgrade,
+	Title: "Deploy a new binary at the chain's upgrade height",
+	Description: `Adds the image to spec.upgrades for the chain's planned upgrade, and waits for the upgrade
+height without holding the lock. Each node that halts there gets the image and must sign
+above that height. An upgrade is never rolled back. If the run is lost, the watcher or the
+reconcile CronJob carries out the upgrade.`,
+	Activity: "deploys the chain upgrade",
+	// The lock is acquired only when the height is near, and no key is needed.
+	Steps: slices.Concat([]Step{
+		{Name: "await-height", Summary: "record the upgrade and wait until its height is near"},
+		acquireLock, makePlan,
+		{Name: "roll", Summary: "replace each pod when its node halts, and verify that it signs again"},
+	}, end),
+	Own: []Parameter{
+		{Name: ParamImage, Description: "Image with the new binary; optional if the pod template already has it."},
+		{Name: "height", Kind: Integer, Description: "Expected upgrade height; the run fails if the chain plans another height."},
+		{
+			Name: ParamHaltHeight, Kind: Integer,
+			Description: "For an upgrade without a vote, the first block that the new binary executes; the validators are first restarted with this halt-height.",
+		},
+		readyTimeout.with("1h", "How long the new binary may take until each validator signs, including migrations."),
+	},
+	Command: Command{
+		Name: Upgrade, Argument: ParamImage, Args: "[IMAGE]", Exclusive: []string{"height", "halt-height"},
+		Notes: "Without an image, the pods get their current pod template.",
+		Example: `  kubectl rollcall upgrade registry.example.com/chain:v2
+  kubectl rollcall upgrade registry.example.com/chain:v2.0.1 --halt-height 48000
+  kubectl rollcall upgrade --dry-run`,
+	},
+	Retry:    RetryImage,
+	Restarts: true, Resumes: true, Repairs: true, WaitsForHeight: true,
+}
