@@ -44,10 +44,10 @@ sharded() {
 	return "$failed"
 }
 
-# The tests of the simulator itself: the chain model conforms, commands work, and seeds repeat.
+# Every test that no mode selects by name, so that a new test runs without an entry here.
 check_simulator() {
 	CGO_ENABLED=0 go test -vet=off ./chainmodel
-	simulate -test.run='^Test(EachCommandAlone|SoleValidator|Remedies|RecoveryRemedies|AutomaticBatches|NodeOutcomes|SameSeedGivesSameTrace|Shrink)$' "$@"
+	simulate -test.skip='^Test(Scenarios|RandomHistories|Families|Pairs|Replay|Bench|Controls|Search)$' "$@"
 }
 
 case $mode in

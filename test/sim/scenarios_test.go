@@ -39,6 +39,17 @@ func (a action) during(effect int, delay time.Duration) action {
 	return a
 }
 
+// addScenarios adds the scenarios of one topic, which have a file of their own.
+func addScenarios(more map[string]history.History) bool {
+	for name, h := range more {
+		if _, exists := scenarios[name]; exists {
+			panic("two scenarios are named " + name)
+		}
+		scenarios[name] = h
+	}
+	return true
+}
+
 // scenarios are histories that have shown a fault. One with the name of a guard needs that guard.
 var scenarios = map[string]history.History{
 	"release-ended-run":                    scenario(history.Setup{}, on(history.RollOne, 2).killedAfter(11)),
