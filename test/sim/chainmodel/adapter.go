@@ -230,8 +230,12 @@ func (a *Adapter) send(ctx context.Context, tx Tx, k keys.Validator, origin chai
 	}
 	// The sequence makes two concurrent requests for the same change one transaction.
 	tx.Hash = fmt.Sprintf("%.8X", sha256.Sum256(fmt.Append(nil, tx, before.Sequence)))
+	until := before.Node.Height + txBlocks
+	if tx.Sequence = before.Sequence; origin.Offline == nil {
+		tx.Timeout = until
+	}
 	receipt, err := chain.Deliver(ctx, a, chain.Delivery{
-		Hash: tx.Hash, Until: before.Node.Height + txBlocks,
+		Hash: tx.Hash, Until: until, Expires: tx.Timeout > 0,
 		Offer: func(e chain.Endpoint) (bool, error) {
 			_, err := a.query(ctx, e, Query{Method: MethodBroadcast, Tx: tx})
 			return true, err

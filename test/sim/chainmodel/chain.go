@@ -71,11 +71,11 @@ type Chain struct {
 	Jailed, DoubleSigned func(Validator)
 	// PanicHeight is the block that only a fixed binary can execute; 0 for none.
 	PanicHeight int64
+	Mempool     Mempool
 
 	blocks   []block          // by height; index 0 is the genesis
 	sets     [][]chain.Member // by height, up to two above the last block
 	nodes    []*Node
-	mempool  []Tx
 	results  map[string]result
 	vote     *chain.Upgrade // takes effect in the next block
 	upgraded chain.Upgrade  // the plan whose block is decided
@@ -184,14 +184,7 @@ func (c *Chain) commit(commit chain.Commit, twice []string) {
 }
 
 func (c *Chain) execute(b *block) {
-	for _, tx := range c.mempool {
-		r := result{Height: b.Height}
-		if err := b.apply(tx, b.Height, b.Time); err != nil {
-			r.Failure = err.Error()
-		}
-		c.results[tx.Hash] = r
-	}
-	c.mempool = nil
+	c.includeTxs(b)
 	if v := c.vote; v != nil && c.upgraded.Height == 0 && (v.Height == 0 || v.Height > b.Height) {
 		b.plan = *v
 	}

@@ -26,6 +26,8 @@ type Tx struct {
 	Operator string
 	Key      string // consensus address
 	Power    int64  // of a stake
+	Sequence int64  // of the operator's account
+	Timeout  int64  // the last block that may include it; 0 for none
 }
 
 type result struct {
@@ -95,20 +97,4 @@ func (s *state) apply(tx Tx, height int64, now time.Time) error {
 		v.Key = tx.Key
 	}
 	return nil
-}
-
-// Broadcast adds a transaction to the mempool, unless the chain has it already.
-func (c *Chain) Broadcast(tx Tx) {
-	if _, included := c.results[tx.Hash]; !included && !slices.Contains(c.mempool, tx) {
-		c.mempool = append(c.mempool, tx)
-	}
-}
-
-// Prospect returns the records after the mempool is executed.
-func (c *Chain) Prospect(now time.Time) []Validator {
-	s := state{validators: slices.Clone(c.head().validators)}
-	for _, tx := range c.mempool {
-		_ = s.apply(tx, c.Height()+1, now) // a transaction that fails changes nothing
-	}
-	return s.validators
 }
