@@ -23,7 +23,7 @@ var (
 
 // IsCommand reports whether the kind runs an operation.
 func (k Kind) IsCommand() bool {
-	return slices.Contains(commands, k) || slices.Contains(operatorCommands, k) || slices.Contains(recoveryCommands, k)
+	return slices.Contains(commands, k) || slices.Contains(operatorCommands, k) || slices.Contains(recoveryCommands, k) || k.IsUpgrade()
 }
 
 // IsFault reports whether the kind is a fault, and not an action of the user.

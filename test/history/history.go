@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// InitialValidators is the number of validators with which every history starts.
+// InitialValidators is the number of validators with which a history starts, unless it sets Stakes.
 const InitialValidators = 5
 
 // History is a network and what happens to it.
@@ -19,7 +19,7 @@ type History struct {
 	Actions []Action
 }
 
-// Setup describes the network, which starts with five validators. The zero value is the demo.
+// Setup describes the network. The zero value is the demo.
 type Setup struct {
 	Each        bool // one StatefulSet for each validator
 	Watcher     bool // with the drain guard; otherwise reconcile runs only after the last action
@@ -41,6 +41,13 @@ type Setup struct {
 	Protected   bool // spec.safety.protectDelegations
 	Resyncs     bool // the pods mount a settings ConfigMap, and rollcall-node carries out its requests
 	Large       bool // up to LargeValidators, two pods on each Kubernetes node, and rolls with --at-once auto
+	Ordered     bool // podManagementPolicy: OrderedReady
+	BlockProbe  bool // a pod is ready only once its node has seen a new block
+	LateHalt    bool // a node executes the block at its halt height, as with Cosmos SDK 0.50.0 to 0.50.9
+	LateTx      bool // a transaction waits 15 blocks in the mempool
+	LostTx      bool // the first broadcast is lost
+
+	World
 }
 
 // Options returns the fields of a setup with their names.
@@ -51,6 +58,7 @@ func (s *Setup) Options() []Option {
 		{"by-ordinal", &s.ByOrdinal}, {"sole", &s.Sole}, {"witnesses", &s.Witnesses},
 		{"node-status", &s.NodeStatus}, {"node-reader", &s.NodeReader}, {"slow-stop", &s.SlowStop},
 		{"keyless", &s.Keyless}, {"offline", &s.Offline}, {"protected", &s.Protected}, {"resyncs", &s.Resyncs}, {"large", &s.Large},
+		{"ordered-ready", &s.Ordered}, {"block-probe", &s.BlockProbe}, {"late-halt", &s.LateHalt}, {"late-tx", &s.LateTx}, {"lost-tx", &s.LostTx},
 	}
 }
 
@@ -155,7 +163,7 @@ func (a Action) String() string {
 }
 
 func (h History) String() string {
-	text := "  network: five validators"
+	text := "  network: " + h.Setup.describe()
 	for _, o := range h.Setup.Options() {
 		if *o.On {
 			text += ", " + o.Name

@@ -14,7 +14,10 @@ type Requests struct {
 }
 
 // NewRequests returns the requests at the start of a history.
-func NewRequests() Requests { return Requests{Lowest: InitialValidators, highest: InitialValidators} }
+func NewRequests() Requests { return RequestsOf(InitialValidators) }
+
+// RequestsOf returns the requests at the start of a history with n validators.
+func RequestsOf(n int) Requests { return Requests{Lowest: n, highest: n} }
 
 // RequestCount records a request for n validators.
 func (r *Requests) RequestCount(n int) {

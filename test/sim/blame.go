@@ -85,7 +85,7 @@ func (w *world) checkStop(v *validator, how string) {
 		return other == v && c.node.Key == key || w.seemsAvailable(other, key)
 	})
 	without := w.quorum(records, func(other *validator, key string) bool {
-		return (other != v || v.elsewhere != nil) && w.seemsAvailable(other, key)
+		return (other != v || v.elsewhere != nil) && !w.cutOffBy(v, other) && w.seemsAvailable(other, key)
 	})
 	if with && !without {
 		w.violate(NoHalt, "%s the pod of %s, without which the chain has no quorum", how, v.name)
@@ -167,7 +167,7 @@ func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool
 	// An upgrade must restart a validator whose Secret is prepared: it cannot continue with the old binary either.
 	case !ownKey && upgrade > 0 && v.disk.Executed < upgrade:
 	// Under OnDelete the user's template is what a recreated pod gets.
-	case !v.byRollcall && w.exposed(w.setName(v.index)) && (broken(&p.Spec) || w.reverted && version(&p.Spec) == 1):
+	case !v.byRollcall && w.exposed(w.setName(v.index)) && (broken(&p.Spec) || w.reverted && version(&p.Spec) < w.currentVersion()):
 	// A StatefulSet has one template, so it cannot recreate the pod of a node that was down at the
 	// upgrade height with the old binary, and those of the others with the new one.
 	case !v.byRollcall && behind:
@@ -223,7 +223,7 @@ func (w *world) jailed(r chainmodel.Validator) {
 	case w.Sole && v.disk.Executed < w.chain.Upgraded().Height && len(w.network().Spec.Upgrades) == 0:
 	// The validator had little left of its window, and Rollcall did not choose the time: a fault
 	// stopped it, or the upgrade did.
-	case v.missed < chainmodel.MaxMissed/2 && (!v.byRollcall || w.chain.Height() < w.chain.Upgraded().Height+chainmodel.MaxMissed/2):
+	case int64(v.missed) < w.chain.MaxMissed()/2 && (!v.byRollcall || w.chain.Height() < w.chain.Upgraded().Height+w.chain.MaxMissed()/2):
 	default:
 		w.violate(NoJail, "%s is jailed after %d blocks without a signature", v.name, v.missed)
 	}

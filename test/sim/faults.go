@@ -27,7 +27,7 @@ func (w *world) inject(a history.Action, v *validator) {
 			w.watcher.process.kill()
 		}
 	case a.Kind == history.Drain:
-		w.drain([]*validator{v, w.validators[(v.index+1)%initialValidators]}, time.Now().Add(drainLimit))
+		w.drain([]*validator{v, w.validators[(v.index+1)%w.genesis()]}, time.Now().Add(drainLimit))
 	case p == nil:
 	case a.Kind == history.DeletePod:
 		w.stoppedByFault(v, 0, visibleInAPI)

@@ -31,6 +31,9 @@ const (
 	Proven      Invariant = "I5 (success is proven)"
 	Finished    Invariant = "I6 (accepted work is finished)"
 	Restartable Invariant = "I7 (a pod may restart at any time)"
+	DataKept    Invariant = "I8 (working data outlives its replacement's proof)"
+	Known       Invariant = "I9 (unknown permits nothing)"
+	NoDeadEnd   Invariant = "I10 (no dead end)"
 	// Model stands for an error in the simulator itself.
 	Model Invariant = "the model"
 )
@@ -97,8 +100,8 @@ func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undistur
 			w.violate(Proven, "%s exits 0, but %s has not signed since its restart", j.name, v.name)
 		}
 	}
-	if upgrade := w.chain.Upgraded().Height; a.Kind == history.Upgrade && (upgrade == 0 || w.chain.Height() <= upgrade) {
-		w.violate(Proven, "%s exits 0 before the first block after the upgrade", j.name)
+	if a.Kind.IsUpgrade() {
+		w.checkUpgraded(j, a)
 	}
 	w.checkOperatorSuccess(j, began)
 	w.checkRecovered(j, a, began)
@@ -224,9 +227,9 @@ func (w *world) checkCreated(p *corev1.Pod) {
 	if newer {
 		w.triedEdit = editOf(&p.Spec)
 	}
-	switch upgrading := version(&p.Spec) > version(&r.pod.Spec); {
+	switch upgrading := version(&p.Spec) > version(&r.pod.Spec) || forked(&p.Spec) && !forked(&r.pod.Spec); {
 	case w.editedAt.After(r.at.Add(-visibleInAPI)): // the user's edit came after Rollcall's check
-	case version(&p.Spec) == 1 && upgrade > 0 && v.disk.Executed >= upgrade:
+	case version(&p.Spec) < w.currentVersion() && v.disk.Executed >= upgrade:
 		w.violate(Restartable, "%s gives %s the binary from before the upgrade", r.job.name, v.name)
 	case !newer || upgrading:
 	case w.rolledBack && r.job.common.Operation == "" && editOf(&p.Spec) == w.template.edits && broken(&p.Spec):
@@ -269,10 +272,11 @@ func (w *world) fits(v *validator, next int) bool {
 	if upgrade == 0 {
 		return next == 1 || v.editedUnborn
 	}
+	current := w.currentVersion()
 	if !w.Each && !w.Sole || v.disk.Executed == 0 || v.disk.Executed >= upgrade {
-		return next == 2
+		return next == current
 	}
 	// The old revision is gone once the validator was removed, or the user's template has reached it.
 	p := w.cluster.Pod(v.pod)
-	return next == 1 || v.disk.Executed == upgrade-1 || v.shelved || w.editedOnDelete[w.setName(v.index)] || p != nil && v.stranded && version(&p.Spec) == 2
+	return next < current || v.disk.Executed == upgrade-1 || v.shelved || w.editedOnDelete[w.setName(v.index)] || p != nil && v.stranded && version(&p.Spec) == current
 }

@@ -33,12 +33,12 @@ func (w *world) managed() int {
 	if w.Sole {
 		return 1
 	}
-	return initialValidators
+	return w.genesis()
 }
 
 // startStrangers runs the genesis validators that the network does not manage.
 func (w *world) startStrangers() {
-	for _, v := range w.validators[w.managed():initialValidators] {
+	for _, v := range w.validators[w.managed():w.genesis()] {
 		v.elsewhere = &chainmodel.Node{Key: v.diskKey, Version: 1, Disk: &v.disk}
 		w.chain.Start(v.elsewhere)
 	}

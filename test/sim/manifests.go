@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -17,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/test/history"
@@ -33,11 +35,14 @@ const (
 
 	oldImage = "chain:v1"
 	newImage = "chain:v2"
+	// forkTag marks an image whose binary computes another app hash from a halt height on.
+	forkTag = "-fork"
 	// missingTag makes an image unpullable.
 	missingTag = "-missing"
 
 	// The behavior of a node is a variable of its template.
 	behaviorVariable = "BEHAVIOR"
+	editsVariable    = "EDITS"
 	crashes          = "crash"
 	staysSilent      = "silent"
 
@@ -49,10 +54,13 @@ const (
 // maxValidators returns the number of validators that have keys.
 func (w *world) maxValidators() int {
 	if w.Large {
-		return history.LargeValidators
+		return max(history.LargeValidators, w.genesis())
 	}
-	return 9
+	return max(9, w.genesis()+2)
 }
+
+// genesis returns the number of validators with which the chain starts.
+func (w *world) genesis() int { return len(w.Powers()) }
 
 func validatorName(i int) string { return workload.PodName(sharedSet, i) }
 
@@ -66,7 +74,7 @@ type consensusKey struct {
 
 // consensusKeys are the validators' first keys, followed by keys for rotations.
 var consensusKeys = sync.OnceValue(func() (all []consensusKey) {
-	for i := range 2 * history.LargeValidators {
+	for i := range 2 * history.MaxValidators {
 		private := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i)}, ed25519.SeedSize))
 		public := ed25519.PublicKey(private[ed25519.SeedSize:])
 		k := consensusKey{address: keys.Address(public)}
@@ -119,10 +127,16 @@ type template struct {
 	edits    int
 }
 
-func (w *world) containers(t template) []corev1.Container {
+// containers returns the containers of a StatefulSet. Like kubectl, it keeps the variable that Rollcall has set.
+func (w *world) containers(set string, t template) []corev1.Container {
 	node := corev1.Container{Name: "node", Image: t.image, Env: []corev1.EnvVar{
-		{Name: behaviorVariable, Value: cmp.Or(t.behavior, "sign")}, {Name: "EDITS", Value: strconv.Itoa(t.edits)},
+		{Name: behaviorVariable, Value: cmp.Or(t.behavior, "sign")}, {Name: editsVariable, Value: strconv.Itoa(t.edits)},
 	}}
+	if stored := w.cluster.StatefulSet(set); stored != nil {
+		if height := variable(&stored.Spec.Template.Spec, nodeapi.HaltHeightVariable); height != "" {
+			node.Env = slices.Insert(node.Env, 0, corev1.EnvVar{Name: nodeapi.HaltHeightVariable, Value: height})
+		}
+	}
 	if !w.Unguarded {
 		node.Command = []string{"rollcall-node"}
 	}
@@ -155,10 +169,13 @@ func (w *world) statefulSet(i int, t template) *appsv1.StatefulSet {
 			Type: appsv1.RollingUpdateStatefulSetStrategyType, RollingUpdate: &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(1000))},
 		},
 		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{
-			Containers: w.containers(t), Volumes: []corev1.Volume{{Name: "keys", VolumeSource: keysVolume}},
+			Containers: w.containers(w.setName(i), t), Volumes: []corev1.Volume{{Name: "keys", VolumeSource: keysVolume}},
 		}},
 		VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}}},
 	}}
+	if w.Ordered && w.installed {
+		set.Spec.PodManagementPolicy = appsv1.OrderedReadyPodManagement
+	}
 	if w.SlowStop {
 		set.Spec.Template.Spec.TerminationGracePeriodSeconds = new(int64(60))
 	}
@@ -185,11 +202,18 @@ func budget() *policyv1.PodDisruptionBudget {
 
 // networkManifest returns the manifest of the ValidatorNetwork, with the names in the given order.
 func (w *world) networkManifest(names []string) *unstructured.Unstructured {
+	safety := map[string]any{"maxValidators": int64(w.maxValidators()), "signedBlocks": int64(3), "unjail": w.Unjail}
+	if w.RestartSeconds > 0 {
+		safety["restartSeconds"] = int64(w.RestartSeconds)
+	}
+	if w.genesis() < initialValidators-1 {
+		safety["minValidators"] = int64(w.genesis())
+	}
 	spec := map[string]any{
-		"validators": int64(initialValidators),
+		"validators": int64(w.genesis()),
 		"chain":      map[string]any{"chainID": chainID, "rpc": "http://{pod}"},
 		"stake":      map[string]any{"amount": fmt.Sprintf("%d000000stake", stakePower)},
-		"safety":     map[string]any{"maxValidators": int64(w.maxValidators()), "signedBlocks": int64(3), "unjail": w.Unjail},
+		"safety":     safety,
 		"drift":      map[string]any{"roll": w.DriftRoll},
 	}
 	if w.Each {

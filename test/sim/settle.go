@@ -27,7 +27,7 @@ const (
 func (w *world) settle() {
 	w.await("a command does not end", func() bool { return !w.commandRuns() })
 	w.tracef("> reconcile until the network has settled")
-	deadline, failures, repairs := time.Now().Add(settleLimit), 0, 0
+	deadline, failures, repairs := time.Now().Add(settleLimit+w.slowness()), 0, 0
 	for pause := 3 * time.Second; w.Violation == nil; pause = min(pause+time.Second, 15*time.Second) {
 		w.await("the lock is not released", func() bool { return w.watcher == nil || w.watcher.ended || w.lockHolder() != w.watcher.name })
 		calm := w.calm()
@@ -40,7 +40,7 @@ func (w *world) settle() {
 			return
 		}
 		if time.Now().After(deadline) {
-			w.violate(Finished, "the network does not settle within %s", settleLimit)
+			w.violate(Finished, "the network does not settle within %s", settleLimit+w.slowness())
 		}
 		if !j.locked || j.err != nil {
 			w.sleep(pause)
@@ -79,11 +79,11 @@ func (w *world) calm() bool {
 		return false
 	}
 	if since := time.Since(w.lastBlock); since > time.Second {
-		return since > haltedFor && time.Since(w.faultsUntil) > haltedFor
+		return min(since, time.Since(w.faultsUntil)) > haltedFor+w.startTime()
 	}
 	// A bonded validator that does not sign comes back or is jailed.
 	height := w.chain.Height()
-	return w.chain.Plan().Height == 0 && !w.chain.Voting() && !slices.ContainsFunc(w.validators, func(v *validator) bool {
+	return w.chain.Plan().Height == 0 && !w.chain.Voting() && !w.chain.InFlight() && !w.awaitsHaltHeight() && !slices.ContainsFunc(w.validators, func(v *validator) bool {
 		r := w.chain.Validator(v.operator)
 		return r.Status == chain.Bonded && !(w.available(v, r.Key) && w.chain.Commit(height-2).Signed(r.Key) && w.chain.Commit(height-3).Signed(r.Key))
 	})
@@ -118,6 +118,7 @@ func (w *world) checkSettled() {
 	w.checkNextImages(true)
 	for _, set := range w.cluster.AllStatefulSets() {
 		w.checkStrategy(set, stalled)
+		w.checkForkImages(set)
 	}
 }
 
@@ -126,6 +127,9 @@ func (w *world) checkHalt() {
 	// The chain halts at the upgrade height by design, and stays there if Rollcall has accepted no image.
 	if w.chain.Height() == w.chain.Upgraded().Height && len(w.network().Spec.Upgrades) == 0 {
 		return
+	}
+	if w.chain.Split(time.Now()) {
+		w.violate(NoHalt, "the validators are split between two binaries at height %d", w.chain.Height())
 	}
 	stranded := func(v *validator, key string) bool { return v.stranded || w.available(v, key) }
 	if !w.quorum(w.chain.Validators(), stranded) {

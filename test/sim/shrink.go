@@ -38,5 +38,9 @@ func simpler(h history.History) (all []history.History) {
 	for i := range h.Setup.Options() {
 		try(func(c *history.History) { *c.Setup.Options()[i].On = false })
 	}
+	for i := range h.Setup.Quantities() {
+		try(func(c *history.History) { *c.Setup.Quantities()[i].Value = 0 })
+	}
+	try(func(c *history.History) { c.Setup.Topology = "" })
 	return all
 }

@@ -23,12 +23,6 @@ import (
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
 
-const (
-	upgradeName = "v2"
-	// upgradeNotice is the number of blocks between a vote and the upgrade.
-	upgradeNotice = 16
-)
-
 // user is the state of the operator's manifests and requests.
 type user struct {
 	template    template
@@ -57,24 +51,34 @@ type user struct {
 	history.Requests
 }
 
-func newUser(maxValidators int) user {
-	u := user{template: template{image: oldImage}, Requests: history.NewRequests(), editedOnDelete: map[string]bool{}}
+func newUser(validators, maxValidators int) user {
+	u := user{template: template{image: oldImage}, Requests: history.RequestsOf(validators), editedOnDelete: map[string]bool{}}
 	for i := range maxValidators {
 		u.names = append(u.names, validatorName(i))
 	}
 	return u
 }
 
+// topicActions are the edits and faults that only the scenarios of one topic use. An edit calls world.edited.
+var topicActions = map[history.Kind]func(*world, history.Action, *validator){}
+
+// edited records an action of the user.
+func (w *world) edited() { w.edits, w.editedAt = w.edits+1, time.Now() }
+
 // perform carries out an action, and returns its job if it is a command.
 func (w *world) perform(a history.Action) (j *job) {
 	v, runs := w.validators[a.Validator], a.Kind.IsCommand()
 	w.do(func() {
 		w.tracef("> %s", a)
+		if act := topicActions[a.Kind]; act != nil {
+			act(w, a, v)
+			return
+		}
 		if a.Kind.IsFault() {
 			w.inject(a, v)
 			return
 		}
-		w.edits, w.editedAt = w.edits+1, time.Now()
+		w.edited()
 		w.edit(a, v)
 		runs = w.prepareSubmission(a.Kind) && runs
 	})
@@ -135,14 +139,8 @@ func (w *world) edit(a history.Action, v *validator) {
 		}
 	case history.Reapply:
 		w.applyManifests()
-	case history.Upgrade, history.DeclareUpgrade, history.StageUpgrade:
-		w.planUpgrade(a.Kind)
-	case history.PostponeUpgrade:
-		if plan := w.chain.Plan(); plan.Height > 0 {
-			w.chain.Vote(chain.Upgrade{Name: plan.Name, Height: plan.Height + upgradeNotice})
-		}
-	case history.CancelUpgrade:
-		w.chain.Vote(chain.Upgrade{})
+	default:
+		w.editUpgrades(a)
 	}
 }
 
@@ -162,7 +160,7 @@ func (w *world) moveName() {
 // applyManifests applies the manifests, which keep their image until the user edits the template.
 func (w *world) applyManifests() {
 	pinned := !w.OnDelete && slices.ContainsFunc(w.cluster.AllStatefulSets(), onDelete)
-	w.reverted = w.reverted || w.chain.Upgraded().Height > 0 && (pinned || !strings.HasPrefix(w.template.image, newImage))
+	w.reverted = w.reverted || w.currentImage() != oldImage && (pinned || !strings.HasPrefix(w.template.image, w.currentImage()))
 	for i := range w.sets() {
 		if err := w.cluster.Apply(cluster.StatefulSets, w.statefulSet(i, w.template), gitOps); err != nil {
 			w.violate(Finished, "the manifests can no longer be applied: %v", err)
@@ -174,38 +172,25 @@ func (w *world) applyManifests() {
 // editTemplate gives every StatefulSet a new template, with the image for the chain's height.
 func (w *world) editTemplate(behavior, tag string) {
 	image := strings.TrimSuffix(w.template.image, missingTag)
-	if w.chain.Upgraded().Height > 0 {
-		image = newImage
+	if w.currentImage() != oldImage {
+		image = w.currentImage()
 	}
 	w.setTemplate(template{image: image + tag, behavior: behavior, edits: w.template.edits + 1})
 }
 
 func (w *world) setTemplate(t template) {
 	w.template, w.rolledBack = t, false
-	containers, err := json.Marshal(w.containers(t))
-	w.must(err)
 	w.mayRoll = slices.ContainsFunc(w.jobs, func(j *job) bool {
 		return j.common.Operation == operation.Roll && len(j.restarted) == 0 || j.common.Operation == operation.Recover
 	})
 	for _, set := range w.cluster.AllStatefulSets() {
+		containers, err := json.Marshal(w.containers(set.Name, t))
+		w.must(err)
 		w.editedOnDelete[set.Name] = onDelete(set)
 		if set.Status.CurrentRevision == "" {
 			w.owner(workload.PodName(set.Name, 0)).editedUnborn = true
 		}
 		w.patch(cluster.StatefulSets, set.Name, cluster.Options{Manager: "kubectl-edit"}, `{"spec":{"template":{"spec":{"containers":%s}}}}`, containers)
-	}
-}
-
-func (w *world) planUpgrade(kind history.Kind) {
-	if w.chain.Plan().Height == 0 {
-		w.chain.Vote(chain.Upgrade{Name: upgradeName, Height: w.chain.Height() + upgradeNotice})
-	}
-	if kind != history.Upgrade {
-		w.patch(cluster.Networks, networkName, cluster.Options{Manager: "kubectl-patch"}, `{"spec":{"upgrades":[{"name":%q,"image":%q}]}}`, upgradeName, newImage)
-	}
-	// Under OnDelete the early image would be the owner's mistake.
-	if kind == history.StageUpgrade && !w.OnDelete {
-		w.setTemplate(template{image: newImage, edits: w.template.edits})
 	}
 }
 
@@ -253,8 +238,8 @@ func (w *world) command(a history.Action, v *validator) *job {
 	case history.Reinstate:
 		c.Operation, j.work = operation.ScaleUp, reinstate
 		w.RequestReturn(v.name)
-	case history.Upgrade:
-		c.Operation, j.variables["Image"] = operation.Upgrade, newImage
+	case history.Upgrade, history.UpgradeAgain, history.UpgradeAtHeight:
+		w.upgradeCommand(j, a)
 	case history.Rotate:
 		c.Operation = operation.Rotate
 	case history.Resync, history.ResyncArchive, history.ResyncDamaged, history.ResyncSlow, history.Recover, history.RecoverImage:
@@ -338,6 +323,6 @@ func (w *world) startSigner(v *validator, elsewhere bool) {
 		return
 	}
 	height := w.chain.Height() - 1
-	v.elsewhere = &chainmodel.Node{Key: key, Fixed: true, Version: w.chain.Version(height + 1), Disk: &chainmodel.Disk{Stored: height, Executed: height}}
+	v.elsewhere = &chainmodel.Node{Key: key, Fixed: true, Forked: w.chain.Forked(), Version: w.chain.Version(height + 1), Disk: &chainmodel.Disk{Stored: height, Executed: height}}
 	w.chain.Start(v.elsewhere)
 }

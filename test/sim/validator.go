@@ -84,28 +84,35 @@ type container struct {
 	sync      nodeapi.Sync
 }
 
-func behavior(p *corev1.PodSpec) string { return cluster.Main(p).Env[0].Value }
+// variable returns the value of a variable of the node's container.
+func variable(p *corev1.PodSpec, name string) string {
+	for _, e := range cluster.Main(p).Env {
+		if e.Name == name {
+			return e.Value
+		}
+	}
+	return ""
+}
+
+func behavior(p *corev1.PodSpec) string { return variable(p, behaviorVariable) }
 
 // editOf returns the number of the user's edit that a pod template has.
 func editOf(p *corev1.PodSpec) int {
-	n, _ := strconv.Atoi(cluster.Main(p).Env[1].Value)
+	n, _ := strconv.Atoi(variable(p, editsVariable))
 	return n
 }
 
 func describe(p *corev1.PodSpec) string {
-	return fmt.Sprintf("%s, %s, edit %d", cluster.Main(p).Image, behavior(p), editOf(p))
+	text := fmt.Sprintf("%s, %s, edit %d", cluster.Main(p).Image, behavior(p), editOf(p))
+	if height := variable(p, nodeapi.HaltHeightVariable); height != "" {
+		text += ", halt height " + height
+	}
+	return text
 }
 
 // broken reports whether no validator signs with a pod template, at any height.
 func broken(p *corev1.PodSpec) bool {
 	return behavior(p) == crashes || behavior(p) == staysSilent || strings.HasSuffix(cluster.Main(p).Image, missingTag)
-}
-
-func version(p *corev1.PodSpec) int {
-	if strings.HasPrefix(cluster.Main(p).Image, newImage) {
-		return 2
-	}
-	return 1
 }
 
 // Place implements cluster.Runtime.
@@ -139,7 +146,8 @@ func (w *world) Run(p *corev1.Pod, secrets map[string]*corev1.Secret) cluster.Co
 	}
 	c := &container{w: w, pod: p, node: chainmodel.Node{
 		Host: p.Name, Disk: &v.disk, Version: version(&p.Spec), Mute: behavior(&p.Spec) == staysSilent, ExitsAtUpgrade: w.ExitsAtHalt,
-		Isolated: time.Now().Before(v.isolatedUntil), Fixed: fixed(&p.Spec),
+		Isolated: time.Now().Before(v.isolatedUntil), Fixed: fixed(&p.Spec), Forked: forked(&p.Spec), HaltHeight: w.haltHeightOf(&p.Spec),
+		HaltsLate: w.LateHalt,
 	}}
 	c.fellBack = w.badSettings && v.container != nil && v.container.pod.UID == p.UID
 	v.container = c
@@ -160,6 +168,9 @@ func (w *world) Run(p *corev1.Pod, secrets map[string]*corev1.Secret) cluster.Co
 
 // launch starts the chain binary. fields are added to rollcall-node's report.
 func (c *container) launch(private bool, fields string) {
+	if c.node.HaltHeight > 0 {
+		fields += fmt.Sprintf(`,"haltHeight":%d`, c.node.HaltHeight)
+	}
 	if !c.w.Unguarded {
 		c.log = fmt.Sprintf(`{"level":"INFO","msg":"node prepared","address":%q,"remoteSigner":%t,"previousSettings":%t%s}`+"\n", c.key, !private, c.fellBack, fields)
 	}
@@ -195,7 +206,12 @@ func (w *world) refuseKey(v *validator, key string) string {
 
 func (c *container) start(key string) {
 	c.waiting, c.node.Key = false, key
-	c.node.SyncsAt = time.Now().Add(c.w.delay(1500))
+	loaded := time.Now()
+	if c.w.StartSeconds > 0 && c.w.installed {
+		loaded = loaded.Add(c.w.startTime())
+		c.node.ListensAt = loaded
+	}
+	c.node.SyncsAt = loaded.Add(c.w.delay(1500))
 	c.node.VotesAt = c.node.SyncsAt.Add(c.w.delay(3000))
 	c.w.chain.Start(&c.node)
 }
@@ -212,6 +228,9 @@ func (c *container) running() bool { return c != nil && !c.stopped && !c.node.Ex
 // Ready implements cluster.Container. A node that has halted for an upgrade stays ready until its
 // peers are five blocks ahead.
 func (c *container) Ready() bool {
+	if c.w.BlockProbe && c.w.lastBlock.Before(c.node.SyncsAt) {
+		return false
+	}
 	return c.node.Synced && (c.node.Failure == "" || c.w.chain.Height() <= c.node.Disk.Stored+5)
 }
 
@@ -251,7 +270,7 @@ func (w *world) runSigners() {
 		}
 		if n := v.elsewhere; n != nil && n.Failure != "" {
 			w.chain.Stop(n)
-			n.Version, n.Failure, n.Exited = 2, "", false
+			n.Version, n.Failure, n.Exited = w.currentVersion(), "", false
 			w.chain.Start(n)
 		}
 	}

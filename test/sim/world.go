@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -25,6 +26,8 @@ import (
 
 const (
 	initialHeight = 30
+	// lateBlocks is how long a late transaction waits.
+	lateBlocks = 15
 	// gitOps is the field manager of the manifests.
 	gitOps = "kustomize-controller"
 )
@@ -57,6 +60,8 @@ type world struct {
 	began   time.Time
 	log     *slog.Logger
 	verbose bool
+	// installed is true once the network is healthy for the first time.
+	installed bool
 
 	validators []*validator
 	witnesses  [2]witness
@@ -117,9 +122,18 @@ const commandLimit = 30 * time.Minute
 
 // await runs the world until done or a violation. To reach commandLimit is a violation.
 func (w *world) await(what string, done func() bool) {
-	if !w.clock.RunUntil(commandLimit, func() bool { return w.Violation != nil || done() }) {
-		w.violate(Finished, "%s within %s", what, commandLimit)
+	limit := commandLimit + w.slowness()
+	if !w.clock.RunUntil(limit, func() bool { return w.Violation != nil || done() }) {
+		w.violate(Finished, "%s within %s", what, limit)
 	}
+}
+
+// startTime is how long a node loads its data.
+func (w *world) startTime() time.Duration { return time.Duration(w.StartSeconds) * time.Second }
+
+// slowness is how much longer than in the demo an operation may take: two starts of every node, and a slashing window.
+func (w *world) slowness() time.Duration {
+	return time.Duration(2*w.maxValidators())*w.startTime() + time.Duration(w.Window)*time.Second
 }
 
 func (w *world) sleep(d time.Duration) {
@@ -141,12 +155,12 @@ func (w *world) install() {
 	w.cluster = cluster.New(w.clock, w)
 	w.cluster.Changed, w.cluster.ControllerDeletes, w.cluster.Fail = w.changed, w.controllerDeletes, w.must
 	w.cluster.NodeOptions = cluster.NodeOptions{Status: w.NodeStatus, Readable: w.NodeReader, SlowStop: w.SlowStop}
-	w.user = newUser(w.maxValidators())
+	w.user = newUser(w.genesis(), w.maxValidators())
 	for i := range w.maxValidators() {
 		v := &validator{index: i, name: validatorName(i), pod: w.podName(i), operator: chainmodel.Operator(operatorKey(i))}
 		key := consensusKeys()[i]
-		if i < initialValidators {
-			genesis = append(genesis, chainmodel.Validator{Operator: v.operator, Key: key.address, Power: stakePower, Status: chain.Bonded})
+		if i < w.genesis() {
+			genesis = append(genesis, chainmodel.Validator{Operator: v.operator, Key: key.address, Power: w.Powers()[i], Status: chain.Bonded})
 			v.disk, v.diskKey = chainmodel.Disk{Stored: initialHeight, Executed: initialHeight, Signed: initialHeight}, key.address
 		}
 		w.validators = append(w.validators, v)
@@ -154,6 +168,13 @@ func (w *world) install() {
 	}
 	w.chain = chainmodel.New(chainID, genesis, initialHeight, w.began)
 	w.chain.Jailed, w.chain.DoubleSigned = w.jailed, w.doubleSigned
+	w.chain.Window = cmp.Or(int64(w.Window), w.chain.Window)
+	if w.LateTx {
+		w.chain.Mempool.Delay = lateBlocks
+	}
+	if w.LostTx {
+		w.chain.Mempool.Drops = 1
+	}
 	w.lastBlock = w.began
 	w.startStrangers()
 	w.must(w.cluster.Apply(cluster.Budgets, budget(), gitOps))
@@ -165,6 +186,13 @@ func (w *world) install() {
 	}
 	w.clock.Every(time.Second, w.tick)
 	w.sleep(4*time.Second + time.Second/2)
+	// A node is ready only with a peer, so the first pods start together and in a full mesh.
+	w.installed = true
+	w.connect()
+	if w.Ordered {
+		w.applyManifests()
+		w.sleep(time.Second)
+	}
 	w.Trace = nil
 }
 

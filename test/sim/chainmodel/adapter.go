@@ -140,7 +140,7 @@ func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, 
 // MayMiss implements chain.Jailer.
 func (a *Adapter) MayMiss(ctx context.Context, id chain.Identity) (int64, error) {
 	r, err := a.queryAny(ctx, Query{Method: methodRecord, Tx: Tx{Operator: id.Operator}})
-	return MaxMissed - r.Missed, err
+	return r.MayMiss, err
 }
 
 // PlannedUpgrade implements chain.Upgrader.
@@ -158,10 +158,12 @@ func (a *Adapter) PlannedUpgradeAt(ctx context.Context, e chain.Endpoint) (chain
 // AppliedUpgrade implements chain.UpgradeHistory.
 func (a *Adapter) AppliedUpgrade(ctx context.Context, e chain.Endpoint, name string) (int64, error) {
 	r, err := a.query(ctx, e, Query{Method: methodApplied})
-	if r.Plan.Name != name {
-		return 0, err
+	for _, u := range r.Applied {
+		if u.Name == name {
+			return u.Height, err
+		}
 	}
-	return r.Plan.Height, err
+	return 0, err
 }
 
 func newTx(m Message, k keys.Validator) Tx {

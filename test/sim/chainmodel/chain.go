@@ -1,8 +1,8 @@
 // Package chainmodel is a model of a Cosmos SDK chain, its nodes, and a chain.Adapter for it.
 //
 // It models quorum, set changes that take effect two blocks later, jailing for downtime,
-// tombstoning, key rotation, one upgrade of x/upgrade, and nodes that lag. It does not model
-// balances, fees, delegators, rounds or the peer-to-peer topology.
+// tombstoning, key rotation, upgrades of x/upgrade and at a halt height, the peer topology, and nodes
+// that lag. It does not model balances, fees, delegators or rounds.
 package chainmodel
 
 import (
@@ -12,7 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// Parameters of x/slashing, as on the demo chain.
+// Default parameters of x/slashing, as on the demo chain.
 const (
 	// Window is the number of blocks in which missed blocks are counted.
 	Window = 120
@@ -62,6 +62,7 @@ type block struct {
 	chain.Commit
 	state
 	missed []string // operators
+	forked bool     // the app hash in its header is that of the forked binary
 }
 
 // Chain is the replicated state and the running nodes. It is not safe for concurrent use.
@@ -71,20 +72,26 @@ type Chain struct {
 	Jailed, DoubleSigned func(Validator)
 	// PanicHeight is the block that only a fixed binary can execute; 0 for none.
 	PanicHeight int64
-	Mempool     Mempool
+	// ForkHeight is the first block for which a forked binary computes another app hash; 0 for none.
+	ForkHeight int64
+	// Window is the number of blocks in which missed blocks are counted. A validator may miss half of them.
+	Window int64
+	// Linked reports whether two nodes are peers; nil for a full mesh.
+	Linked  func(a, b *Node) bool
+	Mempool Mempool
 
 	blocks   []block          // by height; index 0 is the genesis
 	sets     [][]chain.Member // by height, up to two above the last block
 	nodes    []*Node
 	results  map[string]result
-	vote     *chain.Upgrade // takes effect in the next block
-	upgraded chain.Upgrade  // the plan whose block is decided
+	vote     *chain.Upgrade  // takes effect in the next block
+	upgrades []chain.Upgrade // the plans whose blocks are decided
 }
 
 // New returns a chain on which the validators have signed the given number of blocks, one each second until now.
 func New(id string, validators []Validator, height int64, now time.Time) *Chain {
 	genesis := state{validators: validators}
-	c := &Chain{ID: id, blocks: []block{{state: genesis}}, results: map[string]result{}, Jailed: func(Validator) {}, DoubleSigned: func(Validator) {}}
+	c := &Chain{ID: id, blocks: []block{{state: genesis}}, Window: Window, results: map[string]result{}, Jailed: func(Validator) {}, DoubleSigned: func(Validator) {}}
 	set, votes := genesis.members(), map[string]chain.Vote{}
 	for _, m := range set {
 		votes[m.Address] = chain.ForBlock
@@ -124,19 +131,33 @@ func (c *Chain) Validator(operator string) Validator {
 // Plan returns the upgrade that is planned and whose block is not decided yet.
 func (c *Chain) Plan() chain.Upgrade { return c.head().plan }
 
-// Upgraded returns the upgrade whose block is decided; its height is 0 before that.
-func (c *Chain) Upgraded() chain.Upgrade { return c.upgraded }
+// Upgraded returns the last upgrade whose block is decided; its height is 0 before the first.
+func (c *Chain) Upgraded() chain.Upgrade {
+	if len(c.upgrades) == 0 {
+		return chain.Upgrade{}
+	}
+	return c.upgrades[len(c.upgrades)-1]
+}
 
-// Vote replaces the upgrade plan in the next block. A plan without a height cancels it. The
-// model has two binaries, so a vote after the upgrade has no effect.
+// MaxMissed returns the number of blocks of the window that a validator may miss.
+func (c *Chain) MaxMissed() int64 { return c.Window / 2 }
+
+// Vote replaces the upgrade plan in the next block. A plan without a height cancels it. As in
+// x/upgrade, a plan with the name of a completed upgrade has no effect.
 func (c *Chain) Vote(plan chain.Upgrade) { c.vote = &plan }
 
-// Version returns the version of the binary that can execute the block at a height: 1 or 2.
+// Version returns the version of the binary that can execute the block at a height, counted from 1.
 func (c *Chain) Version(height int64) int {
-	if at := max(c.upgraded.Height, c.Plan().Height); at > 0 && height >= at {
-		return 2
+	version := 1
+	for _, u := range c.upgrades {
+		if height >= u.Height {
+			version++
+		}
 	}
-	return 1
+	if at := c.Plan().Height; at > 0 && height >= at {
+		version++
+	}
+	return version
 }
 
 // Advance lets the nodes catch up, and decides the next block if more than two thirds of the
@@ -148,10 +169,11 @@ func (c *Chain) Advance(now time.Time) bool {
 	votes := make(map[string]chain.Vote, len(set.Members))
 	var power int64
 	var twice []string
+	forked := c.mostlyForked(now)
 	for _, m := range set.Members {
 		votes[m.Address] = chain.Absent
 		for _, n := range c.nodes {
-			if n.Key != m.Address || !c.Votes(n, now) {
+			if n.Key != m.Address || !c.Votes(n, now) || c.forked(n.Disk) != forked {
 				continue
 			}
 			if votes[m.Address] == chain.ForBlock {
@@ -164,17 +186,17 @@ func (c *Chain) Advance(now time.Time) bool {
 	if 3*power <= 2*set.Power() {
 		return false
 	}
-	c.commit(chain.Commit{Height: height, Time: now, Votes: votes}, twice)
+	c.commit(chain.Commit{Height: height, Time: now, Votes: votes}, twice, forked)
 	c.follow(now)
 	return true
 }
 
 // commit appends a block. twice are the keys with two votes.
-func (c *Chain) commit(commit chain.Commit, twice []string) {
-	b := block{Commit: commit, state: state{validators: slices.Clone(c.head().validators), plan: c.Plan()}}
+func (c *Chain) commit(commit chain.Commit, twice []string, forked bool) {
+	b := block{Commit: commit, forked: forked, state: state{validators: slices.Clone(c.head().validators), plan: c.Plan()}}
 	if b.plan.Height == b.Height {
 		// The block of the upgrade stays empty, so that no result is visible before a node executes it.
-		c.upgraded, b.plan = b.plan, chain.Upgrade{}
+		c.upgrades, b.plan = append(c.upgrades, b.plan), chain.Upgrade{}
 	} else {
 		c.execute(&b)
 	}
@@ -185,10 +207,14 @@ func (c *Chain) commit(commit chain.Commit, twice []string) {
 
 func (c *Chain) execute(b *block) {
 	c.includeTxs(b)
-	if v := c.vote; v != nil && c.upgraded.Height == 0 && (v.Height == 0 || v.Height > b.Height) {
+	if v := c.vote; v != nil && !c.completed(v.Name) && (v.Height == 0 || v.Height > b.Height) {
 		b.plan = *v
 	}
 	c.vote = nil
+}
+
+func (c *Chain) completed(name string) bool {
+	return slices.ContainsFunc(c.upgrades, func(u chain.Upgrade) bool { return u.Name == name })
 }
 
 func (c *Chain) punish(b *block, twice []string) {
@@ -201,14 +227,14 @@ func (c *Chain) punish(b *block, twice []string) {
 		if v.Status != chain.Bonded {
 			continue
 		}
-		if left := b.Height - Window; left >= max(1, v.countedFrom) && slices.Contains(c.blocks[left].missed, v.Operator) {
+		if left := b.Height - c.Window; left >= max(1, v.countedFrom) && slices.Contains(c.blocks[left].missed, v.Operator) {
 			v.Missed--
 		}
 		if b.Votes[v.Key] == chain.Absent {
 			b.missed = append(b.missed, v.Operator)
 			v.Missed++
 		}
-		if v.Missed > MaxMissed {
+		if v.Missed > c.MaxMissed() {
 			v.Status, v.JailedUntil, v.Missed, v.countedFrom = chain.Jailed, b.Time.Add(jailTime), 0, b.Height+1
 			c.Jailed(*v)
 		}

@@ -9,14 +9,27 @@ import (
 
 var _ chain.Inspector = (*Adapter)(nil)
 
-// appHash is the app hash on which the validators agree after a block.
-func appHash(height int64) string { return fmt.Sprintf("%012X", height) }
+// appHash is the app hash after a block.
+func appHash(height int64, forked bool) string {
+	if forked {
+		return fmt.Sprintf("F%011X", height)
+	}
+	return fmt.Sprintf("%012X", height)
+}
 
-func (d *Disk) inspection() chain.Inspection {
+func (c *Chain) inspection(d *Disk) chain.Inspection {
 	if d.Diverged {
 		return chain.Inspection{Height: d.Executed, AppHash: "BAD"}
 	}
-	return chain.Inspection{Height: d.Executed, AppHash: appHash(d.Executed)}
+	return chain.Inspection{Height: d.Executed, AppHash: appHash(d.Executed, c.forked(d))}
+}
+
+// headerHash is the app hash in the header of a block. For the next block it is the node's own.
+func (c *Chain) headerHash(d *Disk, height int64) string {
+	if height > c.Height() {
+		return appHash(height-1, c.forked(d))
+	}
+	return appHash(height-1, c.blocks[height].forked)
 }
 
 // Inspect implements chain.Inspector.
@@ -27,6 +40,6 @@ func (a *Adapter) Inspect(ctx context.Context, e chain.Endpoint) (chain.Inspecti
 
 // AppHashAfter implements chain.Inspector.
 func (a *Adapter) AppHashAfter(ctx context.Context, e chain.Endpoint, height int64) (string, error) {
-	_, err := a.query(ctx, e, Query{Method: methodSet, From: height + 1})
-	return appHash(height), err
+	r, err := a.query(ctx, e, Query{Method: methodSet, From: height + 1})
+	return r.AppHash, err
 }

@@ -16,6 +16,8 @@ type Disk struct {
 	Damage string
 	// Diverged is true when the app hash after the last executed block is wrong.
 	Diverged bool
+
+	computed computedHash
 }
 
 // Node is a running node process.
@@ -26,6 +28,12 @@ type Node struct {
 	Version int
 	// Fixed nodes can execute the block at Chain.PanicHeight.
 	Fixed bool
+	// Forked nodes compute another app hash from Chain.ForkHeight on.
+	Forked bool
+	// HaltHeight is the first block that the node refuses to execute; 0 for none.
+	HaltHeight int64
+	// HaltsLate nodes execute that block, and refuse the next one.
+	HaltsLate bool
 	// Key is the consensus address that the node signs with.
 	Key string
 	// Mute nodes follow the chain and never vote.
@@ -34,6 +42,8 @@ type Node struct {
 	Isolated bool
 	// ExitsAtUpgrade makes the process end at the upgrade height. Other nodes keep their RPC open.
 	ExitsAtUpgrade bool
+	// ListensAt is when the process has loaded its data, and opens its RPC and P2P ports.
+	ListensAt time.Time
 	// SyncsAt is when the node can have caught up, and VotesAt when it starts to vote.
 	SyncsAt, VotesAt time.Time
 
@@ -43,20 +53,26 @@ type Node struct {
 	Failure string
 	// Exited is true when the process has ended with Failure.
 	Exited bool
+
+	loading bool // until ListensAt
+	cutOff  bool // it has no path to the strongest group of validators
 }
 
 // Start starts a node. A binary that cannot execute the node's next block exits at once.
 func (c *Chain) Start(n *Node) {
 	if n.Failure = n.Disk.Damage; c.Panics(n) {
 		n.Failure = panicMessage
+	} else if n.Disk.Stored > n.Disk.Executed && n.halts(n.Disk.Stored) {
+		n.Failure = n.haltMessage()
 	}
 	if n.Exited = n.Failure != ""; n.Exited {
 		return
 	}
-	if d := n.Disk; d.Executed > 0 && c.Version(d.Executed+1) != n.Version && (n.Version == 2 || d.Stored >= c.upgraded.Height && c.upgraded.Height > 0) {
+	if d := n.Disk; d.Executed > 0 && (n.Version > c.Version(d.Executed+1) || n.Version < c.Version(d.Stored)) {
 		n.Failure, n.Exited = c.mismatch(n), true
 		return
 	}
+	n.loading = !n.ListensAt.IsZero()
 	c.nodes = append(c.nodes, n)
 }
 
@@ -77,52 +93,61 @@ func (c *Chain) Nodes() []*Node { return c.nodes }
 
 // Votes reports whether a running node votes for the next block if its key is in the set.
 func (c *Chain) Votes(n *Node, now time.Time) bool {
-	return n.Synced && !n.Mute && !n.Isolated && n.Failure == "" && !now.Before(n.VotesAt) && n.Disk.Executed == c.Height()
+	return n.Synced && !n.Mute && !n.Isolated && !n.cutOff && n.Failure == "" && !now.Before(n.VotesAt) && n.Disk.Executed == c.Height()
 }
 
 // mismatch returns the error of x/upgrade for a binary that cannot execute its next block.
 func (c *Chain) mismatch(n *Node) string {
-	switch {
-	case n.Version == 2:
-		return `BINARY UPDATED BEFORE TRIGGER! UPGRADE "v2" - in binary but not executed on chain. Downgrade your binary`
-	case n.Disk.Executed >= c.upgraded.Height:
-		return fmt.Sprintf("wrong app version 1, upgrade handler is missing for %s upgrade plan", c.upgraded.Name)
+	if n.Version > c.Version(n.Disk.Executed+1) {
+		return fmt.Sprintf(`BINARY UPDATED BEFORE TRIGGER! UPGRADE "v%d" - in binary but not executed on chain. Downgrade your binary`, n.Version)
 	}
-	return fmt.Sprintf(`UPGRADE %q NEEDED at height: %d: `, c.upgraded.Name, c.upgraded.Height)
-}
-
-// peers returns the number of a node's peers.
-func (c *Chain) peers(n *Node) (count int) {
-	for _, other := range c.nodes {
-		if other != n && !other.Isolated && !n.Isolated {
-			count++
-		}
+	u := c.upgrades[n.Version-1]
+	if n.Disk.Executed >= u.Height {
+		return fmt.Sprintf("wrong app version %d, upgrade handler is missing for %s upgrade plan", n.Version, u.Name)
 	}
-	return count
+	return fmt.Sprintf(`UPGRADE %q NEEDED at height: %d: `, u.Name, u.Height)
 }
 
 // follow lets every node that has a peer execute the decided blocks.
 func (c *Chain) follow(now time.Time) {
 	for _, n := range c.nodes {
-		if n.Failure != "" || now.Before(n.SyncsAt) || c.peers(n) == 0 {
+		n.loading = now.Before(n.ListensAt)
+	}
+	c.partition()
+	for _, n := range c.nodes {
+		if n.Failure != "" || now.Before(n.SyncsAt) || n.cutOff || len(c.Peers(n)) == 0 {
 			continue
 		}
 		d := n.Disk
-		if d.Stored == 0 && c.upgraded.Height > 0 && n.Version == 2 {
+		if at := c.Upgraded().Height; d.Stored == 0 && at > 0 && n.Version == c.Version(at) {
 			// State sync, since the new binary cannot execute the blocks before the upgrade.
-			d.Earliest, d.Executed = c.upgraded.Height, c.upgraded.Height-1
+			d.Earliest, d.Executed = at, at-1
 		}
 		for d.Executed < c.Height() && n.Failure == "" {
-			switch d.Stored = d.Executed + 1; {
-			case c.Version(d.Stored) != n.Version:
-				n.Failure, n.Exited = c.mismatch(n), n.ExitsAtUpgrade || n.Version == 2 || !n.Synced
-			case c.Panics(n):
-				n.Failure, n.Exited = panicMessage, n.ExitsAtUpgrade || !n.Synced
-			default:
-				d.Executed++
-			}
+			c.executeNext(n)
 		}
 		n.Synced = true
 	}
 	c.nodes = slices.DeleteFunc(c.nodes, func(n *Node) bool { return n.Exited })
+}
+
+// executeNext lets a node execute its next block, or fail on it.
+func (c *Chain) executeNext(n *Node) {
+	d, exits := n.Disk, n.ExitsAtUpgrade || !n.Synced
+	if c.blocks[d.Executed+1].forked != c.forked(d) {
+		d.Damage, d.Diverged = "wrong Block.Header.AppHash", true
+		n.Failure = d.Damage
+		return
+	}
+	switch d.Stored = d.Executed + 1; {
+	case c.Version(d.Stored) != n.Version:
+		n.Failure, n.Exited = c.mismatch(n), exits || n.Version > c.Version(d.Stored)
+	case n.halts(d.Stored):
+		n.Failure, n.Exited = n.haltMessage(), exits
+	case c.Panics(n):
+		n.Failure, n.Exited = panicMessage, exits
+	default:
+		d.Executed++
+		d.computed = computedHash{d.Executed, n.Forked && c.ForkHeight > 0 && d.Executed >= c.ForkHeight}
+	}
 }

@@ -1,7 +1,6 @@
 package chainmodel
 
 import (
-	"errors"
 	"slices"
 	"strconv"
 
@@ -20,6 +19,7 @@ const (
 	methodPlan    Method = "plan"
 	methodApplied Method = "applied"
 	methodInspect Method = "abci_info"
+	methodPeers   Method = "net_info"
 	methodCheck   Method = "simulate"
 	methodResult  Method = "tx"
 	// MethodBroadcast is the only method that changes the chain.
@@ -40,21 +40,22 @@ type Answer struct {
 	Set        chain.Set
 	Commits    []chain.Commit
 	Record     chain.Record
-	Missed     int64
+	MayMiss    int64
 	Plan       chain.Upgrade
-	Result     result
 	Inspection chain.Inspection
-	// Sequence is the number of transactions that the operator has executed.
-	Sequence int64
-	// Done, Early and Refusal are the outcomes of a simulated transaction that has no effect.
-	Done, Early bool
-	Refusal     string
+	// AppHash is the one in the header of the block of a Set.
+	AppHash string
+	// Applied are the upgrades that the node has executed.
+	Applied []chain.Upgrade
+	// Peers are the hosts of the node's peers.
+	Peers []string
+	TxAnswer
 }
 
 // Serve answers a query to the node with the host name. It reports false when no node listens there.
 func (c *Chain) Serve(host string, q Query) (Answer, bool) {
 	for _, n := range c.nodes {
-		if n.Host == host {
+		if n.Host == host && !n.loading {
 			return c.answer(n, q), true
 		}
 	}
@@ -62,22 +63,26 @@ func (c *Chain) Serve(host string, q Query) (Answer, bool) {
 }
 
 func (c *Chain) answer(n *Node, q Query) Answer {
-	d := n.Disk
+	d, peers := n.Disk, c.Peers(n)
 	a := Answer{Node: chain.Node{
 		ChainID: c.ID, Height: d.Stored, Earliest: max(1, d.Earliest), BlockTime: c.blocks[d.Stored].Time,
-		CatchingUp: !n.Synced, Peers: c.peers(n), Address: n.Key,
+		CatchingUp: !n.Synced, Peers: len(peers), Address: n.Key,
 	}}
 	app := &c.blocks[d.Executed]
 	switch q.Method {
 	case methodStatus:
 		m, _ := c.Set(d.Stored + 1).Find(n.Key)
 		a.Node.VotingPower = m.Power
+	case methodPeers:
+		for _, peer := range peers {
+			a.Peers = append(a.Peers, peer.Host)
+		}
 	case methodSet:
 		if q.From == 0 {
 			q.From = d.Stored
 		}
 		if a.Missing = q.From < a.Node.Earliest || q.From > d.Stored+1; !a.Missing {
-			a.Set = c.Set(q.From)
+			a.Set, a.AppHash = c.Set(q.From), c.headerHash(d, q.From)
 		}
 	case methodCommits:
 		if a.Missing = q.From < a.Node.Earliest || q.To >= d.Stored; !a.Missing {
@@ -91,38 +96,22 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 		if i := slices.IndexFunc(app.validators, func(v Validator) bool { return v.Key == q.Tx.Key }); q.Tx.Operator == "" && i >= 0 {
 			q.Tx.Operator = app.validators[i].Operator
 		}
+		a.MayMiss = c.MaxMissed()
 		if v := app.validator(q.Tx.Operator); v != nil {
-			a.Missed = v.Missed
+			a.MayMiss -= v.Missed
 			a.Record = chain.Record{
 				Status: v.Status, Tokens: strconv.FormatInt(v.Power*powerReduction, 10), Power: v.Power,
 				JailedUntil: v.JailedUntil, Height: d.Executed, Address: v.Key, Operator: v.Operator,
 			}
 		}
 	case methodInspect:
-		a.Inspection = d.inspection()
+		a.Inspection = c.inspection(d)
 	case methodPlan:
 		a.Plan = app.plan
 	case methodApplied:
-		if d.Executed >= c.upgraded.Height {
-			a.Plan = c.upgraded
-		}
-	case methodCheck:
-		err := app.check(q.Tx, app.Time)
-		a.Done, a.Early = errors.Is(err, errDone), errors.Is(err, errTooEarly)
-		if err != nil {
-			a.Refusal = err.Error()
-		}
-		if v := app.validator(q.Tx.Operator); v != nil {
-			a.Sequence = v.sequence
-		}
-	case methodResult:
-		if r := c.results[q.Tx.Hash]; r.Height <= d.Executed {
-			a.Result = r
-		}
-	case MethodBroadcast:
-		if !n.Isolated {
-			c.Broadcast(q.Tx)
-		}
+		a.Applied = c.upgrades[:c.Version(d.Executed)-1]
+	default:
+		c.answerTx(n, q, &a)
 	}
 	return a
 }

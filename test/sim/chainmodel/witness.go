@@ -12,7 +12,7 @@ import (
 // Witness answers a query as a node without a stake does that has the blocks from earliest to height.
 func (c *Chain) Witness(earliest, height int64, q Query) Answer {
 	d := &Disk{Earliest: earliest, Stored: height, Executed: height}
-	if height == c.upgraded.Height { // it has halted, and its operator has not replaced the binary yet
+	if height == c.Upgraded().Height { // it has halted, and its operator has not replaced the binary yet
 		d.Executed--
 	}
 	return c.answer(&Node{Disk: d, Synced: true}, q)

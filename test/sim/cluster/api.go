@@ -52,6 +52,12 @@ func (c *Cluster) Create(r Resource, o Object, opts Options) (Object, error) {
 	if c.Get(r, o.GetName()) != nil {
 		return nil, apierrors.NewAlreadyExists(r.group(), o.GetName())
 	}
+	if p, ok := o.(*corev1.Pod); ok && !opts.DryRun {
+		c.schedule(p)
+		c.Put(r, p)
+		c.sets.queue(metav1.GetControllerOfNoCopy(p).Name)
+		return p, nil
+	}
 	return c.write(r, nil, o, opts)
 }
 

@@ -3,7 +3,7 @@
 // The StatefulSet controller, the defaults of built-in kinds, and the defaulting, pruning and CEL
 // rules of the CRDs are Kubernetes' own code. The storage, managed fields, watches, evictions,
 // cordons and the kubelet are models. There is no admission or OpenAPI validation, and RBAC denies
-// only the creation of pods and, optionally, the reading of Nodes.
+// only the creation of pods outside a StatefulSet, and the reading of Services, ConfigMaps and, optionally, Nodes.
 package cluster
 
 import (

@@ -103,8 +103,8 @@ func (c *connection) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 		err = apierrors.NewNotFound(q.resource.group(), q.name)
 	case strings.HasPrefix(r.URL.Path, "/api/v1/"+string(Nodes)), r.URL.Path == "/api/v1/"+string(Volumes):
 		response, err = c.serveNodes(r)
-	case q.resource == Pods && r.Method == http.MethodPost: // so no image is pulled in advance
-		err = forbidden(Pods)
+	case r.Method == http.MethodGet && (q.resource == "services" || q.resource == ConfigMaps): // a run's Role denies both
+		err = forbidden(q.resource)
 	case !namespaced || !known:
 		err = c.cluster.unsupported(r.Method + " " + r.URL.Path)
 	case r.Method == http.MethodGet:
@@ -236,6 +236,9 @@ func (c *connection) serveWrite(q request) (*http.Response, error) {
 		o, ok := decoded.(Object)
 		if !ok {
 			return nil, err
+		}
+		if owner := metav1.GetControllerOfNoCopy(o); q.resource == Pods && (owner == nil || owner.Kind != kinds[StatefulSets].Kind) {
+			return nil, forbidden(Pods) // so no image is pulled in advance
 		}
 		return q.respond(c.create(q.Context(), q.resource, o, opts))
 	case q.Method == http.MethodDelete && q.resource == Pods:

@@ -1,0 +1,19 @@
+package history
+
+// Upgrades without a vote. N is the number of blocks until the halt height. Only the rollcall-node
+// of a Setup with Resyncs sets a halt height.
+const (
+	UpgradeAtHeight   Kind = "upgrade FORK --halt-height, in N blocks"
+	DeclareHaltHeight Kind = "add FORK to spec.upgrades with a haltHeight in N blocks"
+	StageHaltHeight   Kind = "add FORK to spec.upgrades with a haltHeight in N blocks, and to the template"
+	WithdrawUpgrades  Kind = "remove the pending entries of spec.upgrades"
+)
+
+// A second upgrade. These kinds vote only once the chain has passed the first.
+const (
+	UpgradeAgain        Kind = "vote for upgrade v3; upgrade IMAGE"
+	DeclareUpgradeAgain Kind = "vote for upgrade v3; add it to spec.upgrades"
+)
+
+// IsUpgrade reports whether the kind runs the command "upgrade".
+func (k Kind) IsUpgrade() bool { return k == Upgrade || k == UpgradeAgain || k == UpgradeAtHeight }

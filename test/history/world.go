@@ -1,0 +1,68 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+)
+
+// MaxValidators is the most validators with which a network starts.
+const MaxValidators = 20
+
+// Stakes are the voting powers of the validators with which a network starts, up to the first 0.
+type Stakes [MaxValidators]int64
+
+// Topology is the way in which nodes are connected.
+type Topology string
+
+// The topologies besides the full mesh, which is the zero value.
+const (
+	Star Topology = "star" // validator-0 is the only peer of every other node
+	Line Topology = "line" // the peers of a node are those with the adjacent ordinals
+)
+
+// World holds the quantities of a Setup. A field with the zero value is as in the demo.
+type World struct {
+	Stakes   Stakes // five times 100 by default
+	Topology Topology
+	// StartSeconds is how long a node loads its data before it opens its ports.
+	StartSeconds int
+	// RestartSeconds is spec.safety.restartSeconds.
+	RestartSeconds int
+	// Window is the slashing window in blocks, 120 by default. A validator may miss half of it.
+	Window int
+}
+
+// Powers returns the voting power of each validator with which the network starts.
+func (w World) Powers() []int64 {
+	if w.Stakes[0] == 0 {
+		return slices.Repeat([]int64{100}, InitialValidators)
+	}
+	return slices.DeleteFunc(w.Stakes[:], func(power int64) bool { return power == 0 })
+}
+
+// Quantity is one number of a World.
+type Quantity struct {
+	Name  string
+	Value *int
+}
+
+// Quantities returns the numbers of a world with their names.
+func (w *World) Quantities() []Quantity {
+	return []Quantity{{"start-seconds", &w.StartSeconds}, {"restart-seconds", &w.RestartSeconds}, {"window", &w.Window}}
+}
+
+func (w World) describe() string {
+	text := "five validators"
+	if w.Stakes[0] > 0 {
+		text = fmt.Sprint("validators with the stakes ", w.Powers())
+	}
+	if w.Topology != "" {
+		text += ", " + string(w.Topology)
+	}
+	for _, q := range w.Quantities() {
+		if *q.Value != 0 {
+			text += fmt.Sprintf(", %s=%d", q.Name, *q.Value)
+		}
+	}
+	return text
+}

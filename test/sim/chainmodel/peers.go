@@ -1,0 +1,54 @@
+package chainmodel
+
+import "slices"
+
+// This file models the peer topology. Blocks and votes pass through any path of running nodes.
+
+// Peers returns the nodes to which a node is connected.
+func (c *Chain) Peers(n *Node) []*Node {
+	peers := make([]*Node, 0, len(c.nodes))
+	for _, other := range c.nodes {
+		if other != n && other.reachable() && n.reachable() && (c.Linked == nil || c.Linked(n, other)) {
+			peers = append(peers, other)
+		}
+	}
+	return peers
+}
+
+func (n *Node) reachable() bool { return !n.Isolated && !n.loading }
+
+// Core returns the connected group of nodes with the most voting power, if one node stops. without may be nil.
+func (c *Chain) Core(without *Node) (core []*Node) {
+	set, seen, most := c.Set(c.Height()+1), map[*Node]bool{without: true}, int64(-1)
+	for _, first := range c.nodes {
+		if seen[first] || !first.reachable() {
+			continue
+		}
+		seen[first] = true
+		group, power := []*Node{first}, int64(0)
+		for i := 0; i < len(group); i++ {
+			m, _ := set.Find(group[i].Key)
+			power += m.Power
+			for _, peer := range c.Peers(group[i]) {
+				if !seen[peer] {
+					seen[peer], group = true, append(group, peer)
+				}
+			}
+		}
+		if power > most {
+			core, most = group, power
+		}
+	}
+	return core
+}
+
+// partition marks the nodes outside the core.
+func (c *Chain) partition() {
+	if c.Linked == nil {
+		return
+	}
+	core := c.Core(nil)
+	for _, n := range c.nodes {
+		n.cutOff = !slices.Contains(core, n)
+	}
+}

@@ -1,0 +1,149 @@
+package sim
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/test/history"
+	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+)
+
+// This file has the user's part of an upgrade, by a vote or at a halt height, and its checks.
+
+const (
+	// upgradeNotice is the number of blocks between a vote and the upgrade.
+	upgradeNotice = 16
+	imagePrefix   = "chain:v"
+	forkEntry     = "fork"
+)
+
+func imageOf(version int) string { return imagePrefix + strconv.Itoa(version) }
+
+// version returns the version of a pod's binary, as chainmodel counts it.
+func version(p *corev1.PodSpec) int { return int(cluster.Main(p).Image[len(imagePrefix)] - '0') }
+
+func forked(p *corev1.PodSpec) bool { return strings.Contains(cluster.Main(p).Image, forkTag) }
+
+// currentVersion returns the version of the binary that executes the last decided block.
+func (w *world) currentVersion() int { return w.chain.Version(w.chain.Height()) }
+
+// currentImage returns the image that the chain needs.
+func (w *world) currentImage() string {
+	if w.chain.Forked() {
+		return imageOf(w.currentVersion()) + forkTag
+	}
+	return imageOf(w.currentVersion())
+}
+
+// haltHeightOf returns the halt height that is in effect in a pod; 0 for none.
+func (w *world) haltHeightOf(p *corev1.PodSpec) int64 {
+	if w.Unguarded || !w.Resyncs {
+		return 0
+	}
+	height, _ := strconv.ParseInt(variable(p, nodeapi.HaltHeightVariable), 10, 64) // 0 without the variable
+	return height
+}
+
+// editUpgrades makes the votes and edits of an action that concerns an upgrade.
+func (w *world) editUpgrades(a history.Action) {
+	switch a.Kind {
+	case history.Upgrade, history.DeclareUpgrade, history.StageUpgrade:
+		w.planUpgrade(a.Kind, 2)
+	case history.UpgradeAgain, history.DeclareUpgradeAgain:
+		if w.currentVersion() > 1 {
+			w.planUpgrade(a.Kind, 3)
+		}
+	case history.PostponeUpgrade:
+		if plan := w.chain.Plan(); plan.Height > 0 {
+			w.chain.Vote(chain.Upgrade{Name: plan.Name, Height: plan.Height + upgradeNotice})
+		}
+	case history.CancelUpgrade:
+		w.chain.Vote(chain.Upgrade{})
+	case history.UpgradeAtHeight, history.DeclareHaltHeight, history.StageHaltHeight:
+		if !w.chain.Forked() {
+			w.chain.ForkHeight = w.chain.Height() + int64(a.N)
+		}
+		w.declare(a.Kind, v1alpha1.UpgradeSpec{Name: forkEntry, Image: imageOf(w.currentVersion()) + forkTag, HaltHeight: w.chain.ForkHeight})
+	case history.WithdrawUpgrades:
+		n := w.network()
+		w.setUpgrades(slices.DeleteFunc(slices.Clone(n.Spec.Upgrades), func(e v1alpha1.UpgradeSpec) bool {
+			return !slices.ContainsFunc(n.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool { return u.Name == e.Name })
+		}))
+	}
+}
+
+func (w *world) planUpgrade(kind history.Kind, version int) {
+	name := fmt.Sprint("v", version)
+	if w.chain.Plan().Height == 0 {
+		w.chain.Vote(chain.Upgrade{Name: name, Height: w.chain.Height() + upgradeNotice})
+	}
+	w.declare(kind, v1alpha1.UpgradeSpec{Name: name, Image: imageOf(version)})
+}
+
+// declare adds an entry to spec.upgrades, unless the action leaves that to the command.
+func (w *world) declare(kind history.Kind, entry v1alpha1.UpgradeSpec) {
+	if kind.IsUpgrade() {
+		return
+	}
+	others := slices.DeleteFunc(slices.Clone(w.network().Spec.Upgrades), func(e v1alpha1.UpgradeSpec) bool { return e.Name == entry.Name })
+	w.setUpgrades(append(others, entry))
+	// Under OnDelete the early image would be the owner's mistake.
+	if (kind == history.StageUpgrade || kind == history.StageHaltHeight) && !w.OnDelete {
+		w.setTemplate(template{image: entry.Image, edits: w.template.edits})
+	}
+}
+
+func (w *world) setUpgrades(entries []v1alpha1.UpgradeSpec) {
+	list, err := json.Marshal(entries)
+	w.must(err)
+	w.patch(cluster.Networks, networkName, cluster.Options{Manager: "kubectl-patch"}, `{"spec":{"upgrades":%s}}`, list)
+}
+
+// upgradeCommand makes a job run upgrade.
+func (w *world) upgradeCommand(j *job, a history.Action) {
+	j.common.Operation, j.variables["Image"] = operation.Upgrade, newImage
+	switch a.Kind {
+	case history.UpgradeAgain:
+		j.variables["Image"] = imageOf(3)
+	case history.UpgradeAtHeight:
+		j.variables["Image"], j.variables["HaltHeight"] = imageOf(w.currentVersion())+forkTag, int(w.chain.ForkHeight)
+	}
+}
+
+// checkUpgraded checks an upgrade that has exited 0.
+func (w *world) checkUpgraded(j *job, a history.Action) {
+	done := w.chain.Forked()
+	if a.Kind != history.UpgradeAtHeight {
+		done = imageOf(w.chain.Version(w.chain.Height()-1)) >= fmt.Sprint(j.variables["Image"])
+	}
+	if !done {
+		w.violate(Proven, "%s exits 0 before the first block after the upgrade", j.name)
+	}
+}
+
+// awaitsHaltHeight reports whether spec.upgrades has a halt height that the chain has not passed.
+func (w *world) awaitsHaltHeight() bool {
+	return slices.ContainsFunc(w.network().Spec.Upgrades, func(e v1alpha1.UpgradeSpec) bool { return e.HaltHeight >= w.chain.Height() })
+}
+
+// checkForkImages checks that no pod would come back with the binary from before the fork (I7).
+func (w *world) checkForkImages(set *appsv1.StatefulSet) {
+	if !w.chain.Forked() || w.reverted && w.OnDelete {
+		return
+	}
+	for ordinal := range int(*set.Spec.Replicas) {
+		if t := w.cluster.NextTemplate(set, ordinal); t != nil && (!forked(&t.Spec) || w.haltHeightOf(&t.Spec) == w.chain.ForkHeight) {
+			w.violate(Restartable, "pod %d of StatefulSet %s would come back with %s", ordinal, set.Name, describe(&t.Spec))
+		}
+	}
+}
