@@ -1,8 +1,9 @@
-// Package hazard finds settings of a validator's workload with which another tool could halt the
-// chain or delete a signing state, and returns the command that fixes each.
+// Package hazard finds settings of a validator's workload that could halt the chain, delete a
+// signing state, or block an upgrade or a recovery, and returns the fix for each.
 //
 // It recognizes Helm, Argo CD and Flux by their labels and annotations, and operators by owner
-// references. It cannot see what a script or a plain kubectl delete would remove.
+// references. It cannot see settings in an image, in a Secret or on a volume, or what a script or
+// a plain kubectl delete would remove.
 package hazard
 
 import (
@@ -17,8 +18,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
 )
 
-// Finding is a hazard, with the command that removes it.
-type Finding struct{ Message, Fix string }
+// Finding is a hazard, with the command or the edit that removes it.
+type Finding struct {
+	Message, Fix string
+	// Kind is set in the findings of Find.
+	Kind Kind
+	// Staged is true if only a running pod has the hazard, and its pod template does not.
+	Staged bool
+}
 
 // Strategy reports a StatefulSet whose controller restarts validators when the pod template
 // changes. The controller waits for readiness, not for signatures, and not for other StatefulSets.
@@ -41,7 +48,7 @@ func Strategy(set *appsv1.StatefulSet) (Finding, bool) {
 // is nil for a workload of another kind. The data survives if the volume's reclaim policy is Retain.
 func Claim(claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) (Finding, bool) {
 	deletes := func(what, fix string, args ...any) (Finding, bool) {
-		return Finding{fmt.Sprintf("%s deletes PersistentVolumeClaim %s with the signing state", what, claim.Name), fmt.Sprintf(fix, args...)}, true
+		return Finding{Message: fmt.Sprintf("%s deletes PersistentVolumeClaim %s with the signing state", what, claim.Name), Fix: fmt.Sprintf(fix, args...)}, true
 	}
 	const retain = `kubectl patch persistentvolume %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`
 	const annotate = "kubectl -n %s annotate --overwrite persistentvolumeclaim %s %s"

@@ -1,0 +1,115 @@
+package hazard
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// peerAddress matches the host and the port of ID@HOST:PORT, also where a script fills in parts.
+var peerAddress = regexp.MustCompile(`@([A-Za-z0-9$(){}_.-]+):([0-9]+)`)
+
+// peers reports nodes that dial their peers at pod IP addresses. CometBFT resolves a persistent
+// peer once, at its start, and keeps dialing that address after the peer's pod was replaced.
+func (s *search) peers(ctx context.Context) {
+	var dialing, pods []string
+	var host, port string
+	for _, n := range s.nodes {
+		if n.Set != nil {
+			pods = append(pods, n.Pod.Name)
+		}
+		if nodepod.Runs(workload.NodeContainer(n.Pod)) { // it waits for current addresses before each start
+			continue
+		}
+		if h, p := s.podPeer(s.sources(ctx, n.Pod)); h != "" {
+			dialing, host, port = append(dialing, n.Pod.Name), h, p
+		}
+	}
+	if len(dialing) == 0 {
+		return
+	}
+	fix := "give each pod a ClusterIP Service with publishNotReadyAddresses: true, and list these Services as the peers"
+	if len(pods) == len(s.nodes) {
+		fix = fmt.Sprintf(`list the peers as ID@POD-p2p:%[1]s and run kubectl rollcall roll, after you have given each pod a ClusterIP Service: `+
+			`for pod in %[2]s; do kubectl -n %[3]s expose pod $pod --name $pod-p2p --port %[1]s --selector %[4]s=$pod --labels app.kubernetes.io/component=p2p `+
+			`--overrides '{"spec":{"publishNotReadyAddresses":true}}'; done`, port, strings.Join(pods, " "), s.clients.Namespace, appsv1.StatefulSetPodNameLabel)
+	}
+	s.add(Finding{Kind: PeersByPodName, Fix: fix, Message: fmt.Sprintf(
+		"the peers of %s are pod DNS names, such as %s: CometBFT resolves them only at its start, so restarted nodes can lose each other", fault.Several(dialing), host)})
+}
+
+// podPeer returns the first peer in the sources whose name resolves to a pod's IP address.
+func (s *search) podPeer(sources []source) (host, port string) {
+	for _, from := range sources {
+		for _, m := range peerAddress.FindAllStringSubmatch(from.text, -1) {
+			if slices.ContainsFunc(s.serviceNames(m[1]), s.headless) {
+				return m[1], m[2]
+			}
+		}
+	}
+	return "", ""
+}
+
+// serviceNames returns the Services of the namespace that a host name may stand for. Its forms are
+// SERVICE and POD.SERVICE, each optionally followed by the namespace and the cluster's domain.
+func (s *search) serviceNames(host string) (names []string) {
+	labels := strings.Split(host, ".")
+	for i, name := range labels[:min(2, len(labels))] {
+		if rest := labels[i+1:]; len(rest) == 0 || rest[0] == s.clients.Namespace || strings.HasPrefix(rest[0], "$") {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (s *search) service(name string) *corev1.Service {
+	if i := slices.IndexFunc(s.services, func(service corev1.Service) bool { return service.Name == name }); i >= 0 {
+		return &s.services[i]
+	}
+	return nil
+}
+
+func (s *search) headless(name string) bool {
+	if service := s.service(name); service != nil {
+		return service.Spec.ClusterIP == corev1.ClusterIPNone
+	}
+	// The Services may be unreadable. The Service that governs a StatefulSet is normally headless.
+	return slices.ContainsFunc(s.nodes, func(n Node) bool { return n.Set != nil && n.Set.Spec.ServiceName == name })
+}
+
+// unreadyAddresses reports the Services through which runs reach a node only while its pod is ready.
+func (s *search) unreadyAddresses() {
+	for _, n := range s.nodes {
+		at, err := url.Parse(n.RPC)
+		if err != nil {
+			continue
+		}
+		for _, name := range s.serviceNames(at.Hostname()) {
+			if service := s.service(name); service != nil {
+				if len(service.Spec.Selector) > 0 && !service.Spec.PublishNotReadyAddresses {
+					s.add(Unready(service))
+				}
+				break
+			}
+		}
+	}
+}
+
+// Unready returns the hazard of a Service that lacks publishNotReadyAddresses.
+func Unready(service *corev1.Service) Finding {
+	return Finding{
+		Kind:    UnreadyAddress,
+		Message: fmt.Sprintf("Service %s omits pods that are not ready, so an upgrade or a recovery may reach no node of a halted chain", service.Name),
+		Fix:     fmt.Sprintf(`kubectl -n %s patch service %s -p '{"spec":{"publishNotReadyAddresses":true}}'`, service.Namespace, service.Name),
+	}
+}

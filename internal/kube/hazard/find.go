@@ -1,0 +1,106 @@
+package hazard
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/kube"
+)
+
+// Kind is a class of hazards to upgrades and recoveries. Its value is the name of doctor's check.
+type Kind string
+
+// The kinds that Find reports.
+const (
+	// DoubleSignCheck is certain to keep a restarted validator of a halted chain from starting.
+	DoubleSignCheck Kind = "double_sign_check_height"
+	OrderedReady    Kind = "pod management"
+	PeersByPodName  Kind = "peer addresses"
+	UnreadyAddress  Kind = "RPC Services"
+	SelfHeal        Kind = "GitOps self-heal"
+)
+
+// Node is a validator's workload.
+type Node struct {
+	// Pod is the pod that the workload creates next. It needs a name, annotations and a complete spec.
+	Pod *corev1.Pod
+	// Running is the existing pod if its revision is an older one; otherwise nil.
+	Running *corev1.Pod
+	// Set is nil for a workload of another kind.
+	Set *appsv1.StatefulSet
+	// RPC is the URL at which runs reach the node; empty if it needs no check.
+	RPC string
+}
+
+// Report is the result of Find.
+type Report struct {
+	Findings []Finding
+	// Unchecked lists what could not be read, usually for lack of an optional permission. Its
+	// entries have no fix.
+	Unchecked []Finding
+}
+
+// Blocking returns the first hazard that would keep a halted chain from resuming after a restart
+// of its pods. withTemplate specifies that the pods get their pod template, not their revision.
+func (r Report) Blocking(withTemplate bool) (Finding, bool) {
+	for _, f := range r.Findings {
+		if f.Kind == DoubleSignCheck && !(f.Staged && withTemplate) {
+			return f, true
+		}
+	}
+	return Finding{}, false
+}
+
+// Find reports whatever would hinder an upgrade or a recovery of the nodes. It changes nothing.
+func Find(ctx context.Context, c *kube.Clients, nodes []Node) Report {
+	s := &search{clients: c, nodes: nodes, configMaps: map[string]map[string]string{}}
+	if l, err := c.Kube.CoreV1().Services(c.Namespace).List(ctx, metav1.ListOptions{}); err != nil {
+		s.unchecked(UnreadyAddress, "cannot list Services: %v", err)
+	} else {
+		s.services = l.Items
+	}
+	s.doubleSignCheck(ctx)
+	s.peers(ctx)
+	s.unreadyAddresses()
+	var sets []string
+	for _, n := range nodes {
+		if n.Set != nil && !slices.Contains(sets, n.Set.Name) {
+			sets = append(sets, n.Set.Name)
+			s.podManagement(n.Set)
+			s.selfHeal(ctx, n.Set)
+		}
+	}
+	return s.Report
+}
+
+// search is the state of one call of Find.
+type search struct {
+	Report
+	clients    *kube.Clients
+	nodes      []Node
+	services   []corev1.Service
+	configMaps map[string]map[string]string // that were requested, by name
+}
+
+func (s *search) add(f Finding) {
+	if !slices.Contains(s.Findings, f) {
+		s.Findings = append(s.Findings, f)
+	}
+}
+
+func (s *search) unchecked(kind Kind, format string, args ...any) {
+	s.Unchecked = append(s.Unchecked, Finding{Kind: kind, Message: fmt.Sprintf(format, args...)})
+}
+
+// workload names what runs the node.
+func (n Node) workload() string {
+	if n.Set != nil {
+		return "StatefulSet " + n.Set.Name
+	}
+	return "the workload of pod " + n.Pod.Name
+}

@@ -1,0 +1,144 @@
+package hazard
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// source is a text that may configure a chain node: a file, a command line or an environment.
+type source struct {
+	text string
+	// Either a container, or a ConfigMap and its entry.
+	container, configMap, entry string
+}
+
+// SettingsOf returns the names of the ConfigMaps that Find needs permission to get. It omits
+// chain-settings, which every run can read.
+func SettingsOf(nodes []Node) (names []string) {
+	for _, n := range nodes {
+		names = append(names, configMapsOf(n.Pod)...)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == chainSettings })
+}
+
+const chainSettings = "chain-settings"
+
+// configMapsOf returns the names of the ConfigMaps that may hold settings of a pod's chain node.
+func configMapsOf(pod *corev1.Pod) (names []string) {
+	node := workload.NodeContainer(pod)
+	if name, err := nodepod.SettingsConfigMap(pod.Spec, node); err == nil && nodepod.Runs(node) {
+		names = []string{name} // rollcall-node takes settings from no other volume
+	} else {
+		names = mountedConfigMaps(pod)
+	}
+	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+		for _, from := range c.EnvFrom {
+			if from.ConfigMapRef != nil {
+				names = append(names, from.ConfigMapRef.Name)
+			}
+		}
+		for _, e := range c.Env {
+			if e.ValueFrom != nil && e.ValueFrom.ConfigMapKeyRef != nil {
+				names = append(names, e.ValueFrom.ConfigMapKeyRef.Name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func mountedConfigMaps(pod *corev1.Pod) (names []string) {
+	for _, v := range pod.Spec.Volumes {
+		if v.ConfigMap != nil {
+			names = append(names, v.ConfigMap.Name)
+		}
+		if v.Projected == nil {
+			continue
+		}
+		for _, p := range v.Projected.Sources {
+			if p.ConfigMap != nil && p.ConfigMap.Name != "kube-root-ca.crt" {
+				names = append(names, p.ConfigMap.Name)
+			}
+		}
+	}
+	return names
+}
+
+// sources returns the visible settings of a pod without comments. Those of the node's container
+// come first, because flags and variables override files.
+func (s *search) sources(ctx context.Context, pod *corev1.Pod) (all []source) {
+	node := workload.NodeContainer(pod)
+	others := slices.DeleteFunc(slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers), func(c corev1.Container) bool { return c.Name == node.Name })
+	for _, c := range append([]corev1.Container{node}, others...) {
+		all = append(all, source{container: c.Name, text: s.containerText(ctx, c)})
+	}
+	for _, name := range configMapsOf(pod) {
+		data := s.configMap(ctx, name)
+		for _, entry := range slices.Sorted(maps.Keys(data)) {
+			// An entry may be a file, or a variable whose name is the setting.
+			all = append(all, source{configMap: name, entry: entry, text: entry + "=" + withoutComments(data[entry])})
+		}
+	}
+	return all
+}
+
+// containerText returns a container's variables, and then its command line with their values.
+func (s *search) containerText(ctx context.Context, c corev1.Container) string {
+	var text strings.Builder
+	var references []string
+	for _, e := range c.Env {
+		value := e.Value
+		if e.ValueFrom != nil && e.ValueFrom.ConfigMapKeyRef != nil {
+			value = s.configMap(ctx, e.ValueFrom.ConfigMapKeyRef.Name)[e.ValueFrom.ConfigMapKeyRef.Key]
+		}
+		fmt.Fprintf(&text, "%s=%s\n", e.Name, value)
+		references = append(references, "$("+e.Name+")", value, "${"+e.Name+"}", value, "$"+e.Name, value)
+	}
+	text.WriteString(strings.NewReplacer(references...).Replace(strings.Join(slices.Concat(c.Command, c.Args), " ")))
+	return withoutComments(text.String())
+}
+
+func withoutComments(text string) string {
+	var kept strings.Builder
+	for line := range strings.Lines(text) {
+		if code, _, commented := strings.Cut(" "+line, " # "); commented {
+			line = code + "\n"
+		}
+		if !strings.HasPrefix(strings.TrimSpace(line), "#") {
+			kept.WriteString(line)
+		}
+	}
+	return kept.String()
+}
+
+// configMap returns the entries of a ConfigMap; none if it is absent or unreadable.
+func (s *search) configMap(ctx context.Context, name string) map[string]string {
+	if data, requested := s.configMaps[name]; requested {
+		return data
+	}
+	api := s.clients.Kube.CoreV1().ConfigMaps(s.clients.Namespace)
+	m, err := api.Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsForbidden(err) && name == chainSettings {
+		// Every installation lets runs patch this ConfigMap, and an empty dry run returns it.
+		m, err = api.Patch(ctx, name, types.MergePatchType, []byte("{}"), metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll}})
+	}
+	s.configMaps[name] = nil
+	if err == nil {
+		s.configMaps[name] = m.Data
+	} else if !apierrors.IsNotFound(err) {
+		s.unchecked(DoubleSignCheck, "cannot read ConfigMap %s, which may set double_sign_check_height: %v", name, err)
+	}
+	return s.configMaps[name]
+}
