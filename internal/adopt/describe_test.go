@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -56,7 +57,8 @@ func (ns *namespace) addSet(name, release, secret string, staked ...bool) {
 
 func (ns *namespace) addService(name, app string, port int32, edit ...func(*corev1.ServiceSpec)) {
 	s := corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.ServiceSpec{
-		Type: corev1.ServiceTypeClusterIP, Selector: map[string]string{"app": app}, Ports: []corev1.ServicePort{{Port: port, TargetPort: intstr.FromInt32(defaultRPCPort)}},
+		PublishNotReadyAddresses: true,
+		Type:                     corev1.ServiceTypeClusterIP, Selector: map[string]string{"app": app}, Ports: []corev1.ServicePort{{Port: port, TargetPort: intstr.FromInt32(defaultRPCPort)}},
 	}}
 	for _, e := range edit {
 		e(&s.Spec)
@@ -123,6 +125,35 @@ func TestReleasesGetTemplatesAndOnlyExceptionsGetEntries(t *testing.T) {
 	require.Equal(t, v1alpha1.SafetySpec{MinValidators: 3, MaxValidators: 16}, spec.Safety)
 	require.EqualValues(t, 3, spec.Validators)
 	require.Empty(t, a.newServices)
+}
+
+func TestAServiceThatOmitsUnreadyPodsIsNotUsed(t *testing.T) {
+	t.Parallel()
+	onlyReady := func(s *corev1.ServiceSpec) { s.PublishNotReadyAddresses = false }
+	own, shared := newNamespace(), newNamespace()
+	own.addSet("alice", "alice", "keys", true)
+	own.addService("alice", "alice", defaultRPCPort, onlyReady)
+	shared.addSet("node", "chain", "keys-%d", true, true)
+	shared.addService("node", "node", defaultRPCPort, withoutClusterIP, onlyReady)
+	for ns, rpc := range map[*namespace]string{own: "http://rollcall-rpc-{name}.{namespace}:26657", shared: "http://rollcall-rpc-{pod}.{namespace}:26657"} {
+		a, err := ns.describe(t, nil)
+		require.NoError(t, err)
+		require.Equal(t, rpc, a.network.Spec.Chain.RPC)
+		require.Len(t, a.newServices, len(ns.pods))
+	}
+}
+
+func TestTheRoleReadsTheSettingsOfTheNodes(t *testing.T) {
+	t.Parallel()
+	ns := newNamespace()
+	ns.addRelease("alice", true)
+	ns.sets[0].Spec.Template.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{
+		ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "alice-config"}},
+	}}}
+	a, err := ns.describe(t, nil)
+	require.NoError(t, err)
+	require.Contains(t, a.proposal().grant.Role.Rules,
+		rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"configmaps"}, ResourceNames: []string{"alice-config"}, Verbs: []string{"get"}})
 }
 
 func TestAStatefulSetWithoutAPersistentVolumeIsOnlyWatched(t *testing.T) {

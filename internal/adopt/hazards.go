@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -37,12 +38,37 @@ func (a *adoption) findHazards(ctx context.Context) error {
 		}
 	}
 	a.checkSharedSet()
+	a.checkEmergencies(ctx)
 	for _, v := range a.with(Validator) {
 		if v.record.Status != chain.Bonded {
 			a.warn(fmt.Sprintf("%s is %s, so it does not sign and verify fails", v.name, v.record.Status), "after the adoption: kubectl rollcall doctor")
 		}
 	}
 	return nil
+}
+
+// checkEmergencies reports what would hinder an upgrade or a recovery.
+func (a *adoption) checkEmergencies(ctx context.Context) {
+	r := hazard.Find(ctx, a.clients, a.workloads())
+	for _, f := range r.Findings {
+		a.warn(f.Message, f.Fix)
+	}
+	for _, f := range r.Unchecked {
+		a.warn(f.Message, "after the adoption, run as an administrator of the namespace: kubectl rollcall doctor")
+	}
+}
+
+// workloads describes the running nodes of the proposed network.
+func (a *adoption) workloads() (nodes []hazard.Node) {
+	order := a.order()
+	for _, v := range a.with(Validator, Spare, Listed) {
+		if ordinal, _ := order.Ordinal(v.name); !v.absent {
+			n := hazard.NodeOf(v.pod.Name, v.set, v.pod)
+			n.RPC = order.Expand(cmp.Or(order.Node(ordinal).RPC, a.network.Spec.Chain.RPC), ordinal)
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
 }
 
 func (a *adoption) checkWorkload(v *node) {

@@ -21,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/rbac"
 )
 
@@ -62,6 +63,7 @@ func (a *adoption) proposal() *Proposal {
 		Hazards: a.hazards, Network: a.network, clients: a.clients, existing: a.existing, grant: rbac.ForNetwork(a.network, order),
 		services: a.newServices, earlierServices: a.earlierServices(), secrets: a.newSecrets,
 	}
+	p.grant.AllowReading(hazard.SettingsOf(a.workloads()))
 	for _, v := range a.nodes {
 		found := Node{
 			Name: v.name, Role: v.role, Workload: v.workload(), Address: v.status.Address,

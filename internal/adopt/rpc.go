@@ -23,7 +23,8 @@ type address struct {
 
 func (at address) url() string { return fmt.Sprintf("http://%s.{namespace}:%d", at.host, at.port) }
 
-// addressOf returns an address that leads only to the node. If there is none, it adds a Service.
+// addressOf returns an address that leads only to the node, also while its pod is not ready, as on a
+// halted chain. If there is none, it adds a Service.
 func (a *adoption) addressOf(v *node) (address, error) {
 	// The pods of a shared StatefulSet need addresses that also fit their successors in the order.
 	finders := []func(*node) (address, bool){a.ownService, a.podDNS}
@@ -41,8 +42,8 @@ func (a *adoption) addressOf(v *node) (address, error) {
 	}
 	s := rpcService(a.network.ObjectMeta, dnsLabel("rollcall-rpc-"+v.name), selector, v.port)
 	if slices.ContainsFunc(a.services, func(other corev1.Service) bool { return other.Name == s.Name }) {
-		return address{}, fault.New(fault.Config, "no Service selects only pod %s, and the name %s for a new Service is taken", v.pod.Name, s.Name).
-			Hint("create a Service that selects only that pod and exposes its port %d", v.port)
+		return address{}, fault.New(fault.Config, "no Service with publishNotReadyAddresses selects only pod %s, and the name %s for a new Service is taken", v.pod.Name, s.Name).
+			Hint("create a Service with publishNotReadyAddresses: true that selects only that pod and exposes its port %d", v.port)
 	}
 	a.newServices = append(a.newServices, s)
 	return address{s.Name, v.port}, nil
@@ -53,7 +54,7 @@ func (a *adoption) addressOf(v *node) (address, error) {
 func (in *inventory) ownService(v *node) (at address, ok bool) {
 	for _, s := range in.services {
 		i := slices.IndexFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return resolvePort(v.pod, p.TargetPort) == v.port })
-		if i < 0 || s.Spec.Type == corev1.ServiceTypeExternalName || !in.matchesOnly(s.Spec.Selector, v.pod) {
+		if i < 0 || s.Spec.Type == corev1.ServiceTypeExternalName || !s.Spec.PublishNotReadyAddresses || !in.matchesOnly(s.Spec.Selector, v.pod) {
 			continue
 		}
 		at, ok = address{s.Name, s.Spec.Ports[i].Port}, true
@@ -71,7 +72,7 @@ func (in *inventory) ownService(v *node) (at address, ok bool) {
 func (in *inventory) podDNS(v *node) (address, bool) {
 	pod := v.pod.Spec
 	governed := slices.ContainsFunc(in.services, func(s corev1.Service) bool {
-		return s.Name == pod.Subdomain && headless(s) && selects(s.Spec.Selector, v.pod)
+		return s.Name == pod.Subdomain && headless(s) && s.Spec.PublishNotReadyAddresses && selects(s.Spec.Selector, v.pod)
 	})
 	return address{pod.Hostname + "." + pod.Subdomain, v.port}, governed && pod.Hostname != ""
 }

@@ -76,7 +76,7 @@ type doctorResult struct {
 }
 
 func (r doctorResult) writeText(w io.Writer) error {
-	colours := map[doctor.Result]string{doctor.OK: green, doctor.Failed: red, doctor.Unknown: yellow, doctor.Absent: yellow, doctor.Differs: yellow}
+	colours := map[doctor.Result]string{doctor.OK: green, doctor.Failed: red, doctor.Warning: yellow, doctor.Unknown: yellow, doctor.Absent: yellow, doctor.Differs: yellow}
 	t := newTable(w)
 	fmt.Fprintln(t, "CHECK\tRESULT\tFOUND")
 	for _, c := range r.Checks {

@@ -1,13 +1,17 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/rbac"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
@@ -36,6 +40,7 @@ retire validators of a shared StatefulSet.`,
 				return err
 			}
 			grant, out := rbac.ForNetwork(n, order), cmd.OutOrStdout()
+			grant.AllowReading(nodeSettings(cmd.Context(), s.Clients, n))
 			if !apply {
 				text, err := grant.YAML()
 				if err == nil {
@@ -55,4 +60,15 @@ retire validators of a shared StatefulSet.`,
 	}
 	cmd.Flags().BoolVar(&apply, "apply", false, "apply the objects instead of printing them")
 	return cmd
+}
+
+// nodeSettings returns the ConfigMaps of the validators' pods. The permission to read them is
+// optional, so workloads that are absent or unreadable have none.
+func nodeSettings(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork) []string {
+	units, err := workload.New(c, n).List(ctx)
+	if err != nil {
+		return nil
+	}
+	nodes, _ := hazard.Nodes(ctx, c, n, units)
+	return hazard.SettingsOf(nodes)
 }

@@ -68,6 +68,12 @@ func ForNetwork(n *v1alpha1.ValidatorNetwork, order workload.Order) Grant {
 	return g
 }
 
+// AllowReading adds the optional permission to get the ConfigMaps with the nodes' settings, in which
+// the plans of an upgrade and of a recovery search for hazards.
+func (g Grant) AllowReading(configMaps []string) {
+	g.Role.Rules = append(g.Role.Rules, byName("", "configmaps", configMaps, "get")...)
+}
+
 // validators returns every validator that an operation can reach without an edit of the network's
 // names or limits.
 func validators(n *v1alpha1.ValidatorNetwork, order workload.Order) workload.Wanted {

@@ -20,6 +20,7 @@ type Result string
 const (
 	OK      Result = "ok"
 	Failed  Result = "WRONG"
+	Warning Result = "warning" // may hinder a later operation
 	Unknown Result = "unknown" // the check could not be made, usually for lack of permission
 	Absent  Result = "none"    // an optional part is not installed
 	Differs Result = "differs" // worth knowing, but needs no fix

@@ -11,11 +11,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 const (
-	checkStrategy = "update strategy"
-	checkClaims   = "volume claims"
+	checkStrategy    = "update strategy"
+	checkClaims      = "volume claims"
+	checkEmergencies = "upgrade hazards"
 	// automaticRollouts is the annotation with which a network's owner accepts a hazardous strategy.
 	automaticRollouts = "rollcall.dev/automatic-rollouts"
 )
@@ -52,6 +54,28 @@ func (x *examination) hazards(ctx context.Context) {
 		x.add(checkStrategy, OK, "", "a change of a pod template restarts no validator")
 	}
 	x.claims(ctx, sets)
+	x.emergencies(ctx)
+}
+
+// emergencies checks what would hinder an upgrade or a recovery.
+func (x *examination) emergencies(ctx context.Context) {
+	r, err := hazard.OfNetwork(ctx, x.d.Clients, x.n, x.units)
+	switch {
+	case err != nil:
+		x.add(checkEmergencies, Unknown, "", "%s", step.Line(err))
+	case len(r.Findings)+len(r.Unchecked) == 0:
+		x.add(checkEmergencies, OK, "", "no visible setting hinders an upgrade or a recovery")
+	}
+	for _, f := range r.Findings {
+		result := Warning
+		if f.Kind == hazard.DoubleSignCheck {
+			result = Failed
+		}
+		x.add(string(f.Kind), result, f.Fix, "%s", f.Message)
+	}
+	for _, f := range r.Unchecked {
+		x.add(string(f.Kind), Unknown, "", "%s", f.Message)
+	}
 }
 
 // claims checks the claims of all validators' pods. A retired validator needs its signing state to return.

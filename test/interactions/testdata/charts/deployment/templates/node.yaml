@@ -29,4 +29,5 @@ metadata:
   name: {{ .Release.Name }}-validator
 spec:
   selector: {{- include "node.selector" . | nindent 4 }}
+  publishNotReadyAddresses: true
   ports: [{name: http, port: 80, targetPort: rpc}]
