@@ -265,11 +265,10 @@ func (o *Options) run() []string {
 	}
 	run = append(run, o.Join.flags(o.ChainID)...)
 	run = append(run, "--", p.Binary, "start")
-	if o.Join != nil { // the other arguments are for devnets
-		return run
-	}
 	for _, arg := range p.Start {
-		run = append(run, strings.ReplaceAll(arg, "{blockTime}", o.BlockTime.String()))
+		if o.Join == nil || !strings.Contains(arg, "{blockTime}") { // an existing chain has its own block time
+			run = append(run, strings.ReplaceAll(arg, "{blockTime}", o.BlockTime.String()))
+		}
 	}
 	return run
 }

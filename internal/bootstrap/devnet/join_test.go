@@ -42,8 +42,8 @@ func TestNodesThatJoin(t *testing.T) {
 	set := as[appsv1.StatefulSet](t, all["StatefulSet validator"])
 	require.Equal(t, []string{
 		"/rollcall/rollcall-node", "run", "--join=osmosis-1", "--genesis-url=https://example.com/genesis.json", "--genesis-sha256=abc", "--rpc=https://a:443,https://b:443",
-		"--", "osmosisd", "start",
-	}, set.Spec.Template.Spec.Containers[0].Command, "without what is for devnets")
+		"--", "osmosisd", "start", "--reject-config-defaults",
+	}, set.Spec.Template.Spec.Containers[0].Command)
 
 	settings := as[corev1.ConfigMap](t, all["ConfigMap chain-settings"]).Data
 	require.NotContains(t, settings, "genesis.yaml")
@@ -65,4 +65,12 @@ func TestNodesThatJoin(t *testing.T) {
 	require.Len(t, job.Spec.Template.Spec.InitContainers, 4)
 	require.Len(t, job.Spec.Template.Spec.Containers[0].Env, 4)
 	require.Len(t, job.Spec.Template.Spec.Volumes, 5)
+}
+
+func TestAJoinOmitsOnlyTheArgumentsThatSetTheBlockTime(t *testing.T) {
+	t.Parallel()
+	celestia, err := profile.Find("celestia")
+	require.NoError(t, err)
+	run := (&Options{Profile: celestia, Join: &Join{}}).run()
+	require.Equal(t, []string{"start", "--force-no-bbr"}, run[len(run)-2:])
 }

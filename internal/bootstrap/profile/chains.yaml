@@ -11,7 +11,7 @@
 # keyAlgorithm   key type of the chain's usual wallets; alsoAccepts: another key type that may sign transactions
 # timeoutCommit  the binary's default pause between blocks; a devnet sets its own
 # init           the subcommand that writes default files, if it is not `BINARY init`
-# start          additional arguments of `BINARY start` on a devnet; {blockTime} is the devnet's block time
+# start          additional arguments of `BINARY start`; {blockTime} is a devnet's block time, and a join omits an argument that has it
 # genesis        merged into app_state of a devnet; {account} is the first validator's account
 # fund           additional denominations that every account receives
 # genesisFee     fee of each validator's genesis transaction
