@@ -38,7 +38,7 @@ func LoadKeys(n *v1alpha1.ValidatorNetwork, data map[string][]byte, source strin
 	}
 	k, err := keys.Load(data, source, ordinal, e)
 	if err != nil {
-		return k, err
+		return k, fault.New(fault.Config, "%s: %w", workload.OrderOf(n).Title(ordinal), err)
 	}
 	return withOperatorAddress(n, k), nil
 }

@@ -84,7 +84,7 @@ func Load(secretData map[string][]byte, source string, ordinal int, e Entries) (
 	if problems == nil {
 		return v, nil
 	}
-	err := fault.New(fault.Config, "load keys of validator %d: %s %s", ordinal, source, strings.Join(problems, "; "))
+	err := fault.New(fault.Config, "load keys: %s %s", source, strings.Join(problems, "; "))
 	if !here && !public && e.Public != "" {
 		return Validator{}, err.Hint("store the validator's own %s in the Secret; "+
 			"if a remote signer holds the consensus key, use %s instead of %s", e, e.Public, e.Consensus)

@@ -99,6 +99,17 @@ func (o Operation) Headline(validators int) string {
 	return string(o.Name)
 }
 
+// Subject names a run at the start of a message, such as "scale-up to 5 validators" or "roll".
+func (o Operation) Subject(validators int) string {
+	switch {
+	case !o.Scales():
+		return string(o.Name)
+	case validators == 1:
+		return o.Headline(validators) + " validator"
+	}
+	return o.Headline(validators) + " validators"
+}
+
 // StepNames returns the names of the steps, in order.
 func (o Operation) StepNames() []string {
 	names := make([]string, len(o.Steps))

@@ -12,6 +12,15 @@ import (
 
 // Safety depends on the order: a node is synced before it is staked, a validator leaves consensus
 // before its pod stops, and the chain has a new key before the pod does.
+func TestOnlyScalingNamesACount(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "scale-up to 5 validators", operation.Of(operation.ScaleUp).Subject(5))
+	require.Equal(t, "scale-down to 1 validator", operation.Of(operation.ScaleDown).Subject(1))
+	for _, name := range []string{operation.Roll, operation.Recover, operation.Replace, operation.Unjail} {
+		require.Equal(t, name, operation.Of(name).Subject(4))
+	}
+}
+
 func TestTheReleasedOperationsKeepTheirStepOrder(t *testing.T) {
 	t.Parallel()
 	const begin, end = "acquire-lock load-keys plan ", " save-state release-lock"

@@ -87,14 +87,14 @@ func TestWhoMayBeDrained(t *testing.T) {
 		want       string
 	}{
 		"one of four":                                   {facts: running(4).ready()},
-		"none of three":                                 {facts: running(3).ready(), want: "the chain would halt without validator 0"},
-		"nobody while another one is silent":            {facts: running(7).ready().silent(2), want: "validator 2 has not signed 5 blocks since its pod started"},
-		"nobody while another one goes":                 {facts: running(7).ready().ending(6), want: "validator 6 has not signed 5 blocks since its pod started"},
-		"nobody until the last one has signed enough":   {facts: running(7).ready().restarted(1, 4), want: "validator 1 has not signed 5 blocks since its pod started"},
+		"none of three":                                 {facts: running(3).ready(), want: "the chain would halt without validator-0"},
+		"nobody while another one is silent":            {facts: running(7).ready().silent(2), want: "validator-2 has not signed 5 blocks since its pod started"},
+		"nobody while another one goes":                 {facts: running(7).ready().ending(6), want: "validator-6 has not signed 5 blocks since its pod started"},
+		"nobody until the last one has signed enough":   {facts: running(7).ready().restarted(1, 4), want: "validator-1 has not signed 5 blocks since its pod started"},
 		"the next one when the last one signs again":    {facts: running(7).ready().restarted(1, 5)},
 		"one that isn't in the set can go without harm": {facts: running(4).add(4, chain.Unstaked).ready().ending(4)},
-		"one budget for weak ones and a strong one":     {facts: unequal(), want: "the chain would halt without validator 4"},
-		"the strong one has a budget of its own":        {facts: unequal(), open: budgetsFor("4"), want: "the chain would halt without validator 4"},
+		"one budget for weak ones and a strong one":     {facts: unequal(), want: "the chain would halt without validator-4"},
+		"the strong one has a budget of its own":        {facts: unequal(), open: budgetsFor("4"), want: "the chain would halt without validator-4"},
 		"a weak one has a budget of its own":            {facts: unequal(), open: budgetsFor("0")},
 		"a budget without validators of the set":        {facts: running(3).add(3, chain.Unstaked).ready(), open: budgetsFor("3")},
 		"two budgets of four":                           {facts: running(4).ready(), open: budgetsFor("0", "1"), want: together},
@@ -105,9 +105,9 @@ func TestWhoMayBeDrained(t *testing.T) {
 		"three of four must stay":                       {facts: running(4).ready(), open: available("3", 0)},
 		"three must stay, and other pods count":         {facts: running(4).ready(), open: available("3", 6), want: tooWide},
 		"nobody on a halted chain":                      {facts: running(7).ready().haltedChain(), want: "the chain is halted"},
-		"nobody during a transition":                    {facts: running(7).ready(), transition: true, want: "validator 3 has a pending rotate"},
+		"nobody during a transition":                    {facts: running(7).ready(), transition: true, want: "validator-3 has a pending rotate"},
 		"a pod that keeps its revision":                 {facts: running(4).ready().recreatedWith(2, "v1")},
-		"a pod that would get another revision":         {facts: running(4).ready().recreatedWith(2, "v2"), want: "would change the revision of validator 2 from v1 to v2"},
+		"a pod that would get another revision":         {facts: running(4).ready().recreatedWith(2, "v2"), want: "would change the revision of validator-2 from v1 to v2"},
 		"another budget's pod would":                    {facts: running(4).ready().recreatedWith(2, "v2"), open: budgetsFor("0")},
 	} {
 		t.Run(name, func(t *testing.T) {

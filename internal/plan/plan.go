@@ -289,7 +289,7 @@ func Admit(n *v1alpha1.ValidatorNetwork, v census.Validator) (string, error) {
 	title := workload.OrderOf(n).Title(v.Ordinal)
 	switch v.Record.Status {
 	case chain.Tombstoned:
-		return "", refuseTombstoned(title)
+		return "", refuseTombstoned(workload.OrderOf(n), v.Ordinal)
 	case chain.Jailed:
 		if !n.Spec.Safety.Unjail {
 			return "", fault.New(fault.Refused, "%s is jailed", title).

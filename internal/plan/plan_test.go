@@ -302,42 +302,42 @@ func TestMakeRefusesWithNumbers(t *testing.T) {
 		"down to more": {running(4), "scale-down", 5, power, fault.Config, []string{"scale-down to 5: only 4 validators are running", "use scale-up"}},
 		"a stake stronger than the live power can carry": {
 			running(4).add(4, chain.Unstaked), "scale-up", 5, 200, fault.Refused,
-			[]string{"staking validator 4 (power 200) could halt the chain", "live power of 400", "two thirds of 600", "3*400 = 1200", "2*600 = 1200", "not signing: none", "the largest power that may join now is 199"},
+			[]string{"staking validator-4 (power 200) could halt the chain", "live power of 400", "two thirds of 600", "3*400 = 1200", "2*600 = 1200", "not signing: none", "the largest power that may join now is 199"},
 		},
 		"what is still unbonding comes back with the new stake": {
-			running(4).holds(4, chain.Unstaking, power), "scale-up", 5, power, fault.Refused, []string{"staking validator 4 (power 200)"},
+			running(4).holds(4, chain.Unstaking, power), "scale-up", 5, power, fault.Refused, []string{"staking validator-4 (power 200)"},
 		},
 		"a stake while one of four is silent": {
 			running(4).silent(2).add(4, chain.Unstaked), "scale-up", 5, power, fault.Refused,
-			[]string{"3*300 = 900 is not above 2*500 = 1000", "not signing: validator 2", "may join now is 49", "fix the validators that are not signing"},
+			[]string{"3*300 = 900 is not above 2*500 = 1000", "not signing: validator-2", "may join now is 49", "fix the validators that are not signing"},
 		},
 		"a stake while the chain is halted": {
 			running(4).silent(2).silent(3).add(4, chain.Unstaked), "scale-up", 5, 1, fault.Refused,
-			[]string{"not signing: validator 2, validator 3", "may join now is 0"},
+			[]string{"not signing: validator-2, validator-3", "may join now is 0"},
 		},
 		"a removal that leaves no fault to spare": {
 			running(4), "scale-down", 3, power, fault.Refused,
-			[]string{"unstaking validator 3 (power 100) could halt the chain", "the total power is 400 and 400 is live", "1 of the 3 remaining", "two thirds of 300", "not signing: none", "spec.safety.faultBudget"},
+			[]string{"unstaking validator-3 (power 100) could halt the chain", "the total power is 400 and 400 is live", "1 of the 3 remaining", "two thirds of 300", "not signing: none", "spec.safety.faultBudget"},
 		},
 		"a removal while another is silent": {
 			running(5).silent(0), "scale-down", 4, power, fault.Refused,
-			[]string{"the total power is 500 and 400 is live", "not signing: validator 0"},
+			[]string{"the total power is 500 and 400 is live", "not signing: validator-0"},
 		},
 		"a removal of too much power at once": {
 			running(2).add(2, chain.Bonded).in(2, 500).replicas(3), "scale-down", 2, power, fault.Refused,
-			[]string{"unstaking validator 2 (power 500)", "the total power is 700 and 700 is live"},
+			[]string{"unstaking validator-2 (power 500)", "the total power is 700 and 700 is live"},
 		},
 		"the last validator": {
 			running(1), "scale-down", 0, power, fault.Refused, []string{"last validator", "halt permanently"},
 		},
 		"a tombstoned key": {
-			running(4).add(4, chain.Tombstoned), "scale-up", 5, power, fault.Refused, []string{"validator 4 is tombstoned", "new keys"},
+			running(4).add(4, chain.Tombstoned), "scale-up", 5, power, fault.Refused, []string{"validator-4 is tombstoned", "kubectl rollcall replace "},
 		},
 		"a jailed validator": {
-			running(4).add(4, chain.Jailed), "scale-up", 5, power, fault.Refused, []string{"validator 4 is jailed", "spec.safety.unjail"},
+			running(4).add(4, chain.Jailed), "scale-up", 5, power, fault.Refused, []string{"validator-4 is jailed", "spec.safety.unjail"},
 		},
 		"a validator that waits outside of a full set": {
-			running(4).add(4, chain.Waiting), "scale-up", 5, power, fault.Refused, []string{"validator 4 is staked but not in the active set", "raise the chain's maximum"},
+			running(4).add(4, chain.Waiting), "scale-up", 5, power, fault.Refused, []string{"validator-4 is staked but not in the active set", "raise the chain's maximum"},
 		},
 		"a silent stranger is named": {
 			func() facts {

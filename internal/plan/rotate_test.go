@@ -28,6 +28,6 @@ func TestForHowLongAValidatorIsSilentWithANewKey(t *testing.T) {
 		require.Equal(t, "new key", p.Changes[0].Transaction)
 		_, err = plan.MakeRotation(n, f.Census, r, "NEW", c.remote, c.needs-1)
 		require.True(t, fault.Is(err, fault.Refused), "%s: %v", name, err)
-		require.ErrorContains(t, err, "validator 1 would be jailed")
+		require.ErrorContains(t, err, "validator-1 would be jailed")
 	}
 }

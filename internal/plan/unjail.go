@@ -23,7 +23,7 @@ func MakeUnjail(c *census.Census, wanted workload.Wanted, ordinal int) (*Plan, e
 	case v.Elsewhere():
 		return nil, fault.New(fault.Refused, "another network has the key of %s", title).Hint("unjail the validator in that network")
 	case v.Record.Status == chain.Tombstoned:
-		return nil, refuseTombstoned(title)
+		return nil, refuseTombstoned(c.Units.Order, ordinal)
 	case !v.Staked():
 		return nil, fault.New(fault.Refused, "%s is not jailed: it has no stake", title).Hint("stake it: kubectl rollcall scale %d", len(wanted))
 	}
@@ -37,9 +37,9 @@ func MakeUnjail(c *census.Census, wanted workload.Wanted, ordinal int) (*Plan, e
 	return p, err
 }
 
-func refuseTombstoned(title string) error {
-	return fault.New(fault.Refused, "%s is tombstoned: its key double-signed and can never be used again", title).
-		Hint("give the validator new keys in its Secret and an empty volume")
+func refuseTombstoned(order workload.Order, ordinal int) error {
+	return fault.New(fault.Refused, "%s is tombstoned: its key double-signed and can never be used again", order.Title(ordinal)).
+		Hint("run: kubectl rollcall replace %s", order.Name(ordinal))
 }
 
 // RefuseUnsynced returns an error unless a jailed validator's node could sign now. The chain would

@@ -18,7 +18,7 @@ func TestSignersAreAskedForWhereTheyAreMissed(t *testing.T) {
 	s := &step.Session{Taker: census.Taker{Network: n}}
 	late := fault.New(fault.TimedOut, "not after 10m")
 	err := s.AskForSigners(late, []int{2, 1, 0, 7})
-	require.EqualError(t, err, "not after 10m; check that the remote signer of validator 1, validator 2 is connected")
+	require.EqualError(t, err, "not after 10m; check that the remote signer of validator-1, validator-2 is connected")
 	require.True(t, fault.Is(err, fault.TimedOut))
 	require.Equal(t, late, s.AskForSigners(late, []int{0}), "its node has the key")
 	refused := fault.New(fault.Refused, "no")

@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -84,8 +85,8 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 		return step.Result{}, errors.Join(err, held.Release(context.WithoutCancel(ctx)))
 	}
 	s.Network = n
-	msg := fmt.Sprintf("%s to %d validators started by %s (%s %s, token %d)",
-		op.Type, wanted, op.User, op.Run.Kind, op.Run.Name, op.Token)
+	msg := fmt.Sprintf("%s started by %s (%s %s, token %d)",
+		operation.Of(op.Type).Subject(wanted), op.User, op.Run.Kind, op.Run.Name, op.Token)
 	s.Event(ctx, network.Normal, "Started", msg)
 	return step.Result{
 		Message: msg,

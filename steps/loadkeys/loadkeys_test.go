@@ -43,7 +43,7 @@ func TestNoTwoValidatorsShareAKey(t *testing.T) {
 	for name, second := range map[string]keys.Validator{"the same consensus key": of("A", "b"), "the same operator key": of("B", "a")} {
 		_, err := identify(registry{}, workload.Order{}, map[int]keys.Validator{2: of("A", "a"), 5: second})
 		require.True(t, fault.Is(err, fault.Refused), "%v", err)
-		require.ErrorContains(t, err, "validator 2 and validator 5 have "+name)
+		require.ErrorContains(t, err, "validator-2 and validator-5 have "+name)
 	}
 }
 

@@ -22,6 +22,6 @@ func TestAnOldKeyInTheSecretOfARotatedValidator(t *testing.T) {
 	require.NoError(t, refuseRetired(c, map[int]keys.Validator{3: {Consensus: after}}))
 	err := refuseRetired(c, map[int]keys.Validator{3: {Consensus: before}})
 	require.True(t, fault.Is(err, fault.Refused))
-	require.EqualError(t, err, "the consensus key of validator 3 was rotated to NEW, but its Secret holds the old key "+keys.Address(before)+
+	require.EqualError(t, err, "the consensus key of validator-3 was rotated to NEW, but its Secret holds the old key "+keys.Address(before)+
 		"; put the new key in the Secret; the old key must never be used again")
 }

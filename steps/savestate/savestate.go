@@ -42,10 +42,7 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	var msg string
 	n, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		network.Record(n, c)
-		msg = fmt.Sprintf("%s to %d validators done at height %d: %d bonded, %d signing", s.Common.Operation, len(s.Wanted), c.Height, n.Status.Bonded, n.Status.Signing)
-		if op := s.Common.Operation; operation.Of(op).Restarts || op == operation.Unjail {
-			msg = fmt.Sprintf("%s done at height %d: %d bonded, %d signing", op, c.Height, n.Status.Bonded, n.Status.Signing)
-		}
+		msg = fmt.Sprintf("%s done at height %d: %d bonded, %d signing", operation.Of(s.Common.Operation).Subject(len(s.Wanted)), c.Height, n.Status.Bonded, n.Status.Signing)
 		network.Succeed(n, s.Common.RunUID, s.Step, msg, s.Now())
 		return true
 	})

@@ -53,16 +53,16 @@ func TestMayStop(t *testing.T) {
 	}{
 		"one in the set stays": {
 			census.Validator{Member: in, Record: chain.Record{Status: chain.Bonded}},
-			[]string{"at height 100, because they are still in the consensus set: validator 4 (power 100)", "500 of 500 voting power is signing", "kubectl rollcall scale N"},
+			[]string{"at height 100, because they are still in the consensus set: validator-4 (power 100)", "500 of 500 voting power is signing", "kubectl rollcall scale N"},
 		},
 		"one that unstaked but is still in the set stays": {
-			census.Validator{Member: in, Record: chain.Record{Status: chain.Unstaking}}, []string{"validator 4 (power 100)"},
+			census.Validator{Member: in, Record: chain.Record{Status: chain.Unstaking}}, []string{"validator-4 (power 100)"},
 		},
 		"one whose stake is effective with the next block stays": {
-			census.Validator{Record: chain.Record{Status: chain.Bonded}}, []string{"they are still staked: validator 4 (Bonded)"},
+			census.Validator{Record: chain.Record{Status: chain.Bonded}}, []string{"they are still staked: validator-4 (Bonded)"},
 		},
 		"one that waits for a place in the set stays": {
-			census.Validator{Record: chain.Record{Status: chain.Waiting}}, []string{"validator 4 (Waiting)"},
+			census.Validator{Record: chain.Record{Status: chain.Waiting}}, []string{"validator-4 (Waiting)"},
 		},
 		"one that left may go":          {census.Validator{Record: chain.Record{Status: chain.Unstaking}}, nil},
 		"one without a stake may go":    {census.Validator{Record: chain.Record{Status: chain.Unstaked}}, nil},
@@ -91,7 +91,7 @@ func TestMayStartWaitsForTheOldPod(t *testing.T) {
 	c.Units = asked(4)
 	waiting, err := mayStart(t.Context(), nil, c, first(t, 5), sightings{gone: map[int]int64{}})
 	require.NoError(t, err)
-	require.Contains(t, waiting, "the old pod of validator 4 to terminate")
+	require.Contains(t, waiting, "the old pod of validator-4 to terminate")
 }
 
 func TestMayStartNeedsCommitsToJudgeBy(t *testing.T) {
@@ -134,14 +134,14 @@ func TestMayStart(t *testing.T) {
 	}{
 		"a key that signed nothing may start":                     {},
 		"a member that signs nothing may start":                   {member: &chain.Member{}},
-		"a key that signed and left is waited for":                {at: 81, waits: "the key of validator 4 to sign nothing for 20 blocks: it signed block 81 of 99"},
+		"a key that signed and left is waited for":                {at: 81, waits: "the key of validator-4 to sign nothing for 20 blocks: it signed block 81 of 99"},
 		"a key that signed 20 blocks ago may start":               {at: 79},
-		"a member that signed while its pod ran is waited for":    {at: 98, member: &chain.Member{}, waits: "the key of validator 4 to sign nothing for 20 blocks: it signed block 98 of 99; its pod has been gone since block 100"},
-		"a key that signs elsewhere and is in the set is refused": {at: 98, gone: 95, member: &chain.Member{}, refuse: "signed block 98, although validator 4 is not running here"},
-		"a vote for no block is a sign of life, too":              {at: 98, forNil: true, gone: 95, member: &chain.Member{}, refuse: "signed block 98, although validator 4 is not running here"},
-		"whether a chain is halted takes a while to tell":         {at: 98, member: &chain.Member{}, stands: true, waits: "a block after height 100; without one, the chain is halted and validator 4 may start"},
+		"a member that signed while its pod ran is waited for":    {at: 98, member: &chain.Member{}, waits: "the key of validator-4 to sign nothing for 20 blocks: it signed block 98 of 99; its pod has been gone since block 100"},
+		"a key that signs elsewhere and is in the set is refused": {at: 98, gone: 95, member: &chain.Member{}, refuse: "signed block 98, although validator-4 is not running here"},
+		"a vote for no block is a sign of life, too":              {at: 98, forNil: true, gone: 95, member: &chain.Member{}, refuse: "signed block 98, although validator-4 is not running here"},
+		"whether a chain is halted takes a while to tell":         {at: 98, member: &chain.Member{}, stands: true, waits: "a block after height 100; without one, the chain is halted and validator-4 may start"},
 		"a validator of a halted chain comes back":                {at: 98, member: &chain.Member{}, stands: true, halted: true},
-		"one that has left doesn't, halted or not":                {at: 98, stands: true, halted: true, waits: "the key of validator 4 to sign nothing for 20 blocks: it signed block 98 of 99"},
+		"one that has left doesn't, halted or not":                {at: 98, stands: true, halted: true, waits: "the key of validator-4 to sign nothing for 20 blocks: it signed block 98 of 99"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

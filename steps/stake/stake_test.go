@@ -61,7 +61,7 @@ func TestNodesThatStartDontKeepTheOthersWaiting(t *testing.T) {
 
 	q.arrived([]int{4, 6})
 	_, waits = picked(t, q, look(50, false, false, false))
-	require.Equal(t, "validator 5 to catch up: the node is catching up, at height 50 of 50", waits, "who was there already")
+	require.Equal(t, "validator-5 to catch up: the node is catching up, at height 50 of 50", waits, "who was there already")
 	require.Equal(t, []int{4, 6}, q.starting)
 }
 
@@ -71,7 +71,7 @@ func TestABatchWaitsForNodesNoLongerThanAnotherBatchTakes(t *testing.T) {
 	for _, height := range []int64{50, 51, 53} {
 		now, waits := picked(t, q, look(height, true, true, false))
 		require.Empty(t, now)
-		require.Contains(t, waits, "validator 6 to be staked with the others: the node is catching up")
+		require.Contains(t, waits, "validator-6 to be staked with the others: the node is catching up")
 	}
 	now, _ := picked(t, q, look(54, true, true, false))
 	require.Equal(t, []int{4, 5}, now)
@@ -85,9 +85,9 @@ func TestABatchWaitsForNodesNoLongerThanAnotherBatchTakes(t *testing.T) {
 	joining := look(60, true, true, false)
 	joining.Validators[4].Record.Status = chain.Bonded
 	_, waits = picked(t, q, joining)
-	require.Equal(t, "validator 4 (Bonded) to enter or leave the consensus set", waits)
+	require.Equal(t, "validator-4 (Bonded) to enter or leave the consensus set", waits)
 	_, waits = picked(t, q, look(61, true, true, false))
-	require.Contains(t, waits, "validator 6 to be staked with the others", "it counts from when the batch before has joined")
+	require.Contains(t, waits, "validator-6 to be staked with the others", "it counts from when the batch before has joined")
 }
 
 func TestWhoCantBeStakedDoesntKeepTheOthers(t *testing.T) {
@@ -95,7 +95,7 @@ func TestWhoCantBeStakedDoesntKeepTheOthers(t *testing.T) {
 	q := &queue{network: &v1alpha1.ValidatorNetwork{}, wanted: workload.Wanted{0, 1, 2, 3, 4, 5, 6}, power: 100, failed: map[int]error{}}
 	now, _ := picked(t, q, look(50, true, true, true))
 	require.Equal(t, []int{4}, now)
-	poor := fmt.Errorf("validator 4: %w", unsent{fault.New(fault.Chain, "insufficient funds")})
+	poor := fmt.Errorf("validator-4: %w", unsent{fault.New(fault.Chain, "insufficient funds")})
 	require.True(t, q.skip(4, poor))
 	require.Equal(t, fault.Chain, fault.CodeOf(q.failed[4]))
 	now, _ = picked(t, q, look(51, true, true, true))

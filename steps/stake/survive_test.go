@@ -26,7 +26,7 @@ func TestAStakeThatBreaksTheRuleIsLeftOutAndARepairIsNot(t *testing.T) {
 	q := &queue{network: n, wanted: workload.Wanted{0, 1, 2, 3, 4, 5}, power: 100}
 
 	_, waits := picked(t, q, c)
-	require.Equal(t, "the pod of validator 5 to be scheduled, for spec.safety.survive", waits)
+	require.Equal(t, "the pod of validator-5 to be scheduled, for spec.safety.survive", waits)
 
 	c.Get(5).Pod.Spec.NodeName = "node-0"
 	now, _ := picked(t, q, c)

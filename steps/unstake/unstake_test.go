@@ -51,9 +51,9 @@ func TestAWithdrawalThatPutsNobodyOutIsNoLoop(t *testing.T) {
 	withdrawn := map[int]int64{4: 50}
 	p, err := pick(&v1alpha1.ValidatorNetwork{}, c, workload.Wanted{0, 1, 2, 3}, withdrawn)
 	require.NoError(t, err, "a node may tell of the block before")
-	require.Contains(t, p.WaitFor, "validator 4")
+	require.Contains(t, p.WaitFor, "validator-4")
 	c.Height = 53
 	_, err = pick(&v1alpha1.ValidatorNetwork{}, c, workload.Wanted{0, 1, 2, 3}, withdrawn)
 	require.True(t, fault.Is(err, fault.Refused), "%v", err)
-	require.ErrorContains(t, err, "validator 4 is still Bonded, with voting power 100, 3 blocks after its self-delegation was withdrawn")
+	require.ErrorContains(t, err, "validator-4 is still Bonded, with voting power 100, 3 blocks after its self-delegation was withdrawn")
 }

@@ -23,7 +23,7 @@ func TestAValidatorWithoutAStakeIsNotWaitedForLong(t *testing.T) {
 	require.NoError(t, look(since, 12, chain.Unstaked, 4))
 	err := look(since, 13, chain.Unstaked, 4)
 	require.True(t, fault.Is(err, fault.TimedOut))
-	require.ErrorContains(t, err, "validator 4 has been Unstaked for 3 blocks")
+	require.ErrorContains(t, err, "validator-4 has been Unstaked for 3 blocks")
 
 	require.NoError(t, look(since, 14, chain.Bonded, 4), "staked again")
 	require.NoError(t, look(since, 15, chain.Unstaked, 4), "counted from here")

@@ -73,7 +73,7 @@ func TestOnlyWhatWaitingCantEndIsTakenBackSoon(t *testing.T) {
 				}
 				require.NotNil(t, got)
 				require.Equal(t, 4, got.ordinal)
-				require.ErrorContains(t, got, "validator 4 failed to start: ")
+				require.ErrorContains(t, got, "validator-4 failed to start: ")
 				require.ErrorContains(t, got, want)
 			}
 			require.Equal(t, c.hopeless != "", k.hopeless(now) != nil, "given up soon")

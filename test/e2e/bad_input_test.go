@@ -204,7 +204,7 @@ func (d *demo) badKeys(t *testing.T) {
 		if *whole {
 			put(t, nil)
 			d.refused(t, "a missing Secret", []asked{{name: "a Secret that isn't there", validators: next, code: 2,
-				says: []string{fmt.Sprintf(`validator %d: Secret rollcall-demo/%s does not exist`, base, name), `create the Secret with the entries`}}})
+				says: []string{fmt.Sprintf(`validator-%d: Secret rollcall-demo/%s does not exist`, base, name), `create the Secret with the entries`}}})
 		}
 
 		bad := map[string][]byte{"node_key.json": good.Data["node_key.json"], "priv_validator_key.json": []byte(`{"priv_key": "` + planted + `"}`)}
@@ -293,7 +293,7 @@ func (d *demo) missingImage(t *testing.T) {
 		})
 		image(map[string]any{"type": "OnDelete"}, "local.test/nothing:none")
 		o := d.run(t, "scale-up", base+1, "lockWait=0s")
-		seen := d.requireRefused(t, o, asked{code: 6, says: []string{fmt.Sprintf(`validator %d failed to start: pod %s-%d`, base, statefulSet, base), `local.test/nothing:none`, `run the command again`}})
+		seen := d.requireRefused(t, o, asked{code: 6, says: []string{fmt.Sprintf(`validator-%d failed to start: pod %s-%d`, base, statefulSet, base), `local.test/nothing:none`, `run the command again`}})
 		after := d.facts(t)
 		require.Equal(t, before.Replicas, after.Replicas)
 		require.Equal(t, before.Network.Validators, after.Network.Validators)

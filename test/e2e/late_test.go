@@ -146,7 +146,7 @@ func missingImage(t *testing.T, d *demo) string {
 	f := o.failure(t)
 	require.Equal(t, "wait-ready", f.Step, f.Message)
 	require.Equal(t, 6, f.ExitCode, f.Message)
-	require.Regexp(t, `validator 5 failed to start: pod \S+, container node: \S*Image\S*: .*nowhere`, f.Message)
+	require.Regexp(t, `validator-5 failed to start: pod \S+, container node: \S*Image\S*: .*nowhere`, f.Message)
 	after := d.facts(t)
 	require.EqualValues(t, 5, after.Replicas)
 	require.EqualValues(t, 5, after.Network.Validators)

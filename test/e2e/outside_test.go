@@ -107,7 +107,7 @@ func (d *demo) partialFailure(t *testing.T) {
 		f := o.failure(t)
 		require.Equal(t, "stake", f.Step, f.Message)
 		require.Equal(t, 7, f.ExitCode, f.Message)
-		require.Contains(t, f.Message, "validator 5: ")
+		require.Contains(t, f.Message, "validator-5: ")
 		states := map[int32]string{}
 		for _, e := range d.network(t, networkName).Status.Roster {
 			states[e.Ordinal] = string(e.State)
@@ -133,7 +133,7 @@ func (d *demo) neverStarts(t *testing.T) {
 		f := o.failure(t)
 		require.Equal(t, "stake", f.Step, f.Message)
 		require.Equal(t, 6, f.ExitCode, f.Message)
-		require.Contains(t, f.Message, fmt.Sprintf("validator 8 failed to start: still failing after 1m30s: pod %s-8 cannot be scheduled", statefulSet))
+		require.Contains(t, f.Message, fmt.Sprintf("validator-8 failed to start: still failing after 1m30s: pod %s-8 cannot be scheduled", statefulSet))
 		sent := d.sent(t, height, 1)
 		after := d.facts(t)
 		require.EqualValues(t, 8, after.Replicas)

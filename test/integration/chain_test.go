@@ -147,7 +147,7 @@ func TestStepsOnARealChain(t *testing.T) {
 		env := map[string]string{"OPERATION": "scale-down", "VALIDATORS": "3"}
 		w.must(t, "acquire-lock", "guard", env)
 		e := w.run(t, "scale", "guard", env)
-		e.is(t, 5, "they are still in the consensus set: validator 3 (power 100); 400 of 400 voting power is signing")
+		e.is(t, 5, "they are still in the consensus set: validator-3 (power 100); 400 of 400 voting power is signing")
 		require.Equal(t, 4, w.replicas(t))
 		last := w.network(t).Status.LastOperation
 		require.Equal(t, v1alpha1.OperationFailed, last.Phase)
@@ -224,7 +224,7 @@ func TestStepsOnARealChain(t *testing.T) {
 		e := p.wait(t)
 		e.is(t, int(fault.Refused), "the chain halted after the removal of validator-4")
 		require.Equal(t, 5, w.replicas(t))
-		require.EqualValues(t, 4, w.network(t).Status.Wanted, "a count of 5 would have validator 4 staked again")
+		require.EqualValues(t, 4, w.network(t).Status.Wanted, "a count of 5 would have validator-4 staked again")
 		require.True(t, w.network(t).Status.LastOperation.PodsRestored)
 		w.requireFreeLock(t)
 		for _, o := range []int{3, 4} { // the next run does without 2
@@ -252,7 +252,7 @@ func TestStepsOnARealChain(t *testing.T) {
 		require.Contains(t, []v1alpha1.BondState{"Unstaking", "Unstaked"}, entry.State)
 		require.Contains(t, n.Power(t, entry.LeftHeight-1), n.Node(4).ConsensusAddress)
 		require.NotContains(t, n.Power(t, entry.LeftHeight), n.Node(4).ConsensusAddress, "it left when the record says")
-		require.Contains(t, e.log, "not signing: validator 2 (Bonded)")
+		require.Contains(t, e.log, "not signing: validator-2 (Bonded)")
 		n.StartNode(2)
 		n.WaitSynced(2)
 	})

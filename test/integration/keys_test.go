@@ -204,7 +204,7 @@ func TestRemoteSigners(t *testing.T) {
 		wrong := n.StartSigner(t, 4, newKeys(t)[keyEntry], localnet.FreshState)
 		defer wrong.Stop()
 		e := w.run(t, "run", "wrong", up)
-		e.is(t, 5, "validator 4 runs with consensus key ", "the Secret holds only a public key: load the matching private key into the remote signer")
+		e.is(t, 5, "validator-4 runs with consensus key ", "the Secret holds only a public key: load the matching private key into the remote signer")
 		require.Zero(t, g.sent.Load())
 	})
 
@@ -223,7 +223,7 @@ func TestRemoteSigners(t *testing.T) {
 	var signer *localnet.Signer
 	t.Run("from the Secret to a signer, killed after each step and in between", func(t *testing.T) {
 		e := w.run(t, "run", "early", handover)
-		e.is(t, 2, "validator-2-keys still holds the consensus key of validator 2")
+		e.is(t, 2, "validator-2-keys still holds the consensus key of validator-2")
 
 		w.leavePublicHalf(t, 2)
 		before := w.pod(t, 2).UID
@@ -237,7 +237,7 @@ func TestRemoteSigners(t *testing.T) {
 		second.kill(t)
 		impatient := map[string]string{"OPERATION": "handover", "NAMES": "validator-2", "READY_TIMEOUT": "1s"}
 		e = w.run(t, "run", "moves", impatient)
-		e.is(t, 6, "check that the remote signer of validator 2 is connected")
+		e.is(t, 6, "check that the remote signer of validator-2 is connected")
 		third := w.startDoomed(t, "moves", handover, "handover")
 		signer = n.StartSigner(whole, 2, own[2], third.floor(t))
 		third.requireKilled(t)
@@ -253,7 +253,7 @@ func TestRemoteSigners(t *testing.T) {
 	t.Run("from one signer to another, killed after each step", func(t *testing.T) {
 		n.WaitSigned(census.Window, 0, 1, 2, 3, 4)
 		e := w.run(t, "run", "unvouched", handover)
-		e.is(t, 5, "a remote signer has the key of validator 2")
+		e.is(t, 5, "a remote signer has the key of validator-2")
 		handover["OLD_IS_STOPPED"] = "true"
 		e = w.run(t, "run", "untrue", handover)
 		e.is(t, 5, "although its previous signer was gone")

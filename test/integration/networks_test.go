@@ -45,7 +45,7 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 		first.await(t, "handover of the key of validator-0")
 		first.kill(t)
 		e := east.must(t, "run", "runs", in)
-		require.Contains(t, e.log, "validator 0 runs with a temporary key and is synced")
+		require.Contains(t, e.log, "validator-0 runs with a temporary key and is synced")
 		require.EqualValues(t, "Elsewhere", state(east, 0))
 
 		east.setEntry(t, 0, keyEntry, moving.PrivValidatorKey)
@@ -100,7 +100,7 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 		first.await(t, "restarting validator-0, which gets the key")
 		first.kill(t)
 		e = east.must(t, "run", "takes it", in)
-		require.Contains(t, e.log, "validator 0 now signs in this network")
+		require.Contains(t, e.log, "validator-0 now signs in this network")
 		record := east.network(t).Status
 		require.EqualValues(t, 1, record.Signing)
 		require.Equal(t, address, record.Roster[0].Address)
@@ -111,13 +111,13 @@ func TestAKeyMovesToAnotherNetwork(t *testing.T) {
 
 	t.Run("no run of the old network touches it any more", func(t *testing.T) {
 		e := west.must(t, "run", "again", out)
-		require.Contains(t, e.log, "nothing to do: another network signs with the key of validator 2")
+		require.Contains(t, e.log, "nothing to do: another network signs with the key of validator-2")
 		e = west.run(t, "run", "signer", map[string]string{"OPERATION": "handover", "NAMES": "validator-2"})
-		e.is(t, 5, "another network has the key of validator 2")
+		e.is(t, 5, "another network has the key of validator-2")
 
 		west.setEntry(t, 2, keyEntry, moving.PrivValidatorKey)
 		e = west.run(t, "run", "back", map[string]string{"VALIDATORS": "4"})
-		e.is(t, 5, "again, which was handed over to another network: the next pod of validator 2 would double-sign")
+		e.is(t, 5, "again, which was handed over to another network: the next pod of validator-2 would double-sign")
 		west.setEntry(t, 2, keyEntry, nil)
 
 		west.must(t, "run", "up", map[string]string{"VALIDATORS": "4"})

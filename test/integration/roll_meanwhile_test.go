@@ -62,7 +62,7 @@ func TestADisturbedRoll(t *testing.T) {
 			n.StopNode(3, syscall.SIGTERM)
 			n.WaitHeight(1, n.Height(1)+5)
 		})
-		require.Contains(t, e.message.Message, "timed out waiting for validator 3 to sign")
+		require.Contains(t, e.message.Message, "timed out waiting for validator-3 to sign")
 	})
 
 	t.Run("nodes that answer with nonsense", func(t *testing.T) {

@@ -241,7 +241,7 @@ func TestRoll(t *testing.T) {
 		before := w.pods(t, 4)
 		e := w.run(t, "run", "silent", map[string]string{"OPERATION": "roll", "NAMES": "validator-0", "SETTLE_TIMEOUT": "3s"})
 		e.is(t, 5)
-		require.Contains(t, e.log, "validator 2")
+		require.Contains(t, e.log, "validator-2")
 		require.Zero(t, changed(before, w.pods(t, 4)))
 		w.must(t, "run", "mend", map[string]string{"OPERATION": "roll", "NAMES": "validator-2"})
 		require.EqualValues(t, 4, w.network(t).Status.Signing)

@@ -41,7 +41,7 @@ func TestRotate(t *testing.T) {
 	old, before := n.Node(2).ConsensusAddress, w.pod(t, 2).UID
 
 	e := w.must(t, "run", "early", rotate)
-	require.Contains(t, e.log, "validator 2 already uses the key in its Secret; put a new key in the Secret first")
+	require.Contains(t, e.log, "validator-2 already uses the key in its Secret; put a new key in the Secret first")
 
 	second := newKeys(t)[keyEntry]
 	fresh := w.putKey(t, 2, second)

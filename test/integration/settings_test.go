@@ -25,7 +25,7 @@ func refuseSettings(t *testing.T, n *localnet.Network, g *gateway) {
 	}{
 		"two validators with one operator key": {
 			keys: func(s []map[string][]byte) { s[4]["operator.mnemonic"] = s[1]["operator.mnemonic"] },
-			code: 5, parts: []string{"load-keys: validator 1 and validator 4 have the same operator key"},
+			code: 5, parts: []string{"load-keys: validator-1 and validator-4 have the same operator key"},
 		},
 		"a wrong coin type":         {options: map[string]any{"coinType": "330"}, code: 2, parts: []string{"330", "118"}},
 		"one address for all nodes": {rpc: g.URL + "/0", code: 2, parts: []string{"spec.chain.rpc gives every validator the same address"}},

@@ -156,7 +156,7 @@ func TestLoadKeysSaysWhatIsWrong(t *testing.T) {
 		"all there": {code: 0, parts: []string{"keys of 5 validators are valid"}},
 		"no Secret": {
 			keys: func(k []map[string][]byte) []map[string][]byte { return k[:4] },
-			code: 2, parts: []string{"load keys of validator 4: Secret NS/validator-4-keys does not exist", "create the Secret with the entries priv_validator_key.json and operator.mnemonic"},
+			code: 2, parts: []string{"load keys of validator-4: Secret NS/validator-4-keys does not exist", "create the Secret with the entries priv_validator_key.json and operator.mnemonic"},
 		},
 		"malformed, all of them at once": {
 			keys: func(k []map[string][]byte) []map[string][]byte {
@@ -174,7 +174,7 @@ func TestLoadKeysSaysWhatIsWrong(t *testing.T) {
 				k[4]["priv_validator_key.json"] = k[2]["priv_validator_key.json"]
 				return k
 			},
-			code: 5, parts: []string{"validator 2 and validator 4 have the same consensus key", "give each validator its own consensus key"},
+			code: 5, parts: []string{"validator-2 and validator-4 have the same consensus key", "give each validator its own consensus key"},
 		},
 		"no right to these Secrets": {
 			network: func(spec map[string]any) { spec["keys"] = map[string]any{"secret": "vault-{ordinal}"} },

@@ -81,7 +81,7 @@ func TestARefusedRun(t *testing.T) {
 	t.Parallel()
 	var j finishedJob
 	j.step("load-keys").Info("the keys of 3 validators are valid")
-	j.fail("plan", fault.New(fault.Refused, "validator 2 is jailed").Hint("fix the cause, then unjail the validator manually or set spec.safety.unjail: true"))
+	j.fail("plan", fault.New(fault.Refused, "validator-2 is jailed").Hint("fix the cause, then unjail the validator manually or set spec.safety.unjail: true"))
 	requireTranscripts(t, "failure-refused", j.cluster(t), "scale 3")
 }
 
@@ -107,14 +107,14 @@ main.main()
 	for range 3 {
 		j.step("wait-ready").Info("waiting: validators to be ready", "for", "pod validator-2")
 	}
-	j.fail("wait-ready", fault.New(fault.TimedOut, "validator 2 failed to start").Because("%s", problem).
+	j.fail("wait-ready", fault.New(fault.TimedOut, "validator-2 failed to start").Because("%s", problem).
 		Hint("fix the pod and run the command again; for details: kubectl -n chain logs validator-2 -c node --previous"))
 	requireTranscripts(t, "failure-crashed-node", j.cluster(t), "scale 3")
 }
 
 func TestAVerificationThatTimesOut(t *testing.T) {
 	t.Parallel()
-	const missing = "validator 1 to sign 5 blocks in a row (0 so far)"
+	const missing = "validator-1 to sign 5 blocks in a row (0 so far)"
 	var j finishedJob
 	for height := 42; height <= 62; height++ {
 		j.step("verify-consensus").Info("waiting: consensus", "for", fmt.Sprintf("at height %d: %s", height, missing))

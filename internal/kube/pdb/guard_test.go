@@ -57,11 +57,11 @@ func TestABudgetGetsItsOwnSettingBack(t *testing.T) {
 			require.Equal(t, guarded, step(t, b, "a run is at work", 1))
 			require.Equal(t, c.closed, settingOf(b))
 			require.False(t, step(t, b, "a run is at work", 2), "written once")
-			require.Equal(t, guarded, step(t, b, "validator 2 is silent", 3), "another reason")
+			require.Equal(t, guarded, step(t, b, "validator-2 is silent", 3), "another reason")
 			h, err := held(b)
 			require.NoError(t, err)
 			if guarded {
-				require.Equal(t, hold{setting: c.own, Why: "validator 2 is silent", Since: time.Date(2026, 1, 1, 0, 1, 0, 0, time.UTC)}, *h)
+				require.Equal(t, hold{setting: c.own, Why: "validator-2 is silent", Since: time.Date(2026, 1, 1, 0, 1, 0, 0, time.UTC)}, *h)
 			}
 			require.Equal(t, guarded, step(t, b, "", 4))
 			require.Equal(t, c.own, settingOf(b))

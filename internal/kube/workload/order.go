@@ -74,11 +74,9 @@ func (o Order) Name(ordinal int) string {
 	return o.names[ordinal]
 }
 
-// Title names a validator in a sentence.
+// Title names a validator in a sentence, by the name that commands take.
 func (o Order) Title(ordinal int) string {
-	if !o.Named() {
-		return fmt.Sprintf("validator %d", ordinal)
-	}
+	o.set = cmp.Or(o.set, "validator") // the CRD's default
 	name := o.Name(ordinal)
 	if strings.HasPrefix(name, "validator") {
 		return name

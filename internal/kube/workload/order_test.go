@@ -30,7 +30,7 @@ func TestNamesStandForOrdinals(t *testing.T) {
 	one := order("validator")
 	require.False(t, one.Named())
 	require.Equal(t, "validator-2", one.Name(2), "that of its pod")
-	require.Equal(t, "validator 2", one.Title(2))
+	require.Equal(t, "validator-2", one.Title(2))
 	require.Equal(t, "validator-2-keys", one.Expand("{name}-keys", 2))
 	o, ok = one.Ordinal("validator-2")
 	require.True(t, ok)

@@ -34,7 +34,7 @@ func (f *finder) validator(v *census.Validator) {
 	switch v.Record.Status {
 	case chain.Tombstoned:
 		const stop = "is tombstoned: its key double-signed and can never be used again"
-		f.add(Tombstoned, name, stop, "not repaired: give the validator new keys and an empty volume")
+		f.add(Tombstoned, name, stop, "not repaired: run kubectl rollcall replace "+name)
 		f.stops = append(f.stops, name+" "+stop)
 	case chain.Jailed:
 		f.jailed(v, name)

@@ -163,7 +163,7 @@ func TestABackupOfAnotherNetworkIsRefused(t *testing.T) {
 	here.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 0, Address: "FF"}}
 	_, err = d.Target(here)
 	require.Equal(t, fault.Refused, fault.CodeOf(err))
-	require.ErrorContains(t, err, "validator 0 has consensus address AA in the backup, but FF in the cluster")
+	require.ErrorContains(t, err, "validator-0 has consensus address AA in the backup, but FF in the cluster")
 }
 
 func TestKeysAreOnlyForWhoWasNamed(t *testing.T) {

@@ -49,7 +49,7 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 			continue
 		}
 		if now := existing.Status.Roster[i]; now.Address != "" && e.Address != "" && now.Address != e.Address {
-			return nil, fault.New(fault.Refused, "restore network %s: validator %d has consensus address %s in the backup, but %s in the cluster", n.Name, e.Ordinal, e.Address, now.Address).
+			return nil, fault.New(fault.Refused, "restore network %s: %s has consensus address %s in the backup, but %s in the cluster", n.Name, workload.OrderOf(n).Title(int(e.Ordinal)), e.Address, now.Address).
 				Hint("the backup is of another deployment, or the key has changed since; use a newer backup, and never restore the keys of a running network into a second namespace")
 		}
 	}

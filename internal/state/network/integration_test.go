@@ -274,7 +274,7 @@ func TestEventsAreValidAndAboutTheNetwork(t *testing.T) {
 		return true
 	})
 	require.NoError(t, err)
-	require.NoError(t, st.Event(t.Context(), n, network.Normal, "Staked", "stake", "validator 4 staked"))
+	require.NoError(t, st.Event(t.Context(), n, network.Normal, "Staked", "stake", "validator-4 staked"))
 	long := strings.Repeat("€", 2000)
 	require.NoError(t, st.Event(t.Context(), n, network.Warning, "Refused", "plan", long))
 	n.Status.LastOperation = nil
@@ -291,7 +291,7 @@ func TestEventsAreValidAndAboutTheNetwork(t *testing.T) {
 		require.Equal(t, "rollcall.dev/rollcall", e.ReportingController)
 	}
 	require.Len(t, byReason, 3)
-	require.Equal(t, "validator 4 staked", byReason["Staked"].Note)
+	require.Equal(t, "validator-4 staked", byReason["Staked"].Note)
 	require.Equal(t, "stake", byReason["Staked"].Action)
 	require.Equal(t, "Warning", byReason["Refused"].Type)
 	require.LessOrEqual(t, len(byReason["Refused"].Note), 1024)
