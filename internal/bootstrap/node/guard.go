@@ -26,6 +26,14 @@ const (
 	askEvery     = time.Second
 	// straggle is how long other peers may take once a synced peer has answered.
 	straggle = 300 * time.Millisecond
+	// publicStraggle is straggle for nodes that others operate.
+	publicStraggle = time.Second
+)
+
+// Why a search has found no vote without proving that there is none.
+var (
+	errPartial = errors.New("its answer is incomplete")
+	errPruned  = errors.New("it has only some of the latest blocks")
 )
 
 // subject is a node that is about to start with a private consensus key.
@@ -56,17 +64,30 @@ type peer struct {
 // vote, so a vote above that state comes from another signer, and an ordinary restart never finds
 // one. CometBFT's double_sign_check_height cannot do this: it searches only the node's own blocks.
 //
-// A volume that has signed asks once and starts without an answer, because all validators may
-// restart together. Any other volume waits for a peer.
+// A volume that has signed starts if no synced peer responds, because all validators may restart
+// together. Any other volume waits for a peer. No volume starts on a synced peer's partial answer.
 func (s subject) check(ctx context.Context, wait time.Duration, log *slog.Logger) error {
-	client := comet.New(comet.WithTimeout(askTimeout))
+	client := s.client() // it caches commits, so each attempt continues the previous one
+	var partial error
+	deadline := time.Now().Add(wait)
 	return retry.Do(ctx, retry.WithMaxDuration(wait, retry.NewConstant(askEvery)), func(ctx context.Context) error {
 		err := s.search(ctx, client)
+		// A provider that fails after a partial answer still exists. A sibling may have been stopped.
+		if errors.Is(err, errPartial) {
+			partial = err
+		} else if !s.public() {
+			partial = nil
+		}
 		switch {
 		case err == nil || fault.Is(err, fault.Refused):
 			return err
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case partial != nil:
+			return retry.RetryableError(s.unverified(partial))
+		case errors.Is(err, comet.ErrRateLimited) && time.Until(deadline) > 2*askEvery:
 		case s.lastSigned > 0 && !s.returning:
-			log.Warn("no peer can report whether the key signs elsewhere: starting from the volume's signing state", "validator", s.name, "lastSigned", s.lastSigned)
+			log.Warn("no peer can report whether the key signs elsewhere: starting from the volume's signing state", "validator", s.name, "lastSigned", s.lastSigned, "error", err)
 			return nil
 		case fault.Is(err, fault.Config):
 			return err
@@ -78,10 +99,59 @@ func (s subject) check(ctx context.Context, wait time.Duration, log *slog.Logger
 	})
 }
 
+func (s subject) unverified(cause error) error {
+	another := "start or resync another validator's node"
+	if s.public() {
+		another = "add an RPC node without such a limit to --rpc"
+	}
+	return fault.New(fault.Transient, "cannot rule out that the key of %s signs elsewhere: %s", s.name, fault.Clip(cause.Error(), maxCause)).
+		Hint("the container tries again; if this persists, %s, or, only if no other process has the key, add --double-sign-guard=false to rollcall-node run", another)
+}
+
+// public reports whether the hosts are nodes that others operate.
+func (s subject) public() bool { return slices.ContainsFunc(s.hosts, isURL) }
+
+func isURL(host string) bool { return strings.Contains(host, "://") }
+
+// client returns a client that treats public nodes as the steps treat witnesses.
+func (s subject) client() *comet.Client {
+	if !s.public() {
+		return comet.New(comet.WithTimeout(askTimeout))
+	}
+	var endpoints []chains.Endpoint
+	for _, host := range s.hosts {
+		endpoints = append(endpoints, rpcOf(host))
+	}
+	return comet.New(comet.Witnesses(endpoints...))
+}
+
 // search returns nil if a synced peer shows that no other process uses the key, a Refused error
 // if one does, and another error if no peer can answer.
 func (s subject) search(ctx context.Context, client *comet.Client) error {
-	peers, err := s.survey(ctx, client)
+	peers, failed := s.survey(ctx, client)
+	err := s.searchAmong(ctx, client, peers)
+	if (errors.Is(err, errPartial) || errors.Is(err, errPruned)) && len(peers) < len(s.hosts) {
+		all, _ := s.surveyWithin(ctx, client, time.Minute) // longer than any request
+		slower := slices.DeleteFunc(all, func(p peer) bool {
+			return slices.ContainsFunc(peers, func(asked peer) bool { return asked.rpc == p.rpc })
+		})
+		again := s.searchAmong(ctx, client, slower)
+		if again == nil || fault.Is(again, fault.Refused) {
+			return again
+		}
+		err = errors.Join(err, again)
+	}
+	switch {
+	case err == nil || fault.Is(err, fault.Refused):
+		return err
+	case errors.Is(err, errPruned) && !errors.Is(err, errPartial):
+		return nil // an active signer shows in the newest blocks, and no peer may ever have older ones
+	}
+	return errors.Join(failed, err)
+}
+
+// searchAmong asks peers in turn until a synced peer has answered completely, or any has a vote.
+func (s subject) searchAmong(ctx context.Context, client *comet.Client, peers []peer) (err error) {
 	for _, p := range peers {
 		if p.Address == s.address {
 			return fault.New(fault.Refused, "refusing to start %s: consensus key %s is loaded by the node at %s", s.name, s.address, p.name).
@@ -89,21 +159,33 @@ func (s subject) search(ctx context.Context, client *comet.Client) error {
 		}
 	}
 	for _, p := range peers {
-		voted, failed := s.lastVote(ctx, client, p)
-		switch {
-		case voted > s.lastSigned:
-			return s.signsElsewhere(voted, p)
-		case failed == nil && p.CatchingUp:
-			failed = fmt.Errorf("%s is still catching up, at height %d", p.name, p.Height)
-		case failed == nil && s.returning:
-			failed = s.requireMember(ctx, client, p)
-		}
+		failed := s.ask(ctx, client, p)
 		if failed == nil || fault.Is(failed, fault.Refused) {
 			return failed
 		}
 		err = errors.Join(failed, err)
 	}
-	return cmp.Or(err, errors.New("the node has no peers"))
+	return cmp.Or(err, errors.New("no synced node responds"))
+}
+
+// ask returns nil if one peer shows that no other process uses the key.
+func (s subject) ask(ctx context.Context, client *comet.Client, p peer) error {
+	voted, err := s.lastVote(ctx, client, p)
+	switch {
+	case voted > s.lastSigned:
+		return s.signsElsewhere(voted, p)
+	case p.CatchingUp:
+		return fmt.Errorf("%s is still catching up, at height %d", p.name, p.Height)
+	case s.returning && (err == nil || errors.Is(err, errPruned)):
+		err = cmp.Or(s.requireMember(ctx, client, p), err)
+	}
+	switch {
+	case err == nil || fault.Is(err, fault.Refused):
+		return err
+	case errors.Is(err, errPruned):
+		return fmt.Errorf("%s: %w", p.name, err)
+	}
+	return fmt.Errorf("%s responds, but %w: %s", p.name, errPartial, err.Error())
 }
 
 func (s subject) signsElsewhere(voted int64, p peer) error {
@@ -134,7 +216,15 @@ func (s subject) requireMember(ctx context.Context, client *comet.Client, p peer
 
 // survey asks all hosts for their status at once, and returns the peers of this chain, the most
 // advanced first. The error describes the other hosts.
-func (s subject) survey(ctx context.Context, client *comet.Client) (peers []peer, failed error) {
+func (s subject) survey(ctx context.Context, client *comet.Client) ([]peer, error) {
+	if s.public() {
+		return s.surveyWithin(ctx, client, publicStraggle)
+	}
+	return s.surveyWithin(ctx, client, straggle)
+}
+
+// surveyWithin is survey with a limit for the other hosts once a synced peer has answered.
+func (s subject) surveyWithin(ctx context.Context, client *comet.Client, limit time.Duration) (peers []peer, failed error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type answer struct {
@@ -164,7 +254,7 @@ collect:
 			default:
 				peers = append(peers, a.peer)
 				if enough == nil && !a.CatchingUp {
-					enough = time.After(straggle)
+					enough = time.After(limit)
 				}
 			}
 		}
@@ -176,7 +266,7 @@ collect:
 // statusOf asks one host. The error is a fault.Config if the host is on another chain.
 func statusOf(ctx context.Context, client *comet.Client, host, chainID string) (p peer, err error) {
 	p = peer{name: host, rpc: rpcOf(host)}
-	if strings.Contains(host, "://") {
+	if isURL(host) {
 		p.name = p.rpc.String() // without the API key that the URL may have
 	}
 	if p.Node, err = client.Status(ctx, p.rpc); err == nil && p.ChainID != chainID {
@@ -187,31 +277,41 @@ func statusOf(ctx context.Context, client *comet.Client, host, chainID string) (
 
 // rpcOf is where a host's node answers: a peer's at the usual port, another's by its URL.
 func rpcOf(host string) chains.Endpoint {
-	if strings.Contains(host, "://") {
+	if isURL(host) {
 		return chains.Endpoint(host)
 	}
 	return chains.Endpoint(fmt.Sprintf("http://%s:%d", host, RPCPort))
 }
 
 // lastVote returns the height of the key's newest vote above the volume's signing state that the
-// peer knows; a lower number if it knows none.
+// peer knows. Otherwise it returns 0, with an error if the peer has not shown every such height.
 func (s subject) lastVote(ctx context.Context, client *comet.Client, p peer) (int64, error) {
 	// A signer that stopped moments ago, or that halted the chain by stopping, has votes that are
-	// in no canonical commit. Many public RPC nodes disable this query, so its failure is ignored.
-	if pending, _ := client.PendingVote(ctx, p.rpc, p.Height, s.address); pending > s.lastSigned {
+	// in no canonical commit. Many public RPC nodes disable this query, and a node that executes a
+	// long block does not answer it, so only a rate limit counts as a gap.
+	pending, gap := client.PendingVote(ctx, p.rpc, p.Height, s.address)
+	if pending > s.lastSigned {
 		return pending, nil
 	}
-	first, last := searched(max(p.Earliest, s.lastSigned+1), p.Height)
-	if last < first {
-		return 0, nil
+	if !errors.Is(gap, comet.ErrRateLimited) {
+		gap = nil
 	}
-	commits, err := client.Commits(ctx, p.rpc, first, last)
-	for _, c := range slices.Backward(commits) {
-		if c.Voted(s.address) {
-			return c.Height, nil
+	first, last := searched(max(s.initialHeight, s.lastSigned+1), p.Height)
+	for height := last; height >= first; height-- {
+		if height < p.Earliest {
+			return 0, cmp.Or(gap, errPruned)
+		}
+		commits, err := client.Commits(ctx, p.rpc, height, height)
+		switch {
+		case errors.Is(err, comet.ErrPruned) && height < last: // another backend of a load balancer
+			return 0, cmp.Or(gap, errPruned)
+		case err != nil:
+			return 0, err
+		case commits[0].Voted(s.address):
+			return height, nil
 		}
 	}
-	return 0, err
+	return 0, gap
 }
 
 // searched are the heights whose commits are, on a node with these blocks. The commit of the
@@ -225,7 +325,7 @@ func searched(earliest, height int64) (first, last int64) {
 // rotation. The old key's signing state then applies to the new key. A jailed validator is in no
 // validator set, so the stake records count too.
 func (s subject) replaces(ctx context.Context, old string) bool {
-	client := comet.New(comet.WithTimeout(askTimeout))
+	client := s.client()
 	peers, _ := s.survey(ctx, client) // without an answer the key is refused
 	for _, p := range peers {
 		set, err := client.Set(ctx, p.rpc, p.Height)
