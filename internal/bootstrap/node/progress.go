@@ -20,7 +20,7 @@ const (
 	stallTime   = 20 * time.Second
 	stallBlocks = 20
 	// Loading a large database shows no progress, so a node whose RPC has not answered yet gets
-	// startupFactor times its previous startup time in addition.
+	// at least startupFactor times its previous startup time in addition.
 	startupFactor = 4
 )
 
@@ -49,6 +49,7 @@ type progress struct {
 	syncedAt int64
 	// behindSince is zero while the node is at most maxLag blocks behind.
 	behindSince time.Time
+	start       start
 }
 
 func (p *progress) add(s sample) {
@@ -100,6 +101,9 @@ func (p *progress) stalled() string {
 		limit, how = limit+startupFactor*p.usualStartup, "the node's RPC did not answer"
 	}
 	if p.advanced.head == 0 || p.latest.head-p.advanced.head < stallBlocks || p.latest.at.Sub(p.advanced.at) < limit {
+		return ""
+	}
+	if p.startup == 0 && p.stillStarting(limit) {
 		return ""
 	}
 	return fmt.Sprintf("%s while its peers advanced from height %d to %d", how, p.advanced.head, p.latest.head)
