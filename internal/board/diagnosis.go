@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
+	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -46,11 +47,12 @@ func (f *Facts) diagnosed(s state) []Advice {
 }
 
 func diagnoseInside(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error) {
-	a, err := adapters.New(n.Spec.Chain, []chain.Endpoint{census.Endpoint(n, 0)})
+	witnesses, usable := census.WitnessesOf(n)
+	a, err := adapters.New(n.Spec.Chain, append([]chain.Endpoint{census.Endpoint(n, 0)}, usable...), comet.Witnesses(usable...))
 	if err != nil {
 		return nil, err
 	}
-	t := census.Taker{Clients: s.Clients, Network: n, Workload: workload.New(s.Clients, n), Order: workload.OrderOf(n), Adapter: a}
+	t := census.Taker{Clients: s.Clients, Network: n, Workload: workload.New(s.Clients, n), Order: workload.OrderOf(n), Adapter: a, Witnesses: witnesses}
 	return t.Diagnose(ctx)
 }
 

@@ -119,6 +119,7 @@ func TestSynced(t *testing.T) {
 		"catching up":             {func(v *census.Validator) { v.Node.CatchingUp, v.Node.Height = true, 40 }, "is catching up, at height 40 of 100"},
 		"catching up at the head": {func(v *census.Validator) { v.Node.CatchingUp = true }, "is catching up, at height 100 of 100"},
 		"alone":                   {func(v *census.Validator) { v.Node.Peers = 0 }, "has no peers"},
+		"alone since its start":   {func(v *census.Validator) { v.Node.Peers, v.Node.CatchingUp = 0, true }, "has no peers"},
 		"new":                     {func(v *census.Validator) { v.Node.Height = 0 }, "has no block yet"},
 		"another key":             {func(v *census.Validator) { v.Node.Address = "B" }, "runs with consensus key B, but its Secret holds A"},
 	} {

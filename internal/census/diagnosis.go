@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -17,13 +18,15 @@ type Cause string
 
 // The causes.
 const (
-	CauseMissedUpgrade  Cause = "MissedUpgrade"
-	CauseHaltHeight     Cause = "HaltHeight"
-	CauseAppHash        Cause = "AppHashMismatch"
-	CauseBinaryFails    Cause = "BinaryFails"
-	CauseTooLittlePower Cause = "TooLittlePower"
-	CauseNoPeers        Cause = "NoPeers"
-	CauseUnknown        Cause = "Unknown"
+	CauseMissedUpgrade   Cause = "MissedUpgrade"
+	CauseHaltHeight      Cause = "HaltHeight"
+	CauseAppHash         Cause = "AppHashMismatch"
+	CauseBinaryFails     Cause = "BinaryFails"
+	CauseTooLittlePower  Cause = "TooLittlePower"
+	CauseNoPeers         Cause = "NoPeers"
+	CauseDoubleSignCheck Cause = "DoubleSignCheck"
+	CauseStarting        Cause = "Starting" // the nodes run, but do not serve RPC yet
+	CauseUnknown         Cause = "Unknown"
 )
 
 // Diagnosis explains a halt.
@@ -100,9 +103,35 @@ var (
 )
 
 // problem returns why a node cannot vote for the next block; no cause if it seems able to.
-func (r nodeReport) problem(alone bool) (cause Cause, detail string) {
+// responding is how many nodes of the network respond.
+func (r nodeReport) problem(responding int) (cause Cause, detail string) {
+	if cause, detail := r.symptom(); cause != "" {
+		return cause, detail
+	}
+	switch {
+	case r.node != nil:
+		// The last node of a network has no peers because the others are down.
+		if r.node.Peers == 0 && responding > 1 {
+			return CauseNoPeers, ""
+		}
+	case workload.Ready(r.pod) && responding == 0: // a NetworkPolicy or a wrong address may hide all nodes
+	case r.starting:
+		return CauseStarting, ""
+	case workload.Ready(r.pod):
+	case workload.LastExit(r.pod) != nil && !workload.NodeLost(r.pod):
+		return CauseBinaryFails, workload.Trouble(r.pod)
+	default:
+		return CauseTooLittlePower, workload.Trouble(r.pod)
+	}
+	return "", ""
+}
+
+// symptom returns the cause that a node's state or log shows; no cause if they show none.
+func (r nodeReport) symptom() (cause Cause, detail string) {
 	upgrade := upgradeNeeded.FindStringSubmatch(r.log)
 	switch {
+	case r.node == nil && hazard.DoubleSignPanic(r.log):
+		return CauseDoubleSignCheck, ""
 	case r.unexecuted() && r.planned.Height == r.node.Height:
 		return CauseMissedUpgrade, r.planned.Name
 	case upgrade != nil:
@@ -113,14 +142,8 @@ func (r nodeReport) problem(alone bool) (cause Cause, detail string) {
 		return CauseAppHash, r.divergence
 	case r.unexecuted():
 		return CauseBinaryFails, fmt.Sprintf("block %d is stored but not executed", r.node.Height)
-	case r.node == nil && !workload.Ready(r.pod) && workload.LastExit(r.pod) != nil:
-		return CauseBinaryFails, workload.Trouble(r.pod)
-	case r.node == nil && !workload.Ready(r.pod):
-		return CauseTooLittlePower, workload.Trouble(r.pod)
 	case strings.Contains(r.log, "CONSENSUS FAILURE"):
-		return CauseBinaryFails, "the log reports CONSENSUS FAILURE"
-	case r.node != nil && r.node.Peers == 0 && !alone:
-		return CauseNoPeers, ""
+		return CauseBinaryFails, cmp.Or(workload.Trouble(r.pod), "the log reports CONSENSUS FAILURE")
 	}
 	return "", ""
 }
@@ -151,18 +174,21 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 	findings, ours, able := map[Cause]finding{}, int64(0), quorum.Power{Total: total, Live: total}
 	for _, r := range reports {
 		ours += r.power
-		// The last node of a network has no peers because the others are down.
-		cause, detail := r.problem(responding == 1)
+		cause, detail := r.problem(responding)
 		if f := findings[cause]; cause != "" && r.power > 0 {
 			findings[cause] = finding{append(f.names, r.name), f.power + r.power, cmp.Or(f.detail, detail)}
 			able.Live -= r.power
 		}
 	}
-	causes := []Cause{CauseMissedUpgrade, CauseHaltHeight, CauseAppHash, CauseBinaryFails, CauseTooLittlePower, CauseNoPeers}
+	starting := findings[CauseStarting]
+	able.Live += starting.power // these nodes need no remedy
+	causes := []Cause{CauseMissedUpgrade, CauseHaltHeight, CauseAppHash, CauseDoubleSignCheck, CauseBinaryFails, CauseTooLittlePower, CauseNoPeers}
 	worst := slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(findings[a].power, findings[b].power) })
 	switch f := findings[worst]; {
 	case f.power > 0 && (!able.OK() || ours < total):
 		d.explain(worst, f)
+	case starting.power > 0 && (!(quorum.Power{Total: total, Live: able.Live - starting.power}).OK() || ours < total):
+		d.explain(CauseStarting, starting)
 	case !(quorum.Power{Total: total, Live: ours}).OK() && ours > 0:
 		d.Cause, d.Remedy = CauseTooLittlePower, "contact the operators of the other validators"
 		d.Message = fmt.Sprintf("this network's nodes show no fault, but have only %d of %d voting power", ours, total)
@@ -191,6 +217,12 @@ func (d *Diagnosis) explain(cause Cause, f finding) {
 	case CauseTooLittlePower:
 		what = "too little voting power is online, because no node is running"
 		d.Remedy, d.Command = "fix the pods that cannot start, and bring back the missing pods", "recover"
+	case CauseDoubleSignCheck:
+		what = "double_sign_check_height stops the node at its own signature"
+		d.Remedy, d.Command = hazard.DoubleSignAdvice+", then restart the nodes", "recover"
+	case CauseStarting:
+		what = "the node runs without RPC, so it is starting or migrating"
+		d.Remedy = "wait, and follow the logs with kubectl logs -f POD; only if a node makes no progress, restart it with kubectl delete pod POD"
 	case CauseNoPeers:
 		what = "no peer is connected"
 		d.Remedy, d.Command = "check the NetworkPolicies and the peer settings, then restart the nodes together", "recover"

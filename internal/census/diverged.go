@@ -28,7 +28,7 @@ func (t *Taker) CompareAppHashes(ctx context.Context, c *Census) {
 			suspects = append(suspects, v.Ordinal)
 		}
 	}
-	found := t.divergences(ctx, nodes, t.inspect(ctx, suspects), power)
+	found := t.divergences(ctx, t.references(nodes, c.Witnesses), t.inspect(ctx, suspects), power)
 	for i := range c.Validators {
 		v := &c.Validators[i]
 		v.Divergence = found[v.Ordinal]
@@ -58,19 +58,38 @@ func (t *Taker) inspect(ctx context.Context, ordinals []int) map[int]chain.Inspe
 	return found
 }
 
+// reference is a node whose block headers show the chain's app hashes.
+type reference struct {
+	chain.Node
+	endpoint chain.Endpoint
+}
+
+// references returns the network's own nodes, which have no rate limit, and then the witnesses.
+func (t *Taker) references(nodes map[int]chain.Node, witnesses []Witness) (all []reference) {
+	for _, o := range slices.Sorted(maps.Keys(nodes)) {
+		all = append(all, reference{nodes[o], t.endpoint(o)})
+	}
+	for _, w := range witnesses {
+		if w.Node != nil {
+			all = append(all, reference{*w.Node, w.Endpoint})
+		}
+	}
+	return all
+}
+
 // divergences describes the inspected nodes whose app hash differs from the next block's header or,
 // without such a block, from that of more voting power.
-func (t *Taker) divergences(ctx context.Context, nodes map[int]chain.Node, inspected map[int]chain.Inspection, power map[int]int64) map[int]string {
+func (t *Taker) divergences(ctx context.Context, references []reference, inspected map[int]chain.Inspection, power map[int]int64) map[int]string {
 	inspector, _ := t.Adapter.(chain.Inspector) // only an Inspector has inspected nodes
 	found, _ := askEach(slices.Sorted(maps.Keys(inspected)), func(o int) (string, error) {
 		in := inspected[o]
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		for _, ahead := range slices.Sorted(maps.Keys(nodes)) {
-			if n := nodes[ahead]; n.Height <= in.Height || n.Earliest > in.Height+1 {
+		for _, ahead := range references {
+			if ahead.Height <= in.Height || ahead.Earliest > in.Height+1 {
 				continue
 			}
-			if agreed, err := inspector.AppHashAfter(ctx, t.endpoint(ahead), in.Height); err == nil {
+			if agreed, err := inspector.AppHashAfter(ctx, ahead.endpoint, in.Height); err == nil {
 				return describeDivergence(in, agreed, "the chain has"), nil
 			}
 		}

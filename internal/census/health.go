@@ -36,6 +36,7 @@ const (
 	ReasonSilent           Reason = "Silent"  // does not sign, and neither pod nor node shows why
 	ReasonWrongKey         Reason = "WrongKey"
 	ReasonNotSynced        Reason = "NotSynced"
+	ReasonNoPeers          Reason = "NoPeers"
 	ReasonStuck            Reason = "NodeStuck" // the chain continues without the node
 	ReasonNodeUnreachable  Reason = "NodeUnreachable"
 	ReasonPodMissing       Reason = "PodMissing"
@@ -90,6 +91,8 @@ func (c *Census) Health(v Validator) Verdict {
 		return Verdict{Down, ReasonDiverged, v.Divergence}
 	case c.Stuck(v):
 		return Verdict{Down, ReasonStuck, "the node is stuck, while witnesses show that the chain continues"}
+	case reason == ReasonPodNotReady && c.isolated(&v):
+		return Verdict{Down, reason, message + ", and its node has no peers"}
 	case reason != "":
 		return Verdict{Down, reason, message}
 	case c.Halted():
@@ -127,6 +130,8 @@ func (c *Census) silence(v Validator) (Reason, string) {
 		return ReasonSilent, "the pod is ready"
 	case !v.Node.Runs(v.Identity.Address):
 		return ReasonWrongKey, "the node " + why
+	case c.isolated(&v):
+		return ReasonNoPeers, "the pod is ready, but the node has no peers"
 	}
 	return ReasonNotSynced, "the pod is ready, but the node is not synced"
 }

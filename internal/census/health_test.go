@@ -58,12 +58,17 @@ func TestEachValidatorHasOneVerdict(t *testing.T) {
 		"its image is missing":          {silent, waiting("ErrImagePull"), census.Down, census.ReasonPodStuck, ""},
 		"its RPC is down":               {silent, func(_ *census.Census, v *census.Validator) { v.Node, v.NodeErr = nil, errors.New("refused") }, census.Down, census.ReasonNodeUnreachable, ""},
 		"its consensus has failed":      {silent, func(_ *census.Census, v *census.Validator) { v.Node.Height = 98 }, census.Down, census.ReasonNotSynced, ""},
-		"its node has another key":      {silent, func(_ *census.Census, v *census.Validator) { v.Node.Address = "B" }, census.Down, census.ReasonWrongKey, "consensus key B"},
-		"it is jailed":                  {silent, outside(chain.Jailed), census.Inactive, census.ReasonJailed, ""},
-		"it is tombstoned":              {silent, outside(chain.Tombstoned), census.Inactive, census.ReasonTombstoned, ""},
-		"the active set is full":        {silent, outside(chain.Waiting), census.Inactive, census.ReasonOutsideActiveSet, ""},
-		"it is unstaking":               {silent, outside(chain.Unstaking), census.Inactive, census.ReasonNotStaked, ""},
-		"its key was handed over":       {signing, outside(chain.Moved), census.Inactive, census.ReasonElsewhere, ""},
+		"its node has no peers": {
+			silent, func(c *census.Census, v *census.Validator) {
+				c.Set.Members, v.Node.Peers, v.Node.CatchingUp = append(c.Set.Members, chain.Member{Address: "B", Power: 9}), 0, true
+			}, census.Down, census.ReasonNoPeers, "the node has no peers",
+		},
+		"its node has another key": {silent, func(_ *census.Census, v *census.Validator) { v.Node.Address = "B" }, census.Down, census.ReasonWrongKey, "consensus key B"},
+		"it is jailed":             {silent, outside(chain.Jailed), census.Inactive, census.ReasonJailed, ""},
+		"it is tombstoned":         {silent, outside(chain.Tombstoned), census.Inactive, census.ReasonTombstoned, ""},
+		"the active set is full":   {silent, outside(chain.Waiting), census.Inactive, census.ReasonOutsideActiveSet, ""},
+		"it is unstaking":          {silent, outside(chain.Unstaking), census.Inactive, census.ReasonNotStaked, ""},
+		"its key was handed over":  {signing, outside(chain.Moved), census.Inactive, census.ReasonElsewhere, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -115,17 +115,20 @@ func (c *Census) Synced(v *Validator) (bool, string) {
 		return false, "was not queried"
 	case !v.Node.Runs(v.Identity.Address):
 		return false, fmt.Sprintf("runs with consensus key %s, but its Secret holds %s", v.Node.Address, v.Identity.Address)
+	case c.isolated(v): // such a node also reports that it is catching up
+		return false, "has no peers"
 	case v.Node.Height == 0:
 		return false, "has no block yet"
 	case v.Node.CatchingUp:
 		return false, fmt.Sprintf("is catching up, at height %d of %d", v.Node.Height, c.Height)
-	case v.Node.Peers == 0 && !c.lone(v):
-		return false, "has no peers"
 	case c.Height-v.Node.Height > maxLag:
 		return false, fmt.Sprintf("is %d blocks behind, at height %d of %d", c.Height-v.Node.Height, v.Node.Height, c.Height)
 	}
 	return true, ""
 }
+
+// isolated reports whether a validator's node responds, needs peers and has none.
+func (c *Census) isolated(v *Validator) bool { return v.Node != nil && v.Node.Peers == 0 && !c.lone(v) }
 
 // lone reports whether a validator is the only member of the set: it needs no peers.
 func (c *Census) lone(v *Validator) bool {

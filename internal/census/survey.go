@@ -5,6 +5,8 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -21,6 +23,7 @@ type nodeReport struct {
 	inspection chain.Inspection
 	divergence string
 	planned    chain.Upgrade // in the state of a node that has not executed its last block
+	starting   bool          // its process runs without RPC, and shows no sign of failing
 	log        string        // its end, and the last termination message
 }
 
@@ -33,10 +36,11 @@ func (t *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
 	}
 	pods := units.Pods()
 	running := workload.Wanted(slices.Sorted(maps.Keys(pods))).Without(Elsewhere(t.Network))
-	nodes, _ := t.Nodes(ctx, running) // a node that does not respond is a finding
-	power, total := t.votingPower(ctx, nodes)
+	nodes, _ := t.Nodes(ctx, running)   // a node that does not respond is a finding
+	witnesses, _ := t.AskWitnesses(ctx) // a census reports a witness of another chain
+	power, total := t.votingPower(ctx, nodes, witnesses)
 	inspected := t.inspect(ctx, slices.Sorted(maps.Keys(nodes)))
-	diverged := t.divergences(ctx, nodes, inspected, power)
+	diverged := t.divergences(ctx, t.references(nodes, witnesses), inspected, power)
 	ordinals := running.And(slices.Collect(maps.Keys(power)))
 	found, _ := askEach(ordinals, func(o int) (nodeReport, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
@@ -44,23 +48,62 @@ func (t *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
 		r := nodeReport{name: units.Order.Name(o), power: power[o], pod: pods[o], inspection: inspected[o], divergence: diverged[o]}
 		if n, responds := nodes[o]; responds {
 			r.node = &n
-		} else if exit := workload.LastExit(r.pod); exit != nil {
-			r.log = exit.Message + "\n"
 		}
 		if upgrader, ok := t.Adapter.(chain.Upgrader); ok && r.unexecuted() {
 			r.planned, _ = upgrader.PlannedUpgradeAt(ctx, t.endpoint(o)) // the log may name the upgrade too
 		}
-		if r.pod != nil && (!workload.Ready(r.pod) || r.unexecuted()) {
-			tail, _ := workload.LogTail(ctx, t.Clients, r.pod) // without the permission the cause is less specific
-			r.log += tail
+		var tail string
+		if r.pod != nil && (!workload.Ready(r.pod) || r.node == nil || r.unexecuted()) {
+			tail, _ = workload.LogTail(ctx, t.Clients, r.pod) // without the permission the cause is less specific
 		}
+		r.readLogs(tail, time.Now())
 		return r, nil
 	})
 	var reports []nodeReport
 	for _, o := range ordinals {
 		reports = append(reports, found[o])
 	}
-	return diagnose(reports, total), nil
+	d := diagnose(reports, total)
+	d.admit(t.Network, units.Order, ordinals, reports)
+	return d, nil
+}
+
+// startMargin is how much longer than its predecessor a container must run to count as starting.
+const startMargin = 30 * time.Second
+
+// readLogs sets log and starting from the pod's status and the end of the node's log.
+func (r *nodeReport) readLogs(tail string, now time.Time) {
+	if r.log = tail; r.node != nil {
+		return
+	}
+	// Cosmovisor starts the new binary in the same container, so the log still has the halt.
+	migration := strings.LastIndex(tail, "applying upgrade")
+	if migration >= 0 {
+		r.log = tail[migration:]
+	}
+	since, runs := runningSince(r.pod)
+	exit := workload.LastExit(r.pod)
+	if r.starting = runs; exit == nil {
+		return
+	}
+	// A container in a crash loop also runs for a while, but no longer than the last time.
+	outlasts := now.Sub(since) > exit.FinishedAt.Sub(exit.StartedAt.Time)+startMargin
+	if r.starting = runs && (outlasts || migration >= 0 && upgradeNeeded.MatchString(exit.Message)); !r.starting {
+		r.log = exit.Message + "\n" + r.log
+	}
+}
+
+// runningSince returns when a pod's node container started, and whether it is known to run.
+func runningSince(p *corev1.Pod) (time.Time, bool) {
+	if p == nil || p.DeletionTimestamp != nil || workload.NodeLost(p) {
+		return time.Time{}, false
+	}
+	for _, c := range p.Status.ContainerStatuses {
+		if c.Name == workload.NodeContainer(p).Name && c.State.Running != nil {
+			return c.State.Running.StartedAt.Time, true
+		}
+	}
+	return time.Time{}, false
 }
 
 // unexecuted reports whether the node has a block that its application has not committed.
@@ -68,13 +111,18 @@ func (r nodeReport) unexecuted() bool {
 	return r.node != nil && r.inspection.Height > 0 && r.inspection.Height < r.node.Height
 }
 
-// votingPower returns the power of this network's members, and that of the whole set. If no node
-// reports the set, both come from the roster.
-func (t *Taker) votingPower(ctx context.Context, nodes map[int]chain.Node) (power map[int]int64, total int64) {
+// votingPower returns the power of this network's members, and that of the whole set. If neither a
+// node nor a witness reports the set, both come from the roster.
+func (t *Taker) votingPower(ctx context.Context, nodes map[int]chain.Node, witnesses []Witness) (power map[int]int64, total int64) {
 	var set chain.Set
 	if len(nodes) > 0 {
 		highest := slices.MaxFunc(slices.Sorted(maps.Keys(nodes)), func(a, b int) int { return cmp.Compare(nodes[a].Height, nodes[b].Height) })
 		set, _ = t.Adapter.Set(ctx, t.endpoint(highest), nodes[highest].Height)
+	}
+	for _, w := range witnesses {
+		if len(set.Members) == 0 && w.Node != nil {
+			set, _ = t.Adapter.Set(ctx, w.Endpoint, w.Node.Height)
+		}
 	}
 	power, total = map[int]int64{}, set.Power()
 	for _, e := range t.Network.Status.Roster {

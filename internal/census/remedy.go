@@ -1,0 +1,47 @@
+package census
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// admit replaces the advice to run recover wherever recover would be refused or could not help.
+func (d *Diagnosis) admit(n *v1alpha1.ValidatorNetwork, order workload.Order, ordinals []int, reports []nodeReport) {
+	if !strings.HasPrefix(d.Command, "recover") {
+		return
+	}
+	var height int64
+	for _, r := range reports {
+		height = max(height, r.state().Height)
+		// Kubernetes replaces no pod that may still run.
+		if advice := PodAdvice(r.pod, time.Now()); advice != "" && r.power > 0 && d.Cause == CauseTooLittlePower {
+			d.Remedy, d.Command = advice, ""
+			return
+		}
+	}
+	switch upgrades := n.Status.Upgrades; {
+	case len(upgrades) > 0 && !upgrades[0].Applied:
+		// An upgrade also records which binaries must not run again, so only an upgrade ends this halt.
+		d.Command = "upgrade"
+		if d.Cause == CauseBinaryFails || d.Cause == CauseHaltHeight {
+			d.Command = "upgrade IMAGE"
+		}
+	case d.Cause == CauseHaltHeight && declaresHalt(n, height):
+		d.Remedy, d.Command = "deploy the image that spec.upgrades has for this height", "upgrade"
+	case len(ordinals) > 0 && !slices.ContainsFunc(ordinals, func(o int) bool { return !order.WatchOnly(o) }):
+		d.Remedy, d.Command = d.Remedy+", with the tool that manages their workloads", ""
+	}
+}
+
+// declaresHalt reports whether an upgrade that has not started has a halt height. height is that of
+// the nodes; 0 if it is unknown.
+func declaresHalt(n *v1alpha1.ValidatorNetwork, height int64) bool {
+	return slices.ContainsFunc(n.Spec.Upgrades, func(u v1alpha1.UpgradeSpec) bool {
+		started := slices.ContainsFunc(n.Status.Upgrades, func(s v1alpha1.UpgradeStatus) bool { return s.Name == u.Name })
+		return u.HaltHeight > 0 && !started && (height == 0 || u.HaltHeight == height)
+	})
+}

@@ -1,0 +1,132 @@
+package census
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// fakeWorkloads lists fixed units.
+type fakeWorkloads struct {
+	workload.Workloads
+	units *workload.Units
+}
+
+func (f fakeWorkloads) List(context.Context) (*workload.Units, error) { return f.units, nil }
+
+// downNetwork has validators of equal power whose pods have a status and whose nodes do not respond.
+func downNetwork(count int, status corev1.PodStatus) (*Taker, fakeChain) {
+	n := &v1alpha1.ValidatorNetwork{}
+	n.Spec.Chain.RPC, n.Spec.Workload.StatefulSet = "http://{pod}", "v"
+	units := &workload.Units{Order: workload.OrderOf(n), Each: map[int]workload.Unit{}}
+	a := fakeChain{nodes: map[chain.Endpoint]fakeNode{}, headAt: time.Now()}
+	for o := range count {
+		name := fmt.Sprint("v-", o)
+		units.Each[o] = workload.Unit{Asked: true, Pod: &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PodSpec{NodeName: "worker", Containers: []corev1.Container{{Name: "node"}}}, Status: status,
+		}}
+		a.nodes[chain.Endpoint("http://"+name)] = fakeNode{err: fault.New(fault.Transient, "connection refused")}
+		n.Status.Roster = append(n.Status.Roster, v1alpha1.RosterEntry{Ordinal: int32(o), Address: string(rune('A' + o)), Power: 1})
+	}
+	return &Taker{Clients: &kube.Clients{Kube: fake.NewClientset()}, Network: n, Workload: fakeWorkloads{units: units}, Order: units.Order, Adapter: a}, a
+}
+
+// nodeContainer is the status of a container that has run for a duration, unless that is 0, after a
+// predecessor that exited with a message after a minute, unless that is empty.
+func nodeContainer(running time.Duration, message string) corev1.PodStatus {
+	c := corev1.ContainerStatus{Name: "node"}
+	started := time.Now().Add(-running)
+	if running > 0 {
+		c.State.Running = &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(started)}
+	}
+	if message != "" {
+		c.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{
+			Message: message, StartedAt: metav1.NewTime(started.Add(-time.Minute)), FinishedAt: metav1.NewTime(started),
+		}
+	}
+	return corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{c}}
+}
+
+func TestTheAdviceFitsTheStateOfTheNetwork(t *testing.T) {
+	t.Parallel()
+	const ownSignature = "panic: Failed to start consensus state: found signature from the same key"
+	upgrading := func(n *v1alpha1.ValidatorNetwork) { n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2"}} }
+	upgraded := func(n *v1alpha1.ValidatorNetwork) {
+		n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2", Applied: true}}
+	}
+	declared := func(n *v1alpha1.ValidatorNetwork) {
+		n.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "v2", HaltHeight: 50}}
+	}
+	lost := nodeContainer(time.Hour, "")
+	lost.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}, {Type: corev1.ContainersReady, Status: corev1.ConditionTrue}}
+	for name, c := range map[string]struct {
+		status          corev1.PodStatus
+		network         func(*v1alpha1.ValidatorNetwork)
+		cause           Cause
+		remedy, command string
+	}{
+		"double_sign_check_height":     {nodeContainer(0, ownSignature), upgraded, "DoubleSignCheck", "remove consensus.double_sign_check_height", "recover"},
+		"the same during an upgrade":   {nodeContainer(0, ownSignature), upgrading, "DoubleSignCheck", "remove consensus.double_sign_check_height", "upgrade"},
+		"a crash during an upgrade":    {nodeContainer(0, "panic: nil map"), upgrading, CauseBinaryFails, "", "upgrade IMAGE"},
+		"a declared halt height":       {nodeContainer(0, "halt per configuration height 50"), declared, CauseHaltHeight, "", "upgrade"},
+		"a long start":                 {nodeContainer(time.Hour, ""), upgrading, "Starting", "wait", ""},
+		"a long start after a crash":   {nodeContainer(time.Hour, `UPGRADE "v2" NEEDED at height: 50`), upgrading, "Starting", "wait", ""},
+		"a crash loop between crashes": {nodeContainer(time.Second, "panic: nil map"), upgraded, CauseBinaryFails, "", "recover --image IMAGE"},
+		"a lost Kubernetes node":       {lost, upgraded, CauseTooLittlePower, "bring node worker back", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k, _ := downNetwork(4, c.status)
+			c.network(k.Network)
+			d, err := k.Diagnose(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, c.cause, d.Cause, d.Message)
+			require.Contains(t, d.Remedy, c.remedy)
+			require.Equal(t, c.command, d.Command)
+		})
+	}
+}
+
+func TestWitnessesSupplyTheTotalPowerOfADiagnosis(t *testing.T) {
+	t.Parallel()
+	k, a := downNetwork(1, nodeContainer(time.Hour, ""))
+	a.nodes["http://w"], k.Witnesses = fakeNode{height: liveHead}, []Witness{{Number: 1, Endpoint: "http://w"}}
+	d, err := k.Diagnose(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 100, d.Total)
+}
+
+// fakeInspector is a chain whose headers have the app hash AA, while every inspected node has BB.
+type fakeInspector struct{ fakeChain }
+
+func (f fakeInspector) Inspect(_ context.Context, e chain.Endpoint) (chain.Inspection, error) {
+	return chain.Inspection{Height: f.nodes[e].height, AppHash: "BB"}, nil
+}
+
+func (fakeInspector) AppHashAfter(context.Context, chain.Endpoint, int64) (string, error) {
+	return "AA", nil
+}
+
+func TestAWitnessShowsThatASoleValidatorHasDiverged(t *testing.T) {
+	t.Parallel()
+	k, a := downNetwork(1, corev1.PodStatus{})
+	a.nodes["http://v-0"], k.Adapter = fakeNode{height: 900}, fakeInspector{a}
+	c := &Census{
+		Height: liveHead, Validators: []Validator{{Node: &chain.Node{Height: 900}, Member: &chain.Member{Power: 1}}},
+		Witnesses: []Witness{{Number: 1, Endpoint: "http://w", Node: &chain.Node{Height: liveHead}}},
+	}
+	k.CompareAppHashes(t.Context(), c)
+	require.Equal(t, ReasonDiverged, c.Health(c.Validators[0]).Reason)
+}
