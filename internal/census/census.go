@@ -21,6 +21,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
+	"github.com/rollcall-dev/rollcall/internal/census/mesh"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -107,6 +108,8 @@ type Census struct {
 	Others []chain.Member
 	// Witnesses are those of spec.chain.witnesses, with their responses.
 	Witnesses []Witness
+	// Mesh has the connections between the validators' nodes; nil until ReadMesh.
+	Mesh mesh.Mesh
 
 	zones domains.Zones // nil until ReadZones
 }

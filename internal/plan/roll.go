@@ -2,6 +2,8 @@ package plan
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -133,9 +135,9 @@ func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left workload.W
 	case len(silent) > 0 && len(silent)+len(unavailable) > 1 && justReady(c, silent[0]):
 		return nil, c.Title(silent[0].Ordinal) + " to sign: its pod has just started, and the chain may already depend on it", nil
 	case len(silent) > 0:
-		return silent[:1], "", nil
+		return idleBatch(c, silent, 1)
 	case len(outside) > 0:
-		return outside, "", nil
+		return idleBatch(c, outside, len(outside))
 	case len(unavailable) == 1 && left.Has(unavailable[0].Ordinal): // it signs from a pod that is not ready
 		signing = unavailable
 	case len(signing) == 0 && !slices.ContainsFunc(unavailable, func(v census.Validator) bool { return left.Has(v.Ordinal) }):
@@ -146,10 +148,34 @@ func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left workload.W
 	slices.SortStableFunc(signing, func(a, b census.Validator) int {
 		return cmp.Or(cmp.Compare(a.Power(), b.Power()), cmp.Compare(a.Ordinal, b.Ordinal))
 	})
-	if batch = restartBatch(n, c, signing, atOnce); len(batch) == 0 {
-		return nil, "", refuseStop(c.Power, signing[0], c)
+	batch, refusal = signingBatch(n, c, signing, atOnce)
+	return batch, "", refusal
+}
+
+// idleBatch returns up to most of the validators that do not sign. Their nodes may still relay votes.
+func idleBatch(c *census.Census, idle []census.Validator, most int) (batch []census.Validator, waitFor string, refusal error) {
+	free := slices.DeleteFunc(slices.Clone(idle), func(v census.Validator) bool { return !relaysNothing(c, v) })
+	if len(free) == 0 {
+		return nil, "", refuseDisconnect(c, idle[0])
 	}
-	return batch, "", nil
+	return connectedPrefix(c, free[:min(most, len(free))], relaysNothing), "", nil
+}
+
+// signingBatch returns the signing validators that restart together. Those that connect others wait
+// until the others have restarted, and have dialed their peers again.
+func signingBatch(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Validator, atOnce operation.AtOnce) ([]census.Validator, error) {
+	if mayStop(n, c, signing) == 0 {
+		return nil, refuseStop(c.Power, signing[0], c)
+	}
+	batch := restartBatch(n, c, signing, atOnce)
+	if staysConnected(c, batch...) {
+		return batch, nil
+	}
+	free := slices.DeleteFunc(slices.Clone(signing), func(v census.Validator) bool { return !staysConnected(c, v) })
+	if len(free) == 0 {
+		return nil, refuseDisconnect(c, signing[0])
+	}
+	return connectedPrefix(c, restartBatch(n, c, free, atOnce), staysConnected), nil
 }
 
 // justReady reports whether a validator may sign already, although the commits do not show it yet.
@@ -210,8 +236,13 @@ func mayStop(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Va
 }
 
 func refuseStop(p quorum.Power, v census.Validator, c *census.Census) error {
-	return fault.New(fault.Refused, "restarting %s (power %d) would halt the chain: without it %d of %d power signs, and more than %d is needed; not signing: %s",
-		c.Title(v.Ordinal), v.Power(), p.Live-v.Power(), p.Total, 2*p.Total/3, silent(c)).
+	text := fmt.Sprintf("restarting %s (power %d) would halt the chain: without it %d of %d power signs, and more than %d is needed",
+		c.Title(v.Ordinal), v.Power(), p.Live-v.Power(), p.Total, 2*p.Total/3)
+	if healthy := (quorum.Power{Total: p.Total, Live: p.Total - v.Power()}); !healthy.OK() {
+		return fault.New(fault.Refused, "%s", text).Because("%s has a third of the voting power or more", c.Title(v.Ordinal)).
+			Hint("add validators until the total power exceeds %d: kubectl rollcall scale N; to restart only the others, run: kubectl rollcall roll NAME", 3*v.Power())
+	}
+	return fault.New(fault.Refused, "%s; not signing: %s", text, silent(c)).
 		Hint("fix the validators that are not signing, or add validators: four of equal power tolerate one restart")
 }
 
@@ -239,11 +270,12 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce 
 	}
 	for most := operation.AtOnce(1); len(left) > 0; most = atOnce {
 		batch, waitFor, err := NextRestart(n, c, left, most)
+		// The step waits for an unavailable validator, and restarts those that depend on the next one.
+		if waitFor != "" || errors.As(err, new(*DependentsError)) {
+			return p, nil
+		}
 		if err != nil {
 			return nil, err
-		}
-		if waitFor != "" {
-			return p, nil // the step waits for that one, and plans the rest
 		}
 		if len(batch) == 0 {
 			break

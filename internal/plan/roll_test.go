@@ -106,12 +106,12 @@ func TestTheNextRestart(t *testing.T) {
 		"the first of equal ones":                {facts: running(4), left: all, want: "0"},
 		"the weakest":                            {facts: running(4).add(4, chain.Bonded).in(4, 20), left: all, want: "4"},
 		"a silent one goes first":                {facts: running(5).silent(1), left: all, want: "1"},
-		"nobody while another one is silent":     {facts: running(5).silent(1), left: workload.Wanted{0}, waits: "validator 1 to sign"},
+		"nobody while another one is silent":     {facts: running(5).silent(1), left: workload.Wanted{0}, waits: "validator-1 to sign"},
 		"those outside of the set, all together": {facts: running(4).add(4, chain.Unstaked).add(5, chain.Unstaked), left: all, want: "4 5"},
 		"several, if the others can spare them":  {facts: running(10), left: all, atOnce: 9, want: "0 1"},
 		"one, if they can't":                     {facts: running(7), left: all, atOnce: 9, want: "0"},
-		"none of three":                          {facts: running(3), left: all, refused: "restarting validator 0 (power 100) would halt the chain: without it 200 of 300 power signs, and more than 200 is needed"},
-		"none while another pod is ending":       {facts: running(5).deleted(4), left: all[:4], waits: "validator 4 to sign from a ready pod"},
+		"none of three":                          {facts: running(3), left: all, refused: "restarting validator-0 (power 100) would halt the chain: without it 200 of 300 power signs, and more than 200 is needed"},
+		"none while another pod is ending":       {facts: running(5).deleted(4), left: all[:4], waits: "validator-4 to sign from a ready pod"},
 		"nobody is left":                         {facts: running(4)},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -82,7 +82,7 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 	asked := false
 	waited := func() time.Duration { return s.Now().Sub(start) }
 	// The pause is taken before a question, since a backoff's own can't be cut short.
-	goOn := retry.BackoffFunc(func() (time.Duration, bool) { return 1, w.limit.Over(waited(), w.pulse) })
+	goOn := retry.BackoffFunc(func() (time.Duration, bool) { return 1, w.limit.Over(w.pulse.withoutProgress(waited()), w.pulse) })
 	err := retry.Do(ctx, goOn, func(ctx context.Context) error {
 		if asked {
 			select {

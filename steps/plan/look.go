@@ -20,6 +20,9 @@ func look(ctx context.Context, s *step.Session) (*census.Census, error) {
 	if err != nil {
 		return nil, err
 	}
+	if op, _ := operation.Find(s.Common.Operation); op.Restarts {
+		s.ReadMesh(ctx, c)
+	}
 	var rotated []int
 	for _, v := range c.Validators {
 		if v.Retired != "" {

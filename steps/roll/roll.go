@@ -5,9 +5,9 @@
 // blocks above the height at which the new pod became ready, read from another validator's node.
 // Validators that do not sign are restarted first. A signing validator is not restarted while
 // another validator is unavailable, or if the chain would halt. A validator that does not sign
-// with a new template is rolled back, and the other validators are not changed. A node that loses
-// its peers when their addresses change is restarted again. On a halted chain, only pods that are
-// not ready are restarted.
+// with a new template is rolled back, and the other validators are not changed. A node that would
+// lose its connection to the other validators is restarted first, and so is a node that has lost
+// it. On a halted chain, only pods that are not ready or have lost that connection are restarted.
 //
 // Each restart is recorded in the roster first, so that any later run can finish it. The step
 // never changes a volume or a signing state.
@@ -15,6 +15,7 @@ package roll
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -25,6 +26,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -67,7 +69,7 @@ func roll(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 		}
 		return result(1, gate), gate.RotatePod(ctx, o)
 	}
-	r := roller{s: s, c: c, gate: gate, Rolling: *p.Rolling, times: map[int]int{}}
+	r := roller{s: s, c: c, gate: gate, Rolling: *p.Rolling, times: map[int]int{}, redialed: map[int]int{}}
 	return r.run(ctx)
 }
 
@@ -82,11 +84,12 @@ type roller struct {
 	c    Config
 	gate *transition.Gate
 	plan.Rolling
-	times  map[int]int     // how often this run has restarted a validator
-	signed workload.Wanted // those that this run has seen sign
-	jailed []string        // restarted validators that cannot sign until they are unjailed
-	tried  bool            // a restarted member has signed
-	halted bool            // the last batch was chosen on a halted chain
+	times    map[int]int     // how often this run has restarted a validator
+	redialed map[int]int     // how often it has restarted a validator only so that its node dials its peers again
+	signed   workload.Wanted // those that this run has seen sign
+	jailed   []string        // restarted validators that cannot sign until they are unjailed
+	tried    bool            // a restarted member has signed
+	halted   bool            // the last batch was chosen on a halted chain
 }
 
 func (r *roller) run(ctx context.Context) (step.Result, error) {
@@ -95,6 +98,11 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 	}
 	for {
 		batch, members, err := r.next(ctx)
+		if errors.Is(err, errRedial) {
+			if err = r.redial(ctx, batch); err == nil {
+				continue
+			}
+		}
 		if err != nil {
 			return step.Result{}, err
 		}
@@ -111,12 +119,11 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 		for o := range batch {
 			r.times[o]++
 		}
-		var skipped workload.Wanted
+		var more transition.MoreRestarts
 		if r.halted {
-			err = r.gate.RestartWhileHalted(ctx, batch, r.failedSince)
-		} else {
-			skipped, err = r.gate.Restart(ctx, batch)
+			more = r.failedSince
 		}
+		skipped, err := r.gate.Restart(ctx, batch, more)
 		if err != nil {
 			return step.Result{}, err
 		}
@@ -146,8 +153,9 @@ const attempts = 3
 func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, members bool, err error) {
 	var refusal error
 	var first int64
+	var redials bool
 	err = r.s.WaitBlocks(ctx, "the next restart", r.c.SettleTimeout, time.Second, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
-		c, err := r.gate.Census(ctx)
+		c, err := r.gate.Decide(ctx)
 		if err != nil {
 			return false, "", err
 		}
@@ -182,10 +190,20 @@ func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, 
 		default:
 			chosen, refusal = r.choose(ctx, c, left)
 		}
-		if refusal != nil {
+		dependent := plan.Redial(r.s.Network, c, refusal, r.redialed, transition.MaxRedials)
+		switch redials = dependent != nil; {
+		case redials && transition.FreshAddresses(c.Units, r.s.Now(), dependent.Ordinal):
+			pulse.Extend()
+			return false, "DNS caches to expire, before " + c.Title(dependent.Ordinal) + " is restarted to connect to more peers", nil
+		case redials:
+			chosen, refusal = []census.Validator{*dependent}, nil
+			batch, err = r.keepRevision(ctx, c, *dependent)
+		case refusal != nil:
 			return false, step.Line(refusal), nil //nolint:nilerr // a refusal may pass
+		default:
+			batch, err = r.transitions(ctx, c, chosen)
 		}
-		if batch, err = r.transitions(ctx, c, chosen); err != nil {
+		if err != nil {
 			return false, "", err
 		}
 		for _, v := range chosen {
@@ -198,6 +216,9 @@ func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, 
 	})
 	if fault.Is(err, fault.TimedOut) && refusal != nil {
 		return nil, false, refusal
+	}
+	if err == nil && redials {
+		err = errRedial
 	}
 	return batch, members, err
 }
@@ -250,7 +271,7 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 	for _, v := range chosen {
 		if r.times[v.Ordinal] >= attempts {
 			return nil, fault.New(fault.Refused, "%s was recreated without the current pod template %d times: another writer resets the StatefulSet's update strategy", c.Title(v.Ordinal), attempts).
-				Hint("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}")
+				Hint("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s", hazard.SelfHealAdvice)
 		}
 		t, err := transition.PlanRestart(ctx, r.s, c, v, r.Fresh && r.Ordinals.Has(v.Ordinal), chain.Upgrade{})
 		if err != nil {

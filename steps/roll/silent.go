@@ -9,13 +9,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// fellSilent are the validators that have signed nothing of late, and that this run has
-// restarted or cut off: their peers have other addresses since.
+// fellSilent returns the validators that this run has restarted, and that have stopped signing since.
 func (r *roller) fellSilent(c *census.Census) (again workload.Wanted) {
 	const lately = 3
 	for _, v := range c.Validators {
 		n := len(c.Commits)
-		if r.times[v.Ordinal] == 0 && !r.cutOff(c, v) || r.times[v.Ordinal] >= attempts || v.Member == nil || n < lately {
+		if r.times[v.Ordinal] == 0 || r.times[v.Ordinal] >= attempts || v.Member == nil || n < lately {
 			continue
 		}
 		if !slices.ContainsFunc(c.Commits[n-lately:], func(k chain.Commit) bool { return k.Signed(v.Identity.Address) }) {
@@ -23,15 +22,6 @@ func (r *roller) fellSilent(c *census.Census) (again workload.Wanted) {
 		}
 	}
 	return again
-}
-
-// cutOff reports whether a validator's node has no peer since others were restarted: CometBFT
-// looks their names up only at its start. One that would get a template unasked is left alone.
-func (r *roller) cutOff(c *census.Census, v census.Validator) bool {
-	if len(r.times) == 0 || r.Fresh && c.Units.Each[v.Ordinal].Old {
-		return false
-	}
-	return r.signed.Has(v.Ordinal) && v.Node != nil && v.Node.Peers == 0
 }
 
 // noteSigning remembers the wanted validators that sign.

@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// bystander is a roll of validator 0, and validator 4, which signed before it and doesn't now.
+// bystander is a roll of validator-0, and validator-4, which signed before it and doesn't now.
 func bystander() (*roller, *census.Census) {
 	votes := map[string]chain.Vote{"E": chain.ForBlock}
 	c := &census.Census{
@@ -27,21 +27,14 @@ func bystander() (*roller, *census.Census) {
 	return r, c
 }
 
-func TestWhoIsCutOffByARollIsRestartedToo(t *testing.T) {
+func TestARestartedValidatorThatStopsSigningIsRestartedAgain(t *testing.T) {
 	t.Parallel()
 	r, c := bystander()
+	require.Empty(t, r.fellSilent(c), "this run has not restarted it")
+	r.times[4] = 1
 	require.Equal(t, workload.Wanted{4}, r.fellSilent(c))
-	for name, change := range map[string]func(*roller, *census.Census){
-		"it has peers":             func(_ *roller, c *census.Census) { c.Validators[0].Node.Peers = 1 },
-		"its node is away":         func(_ *roller, c *census.Census) { c.Validators[0].Node = nil },
-		"it would get a template":  func(_ *roller, c *census.Census) { c.Units.Each[4] = workload.Unit{Old: true} },
-		"nobody was restarted yet": func(r *roller, _ *census.Census) { r.times = nil },
-		"it was silent before":     func(r *roller, _ *census.Census) { r.signed = nil },
-	} {
-		r, c := bystander()
-		change(r, c)
-		require.Empty(t, r.fellSilent(c), name)
-	}
+	r.times[4] = attempts
+	require.Empty(t, r.fellSilent(c), "no attempt is left")
 }
 
 func TestARollThatCostsAValidatorIsNoSuccess(t *testing.T) {
@@ -49,7 +42,7 @@ func TestARollThatCostsAValidatorIsNoSuccess(t *testing.T) {
 	r, c := bystander()
 	require.NoError(t, r.refuseJailed(c))
 	c.Validators[0].Member, c.Validators[0].Record.Status = nil, chain.Jailed
-	require.ErrorContains(t, r.refuseJailed(c), "the chain jailed validator 4 during the roll")
+	require.ErrorContains(t, r.refuseJailed(c), "the chain jailed validator-4 during the roll")
 	require.Equal(t, fault.Refused, fault.CodeOf(r.refuseJailed(c)))
 	r.signed = nil
 	require.NoError(t, r.refuseJailed(c), "it was jailed before")

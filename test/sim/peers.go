@@ -2,10 +2,24 @@ package sim
 
 import (
 	"slices"
+	"time"
 
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 )
+
+// podNames is a full mesh by pod DNS names. A node resolves them once, at its start, and gets the
+// address of a peer's previous pod for as long as a DNS cache may have it.
+const podNames history.Topology = "pod-names"
+
+const dnsCache = 30 * time.Second
+
+// resolved reports whether a validator's node has got the address of a peer's current pod.
+func (w *world) resolved(v, peer *validator) bool {
+	created := peer.container.pod.CreationTimestamp.Time
+	original := w.chain.Height() == initialHeight || created.Before(w.chain.Commit(initialHeight+1).Time)
+	return original || v.container.node.SyncsAt.Sub(created) >= dnsCache
+}
 
 // connect gives the chain the topology of the setup.
 func (w *world) connect() {
@@ -18,6 +32,9 @@ func (w *world) connect() {
 func (w *world) linked(a, b *chainmodel.Node) bool {
 	if a.Host == "" || b.Host == "" {
 		return true
+	}
+	if w.Topology == podNames {
+		return w.resolved(w.owner(a.Host), w.owner(b.Host)) || w.resolved(w.owner(b.Host), w.owner(a.Host))
 	}
 	i, j := w.owner(a.Host).index, w.owner(b.Host).index
 	if w.Topology == history.Star {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -31,7 +30,9 @@ type Gate struct {
 	// Gap is the longest time between two blocks that the gate has seen.
 	Gap time.Duration
 
-	last        *census.Census  // the latest one; nil before the first
+	last        *census.Census    // the latest one; nil before the first
+	permits     map[int]time.Time // by ordinal: the time of the facts that allow the deletion of its pod
+	links       reconnector
 	slowest     time.Duration   // the longest outage of a proven restart, if it exceeded the expected one
 	late        time.Duration   // how much longer than decisionLife the API server has needed
 	pulled      bool            // PullImages has run
@@ -162,12 +163,8 @@ func (g *Gate) Delete(ctx context.Context, pods []workload.Replacement) error {
 	return g.s.Workload.Recreate(ctx, pods, g.s.Change())
 }
 
-// recreate deletes the pods that the validators' transitions replace, if they still exist.
-func (g *Gate) recreate(ctx context.Context, ordinals workload.Wanted) error {
-	return g.recreateBefore(ctx, ordinals, time.Time{})
-}
-
-// recreateBefore is recreate with a workload.Replacement.Deadline.
+// recreateBefore deletes the pods that the validators' transitions replace, if they still exist.
+// From the deadline on it deletes no pod, and returns workload.ErrLate.
 func (g *Gate) recreateBefore(ctx context.Context, ordinals workload.Wanted, deadline time.Time) error {
 	u, err := g.Pause(ctx)
 	if err != nil {
@@ -191,50 +188,4 @@ func (g *Gate) recreateBefore(ctx context.Context, ordinals workload.Wanted, dea
 // untouched reports whether the pod that a transition replaces has not been deleted.
 func untouched(u workload.Unit, t *v1alpha1.Transition) bool {
 	return u.Pod != nil && string(u.Pod.UID) == t.Pod && u.Pod.DeletionTimestamp == nil
-}
-
-// spareLimit bounds the wait until the chain can spare a validator.
-var spareLimit = step.Limit{Blocks: 10, Floor: time.Minute}
-
-// awaitSpare waits until the chain continues without the validator, or until skip reports that
-// the question is moot. A validator that does not sign takes no voting power away.
-func (g *Gate) awaitSpare(ctx context.Context, ordinal int, skip func(context.Context) bool) error {
-	var refusal error
-	err := g.s.WaitBlocks(ctx, "a quorum without "+g.s.Order.Title(ordinal), spareLimit, g.patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
-		if skip(ctx) || control.Disabled("restart-quorum") {
-			return true, "", nil
-		}
-		c, err := g.Census(ctx, ordinal)
-		if err != nil {
-			return false, "", err
-		}
-		// The last commits of a halted chain still show the signatures of the previous pods.
-		if g.pending(ordinal).Kind == v1alpha1.TransitionRollback && c.Halted() && neverSigned(c, ordinal) {
-			return true, "", nil
-		}
-		if refusal = plan.RefuseRestart(g.s.Network, c, ordinal); refusal != nil {
-			return false, step.Line(refusal), nil //nolint:nilerr // a refusal may pass
-		}
-		return true, "", nil
-	})
-	if fault.Is(err, fault.TimedOut) && refusal != nil {
-		return refusal
-	}
-	return err
-}
-
-// notServing is a skip function for awaitSpare: the pod is gone or not ready, or its node runs
-// without the key that the chain expects.
-func (g *Gate) notServing(ordinal int) func(context.Context) bool {
-	return func(ctx context.Context) bool {
-		u, err := g.s.Workload.List(ctx)
-		if err != nil {
-			return false
-		}
-		t := g.pending(ordinal)
-		if !untouched(u.Each[ordinal], t) || !workload.Ready(u.Each[ordinal].Pod) {
-			return true
-		}
-		return t.Kind == v1alpha1.TransitionRotate && !(t.RemoteSigner && network.Entry(g.s.Network, ordinal).RemoteSigner)
-	}
 }

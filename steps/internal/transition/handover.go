@@ -34,7 +34,12 @@ func (g *Gate) ReleaseKey(ctx context.Context, ordinal int, limit step.Limit, al
 	t, title, one := g.pending(ordinal), g.s.Order.Title(ordinal), workload.Wanted{ordinal}
 	if t.Pod != "" {
 		g.s.Log.Info("restarting " + g.names(one) + " without its private key")
-		if err := g.recreate(ctx, one); err != nil {
+		err := g.recreate(ctx, one)
+		if fault.Is(err, fault.Refused) { // the validator still signs
+			_, dropped := g.dropUntouched(ctx, one)
+			err = errors.Join(err, dropped)
+		}
+		if err != nil {
 			return 0, err
 		}
 	}

@@ -41,7 +41,7 @@ func TestNoValidatorIsRestartedIntoJail(t *testing.T) {
 		"may miss enough":              {adapter: jailer{blocks: 50}, who: signs, deadline: 28},
 		"may miss very many":           {adapter: jailer{blocks: 5000}, who: signs, deadline: 4978},
 		"may miss just enough":         {adapter: jailer{blocks: 15}, who: signs, deadline: 15},
-		"has missed too many of late":  {adapter: jailer{blocks: 9}, who: signs, refused: "a restart could get validator 0 jailed: it may miss only 9 blocks, about 9 s, and a restart takes up to 15s"},
+		"has missed too many of late":  {adapter: jailer{blocks: 9}, who: signs, refused: "a restart could get validator-0 jailed: it may miss only 9 blocks, about 9 s, and a restart takes up to 15s"},
 		"does not sign anyway":         {adapter: jailer{blocks: 9}, who: silent},
 		"was about to sign again":      {adapter: jailer{blocks: 50}, who: silent, pod: &corev1.Pod{}, deadline: 28},
 		"a chain that jails none":      {adapter: struct{ chain.Adapter }{}, who: signs},

@@ -1,6 +1,7 @@
 package transition
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
@@ -82,7 +82,10 @@ func remaining(t *v1alpha1.Transition, height int64) string {
 	if t.JailHeight <= height {
 		return ""
 	}
-	return fmt.Sprintf(" (%s remain until the chain jails it)", plan.Count(int(t.JailHeight-height), "block"))
+	if t.JailHeight == height+1 {
+		return " (1 block remains until the chain jails it)"
+	}
+	return fmt.Sprintf(" (%d blocks remain until the chain jails it)", t.JailHeight-height)
 }
 
 // exitSettings is the exit code of rollcall-node after the node failed with changed settings.
@@ -129,15 +132,17 @@ type prover struct {
 	blind    bool            // the last poll saw no running chain
 	recovers bool            // the batch is that of a recovery
 	extend   MoreRestarts    // nil unless the batch began on a halted chain
+	starts   *Starts
+	halt     haltWatch
 }
 
 // prove waits until the validators' new pods sign. It returns the validators that are proven, those
 // that are not, and why. Both may include bystanders. The error may also be that of a node which is
 // proven, but runs with its previous settings.
 func (g *Gate) prove(ctx context.Context, ordinals workload.Wanted, more MoreRestarts) (proven, left workload.Wanted, err error) {
-	p := &prover{Gate: g, Proof: NewProof(g.s, g.patience), all: ordinals, left: ordinals, extend: more}
+	p := &prover{Gate: g, Proof: NewProof(g.s, g.patience), all: ordinals, left: ordinals, extend: more, starts: g.NewStarts()}
 	p.recovers = g.pending(ordinals[0]).Kind == v1alpha1.TransitionRecover
-	limit := step.Limit{Blocks: int64(3 * p.Blocks), Floor: g.patience.ReadyTimeout}
+	limit := step.Limit{Blocks: int64(3 * p.Blocks), Floor: g.StartLimit()}
 	err = g.s.WaitBlocks(ctx, "restarted validators to sign again", limit, g.patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		waiting, err := p.poll(ctx, pulse)
 		return p.failure != nil || len(p.left) == 0, waiting, err
@@ -146,7 +151,7 @@ func (g *Gate) prove(ctx context.Context, ordinals workload.Wanted, more MoreRes
 	case p.failure != nil:
 		err = p.failure
 	case fault.Is(err, fault.TimedOut) && p.blind && p.troubles() == "":
-		err = fault.New(fault.TimedOut, "%w: %w", errInconclusive, err)
+		err = p.halt.explain(fault.New(fault.TimedOut, "%w: %w", errInconclusive, err))
 	case fault.Is(err, fault.TimedOut) && p.jailed && p.troubles() == "":
 		err = fault.New(fault.TimedOut, "%w: %w", errSyncing, err)
 	case err == nil:
@@ -177,12 +182,48 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 	if err := p.checkPods(ctx, u); err != nil || p.failure != nil {
 		return "", err
 	}
-	if p.failure = p.whileHalted(ctx, pulse); p.failure != nil || unheard != nil {
-		if t := p.troubles(); t != "" {
+	note, err := p.followStarts(ctx, pulse, c, u)
+	if err != nil {
+		return "", err
+	}
+	if p.failure = cmp.Or(p.failure, p.whileHalted(ctx, pulse)); p.failure != nil || unheard != nil {
+		if t := cmp.Or(p.troubles(), note); t != "" {
 			return t, nil
 		}
 		return "", unheard
 	}
+	if waiting, err = p.checkSignatures(ctx, c); waiting != "" && note != "" {
+		waiting += "; " + note
+	}
+	return waiting, err
+}
+
+// followStarts extends the wait for nodes that are starting, restarts nodes that are cut off, and
+// diagnoses a halt. It returns what users should know about these. c is nil without a census.
+func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.Census, u *workload.Units) (note string, err error) {
+	started := slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return untouched(u.Each[o], p.pending(o)) })
+	nodes := p.nodesOf(ctx, c, started)
+	progress := p.starts.Progress(u, nodes, started) && !p.jailed
+	responding := len(nodes) == len(p.left)
+	p.links.active = false
+	if halted := pulse.Halted() || c == nil; halted || responding {
+		if note, err = p.Reconnect(ctx, u, p.left, halted); err != nil {
+			return "", err
+		}
+	}
+	if progress || p.links.active {
+		pulse.Extend()
+	}
+	diagnosis, overdue := p.halt.follow(ctx, p.Gate, pulse.Halted(), !responding || progress || p.links.active)
+	if overdue && !p.recovers {
+		p.failure = p.halt.explain(fault.New(fault.TimedOut, "%w: the chain is halted", errInconclusive))
+	}
+	return cmp.Or(note, diagnosis), nil
+}
+
+// checkSignatures removes the proven validators from those that are left, and returns what the others lack.
+func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (waiting string, err error) {
+	u := c.Units
 	joined, err := p.extendTrial(ctx, c, p.left)
 	if err != nil {
 		return "", err
@@ -219,7 +260,7 @@ func (p *prover) restartMore(ctx context.Context) error {
 	if err != nil || len(batch) == 0 {
 		return err
 	}
-	added, err := p.replacePods(ctx, batch, time.Time{})
+	added, _, err := p.replacePods(ctx, batch)
 	p.all, p.left = p.all.And(added), p.left.And(added)
 	return err
 }
@@ -300,7 +341,7 @@ func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
 	switch {
 	case !p.blind || trouble == "":
 		p.stuck = time.Time{}
-		if trouble == "" && (p.inherited && pulse.Halted() || p.upgradeWaits(ctx, pulse)) {
+		if trouble == "" && (p.inherited && pulse.Halted() && !p.links.active || p.upgradeWaits(ctx, pulse)) {
 			return fault.New(fault.TimedOut, "%w: the chain is halted", errInconclusive).Hint("see which validators are down: kubectl rollcall status")
 		}
 	case p.stuck.IsZero():

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
@@ -25,24 +24,14 @@ var ErrRolledBack = errors.New("was rolled back")
 // Restart records the transitions of a batch that the chain can spare, replaces its pods, and
 // waits for the proof. A new revision that does not sign is rolled back. It skips the validators whose
 // deletion was delayed, for example by a network outage: the chain may have come to need them.
-func (g *Gate) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition) (skipped workload.Wanted, err error) {
-	var deadline time.Time
-	if !control.Disabled("outdated-restart") {
-		deadline = time.Now().Add(decisionLife + g.late)
-	}
-	ordinals, err := g.replacePods(ctx, batch, deadline)
-	if errors.Is(err, workload.ErrLate) {
-		g.late += decisionLife // a cluster that is always this slow must not prevent the roll
-		skipped, err = g.dropUntouched(ctx, ordinals)
-	}
-	if ordinals = ordinals.Without(skipped); err != nil || len(ordinals) == 0 {
+// more may be nil.
+func (g *Gate) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition, more MoreRestarts) (skipped workload.Wanted, err error) {
+	deleted, skipped, err := g.replacePods(ctx, batch)
+	if err != nil || len(deleted) == 0 {
 		return skipped, err
 	}
-	return skipped, g.conclude(ctx, ordinals, nil)
+	return skipped, g.conclude(ctx, deleted, more)
 }
-
-// decisionLife is how long after its checks a pod may be deleted.
-const decisionLife = 15 * time.Second
 
 // dropUntouched removes the transitions whose pods were not deleted, and returns their validators.
 func (g *Gate) dropUntouched(ctx context.Context, ordinals workload.Wanted) (dropped workload.Wanted, err error) {
@@ -62,33 +51,28 @@ func (g *Gate) dropUntouched(ctx context.Context, ordinals workload.Wanted) (dro
 	return dropped, nil
 }
 
-// MoreRestarts returns further transitions for a batch whose proof waits for a halted chain.
+// MoreRestarts returns further transitions for a batch that began on a halted chain. Other nodes may
+// fail only at the first block that the batch makes possible, and no block can then prove the batch
+// without them. So while the chain is halted, these restarts join the batch.
 type MoreRestarts func(context.Context) (map[int]*v1alpha1.Transition, error)
 
-// RestartWhileHalted is Restart on a halted chain. Other nodes may fail only at the first block that
-// the batch makes possible, and no block can then prove the batch without them. So while the chain
-// is halted, the restarts that more returns join the batch.
-func (g *Gate) RestartWhileHalted(ctx context.Context, batch map[int]*v1alpha1.Transition, more MoreRestarts) error {
-	ordinals, err := g.replacePods(ctx, batch, time.Time{})
-	if err != nil {
-		return err
-	}
-	return g.conclude(ctx, ordinals, more)
-}
-
-// replacePods records the transitions of a batch and deletes its pods.
-func (g *Gate) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition, deadline time.Time) (workload.Wanted, error) {
-	ordinals := workload.Wanted(slices.Sorted(maps.Keys(batch)))
+// replacePods records the transitions of a batch that was chosen from the latest census, and deletes
+// its pods. It skips those for which that census has become too old.
+func (g *Gate) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition) (deleted, skipped workload.Wanted, err error) {
+	ordinals, deadline := workload.Wanted(slices.Sorted(maps.Keys(batch))), g.deadline(g.last.Taken)
 	if err := g.Begin(ctx, batch); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	// The previous binary must not open data that the new one may have migrated.
 	migrating := slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !batch[o].NoRollback || batch[o].FromRevision == batch[o].ToRevision })
 	if err := g.s.Workload.Pin(ctx, migrating, g.s.Change()); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	g.s.Log.Info("restarting "+g.names(ordinals), "revision", batch[ordinals[0]].ToRevision)
-	return ordinals, g.recreateBefore(ctx, ordinals, deadline)
+	if err = g.recreateBefore(ctx, ordinals, deadline); g.wasLate(err) {
+		skipped, err = g.dropUntouched(ctx, ordinals)
+	}
+	return ordinals.Without(skipped), skipped, err
 }
 
 func (g *Gate) names(ordinals workload.Wanted) string {
@@ -99,9 +83,18 @@ func (g *Gate) names(ordinals workload.Wanted) string {
 	return strings.Join(names, ", ")
 }
 
-// conclude proves validators whose pods were deleted, and rolls back or stalls the others. more
-// may be nil; it extends the proof of the batch, and not that of a rollback.
+// conclude proves validators whose pods were deleted, and rolls back or stalls the others. Then it
+// repairs the validators that the restart has cut off. more may be nil; it extends the proof of the
+// batch, and not that of a rollback.
 func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted, more MoreRestarts) error {
+	err := g.proveOrRevert(ctx, ordinals, more)
+	if err != nil && !errors.Is(err, ErrRolledBack) {
+		return err
+	}
+	return cmp.Or(g.ReconnectOthers(ctx), err)
+}
+
+func (g *Gate) proveOrRevert(ctx context.Context, ordinals workload.Wanted, more MoreRestarts) error {
 	proven, left, cause := g.prove(ctx, ordinals, more)
 	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
 		return cause // the next run continues
@@ -139,7 +132,7 @@ func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted, more More
 			if err := g.restoreRevision(ctx, left[0]); err != nil {
 				return err
 			}
-			return g.conclude(ctx, left, nil)
+			return g.proveOrRevert(ctx, left, nil)
 		}
 	}
 	var reverting, changed workload.Wanted
@@ -306,9 +299,6 @@ func (g *Gate) revert(ctx context.Context, ordinals workload.Wanted) error {
 			t.Pod = "" // the first deletion never happened
 		}
 		if err := g.Begin(ctx, map[int]*v1alpha1.Transition{o: t}); err != nil {
-			return err
-		}
-		if err := g.awaitSpare(ctx, o, g.notServing(o)); err != nil {
 			return err
 		}
 	}

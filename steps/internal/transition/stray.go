@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
@@ -34,22 +35,23 @@ func changesKey(t *v1alpha1.Transition) bool {
 // restoreRevision replaces a strayed pod, which does not sign, with a pod of the revision from
 // before the transition. It does so once for each transition, which stays pending.
 func (g *Gate) restoreRevision(ctx context.Context, ordinal int) error {
-	err := g.awaitSpare(ctx, ordinal, func(ctx context.Context) bool {
+	var unit workload.Unit
+	var revision string
+	unready := func(ctx context.Context) bool {
 		u, err := g.s.Workload.List(ctx)
 		return err == nil && !workload.Ready(u.Each[ordinal].Pod)
+	}
+	err := g.whileSpare(ctx, workload.Wanted{ordinal}, func(int) skipCheck { return unready }, func(deadline time.Time) error {
+		u, err := g.Pause(ctx)
+		if err != nil {
+			return err
+		}
+		unit = u.Each[ordinal]
+		if revision, err = g.makeReachable(ctx, ordinal, unit, g.pending(ordinal).FromRevision); err != nil || unit.Pod == nil {
+			return err
+		}
+		return g.Delete(ctx, []workload.Replacement{{Pod: unit.Pod, Revision: revision, Deadline: deadline}})
 	})
-	if err != nil {
-		return err
-	}
-	u, err := g.Pause(ctx)
-	if err != nil {
-		return err
-	}
-	unit := u.Each[ordinal]
-	revision, err := g.makeReachable(ctx, ordinal, unit, g.pending(ordinal).FromRevision)
-	if err == nil && unit.Pod != nil {
-		err = g.Delete(ctx, []workload.Replacement{{Pod: unit.Pod, Revision: revision}})
-	}
 	if err != nil {
 		return err
 	}

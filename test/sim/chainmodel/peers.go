@@ -1,6 +1,13 @@
 package chainmodel
 
-import "slices"
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+)
 
 // This file models the peer topology. Blocks and votes pass through any path of running nodes.
 
@@ -51,4 +58,14 @@ func (c *Chain) partition() {
 	for _, n := range c.nodes {
 		n.cutOff = !slices.Contains(core, n)
 	}
+}
+
+// Links implements chain.Linked. A node's host is its ID, and nodes outside the cluster share one.
+func (a *Adapter) Links(ctx context.Context, e chain.Endpoint) (chain.Links, error) {
+	r, err := a.query(ctx, e, Query{Method: methodPeers})
+	links := chain.Links{ID: strings.TrimPrefix(string(e), "http://")}
+	for _, host := range r.Peers {
+		links.Peers = append(links.Peers, chain.Peer{ID: cmp.Or(host, "outside")})
+	}
+	return links, err
 }

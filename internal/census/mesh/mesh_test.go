@@ -1,0 +1,53 @@
+package mesh
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+)
+
+// of returns a mesh whose nodes have the IDs a, b, c and so on, and list these peers.
+func of(peers ...string) Mesh {
+	m := Mesh{}
+	for o, list := range peers {
+		n := Node{Links: chain.Links{ID: string(rune('a' + o))}, Unlisted: list == "?"}
+		for _, id := range strings.Fields(strings.Trim(list, "?")) {
+			n.Peers = append(n.Peers, chain.Peer{ID: id, IP: "ip-" + id})
+		}
+		m[o] = n
+	}
+	return m
+}
+
+func TestWhichNodesReachEachOther(t *testing.T) {
+	t.Parallel()
+	closed := func(ordinals ...int) Group { return Group{Ordinals: ordinals} }
+	open := func(ordinals ...int) Group { return Group{Ordinals: ordinals, Outside: true} }
+	for name, c := range map[string]struct {
+		mesh    Mesh
+		assume  Assumption
+		without []int
+		want    []Group
+	}{
+		"a star":                                 {of("d", "d", "d", "a b c"), Reported, nil, []Group{closed(0, 1, 2, 3)}},
+		"a star without its center":              {of("d", "d", "d", "a b c"), OutsideConnected, []int{3}, []Group{closed(0), closed(1), closed(2)}},
+		"a connection that only one end lists":   {of("b c", "a", ""), Reported, nil, []Group{closed(0, 1), closed(2)}},
+		"a shared sentry":                        {of("s", "s", "t"), Reported, nil, []Group{open(0, 1), open(2)}},
+		"sentries that are taken as connected":   {of("s", "s", "t"), OutsideConnected, nil, []Group{open(0, 1, 2)}},
+		"the only way to the outside is stopped": {of("b s", "a"), OutsideConnected, []int{0}, []Group{closed(1)}},
+		"nodes that only count their peers":      {of("?", "", "?"), Reported, nil, []Group{open(0, 2), closed(1)}},
+	} {
+		require.Equal(t, c.want, c.mesh.Groups(c.assume, c.without...), name)
+	}
+}
+
+func TestAConnectionThatOnlyOneEndListsIsStale(t *testing.T) {
+	t.Parallel()
+	m := of("b c", "a c", "b")
+	require.Equal(t, []Stale{{Holder: 0, IP: "ip-c"}}, m.Stale(2))
+	require.Empty(t, m.Stale(0))
+	require.Empty(t, m.Stale(7), "a node that did not respond")
+}

@@ -1,0 +1,46 @@
+package comet
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+)
+
+var _ chain.Linked = (*Client)(nil)
+
+// Links implements chain.Linked.
+func (c *Client) Links(ctx context.Context, e chain.Endpoint) (chain.Links, error) {
+	node, err := c.Status(ctx, e)
+	if err != nil {
+		return chain.Links{}, err
+	}
+	links := chain.Links{ID: node.NodeID}
+	err = c.call(ctx, e, "net_info", nil, func(raw []byte) (err error) {
+		links.Peers, err = parsePeers(raw)
+		return err
+	})
+	return links, err
+}
+
+func parsePeers(raw []byte) (peers []chain.Peer, err error) {
+	count, err := parseNetInfo(raw)
+	if err != nil {
+		return nil, err
+	}
+	var r struct {
+		Peers []struct {
+			Node peer   `json:"node_info"`
+			IP   string `json:"remote_ip"`
+		} `json:"peers"`
+	}
+	if err := decode(raw, &r); err != nil {
+		return nil, err
+	}
+	for _, p := range r.Peers {
+		if p.Node.ID != "" {
+			peers = append(peers, chain.Peer{ID: p.Node.ID, IP: p.IP})
+		}
+	}
+	// A proxy that removes the list must not make the node seem to have no peers.
+	return peers, missing("peers", len(peers) == count)
+}

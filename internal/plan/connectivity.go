@@ -1,0 +1,156 @@
+package plan
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/mesh"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// DependentsError is in the refusal of a restart that would disconnect validators which the quorum needs.
+type DependentsError struct {
+	// Dependents sign, and reach the other validators only through the one that was to be restarted.
+	Dependents workload.Wanted
+	text       string
+}
+
+func (e *DependentsError) Error() string { return e.text }
+
+// reach is the group of validators with the most signing power, once some nodes are stopped.
+type reach struct {
+	quorum.Power
+	ordinals workload.Wanted
+}
+
+// strongestGroup counts the external validators only under the assumption that the outside is
+// connected, because no report shows which peer is theirs.
+func strongestGroup(c *census.Census, assume mesh.Assumption, stopped workload.Wanted) reach {
+	signing := map[int]int64{}
+	for _, v := range c.Validators {
+		if v.Member != nil && c.Alive(v.Identity.Address) {
+			signing[v.Ordinal] = v.Power()
+		}
+	}
+	var external int64
+	for _, m := range c.Others {
+		if assume == mesh.OutsideConnected && c.Alive(m.Address) {
+			external += m.Power
+		}
+	}
+	best := reach{Power: quorum.Power{Total: c.Power.Total, Live: external}}
+	for _, g := range c.Mesh.Groups(assume, stopped...) {
+		var power int64
+		if g.Outside {
+			power = external
+		}
+		for _, o := range g.Ordinals {
+			power += signing[o]
+		}
+		if power > best.Live {
+			best.Live, best.ordinals = power, g.Ordinals
+		}
+	}
+	return best
+}
+
+// connectedWithout returns the strongest group without some validators. The outside is assumed to be
+// connected only if the reported connections do not explain how the chain gets its quorum today.
+func connectedWithout(c *census.Census, stopped workload.Wanted) reach {
+	if strongestGroup(c, mesh.Reported, nil).OK() {
+		return strongestGroup(c, mesh.Reported, stopped)
+	}
+	return strongestGroup(c, mesh.OutsideConnected, stopped)
+}
+
+// staysConnected reports whether more than two thirds of the power reach each other without a batch.
+// A census without a mesh is for a preview, which the restart gate checks again.
+func staysConnected(c *census.Census, batch ...census.Validator) bool {
+	return c.Mesh == nil || connectedWithout(c, ordinalsOf(batch)).OK() || control.Disabled("restart-connectivity")
+}
+
+// relaysNothing is staysConnected for validators that do not sign. Their restart may be what the
+// chain lacks, so it is also allowed if no quorum is connected with them either.
+func relaysNothing(c *census.Census, batch ...census.Validator) bool {
+	return staysConnected(c, batch...) || !staysConnected(c)
+}
+
+func ordinalsOf(batch []census.Validator) (ordinals workload.Wanted) {
+	for _, v := range batch {
+		ordinals = append(ordinals, v.Ordinal)
+	}
+	slices.Sort(ordinals)
+	return ordinals
+}
+
+// connectedPrefix returns the longest start of a batch that keeps a quorum connected.
+func connectedPrefix(c *census.Census, batch []census.Validator, allowed func(*census.Census, ...census.Validator) bool) []census.Validator {
+	for len(batch) > 0 && !allowed(c, batch...) {
+		batch = batch[:len(batch)-1]
+	}
+	return batch
+}
+
+// refuseDisconnect is the error for a validator without which no quorum is connected.
+func refuseDisconnect(c *census.Census, v census.Validator) error {
+	left := connectedWithout(c, workload.Wanted{v.Ordinal})
+	var dependents, unknown workload.Wanted
+	for _, other := range c.Validators {
+		switch _, reported := c.Mesh[other.Ordinal]; {
+		case other.Ordinal == v.Ordinal || other.Member == nil || !c.Alive(other.Identity.Address) || left.ordinals.Has(other.Ordinal):
+		case reported:
+			dependents = append(dependents, other.Ordinal)
+		default:
+			unknown = append(unknown, other.Ordinal)
+		}
+	}
+	if len(unknown) > 0 {
+		return fault.New(fault.Refused, "%s is not restarted, because the peers of %s are unknown", c.Title(v.Ordinal), fault.Several(c.Units.Order.Names(unknown))).
+			Hint("make the RPC method net_info of those nodes reachable, then run the command again; to check them: kubectl rollcall doctor")
+	}
+	names := c.Units.Order.Names(dependents)
+	cause := &DependentsError{dependents, "it is the only connection of " + fault.Several(names) + " to the other validators"}
+	return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected: %w", c.Title(v.Ordinal), left.Live, left.Total, cause).
+		Hint("list the other validators in p2p.persistent_peers of those nodes, then restart them first: kubectl rollcall roll %s", strings.Join(names, " "))
+}
+
+// Redial returns a validator whose restart may lift a refusal for lack of connections, because its
+// node then resolves and dials its peers again. It is nil if there is none. tried counts the earlier
+// restarts for that purpose, and a validator is left alone once it has had most.
+func Redial(n *v1alpha1.ValidatorNetwork, c *census.Census, refusal error, tried map[int]int, most int) *census.Validator {
+	var cause *DependentsError
+	if !errors.As(refusal, &cause) {
+		return nil
+	}
+	dependents := slices.Clone(cause.Dependents)
+	slices.SortStableFunc(dependents, func(a, b int) int { return cmp.Compare(tried[a], tried[b]) })
+	for _, o := range dependents {
+		if unit := c.Units.Each[o]; tried[o] < most && unit.CanCreate(unit.Revision) && RefuseRestart(n, c, o) == nil {
+			return c.Get(o)
+		}
+	}
+	return nil
+}
+
+// CutOff returns the groups that cannot be contributing to blocks: they have no peer outside the
+// group, and too little power to decide alone. power has the validators' voting power by ordinal.
+func CutOff(m mesh.Mesh, power map[int]int64, total int64) (groups []workload.Wanted) {
+	for _, g := range m.Groups(mesh.OutsideConnected) {
+		within := quorum.Power{Total: total}
+		for _, o := range g.Ordinals {
+			within.Live += power[o]
+		}
+		if !g.Outside && !within.OK() {
+			groups = append(groups, g.Ordinals)
+		}
+	}
+	slices.SortStableFunc(groups, func(a, b workload.Wanted) int { return cmp.Compare(len(a), len(b)) })
+	return groups
+}
