@@ -9,8 +9,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// admit replaces the advice to run recover wherever recover would be refused or could not help.
+// admit replaces a command that would be refused in the network's state, or that could not help.
 func (d *Diagnosis) admit(n *v1alpha1.ValidatorNetwork, order workload.Order, ordinals []int, reports []nodeReport) {
+	if d.Command != "" && len(ordinals) > 0 && !slices.ContainsFunc(ordinals, func(o int) bool { return !order.WatchOnly(o) }) {
+		d.Remedy, d.Command = d.Remedy+", with the tool that manages the validators' workloads", ""
+	}
 	if !strings.HasPrefix(d.Command, "recover") {
 		return
 	}
@@ -32,8 +35,6 @@ func (d *Diagnosis) admit(n *v1alpha1.ValidatorNetwork, order workload.Order, or
 		}
 	case d.Cause == CauseHaltHeight && declaresHalt(n, height):
 		d.Remedy, d.Command = "deploy the image that spec.upgrades has for this height", "upgrade"
-	case len(ordinals) > 0 && !slices.ContainsFunc(ordinals, func(o int) bool { return !order.WatchOnly(o) }):
-		d.Remedy, d.Command = d.Remedy+", with the tool that manages their workloads", ""
 	}
 }
 

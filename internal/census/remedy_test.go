@@ -130,3 +130,15 @@ func TestAWitnessShowsThatASoleValidatorHasDiverged(t *testing.T) {
 	k.CompareAppHashes(t.Context(), c)
 	require.Equal(t, ReasonDiverged, c.Health(c.Validators[0]).Reason)
 }
+
+func TestNoCommandIsAdvisedForWorkloadsThatRollcallCannotRestart(t *testing.T) {
+	t.Parallel()
+	n := &v1alpha1.ValidatorNetwork{}
+	n.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"a"}, Nodes: []v1alpha1.NodeSpec{{Name: "a", Selector: "app=a"}}}
+	for _, command := range []string{"recover", "upgrade IMAGE"} {
+		d := &Diagnosis{Command: command}
+		d.admit(n, workload.OrderOf(n), []int{0}, nil)
+		require.Empty(t, d.Command)
+		require.Contains(t, d.Remedy, "the tool that manages")
+	}
+}

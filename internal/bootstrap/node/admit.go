@@ -21,7 +21,7 @@ func (c Config) admit(ctx context.Context, s *subject, v volume, floor signingSt
 			return nil
 		}
 		return fault.New(fault.Refused, "the volume of %s belongs to consensus key %s, but Secret %s-keys has key %s", c.Name, v.owner, c.Name, s.address).
-			Hint("restore the Secret, or delete the PersistentVolumeClaim if the old key is retired")
+			Hint("restore the Secret, or delete the PersistentVolumeClaim if the old key is retired; after a rotation on the chain, the node starts once a peer reports the new key")
 	}
 	s.lastSigned = v.lastSigned
 	switch {

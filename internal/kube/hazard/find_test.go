@@ -154,6 +154,9 @@ func TestOrderedReadyIsAHazardForSeveralPods(t *testing.T) {
 	found := Find(t.Context(), fakeCluster(nil), nodesOf(set)).Findings
 	require.Len(t, found, 1)
 	require.Equal(t, OrderedReady, found[0].Kind)
+	require.NotContains(t, found[0].Fix, "roll")
+	set.Status.Replicas = 2
+	require.Contains(t, MakeParallel(set), "deploy the staged pod template")
 	set.Spec.Replicas = new(int32(1))
 	require.Empty(t, Find(t.Context(), fakeCluster(nil), nodesOf(set)).Findings)
 }

@@ -20,7 +20,11 @@ func (s *search) podManagement(set *appsv1.StatefulSet) {
 // MakeParallel returns the advice that changes a StatefulSet's podManagementPolicy and keeps its
 // pods. The field is immutable, so the StatefulSet is recreated.
 func MakeParallel(set *appsv1.StatefulSet) string {
-	return fmt.Sprintf(`set podManagementPolicy: Parallel in its manifest, and recreate it, which keeps the pods: `+
+	first := ""
+	if set.Status.UpdatedReplicas < set.Status.Replicas { // a new StatefulSet takes its template for the current revision
+		first = "deploy the staged pod template with kubectl rollcall roll; then "
+	}
+	return first + fmt.Sprintf(`set podManagementPolicy: Parallel in its manifest, and recreate it, which keeps the pods: `+
 		`kubectl -n %s get statefulset %s -o yaml | sed 's/^  podManagementPolicy: .*/  podManagementPolicy: Parallel/' | kubectl replace --force --cascade=orphan -f -`,
 		set.Namespace, set.Name)
 }
