@@ -186,7 +186,9 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 	worst := slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(findings[a].power, findings[b].power) })
 	switch f := findings[worst]; {
 	case f.power > 0 && (!able.OK() || ours < total):
-		d.explain(worst, f)
+		if d.explain(worst, f); worst == CauseAppHash {
+			d.adviseCopy(reports, f.names)
+		}
 	case starting.power > 0 && (!(quorum.Power{Total: total, Live: able.Live - starting.power}).OK() || ours < total):
 		d.explain(CauseStarting, starting)
 	case !(quorum.Power{Total: total, Live: ours}).OK() && ours > 0:

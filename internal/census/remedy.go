@@ -1,6 +1,7 @@
 package census
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -45,4 +46,24 @@ func declaresHalt(n *v1alpha1.ValidatorNetwork, height int64) bool {
 		started := slices.ContainsFunc(n.Status.Upgrades, func(s v1alpha1.UpgradeStatus) bool { return s.Name == u.Name })
 		return u.HaltHeight > 0 && !started && (height == 0 || u.HaltHeight == height)
 	})
+}
+
+// adviseCopy names two nodes with different states, if there are any: a halted chain makes no
+// snapshot, so only a copy of another node's data repairs one of the diverged nodes.
+func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
+	sources := slices.DeleteFunc(slices.Clone(reports), func(r nodeReport) bool { return r.inspection.Height == 0 })
+	if len(sources) == 0 {
+		return
+	}
+	// The source is a node that has not diverged. In a tie every node has, and the first one is taken.
+	sound := slices.IndexFunc(sources, func(r nodeReport) bool { return !slices.Contains(diverged, r.name) })
+	source := sources[max(sound, 0)]
+	for _, r := range reports {
+		rival := r.inspection.Height == source.inspection.Height && r.inspection.AppHash != source.inspection.AppHash
+		if slices.Contains(diverged, r.name) && (rival || sound >= 0) {
+			d.Remedy = fmt.Sprintf("if the state of %s is the right one, copy it to %s (otherwise swap the names), and then run doctor again", source.name, r.name)
+			d.Command = fmt.Sprintf("resync %s --from %s --keep-old", r.name, source.name)
+			return
+		}
+	}
 }

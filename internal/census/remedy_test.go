@@ -142,3 +142,18 @@ func TestNoCommandIsAdvisedForWorkloadsThatRollcallCannotRestart(t *testing.T) {
 		require.Contains(t, d.Remedy, "the tool that manages")
 	}
 }
+
+func TestAnAppHashSplitIsRepairedByACopy(t *testing.T) {
+	t.Parallel()
+	diverges := func(r *nodeReport) { r.inspection.AppHash, r.divergence = "BB", "another hash" }
+	tie := reportsOf(2, diverges)
+	tie[2].divergence, tie[3].divergence = "another hash", "another hash"
+	for want, reports := range map[string][]nodeReport{
+		"resync validator-2 --from validator-0 --keep-old": tie,
+		"resync validator-0 --from validator-2 --keep-old": reportsOf(2, crashedWith("wrong Block.Header.AppHash")),
+		"resync validator-0 --from validator-1 --keep-old": reportsOf(1, diverges)[:3],
+		"resync NAME": reportsOf(4, diverges),
+	} {
+		require.Equal(t, want, diagnose(reports, 100*int64(len(reports))).Command)
+	}
+}

@@ -24,7 +24,7 @@ const (
 // start is what is known about a daemon whose RPC has not answered yet. Loading a large database
 // or migrating it shows in no block and often in no log line.
 type start struct {
-	// worked is when the daemon last used the processor or the disk.
+	// worked is when the daemon last used the CPU or the disk.
 	worked time.Time
 	// jailedAt is the last height that the validator may miss; 0 if that is unknown.
 	jailedAt int64

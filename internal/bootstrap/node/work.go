@@ -16,7 +16,7 @@ const (
 
 // work is what processes have done since their start.
 type work struct {
-	ticks int64 // processor time
+	ticks int64 // CPU time
 	bytes int64 // read and written
 }
 
