@@ -16,7 +16,8 @@ const (
 	// deadlineEvery limits the requests for the jail deadline until a peer has reported it.
 	deadlineEvery = 30 * time.Second
 	// idlePatience is how long a starting daemon may do nothing measurable while jailing is far off.
-	idlePatience = 10 * time.Minute
+	// The pod cannot read spec.safety.restartSeconds, so this is as long as an upgrade waits.
+	idlePatience = time.Hour
 	// fallbackTime covers the stop of the daemon and the kubelet's first back-off.
 	fallbackTime = stopPatience + 10*time.Second
 )

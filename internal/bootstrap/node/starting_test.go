@@ -21,17 +21,17 @@ import (
 // The chain has a block each second, and the node's previous start took 2 seconds.
 func TestATrialWaitsForAStartUntilJailingIsNear(t *testing.T) {
 	t.Parallel()
-	const head, hour = 1000, 3600
+	const head, end = 1000, 7200
 	for name, c := range map[string]struct {
-		// stoppedAt is 0 if the node still runs after an hour.
+		// stoppedAt is 0 if the node still runs after two hours.
 		worksUntil, mayMiss, stoppedAt int64
 	}{
-		"it works":                         {worksUntil: hour, mayMiss: 9500},
-		"it works, and jailing is unknown": {worksUntil: hour},
-		"it works until jailing is near":   {worksUntil: hour, mayMiss: 500, stoppedAt: 476},
-		"it stops working":                 {worksUntil: 100, mayMiss: 9500, stoppedAt: 728},
+		"it works":                         {worksUntil: end, mayMiss: 9500},
+		"it works, and jailing is unknown": {worksUntil: end},
+		"it works until jailing is near":   {worksUntil: end, mayMiss: 500, stoppedAt: 476},
+		"it stops working":                 {worksUntil: 100, mayMiss: 9500, stoppedAt: 3728},
 		"it idles, and jailing is unknown": {worksUntil: 100, stoppedAt: 128},
-		"jailing is near from the start":   {worksUntil: hour, mayMiss: 30, stoppedAt: 28},
+		"jailing is near from the start":   {worksUntil: end, mayMiss: 30, stoppedAt: 28},
 	} {
 		began := time.Unix(0, 0)
 		m := &monitor{
@@ -42,7 +42,7 @@ func TestATrialWaitsForAStartUntilJailingIsNear(t *testing.T) {
 			m.progress.start.jailedAt = head + c.mayMiss
 		}
 		var stoppedAt int64
-		for second := int64(0); second < hour && stoppedAt == 0; second++ {
+		for second := int64(0); second < end && stoppedAt == 0; second++ {
 			m.head, m.progress.start.worked = head+second, time.Unix(min(second, c.worksUntil), 0)
 			if m.record(sample{at: time.Unix(second, 0)}, symptoms{}) {
 				stoppedAt = second
