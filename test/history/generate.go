@@ -23,13 +23,28 @@ var (
 
 // IsCommand reports whether the kind runs an operation.
 func (k Kind) IsCommand() bool {
-	return slices.Contains(commands, k) || slices.Contains(operatorCommands, k) || slices.Contains(recoveryCommands, k) || k.IsUpgrade()
+	return slices.Contains(commands, k) || slices.Contains(operatorCommands, k) || slices.Contains(recoveryCommands, k) || k.IsUpgrade() || k == RollMigrating
 }
 
 // IsFault reports whether the kind is a fault, and not an action of the user.
 func (k Kind) IsFault() bool {
-	return slices.Contains(faults, k) || k.IsLiveFault() || k.IsRecoveryFault() || k.IsNodeFault()
+	return slices.Contains(faults, k) || k.IsLiveFault() || k.IsRecoveryFault() || k.IsNodeFault() || k == ForceUnlock || k == StraySigner
 }
+
+// MustFail reports whether the kind is a command that cannot succeed.
+func (k Kind) MustFail() bool {
+	return slices.Contains([]Kind{RollCrashing, RollSilent, RollUnpullable, RollNoRollback, RollBadSettings, ResyncDamaged}, k)
+}
+
+// Kinds returns the kinds that the generators draw from.
+func Kinds() []Kind {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(
+		commands, edits, votes, faults, soleFaults, witnessFaults, operatorCommands, recoveryCommands, recoveryFaults, []Kind{Sign, LoseRun, Cordon}, worldKinds,
+	))))
+}
+
+// Interruptions returns all interruptions.
+func Interruptions() []Interruption { return slices.Compact(slices.Clone(interruptions)) }
 
 // Commands returns the kinds that run an operation.
 func Commands() []Kind { return slices.Compact(slices.Clone(commands)) }

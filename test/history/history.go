@@ -84,6 +84,7 @@ const (
 	RollSilent      Kind = "set a template that is ready and does not sign; roll"
 	RollUnpullable  Kind = "set an image that cannot be pulled; roll"
 	RollNoRollback  Kind = "set a template that crashes; roll --no-rollback"
+	RollMigrating   Kind = "set a binary that migrates the data; roll --no-rollback"
 	RollBadSettings Kind = "set bad node settings; roll"
 	Upgrade         Kind = "vote for upgrade v2; upgrade IMAGE"
 	Rotate          Kind = "put a new key into the Secret; rotate NAME"
@@ -119,6 +120,9 @@ const (
 	LoseNode    Kind = "power off the Kubernetes node of NAME for N s"
 	Isolate     Kind = "isolate NAME from its peers for N s"
 	KillWatcher Kind = "kill the watcher"
+	ForceUnlock Kind = "force-unlock the lock, although its holder is running"
+	// StraySigner has an effect only in a handover.
+	StraySigner Kind = "let a forgotten standby of NAME sign once its pod has been without the key for N s"
 )
 
 // Interruption is what happens to a command at one of its effects.

@@ -22,13 +22,15 @@ const (
 	// unattendedLimit is the number of blocks of an outage for which a killed process may have no
 	// successor. After that, a jailing is the fault of the kill.
 	unattendedLimit = 10
+	// comeback is the time in which a validator can sign again after a fault, even if it needs a new pod.
+	comeback = 15 * time.Second
 )
 
 // blame is why a validator does not sign. It is reset when the validator signs again.
 type blame struct {
 	// byRollcall: Rollcall has stopped the validator's last process, or replaced its key.
 	byRollcall bool
-	// faulted: an injected fault has hit the validator. Its jailing is then not Rollcall's.
+	// faulted: an injected fault has hit the validator. A jailing until shortly after its end is not Rollcall's.
 	faulted bool
 	// stranded: the user has left the validator in a state in which it cannot sign. Neither its
 	// jailing nor the halt that its absence causes is Rollcall's.
@@ -48,6 +50,9 @@ type blame struct {
 
 // available reports whether the validator votes with the key and is not about to stop.
 func (w *world) available(v *validator, key string) bool {
+	if v.standby.node != nil {
+		return true
+	}
 	if v.elsewhere != nil {
 		return v.elsewhere.Key == key
 	}
@@ -143,15 +148,44 @@ func (w *world) stoppedByFault(v *validator, length, visible time.Duration) {
 	if w.available(v, w.chain.Validator(v.operator).Key) {
 		v.visibleAt = time.Now().Add(visible)
 	}
-	if end := time.Now().Add(length); end.After(v.faultEnds) {
-		v.faultEnds = end
-	}
+	v.extendFault(time.Now().Add(length))
 	// A pod that is deleted or crashes comes back within seconds. That excuses a jailing only in
 	// the middle of another outage; otherwise the pod must come back able to sign.
 	v.faulted = v.faulted || length > 0 || v.missed > 0 || v.byRollcall
 	v.byRollcall, v.lastFault, v.stoppedAt = false, time.Now(), w.chain.Height()
 	w.extendFaults(length)
 }
+
+func (b *blame) extendFault(end time.Time) {
+	if end.After(b.faultEnds) {
+		b.faultEnds = end
+	}
+}
+
+// exempt counts the use of an exemption, once for each history.
+func (w *world) exempt(what string) {
+	if w.Statistics[exemptionTable][what] == nil {
+		w.count(exemptionTable, what, "histories")
+	}
+}
+
+// kept reports whether the user has rolled a template with --no-rollback.
+func (w *world) kept(p *corev1.PodSpec) bool { return slices.Contains(w.noRollback, editOf(p)) }
+
+// noteUpgrades records the upgrades that Rollcall has accepted. Only the user can withdraw one.
+func (w *world) noteUpgrades() {
+	if w.writer == nil {
+		w.upgrades = nil
+	}
+	for _, entry := range w.network().Spec.Upgrades {
+		if !slices.Contains(w.upgrades, entry.Name) {
+			w.upgrades = append(w.upgrades, entry.Name)
+		}
+	}
+}
+
+// upgradeAccepted reports whether the user has asked for the last upgrade of the chain.
+func (w *world) upgradeAccepted() bool { return slices.Contains(w.upgrades, w.chain.Upgraded().Name) }
 
 // blameStart records whether a container that cannot sign is the user's doing.
 func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool) {
@@ -172,7 +206,7 @@ func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool
 	// upgrade height with the old binary, and those of the others with the new one.
 	case !v.byRollcall && behind:
 	// --no-rollback keeps a broken template on request.
-	case broken(&p.Spec) && w.noRollback:
+	case broken(&p.Spec) && w.kept(&p.Spec):
 	// An upgrade deploys the template as the user left it, and no earlier revision can run
 	// afterwards. Rollcall knows that a template is broken only once it has rolled it back.
 	case broken(&p.Spec) && upgrade > 0 && v.disk.Executed < upgrade && !w.rolledBack:
@@ -199,6 +233,7 @@ func (w *world) account(produced bool) {
 	for _, r := range w.chain.Validators() {
 		switch v := w.operatedBy(r.Operator); {
 		case commit.Signed(r.Key):
+			v.signatures++
 			if v.container != nil && v.container.node.Key == r.Key {
 				v.container.signed, v.shelved = true, false
 			}
@@ -218,12 +253,19 @@ func (w *world) jailed(r chainmodel.Validator) {
 	v := w.operatedBy(r.Operator)
 	w.tracef("the chain jails %s", v.name)
 	switch {
-	case v.faulted, v.stranded, v.unattended > unattendedLimit:
+	case v.stranded:
+		w.exempt("jailing: the user or damaged data has stranded the validator")
+	case v.faulted && (time.Since(v.faultEnds) < comeback+w.startTime() || v.container != nil && v.container.node.Failure == diskFull):
+		w.exempt("jailing: a fault of the validator lasts, or has just ended")
+	case v.unattended > unattendedLimit:
+		w.exempt("jailing: no process of Rollcall has run during the outage")
 	// External validators have continued after an upgrade for which Rollcall has accepted no image.
-	case w.Sole && v.disk.Executed < w.chain.Upgraded().Height && len(w.network().Spec.Upgrades) == 0:
+	case w.Sole && v.disk.Executed < w.chain.Upgraded().Height && !w.upgradeAccepted():
+		w.exempt("jailing: the user has given no image for the upgrade")
 	// The validator had little left of its window, and Rollcall did not choose the time: a fault
 	// stopped it, or the upgrade did.
 	case int64(v.missed) < w.chain.MaxMissed()/2 && (!v.byRollcall || w.chain.Height() < w.chain.Upgraded().Height+w.chain.MaxMissed()/2):
+		w.exempt("jailing: earlier outages have used half of the window")
 	default:
 		w.violate(NoJail, "%s is jailed after %d blocks without a signature", v.name, v.missed)
 	}

@@ -12,8 +12,18 @@ const (
 	drainLimit = 30 * time.Second
 )
 
-// inject injects a fault.
+// inject injects a fault, and counts it if it has found its target.
 func (w *world) inject(a history.Action, v *validator) {
+	until, witnesses, holder, watching := w.faultsUntil, w.witnesses, w.holder(), w.watcher != nil && !w.watcher.ended
+	w.injectKind(a, v)
+	w.count(faultTable, string(a.Kind), planned)
+	if v.lastFault.Equal(time.Now()) || w.faultsUntil.After(until) || w.witnesses != witnesses ||
+		a.Kind == history.KillWatcher && watching || a.Kind == history.ForceUnlock && holder != nil {
+		w.count(faultTable, string(a.Kind), occurred)
+	}
+}
+
+func (w *world) injectKind(a history.Action, v *validator) {
 	p, length := w.cluster.Pod(v.pod), time.Duration(a.N)*time.Second
 	switch {
 	case a.Kind.IsLiveFault():
@@ -26,6 +36,10 @@ func (w *world) inject(a history.Action, v *validator) {
 		if w.watcher != nil {
 			w.watcher.process.kill()
 		}
+	case a.Kind == history.ForceUnlock:
+		w.forceUnlock()
+	case a.Kind == history.StraySigner:
+		v.standby.takeover = length
 	case a.Kind == history.Drain:
 		w.drain([]*validator{v, w.validators[(v.index+1)%w.genesis()]}, time.Now().Add(drainLimit))
 	case p == nil:

@@ -63,10 +63,18 @@ func (w *world) doubleSigned(r chainmodel.Validator) {
 	w.violate(OneSigner, "two processes sign with the key of %s", w.operatedBy(r.Operator).name)
 }
 
+// silentBlocks is the number of blocks without a vote after which a key may be released.
+const silentBlocks = 20
+
 // checkReleased checks that no process holds a key for which Rollcall asks for a new signer.
 func (w *world) checkReleased(v *validator, key string) {
 	if c := v.container; c.running() && c.key == key {
 		w.violate(OneSigner, "Rollcall asks for a new signer of %s, whose pod still holds the key", v.name)
+	}
+	for h := w.chain.Height(); h > w.chain.Height()-silentBlocks; h-- {
+		if w.chain.Commit(h).Voted(key) {
+			w.violate(OneSigner, "Rollcall asks for a new signer of %s, whose key has signed block %d", v.name, h)
+		}
 	}
 }
 
@@ -87,7 +95,11 @@ func (w *world) checkTransaction(tx chainmodel.Tx, before, after []chainmodel.Va
 	if w.quorum(before, up) && !w.quorum(after, up) {
 		w.violate(NoHalt, "Rollcall sends %s for %s, after which the chain has no quorum", tx.Message, v.name)
 	}
+	w.checkMargin(tx, v, after)
 	w.checkOperatorTransaction(tx, v, up(v, tx.Key))
+	if tx.Message == chainmodel.Stake {
+		v.signatures, w.writer.staked = 0, append(w.writer.staked, v)
+	}
 	if tx.Message == chainmodel.Rotate {
 		v.byRollcall, v.stoppedAt, v.rotatedAt = true, w.chain.Height()+2, time.Now()
 	}
@@ -100,12 +112,19 @@ func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undistur
 			w.violate(Proven, "%s exits 0, but %s has not signed since its restart", j.name, v.name)
 		}
 	}
+	for _, v := range j.staked {
+		if v.signatures < signedBlocks {
+			w.violate(Proven, "%s exits 0, but %s has signed only %d blocks since its stake", j.name, v.name, v.signatures)
+		}
+	}
 	if a.Kind.IsUpgrade() {
 		w.checkUpgraded(j, a)
 	}
 	w.checkOperatorSuccess(j, began)
 	w.checkRecovered(j, a, began)
-	if problem := w.unmet(j, a); undisturbed && problem != "" {
+	if problem := w.unmet(j, a, began); problem != "" && !undisturbed {
+		w.exempt("result: the user has changed the subject of the command since its start")
+	} else if problem != "" {
 		w.violate(Proven, "%s exits 0, but %s", j.name, problem)
 	}
 	if a.Kind == history.Scale && undisturbed && !w.commandRuns() {
@@ -121,7 +140,7 @@ func (w *world) mustSign(v *validator) bool {
 }
 
 // unmet returns how the network differs from the request of a command.
-func (w *world) unmet(j *job, a history.Action) string {
+func (w *world) unmet(j *job, a history.Action, began time.Time) string {
 	v := w.validators[a.Validator]
 	record := w.chain.Validator(v.operator)
 	key, _ := keyIn(w.cluster.Secret(secretName(v.index)))
@@ -139,7 +158,7 @@ func (w *world) unmet(j *job, a history.Action) string {
 	case a.Kind == history.RecoverImage:
 		return w.unfixed(j)
 	case j.common.Operation == operation.Roll:
-		return w.unrolled(j)
+		return w.unrolled(j, began)
 	}
 	return ""
 }
@@ -160,7 +179,7 @@ func count(records []chainmodel.Validator) (staked int) {
 }
 
 // unrolled names a pod that a roll should have given the template and the settings.
-func (w *world) unrolled(j *job) string {
+func (w *world) unrolled(j *job, began time.Time) string {
 	for _, v := range w.validators {
 		p := w.cluster.Pod(v.pod)
 		if p == nil || p.DeletionTimestamp != nil || len(j.common.Names) > 0 && j.common.Names[0] != v.name {
@@ -169,7 +188,7 @@ func (w *world) unrolled(j *job) string {
 		if w.Each && w.chain.Validator(v.operator).Power == 0 {
 			continue // without a stake, and its revision affects no other pod
 		}
-		if p.Labels[appsv1.ControllerRevisionHashLabelKey] != w.cluster.StatefulSet(w.setName(v.index)).Status.UpdateRevision && v.lastFault.IsZero() {
+		if p.Labels[appsv1.ControllerRevisionHashLabelKey] != w.cluster.StatefulSet(w.setName(v.index)).Status.UpdateRevision && v.lastFault.Before(began) {
 			return "pod " + p.Name + " lacks the template"
 		}
 		if slices.Contains(j.restarted, v) && w.mustSign(v) && v.container.fellBack {

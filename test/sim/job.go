@@ -53,13 +53,15 @@ type job struct {
 	interruption history.Interruption
 	at           int
 
-	process   *process
-	pods      int
-	effects   int
-	locked    bool // it has written the lock
-	restarted []*validator
-	ended     bool
-	err       error
+	process    *process
+	pods       int
+	effects    int
+	locked     bool // it has written the lock
+	lostLockAt time.Time
+	staked     []*validator
+	restarted  []*validator
+	ended      bool
+	err        error
 }
 
 // process is one pod of a job.
@@ -199,6 +201,9 @@ func (p *process) Write(ctx context.Context, w cluster.Write, serve func() error
 		if p.w.verbose && w.Patch != nil {
 			p.w.tracef("    %s", summarize(w.Patch))
 		}
+		if w.Resource == cluster.Pods || w.Resource == cluster.StatefulSets || w.Resource == cluster.ConfigMaps {
+			p.w.checkLock(p.job, what)
+		}
 		p.job.locked = p.job.locked || w.Resource == cluster.Locks
 		return serve()
 	})
@@ -219,7 +224,8 @@ func (p *process) effect(ctx context.Context, what string, serve func() error) (
 	}
 	w, j := p.w, p.job
 	w.clock.Submit(j.name+" "+what, func() { //nolint:contextcheck // a retry is a new process
-		if j.interruption == history.KillBefore && j.effects+1 == j.at {
+		if j.interruption == history.KillBefore && j.effects+1 == j.at && !p.killed {
+			w.count(interruptionTable, string(j.interruption), occurred)
 			p.kill()
 		}
 		if p.killed {
@@ -243,6 +249,7 @@ func (p *process) effect(ctx context.Context, what string, serve func() error) (
 // interrupt interrupts the process after an effect, and returns the error that replaces the reply.
 func (p *process) interrupt() error {
 	p.w.tracef("%s is %s that effect", p.job.name, p.job.interruption)
+	p.w.count(interruptionTable, string(p.job.interruption), occurred)
 	p.retry = p.job.interruption == history.Retried || p.job.interruption == history.Evicted
 	switch p.job.interruption {
 	case history.LostReply:
@@ -286,6 +293,7 @@ func (w *world) serve(e chain.Endpoint, q chainmodel.Query) (chainmodel.Answer, 
 func (p *process) broadcast(ctx context.Context, e chain.Endpoint, q chainmodel.Query) (a chainmodel.Answer, err error) {
 	w := p.w
 	err = p.effect(ctx, fmt.Sprintf("%s %s", q.Tx.Message, w.operatedBy(q.Tx.Operator).name), func() (err error) {
+		w.checkLock(p.job, string(q.Tx.Message))
 		before := w.chain.Prospect(time.Now())
 		a, err = w.serve(e, q)
 		if after := w.chain.Prospect(time.Now()); !slices.Equal(before, after) {

@@ -17,7 +17,8 @@ var (
 )
 
 const (
-	witnessLag   = 6  // blocks
+	witnessLag   = 6 // blocks
+	diskFull     = "no space left on device"
 	prunedBlocks = 12 // that a pruned witness keeps
 )
 
@@ -65,7 +66,7 @@ func (w *world) injectLive(a history.Action, v *validator) {
 	if a.Kind == history.FreezeNode {
 		if v.container.running() && v.container.node.Synced && v.container.node.Failure == "" {
 			w.stoppedByFault(v, time.Second, visibleOnChain)
-			v.container.node.Failure = "no space left on device"
+			v.container.node.Failure = diskFull
 		}
 		return
 	}
@@ -79,9 +80,8 @@ func (w *world) injectLive(a history.Action, v *validator) {
 	// These faults leave no evidence, or stop every run by design. A sole validator whose node is
 	// down meanwhile may be jailed. Rollcall must cope with all other faults of witnesses.
 	if w.witnessesDown() || a.Kind == history.WitnessForked || a.Kind == history.WitnessOtherChain {
-		if v.faulted = true; broken.until.After(v.faultEnds) {
-			v.faultEnds = broken.until
-		}
+		v.faulted = true
+		v.extendFault(broken.until)
 	}
 }
 

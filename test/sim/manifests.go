@@ -31,6 +31,7 @@ const (
 	budgetName  = "validator"
 
 	initialValidators = history.InitialValidators
+	signedBlocks      = 3
 	stakePower        = 100
 
 	oldImage = "chain:v1"
@@ -202,7 +203,7 @@ func budget() *policyv1.PodDisruptionBudget {
 
 // networkManifest returns the manifest of the ValidatorNetwork, with the names in the given order.
 func (w *world) networkManifest(names []string) *unstructured.Unstructured {
-	safety := map[string]any{"maxValidators": int64(w.maxValidators()), "signedBlocks": int64(3), "unjail": w.Unjail}
+	safety := map[string]any{"maxValidators": int64(w.maxValidators()), "signedBlocks": int64(signedBlocks), "unjail": w.Unjail}
 	if w.RestartSeconds > 0 {
 		safety["restartSeconds"] = int64(w.RestartSeconds)
 	}

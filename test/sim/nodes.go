@@ -25,7 +25,7 @@ func (w *world) injectNodeFault(a history.Action, v *validator) {
 	length := time.Duration(a.N) * time.Second
 	if a.Kind == history.Cordon {
 		if p := w.cluster.Pod(v.pod); p != nil && p.Spec.NodeName != "" {
-			w.cordonedAt = time.Now()
+			w.cordonedAt, w.cordonedUntil = time.Now(), time.Now().Add(length)
 			w.cluster.Cordon(p.Spec.NodeName, length)
 			w.extendFaults(length)
 		}
@@ -91,5 +91,8 @@ func (p *process) reach(ctx context.Context) error {
 func (w *world) blameUnscheduled(p *corev1.Pod) {
 	v := w.owner(p.Name)
 	foreseeable := w.NodeReader && v.restart != nil && w.cordonedAt.Before(w.editedAt) && w.chain.Upgraded().Height == 0
-	v.faulted = v.faulted || workload.Unscheduled(p) && !foreseeable
+	if workload.Unscheduled(p) && !foreseeable {
+		v.faulted = true
+		v.extendFault(w.cordonedUntil)
+	}
 }

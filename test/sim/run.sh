@@ -35,7 +35,7 @@ simulate() {
 sharded() {
 	local shard pid pids=() failed=0
 	for ((shard = 0; shard < jobs; shard++)); do
-		simulate -test.run="^Test($1)\$" -shard="$shard" -shards="$jobs" "${@:2}" &
+		simulate -test.run="^Test($1)\$" -shard="$shard" -shards="$jobs" -statistics="$work" "${@:2}" &
 		pids+=($!)
 	done
 	for pid in "${pids[@]}"; do
@@ -47,7 +47,12 @@ sharded() {
 # Every test that no mode selects by name, so that a new test runs without an entry here.
 check_simulator() {
 	CGO_ENABLED=0 go test -vet=off ./chainmodel
-	simulate -test.skip='^Test(Scenarios|RandomHistories|Families|Pairs|Replay|Bench|Controls|Search)$' "$@"
+	simulate -test.skip='^Test(Scenarios|RandomHistories|Families|Pairs|Replay|Bench|Controls|Search|Statistics)$' "$@"
+}
+
+# With -complete, it fails if a kind of command, edit, fault or interruption has never occurred.
+statistics() {
+	simulate -test.run='^TestStatistics$' -statistics="$work" "$@"
 }
 
 case $mode in
@@ -56,16 +61,20 @@ all)
 		simulate -test.run='^TestReplay$' -replay="$SEED"
 	elif [[ -n ${SEEDS:-} && -n ${FAMILY:-} ]]; then
 		sharded Families -family="$FAMILY" -first="${FIRST:-1}" -seeds="$SEEDS" -failures=20
+		statistics
 	elif [[ -n ${SEEDS:-} ]]; then
 		sharded RandomHistories -first="${FIRST:-1}" -seeds="$SEEDS" -failures=20
+		statistics
 	else
 		check_simulator
 		sharded 'Scenarios|RandomHistories|Families|Pairs'
+		statistics -complete
 	fi
 	;;
 ci)
 	check_simulator -seeds=10
 	sharded 'Scenarios|RandomHistories|Families|Pairs' -seeds=200 -sample=23
+	statistics -complete
 	;;
 controls)
 	sharded Controls -guards="${GUARDS:-}" -seeds="${SEEDS:-1000}"

@@ -73,6 +73,8 @@ func (w *world) lockHolder() string {
 // halt: pods that crash have been restarted several times.
 const haltedFor = 90 * time.Second
 
+func (w *world) halted() bool { return time.Since(w.lastBlock) > haltedFor }
+
 // calm reports whether nothing changes any more unless Rollcall acts.
 func (w *world) calm() bool {
 	if time.Now().Before(w.faultsUntil) {
@@ -92,7 +94,7 @@ func (w *world) calm() bool {
 // checkSettled checks the state in which reconcile leaves the network.
 func (w *world) checkSettled() {
 	n, stalled := w.network(), w.condition(v1alpha1.ConditionStalled)
-	halted := time.Since(w.lastBlock) > haltedFor
+	halted := w.halted()
 	if halted {
 		w.checkHalt()
 	}
@@ -124,8 +126,8 @@ func (w *world) checkSettled() {
 
 // checkHalt checks a halt that reconcile does not end.
 func (w *world) checkHalt() {
-	// The chain halts at the upgrade height by design, and stays there if Rollcall has accepted no image.
-	if w.chain.Height() == w.chain.Upgraded().Height && len(w.network().Spec.Upgrades) == 0 {
+	if w.chain.Height() == w.chain.Upgraded().Height && !w.upgradeAccepted() {
+		w.exempt("halt: the user has given no image for the upgrade")
 		return
 	}
 	if w.chain.Split(time.Now()) {
@@ -135,6 +137,7 @@ func (w *world) checkHalt() {
 	if !w.quorum(w.chain.Validators(), stranded) {
 		w.violate(NoHalt, "the chain stays halted at height %d", w.chain.Height())
 	}
+	w.exempt("halt: the user or damaged data has stranded a third of the power")
 }
 
 // checkStrategy checks that a StatefulSet is left with its owner's strategy, and recreates sound pods.
@@ -143,7 +146,7 @@ func (w *world) checkStrategy(set *appsv1.StatefulSet, stalled bool) {
 	if w.OnDelete && !onDelete(set) && set.Labels[workload.ValidatorLabel] == "" {
 		w.violate(Finished, "StatefulSet %s has lost its owner's OnDelete strategy", set.Name)
 	}
-	if w.exposed(set.Name) || w.noRollback || stalled {
+	if w.exposed(set.Name) || stalled {
 		return
 	}
 	for _, p := range w.cluster.AllPods() {
@@ -151,7 +154,7 @@ func (w *world) checkStrategy(set *appsv1.StatefulSet, stalled bool) {
 		if w.setName(v.index) != set.Name || !w.mustSign(v) || broken(&p.Spec) {
 			continue
 		}
-		if t := w.cluster.NextTemplate(set, 0); t != nil && broken(&t.Spec) {
+		if t := w.cluster.NextTemplate(set, 0); t != nil && broken(&t.Spec) && !w.kept(&t.Spec) {
 			w.violate(Restartable, "pod %s would come back with a broken template: %s", p.Name, describe(&t.Spec))
 		}
 	}

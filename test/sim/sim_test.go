@@ -70,6 +70,7 @@ type suite struct {
 	t               *testing.T
 	offered, played int
 	violations      int
+	statistics      Statistics
 }
 
 func (s *suite) check(name string, h history.History) {
@@ -80,10 +81,12 @@ func (s *suite) check(name string, h history.History) {
 	if s.played++; s.played%100 == 0 {
 		fmt.Printf("%s: %d histories so far\n", s.t.Name(), s.played)
 	}
-	v := play(s.t, h, false).Violation
-	if v == nil {
+	r := play(s.t, h, false)
+	r.Statistics.Add(s.statistics)
+	if s.statistics = r.Statistics; r.Violation == nil {
 		return
 	}
+	v := r.Violation
 	if *shrink {
 		h = shrunk(s.t, h, v.Invariant)
 		v = play(s.t, h, false).Violation
@@ -97,6 +100,7 @@ func (s *suite) check(name string, h history.History) {
 func (s *suite) finish() {
 	s.t.Helper()
 	fmt.Printf("%s: %d histories, %d violations\n", s.t.Name(), s.played, s.violations)
+	s.storeStatistics()
 	if s.violations > 0 {
 		s.t.Fatal("print a trace with: SEED=... test/sim/run.sh")
 	}

@@ -29,16 +29,19 @@ type user struct {
 	names       []string
 	badSettings bool
 	rotations   int
-	// edits counts the user's actions. A command's result is compared with its request only if
-	// no action came in between.
-	edits int
+	// edits counts the user's actions by their subject. A command's result is compared with its
+	// request only if no action with its subject came in between.
+	edits       [subjects]int
+	reappliedAt time.Time
+	// upgrades are the names of the entries of spec.upgrades that the user has not removed.
+	upgrades []string
 	// scaledSet is true when the user changed a StatefulSet's replicas last.
 	scaledSet bool
 	// reverted is true once the user has applied the old image after the upgrade's block, or a
 	// partition that makes the old revision reachable again.
 	reverted bool
-	// noRollback is true once the user has asked to keep a broken template.
-	noRollback bool
+	// noRollback are the edits of the template that the user has asked to keep, even if they are broken.
+	noRollback []int
 	// editedOnDelete are the StatefulSets that have had OnDelete since the last edit of the template.
 	editedOnDelete map[string]bool
 	editedAt       time.Time
@@ -62,8 +65,8 @@ func newUser(validators, maxValidators int) user {
 // topicActions are the edits and faults that only the scenarios of one topic use. An edit calls world.edited.
 var topicActions = map[history.Kind]func(*world, history.Action, *validator){}
 
-// edited records an action of the user.
-func (w *world) edited() { w.edits, w.editedAt = w.edits+1, time.Now() }
+// edited records an action of the user that may change the result of any command.
+func (w *world) edited() { w.editedSubjects(allSubjects) }
 
 // perform carries out an action, and returns its job if it is a command.
 func (w *world) perform(a history.Action) (j *job) {
@@ -78,7 +81,10 @@ func (w *world) perform(a history.Action) (j *job) {
 			w.inject(a, v)
 			return
 		}
-		w.edited()
+		if !runs {
+			w.count(editTable, string(a.Kind), occurred)
+		}
+		w.editedSubjects(subjectsOf(a.Kind))
 		w.edit(a, v)
 		runs = w.prepareSubmission(a.Kind) && runs
 	})
@@ -100,6 +106,8 @@ func (w *world) edit(a history.Action, v *validator) {
 		w.editTemplate("", "")
 	case history.RollCrashing, history.RollNoRollback, history.BreakTemplate:
 		w.editTemplate(crashes, "")
+	case history.RollMigrating:
+		w.editTemplate(migrates, "")
 	case history.RollSilent:
 		w.editTemplate(staysSilent, "")
 	case history.RollUnpullable, history.BreakImage:
@@ -159,6 +167,7 @@ func (w *world) moveName() {
 
 // applyManifests applies the manifests, which keep their image until the user edits the template.
 func (w *world) applyManifests() {
+	w.reappliedAt = time.Now()
 	pinned := !w.OnDelete && slices.ContainsFunc(w.cluster.AllStatefulSets(), onDelete)
 	w.reverted = w.reverted || w.currentImage() != oldImage && (pinned || !strings.HasPrefix(w.template.image, w.currentImage()))
 	for i := range w.sets() {
@@ -183,6 +192,9 @@ func (w *world) setTemplate(t template) {
 	w.mayRoll = slices.ContainsFunc(w.jobs, func(j *job) bool {
 		return j.common.Operation == operation.Roll && len(j.restarted) == 0 || j.common.Operation == operation.Recover
 	})
+	if slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && j.variables["NoRollback"] == true }) {
+		w.noRollback = append(w.noRollback, t.edits)
+	}
 	for _, set := range w.cluster.AllStatefulSets() {
 		containers, err := json.Marshal(w.containers(set.Name, t))
 		w.must(err)
@@ -249,17 +261,23 @@ func (w *world) command(a history.Action, v *validator) *job {
 			c.Side = step.Out
 		}
 	default:
-		c.Operation, j.variables["NoRollback"] = operation.Roll, a.Kind == history.RollNoRollback
-		w.mayRoll, w.noRollback = true, w.noRollback || a.Kind == history.RollNoRollback
+		c.Operation, w.mayRoll = operation.Roll, true
+		if a.Kind == history.RollNoRollback || a.Kind == history.RollMigrating {
+			j.variables["NoRollback"], w.noRollback = true, append(w.noRollback, w.template.edits)
+		}
 		if w.Large {
 			j.variables["AtOnce"] = operation.Auto
 		}
 	}
 	index, edits, began := len(w.Commands), w.edits, time.Now()
 	w.Commands = append(w.Commands, Command{})
+	if a.Interruption != "" {
+		w.count(interruptionTable, string(a.Interruption), planned)
+	}
 	j.finished = func() {
+		w.count(commandTable, string(a.Kind), j.outcome())
 		if w.Commands[index] = (Command{j.effects, j.err}); j.err == nil {
-			w.checkSuccess(j, a, began, w.edits == edits)
+			w.checkSuccess(j, a, began, w.undisturbed(a.Kind, edits))
 		}
 		w.followHint(j)
 	}

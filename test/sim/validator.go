@@ -46,6 +46,13 @@ type validator struct {
 	signerKey string           // of the remote signer, once the user has started it
 	elsewhere *chainmodel.Node // in another network
 
+	standby standby
+	// format is the edit of the template whose binary has last migrated the data.
+	format     int
+	migratedAt time.Time
+	// signatures counts the blocks that it has signed since its last stake.
+	signatures int
+
 	volume
 	blame
 }
@@ -177,6 +184,8 @@ func (c *container) launch(private bool, fields string) {
 	switch {
 	case behavior(&c.pod.Spec) == crashes:
 		c.exit(exitFailure, "unknown flag: --no-such-flag")
+	case !c.migrate():
+		c.exit(exitFailure, "unknown database version")
 	case c.w.badSettings && !c.fellBack:
 		c.exit(exitBadSettings, "error in config file")
 	case private:
@@ -267,6 +276,9 @@ func (w *world) runSigners() {
 				c.start(v.signerKey)
 			}
 			c.node.Isolated = time.Now().Before(v.isolatedUntil)
+		}
+		if v.standby.takeover > 0 {
+			w.runStandby(v)
 		}
 		if n := v.elsewhere; n != nil && n.Failure != "" {
 			w.chain.Stop(n)

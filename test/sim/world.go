@@ -38,9 +38,10 @@ type Result struct {
 	// Trace has a line for every action, effect and outcome, and with verbose for Rollcall's log.
 	Trace []string
 	// Commands are the commands that ran, in order.
-	Commands []Command
-	Duration time.Duration // of virtual time
-	Ready    bool          // the condition at the end
+	Commands   []Command
+	Duration   time.Duration // of virtual time
+	Ready      bool          // the condition at the end
+	Statistics Statistics
 }
 
 // Command is the outcome of a command.
@@ -74,9 +75,14 @@ type world struct {
 	// abandoned is true from the kill or termination of a process until another one starts.
 	abandoned bool
 	// faultsUntil is when the last injected fault ends.
-	faultsUntil time.Time
-	lastBlock   time.Time
-	cordonedAt  time.Time
+	faultsUntil               time.Time
+	lastBlock                 time.Time
+	haltedAt                  int64 // the height of the last halt
+	cordonedAt, cordonedUntil time.Time
+	// lastHolder is the job that the lock has named after its last change.
+	lastHolder *job
+	// unattendedAt is the last time at which no process of Rollcall could act.
+	unattendedAt time.Time
 
 	decoded     *v1alpha1.ValidatorNetwork
 	decodedFrom cluster.Object
@@ -84,6 +90,7 @@ type world struct {
 
 func newWorld(h history.History, verbose bool) *world {
 	w := &world{Setup: h.Setup, clock: clock.New(), random: rand.New(rand.NewPCG(h.Seed, 1)), began: time.Now(), verbose: verbose}
+	w.Statistics = Statistics{}
 	if w.log = slog.New(slog.DiscardHandler); verbose {
 		w.log = slog.New(slog.NewTextHandler(traceWriter{w}, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
 	}
@@ -112,6 +119,7 @@ func Run(h history.History, verbose bool) Result {
 		}
 	}
 	w.settle()
+	w.countEnd()
 	w.Duration, w.Ready = time.Since(w.began), w.condition(v1alpha1.ConditionReady)
 	w.shutDown()
 	return w.Result
@@ -130,6 +138,9 @@ func (w *world) await(what string, done func() bool) {
 
 // startTime is how long a node loads its data.
 func (w *world) startTime() time.Duration { return time.Duration(w.StartSeconds) * time.Second }
+
+// blockTime is the time between two blocks.
+func (w *world) blockTime() time.Duration { return time.Second }
 
 // slowness is how much longer than in the demo an operation may take: two starts of every node, and a slashing window.
 func (w *world) slowness() time.Duration {
@@ -207,6 +218,8 @@ func (w *world) tick() {
 	w.account(produced)
 	w.blamePanics()
 	w.checkNextImages(false)
+	w.checkFormats()
+	w.checkGap()
 }
 
 // changed is called after every write to the cluster.
@@ -238,6 +251,10 @@ func (w *world) changed(c cluster.Change) {
 		if c.Resource == cluster.Networks && w.writer != nil {
 			w.readRoster()
 			w.checkReady(c)
+		}
+		w.noteLock(c)
+		if old, ok := c.Old.(*unstructured.Unstructured); c.Resource == cluster.Networks && (!ok || old.GetGeneration() != o.GetGeneration()) {
+			w.noteUpgrades()
 		}
 	}
 }

@@ -1,0 +1,3 @@
+package history
+
+var worldKinds = []Kind{RollMigrating, ForceUnlock, StraySigner}

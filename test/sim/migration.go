@@ -1,0 +1,31 @@
+package sim
+
+import "time"
+
+// migrates is the behavior of a binary after which no binary of an earlier template opens the data.
+const migrates = "migrate"
+
+// checkFormats checks that no pod would come back with a binary that cannot open its data (I7).
+func (w *world) checkFormats() {
+	for _, v := range w.validators {
+		set, ordinal := w.setName(v.index), v.index
+		if w.Each {
+			ordinal = 0
+		}
+		if v.format == 0 || w.cluster.Pod(v.pod) == nil || w.reappliedAt.After(v.migratedAt) {
+			continue
+		}
+		if t := w.cluster.NextTemplate(w.cluster.StatefulSet(set), ordinal); t != nil && editOf(&t.Spec) < v.format {
+			w.violate(Restartable, "pod %s would come back with a binary that cannot open its migrated data", v.pod)
+		}
+	}
+}
+
+// migrate lets a container open its volume, and reports whether it can.
+func (c *container) migrate() bool {
+	v, edit := c.w.owner(c.pod.Name), editOf(&c.pod.Spec)
+	if behavior(&c.pod.Spec) == migrates && edit > v.format {
+		v.format, v.migratedAt = edit, time.Now()
+	}
+	return edit >= v.format
+}

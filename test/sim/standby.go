@@ -1,0 +1,43 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/rollcall-dev/rollcall/test/history"
+	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
+)
+
+// standbyLife is how long a standby signs until the user finds and stops it.
+const standbyLife = 45 * time.Second
+
+// standby is a model of a forgotten copy of a validator, which takes over when the key is silent.
+type standby struct {
+	takeover time.Duration // 0 if there is no standby
+	heldAt   time.Time     // when the pod has last held the key
+	node     *chainmodel.Node
+}
+
+// runStandby starts the standby of a validator that has given up its key.
+func (w *world) runStandby(v *validator) {
+	s, key := &v.standby, w.chain.Validator(v.operator).Key
+	_, private := keyIn(w.cluster.Secret(secretName(v.index)))
+	if private || v.container.running() && v.container.key == key {
+		s.heldAt = time.Now()
+	}
+	if s.heldAt.IsZero() || time.Since(s.heldAt) < s.takeover {
+		return
+	}
+	w.tracef("the standby of %s starts", v.name)
+	w.count(faultTable, string(history.StraySigner), occurred)
+	height := w.chain.Height()
+	s.node = &chainmodel.Node{Key: key, Fixed: true, Forked: w.chain.Forked(), Version: w.currentVersion(), Disk: &chainmodel.Disk{Stored: height, Executed: height}}
+	s.takeover = 0
+	w.chain.Start(s.node)
+	w.extendFaults(standbyLife)
+	w.clock.After(standbyLife, func() {
+		w.tracef("the user stops the standby of %s", v.name)
+		w.stoppedByFault(v, 0, visibleOnChain)
+		w.chain.Stop(s.node)
+		s.node, v.stranded = nil, true // its pod has no key
+	})
+}

@@ -1,0 +1,152 @@
+package sim
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/test/history"
+)
+
+// Statistics count what has happened in histories, by table, row and column. A simulator whose
+// commands are refused, or whose faults miss, finds no violation either.
+type Statistics map[Table]map[string]map[string]int
+
+// Table is the title of a table of Statistics.
+type Table string
+
+// The tables.
+const (
+	commandTable      Table = "command"
+	editTable         Table = "edit"
+	faultTable        Table = "fault"
+	interruptionTable Table = "interruption"
+	exemptionTable    Table = "exemption"
+	endTable          Table = "state after reconcile"
+	adviceTable       Table = "advice that the user has followed"
+)
+
+// The columns that Missing requires.
+const (
+	succeeded = "succeeded"
+	failed    = "failed"
+	occurred  = "occurred"
+	planned   = "planned"
+)
+
+var tables = []Table{commandTable, editTable, faultTable, interruptionTable, exemptionTable, endTable, adviceTable}
+
+func (s Statistics) add(t Table, row, column string, n int) {
+	if s[t] == nil {
+		s[t] = map[string]map[string]int{}
+	}
+	if s[t][row] == nil {
+		s[t][row] = map[string]int{}
+	}
+	s[t][row][column] += n
+}
+
+// Add adds other statistics.
+func (s Statistics) Add(other Statistics) {
+	for t, rows := range other {
+		for row, columns := range rows {
+			for column, n := range columns {
+				s.add(t, row, column, n)
+			}
+		}
+	}
+}
+
+// Missing returns the kinds of actions and interruptions that have never had their intended outcome.
+func (s Statistics) Missing() (missing []string) {
+	for _, k := range history.Kinds() {
+		t, column := editTable, occurred
+		switch {
+		case k.IsFault():
+			t = faultTable
+		case k.MustFail():
+			t, column = commandTable, failed
+		case k.IsCommand():
+			t, column = commandTable, succeeded
+		}
+		if s[t][string(k)][column] == 0 {
+			missing = append(missing, fmt.Sprintf("the %s %q has never %s", t, k, column))
+		}
+	}
+	for _, i := range history.Interruptions() {
+		if s[interruptionTable][string(i)][occurred] == 0 {
+			missing = append(missing, fmt.Sprintf("the interruption %q has never occurred", i))
+		}
+	}
+	return missing
+}
+
+func (s Statistics) String() string {
+	var text strings.Builder
+	for _, t := range tables {
+		totals, all := map[string]int{}, 0
+		for _, columns := range s[t] {
+			for column, n := range columns {
+				totals[column], all = totals[column]+n, all+n
+			}
+		}
+		out, columns := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0), slices.Sorted(maps.Keys(totals))
+		line := func(title string, cell func(column string) string) {
+			for _, column := range columns {
+				title += "\t" + cell(column)
+			}
+			fmt.Fprintln(out, title)
+		}
+		line("\n"+strings.ToUpper(string(t)), strings.ToUpper)
+		for _, row := range slices.Sorted(maps.Keys(s[t])) {
+			line(row, func(column string) string { return fmt.Sprint(s[t][row][column]) })
+		}
+		line("all", func(column string) string {
+			if t == commandTable {
+				return fmt.Sprintf("%d (%d%%)", totals[column], 100*totals[column]/all)
+			}
+			return fmt.Sprint(totals[column])
+		})
+		_ = out.Flush() // a strings.Builder does not fail
+	}
+	return text.String()
+}
+
+func (w *world) count(t Table, row, column string) { w.Statistics.add(t, row, column, 1) }
+
+// outcome classifies the end of a command.
+func (j *job) outcome() string {
+	switch code := fault.CodeOf(j.err); {
+	case code == fault.OK:
+		return succeeded
+	case j.process.killed || j.process.terminated:
+		return "interrupted"
+	case (code == fault.Config || code == fault.Refused) && len(j.restarted) == 0:
+		return "refused"
+	case code == fault.LockBusy:
+		return "lock busy"
+	case code == fault.SignatureRequired:
+		return "unsigned"
+	}
+	return failed
+}
+
+// countEnd counts the state in which reconcile has left the network.
+func (w *world) countEnd() {
+	state := "ready"
+	switch {
+	case w.halted():
+		state = "halted"
+	case w.condition(v1alpha1.ConditionStalled):
+		state = "stalled"
+	case !w.condition(v1alpha1.ConditionReady):
+		state = "not ready"
+	case w.condition(v1alpha1.ConditionDrifted):
+		state = "ready, with drift"
+	}
+	w.count(endTable, state, occurred)
+}
