@@ -356,6 +356,9 @@ type RosterEntry struct {
 	// Prepared is the validator's last transaction for offline signing.
 	// +optional
 	Prepared *PreparedTx `json:"prepared,omitempty"`
+	// InFlight is the validator's transaction whose outcome is not known yet.
+	// +optional
+	InFlight *InFlightTx `json:"inFlight,omitempty"`
 }
 
 // OperationPhase is the lifecycle phase of an operation.

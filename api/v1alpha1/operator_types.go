@@ -115,3 +115,30 @@ type PreparedTx struct {
 
 // Pending reports whether the transaction exists and waits for its signature.
 func (p *PreparedTx) Pending() bool { return p != nil && p.Hash == "" && !p.Obsolete }
+
+// InFlightTx is a transaction that a run has recorded before its broadcast, and that may still be
+// included in a block.
+type InFlightTx struct {
+	// Kind of the transaction.
+	Kind TxKind `json:"kind"`
+	// Hash of the signed transaction.
+	// +kubebuilder:validation:MaxLength=128
+	Hash string `json:"hash"`
+	// Account that has signed. It is empty if the adapter knows no account sequence.
+	// +kubebuilder:validation:MaxLength=128
+	// +optional
+	Account string `json:"account,omitempty"`
+	// Sequence that the signature covers, in decimal digits.
+	// +kubebuilder:validation:MaxLength=20
+	// +optional
+	Sequence string `json:"sequence,omitempty"`
+	// Height up to which no block holds the transaction.
+	// +optional
+	Height int64 `json:"height,omitempty"`
+	// Until is the last height up to which runs wait for the transaction.
+	Until int64 `json:"until"`
+	// Expires is true if until is the transaction's timeout height. Otherwise the transaction stays
+	// valid until its sequence is used.
+	// +optional
+	Expires bool `json:"expires,omitempty"`
+}

@@ -184,8 +184,12 @@ type Origin struct {
 	// Check is asked right before a broadcast; an error stops the transaction.
 	// It proves that the lock is still ours.
 	Check func(context.Context) error
-	// Sending, if set, is told a transaction's hash before its first broadcast,
-	// so that it is on record whatever happens next.
+	// Record, if set, stores a transaction before its first broadcast; an error stops it.
+	Record func(context.Context, InFlight) error
+	// Settled, if set, is called when the recorded transaction needs no further watching. final is
+	// true if a block holds it or its sequence is used, and false if no node has it or it has expired.
+	Settled func(final bool)
+	// Sending, if set, receives a transaction's hash before its first broadcast.
 	Sending func(hash string)
 	// Offline, if set, replaces the operator key.
 	Offline *Offline
@@ -252,6 +256,9 @@ type Adapter interface {
 	Stake(ctx context.Context, r StakeRequest) (Receipt, error)
 	Unstake(ctx context.Context, r UnstakeRequest) (Receipt, error)
 	Unjail(ctx context.Context, r UnstakeRequest) (Receipt, error)
+	// Outcome reports whether a transaction that an effect has passed to Origin.Record can still
+	// be included. It does not wait, and needs no key.
+	Outcome(ctx context.Context, tx InFlight) (Outcome, error)
 }
 
 // Rotator is an Adapter of a chain on which a validator may get another consensus key.

@@ -20,11 +20,7 @@ const (
 
 // Delivery is a signed transaction, and how its chain takes and finds it.
 type Delivery struct {
-	Hash string // uppercase hex
-	// Until is the last block that it is meant for. With Expires the chain lets it into no
-	// later one.
-	Until   int64
-	Expires bool
+	InFlight
 	// Offer gives the transaction, always the same bytes, to a node. Without an error the
 	// node has it; maybe says that it could have it all the same. After a fault.Transient
 	// it is offered again; any other error is the chain's no.
@@ -45,6 +41,11 @@ type Fate struct {
 // are harmless, since a chain takes them once, and the lock is asked before each time. An
 // error tells whether the transaction may still get into a block.
 func Deliver(ctx context.Context, nodes Nodes, d Delivery, o Origin) (Receipt, error) {
+	if o.Record != nil {
+		if err := o.Record(ctx, d.InFlight); err != nil {
+			return Receipt{}, fmt.Errorf("record transaction %s, which was not sent: %w", d.Hash, err)
+		}
+	}
 	if o.Sending != nil {
 		o.Sending(d.Hash)
 	}
@@ -53,6 +54,9 @@ func Deliver(ctx context.Context, nodes Nodes, d Delivery, o Origin) (Receipt, e
 		err := p.look(ctx, w)
 		return p.fate != nil, err
 	})
+	if o.Settled != nil && (p.found || !p.held) {
+		o.Settled(p.found)
+	}
 	switch {
 	case p.fate == nil:
 		return Receipt{}, p.pending(err)
@@ -68,6 +72,7 @@ type parcel struct {
 	origin  Origin
 	fate    *Fate
 	offered bool
+	found   bool  // Find has returned the fate
 	held    bool  // a node has it, or may have it
 	again   int64 // it is offered again to a node with this height
 	last    error // why a node didn't take it, or couldn't tell
@@ -83,6 +88,7 @@ func (p *parcel) look(ctx context.Context, w *watch) error {
 		height = n.Height
 		if p.offered {
 			p.fate, err = p.Find(e, height)
+			p.found = p.fate != nil
 		}
 		if err != nil || p.fate != nil || height < p.again || height >= p.Until {
 			return err

@@ -89,7 +89,7 @@ func TestDelivery(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				offers, announced, checks := "", "", 0
 				r, err := chain.Deliver(t.Context(), &ledger{began: time.Now(), idle: c.idle}, chain.Delivery{
-					Hash: "AB", Until: 19, Expires: c.expires,
+					InFlight: chain.InFlight{Hash: "AB", Until: 19, Expires: c.expires},
 					Offer: func(e chain.Endpoint) (bool, error) {
 						require.Equal(t, "AB", announced, "told before it is sent")
 						offers += string(e)

@@ -87,6 +87,9 @@ func refuseEveryDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workl
 		if e.Transition != nil {
 			return fmt.Sprintf("%s has a pending %s", c.Title(int(e.Ordinal)), strings.ToLower(string(e.Transition.Kind)))
 		}
+		if e.InFlight != nil {
+			return fmt.Sprintf("%s has a transaction in flight, which may change the consensus set", c.Title(int(e.Ordinal)))
+		}
 	}
 	blocks := min(int(n.Spec.Safety.SignedBlocks), census.Window)
 	for _, v := range c.Validators {

@@ -84,6 +84,7 @@ func TestWhoMayBeDrained(t *testing.T) {
 		facts      facts
 		open       []plan.DisruptionBudget // one of maxUnavailable 1 for all when nil
 		transition bool
+		inFlight   bool
 		want       string
 	}{
 		"one of four":                                   {facts: running(4).ready()},
@@ -105,6 +106,7 @@ func TestWhoMayBeDrained(t *testing.T) {
 		"three of four must stay":                       {facts: running(4).ready(), open: available("3", 0)},
 		"three must stay, and other pods count":         {facts: running(4).ready(), open: available("3", 6), want: tooWide},
 		"nobody on a halted chain":                      {facts: running(7).ready().haltedChain(), want: "the chain is halted"},
+		"nobody with a transaction in flight":           {facts: running(7).ready(), inFlight: true, want: "validator-3 has a transaction in flight"},
 		"nobody during a transition":                    {facts: running(7).ready(), transition: true, want: "validator-3 has a pending rotate"},
 		"a pod that keeps its revision":                 {facts: running(4).ready().recreatedWith(2, "v1")},
 		"a pod that would get another revision":         {facts: running(4).ready().recreatedWith(2, "v2"), want: "would change the revision of validator-2 from v1 to v2"},
@@ -116,6 +118,9 @@ func TestWhoMayBeDrained(t *testing.T) {
 			n.Spec.Safety.SignedBlocks = 5
 			if c.transition {
 				n.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 3, Transition: &v1alpha1.Transition{Kind: v1alpha1.TransitionRotate}}}
+			}
+			if c.inFlight {
+				n.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 3, InFlight: &v1alpha1.InFlightTx{Kind: v1alpha1.TxUnstake}}}
 			}
 			if c.open == nil {
 				c.open = unavailable("1")

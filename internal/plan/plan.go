@@ -172,7 +172,10 @@ func Replacing(c *census.Census, wanted workload.Wanted) bool {
 	former := func(v census.Validator) bool {
 		return v.Member != nil && (order.IsRetired(v.Ordinal) || order.HasMembers() && !members.Has(v.Ordinal))
 	}
-	unstaked := func(v census.Validator) bool { return v.Record.Status == chain.Unstaked }
+	// A jailed or waiting successor has its stake, and a scale-up may be unable to bring it in.
+	unstaked := func(v census.Validator) bool {
+		return !v.Staked() && (v.Record.Status == chain.Unstaked || !control.Disabled("unbonding-successor"))
+	}
 	return slices.ContainsFunc(c.Validators, former) && slices.ContainsFunc(Joining(c, wanted), unstaked) && !control.Disabled("replacement-first")
 }
 

@@ -979,6 +979,51 @@ spec:
                       description: Address is the consensus address in uppercase hex.
                       maxLength: 128
                       type: string
+                    inFlight:
+                      description: InFlight is the validator's transaction whose outcome
+                        is not known yet.
+                      properties:
+                        account:
+                          description: Account that has signed. It is empty if the
+                            adapter knows no account sequence.
+                          maxLength: 128
+                          type: string
+                        expires:
+                          description: |-
+                            Expires is true if until is the transaction's timeout height. Otherwise the transaction stays
+                            valid until its sequence is used.
+                          type: boolean
+                        hash:
+                          description: Hash of the signed transaction.
+                          maxLength: 128
+                          type: string
+                        height:
+                          description: Height up to which no block holds the transaction.
+                          format: int64
+                          type: integer
+                        kind:
+                          description: Kind of the transaction.
+                          enum:
+                          - stake
+                          - unstake
+                          - unjail
+                          - rotate
+                          type: string
+                        sequence:
+                          description: Sequence that the signature covers, in decimal
+                            digits.
+                          maxLength: 20
+                          type: string
+                        until:
+                          description: Until is the last height up to which runs wait
+                            for the transaction.
+                          format: int64
+                          type: integer
+                      required:
+                      - hash
+                      - kind
+                      - until
+                      type: object
                     joinedHeight:
                       description: JoinedHeight is the first height at which the validator
                         is known to be in the consensus set.

@@ -2,8 +2,9 @@
 // network, before anything is changed.
 //
 // Under the lock it first completes or reverts the restarts and key changes that earlier runs
-// left unfinished. Apart from that, a refused plan changes nothing, and an accepted plan is
-// recorded as the network's desired state. A dry run takes no lock and records nothing.
+// left unfinished, and waits for the outcome of their transactions unless the chain is halted.
+// Apart from that, a refused plan changes nothing, and an accepted plan is recorded as the
+// network's desired state. A dry run takes no lock and records nothing.
 package plan
 
 import (
@@ -18,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/awaitheight"
+	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/resync"
 	"github.com/rollcall-dev/rollcall/steps/waitready"
@@ -68,13 +70,20 @@ func dispatch(ctx context.Context, s *step.Session, cfg Config) (step.Result, er
 	return planOperation(ctx, s, cfg)
 }
 
-// finishPending completes or reverts pending transitions if the run holds the lock. reverted is
-// the error of a transition that was rolled back.
+// finishPending completes or reverts pending transitions, and waits for transactions in flight, if
+// the run holds the lock. reverted is the error of a transition that was rolled back.
 func finishPending(ctx context.Context, s *step.Session, cfg Config) (reverted, err error) {
 	if s.Held == nil {
 		return nil, nil
 	}
-	return transition.FinishPending(ctx, s, cfg.Patience)
+	if err := staking.LearnOutcomes(ctx, s); err != nil {
+		return nil, err
+	}
+	// The transitions come first, because their validators may be missing blocks.
+	if reverted, err = transition.FinishPending(ctx, s, cfg.Patience); err != nil {
+		return reverted, err
+	}
+	return reverted, staking.AwaitInFlightUnlessHalted(ctx, s)
 }
 
 // afterPending runs a planner once no transition is pending. A run that only resumes a restart has

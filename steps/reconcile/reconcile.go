@@ -26,6 +26,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
 // Settings are what the schedule and the watcher share.
@@ -153,6 +154,10 @@ func look(ctx context.Context, s *step.Session, c Options) (o Outcome, err error
 	}
 	wanted, _ := order.First(int(network.Target(s.Network, network.Facts{}))) // too few names are told as drift
 	s.Order, s.Wanted = order, wanted
+	// Before the census, which then shows their effects. A run that has started is noticed below.
+	if err := staking.LearnOutcomes(ctx, s); err != nil && !fault.Is(err, fault.LockLost) {
+		return o, err
+	}
 	o.found, err = s.Take(ctx, census.Options{Wanted: wanted})
 	if err != nil {
 		return withoutCensus(ctx, s, c, o, before, err)

@@ -56,8 +56,8 @@ func stake(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 		return q.pick(c)
 	}
 	staked, sent := 0, 0
-	join := staking.Move{Reason: "Staked", Done: "staked", Note: staking.NoteJoined, Send: func(ctx context.Context, v census.Validator, k keys.Validator) (chain.Receipt, error) {
-		return send(ctx, s, v, k, q.displace)
+	join := staking.Move{Reason: "Staked", Done: "staked", Note: staking.NoteJoined, Send: func(ctx context.Context, x *staking.Sender, v census.Validator, k keys.Validator) (chain.Receipt, error) {
+		return send(ctx, s, x, v, k, q.displace)
 	}}
 	for {
 		batch, err := staking.NextBatch(ctx, s, c.JoinTimeout, c.SettleTimeout, pick)
@@ -235,13 +235,13 @@ func unproven(c *census.Census) []string {
 }
 
 // send stakes or unjails one validator.
-func send(ctx context.Context, s *step.Session, v census.Validator, k keys.Validator, displace chain.Displace) (chain.Receipt, error) {
+func send(ctx context.Context, s *step.Session, x *staking.Sender, v census.Validator, k keys.Validator, displace chain.Displace) (chain.Receipt, error) {
 	if v.Record.Status == chain.Jailed {
-		return staking.Unjail(ctx, s, k, displace)
+		return x.Unjail(ctx, k, displace)
 	}
 	r := chain.StakeRequest{Keys: k, Amount: s.Network.Spec.Stake.Amount, Displace: displace}
 	r.Moniker, r.Profile = staking.Profile(s, v.Ordinal)
-	return staking.Transact(ctx, s, k, v1alpha1.TxStake, func(origin chain.Origin) (chain.Receipt, error) {
+	return x.Transact(ctx, k, v1alpha1.TxStake, func(origin chain.Origin) (chain.Receipt, error) {
 		r.Origin = origin
 		if err := s.Adapter.Preflight(ctx, r); err != nil {
 			return chain.Receipt{}, unsent{err}

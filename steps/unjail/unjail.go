@@ -64,8 +64,8 @@ func Validator(ctx context.Context, s *step.Session, ordinal int, limits Limits)
 	if len(batch) > 0 {
 		_, failed, err := staking.SendBatch(ctx, s, batch, staking.Move{
 			Reason: "Unjailed", Done: "unjailed", Note: staking.NoteJoined,
-			Send: func(ctx context.Context, v census.Validator, k keys.Validator) (chain.Receipt, error) {
-				return staking.Unjail(ctx, s, k, plan.Displacing(before, v.Record.Power))
+			Send: func(ctx context.Context, x *staking.Sender, v census.Validator, k keys.Validator) (chain.Receipt, error) {
+				return x.Unjail(ctx, k, plan.Displacing(before, v.Record.Power))
 			},
 		})
 		if err := errors.Join(fault.ByOrdinal(failed), err); err != nil {

@@ -51,8 +51,8 @@ func unstake(ctx context.Context, s *step.Session, c Config) (step.Result, error
 	}
 	leave := staking.Move{
 		Reason: "Unstaked", Done: "unstaked",
-		Send: func(ctx context.Context, _ census.Validator, k keys.Validator) (chain.Receipt, error) {
-			return staking.Transact(ctx, s, k, v1alpha1.TxUnstake, func(origin chain.Origin) (chain.Receipt, error) {
+		Send: func(ctx context.Context, x *staking.Sender, _ census.Validator, k keys.Validator) (chain.Receipt, error) {
+			return x.Transact(ctx, k, v1alpha1.TxUnstake, func(origin chain.Origin) (chain.Receipt, error) {
 				return s.Adapter.Unstake(ctx, chain.UnstakeRequest{Keys: k, Origin: origin})
 			})
 		},

@@ -339,7 +339,7 @@ func rollBack(ctx context.Context, s *step.Session, ordinal int) error {
 		return err
 	}
 	for _, v := range c.Validators {
-		if v.Ordinal >= ordinal && (v.Member != nil || v.Record.Status != chain.Unstaked || workload.Ready(v.Pod)) {
+		if v.Ordinal >= ordinal && (v.Member != nil || v.Record.Status != chain.Unstaked || workload.Ready(v.Pod) || network.InFlight(s.Network, v.Ordinal) != nil) {
 			return nil // part of the network: leave it to its operator
 		}
 	}

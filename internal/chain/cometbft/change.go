@@ -84,24 +84,34 @@ func (a *Adapter) change(ctx context.Context, key ed25519.PublicKey, power int64
 
 // deliver sees a transaction, which is in no block below height, into one.
 func (a *Adapter) deliver(ctx context.Context, tx []byte, height int64, origin chain.Origin) (chain.Receipt, error) {
-	hash, scanned := comet.Hash(tx), height-1
+	sent := chain.InFlight{Hash: comet.Hash(tx), From: height - 1, Until: height + maxBlocks}
 	refusal := func(r comet.CheckResult) error {
 		return fault.New(fault.Chain, "the application rejected the transaction: code %d %s", r.Code, r.Log)
 	}
 	return chain.Deliver(ctx, a, chain.Delivery{
-		Hash: hash, Until: height + maxBlocks,
+		InFlight: sent, Find: a.finder(ctx, sent),
 		Offer: func(e chain.Endpoint) (bool, error) { return a.Offer(ctx, e, tx, refusal) },
-		Find: func(e chain.Endpoint, height int64) (*chain.Fate, error) {
-			result, err := a.FindTx(ctx, e, hash, &scanned, height)
-			switch {
-			case result == nil:
-				return nil, err
-			case result.Code != 0:
-				err = fault.New(fault.Chain, "transaction %s failed in block %d: code %d %s", hash, result.Height, result.Code, result.Log)
-			}
-			return &chain.Fate{Height: result.Height, Err: err}, nil
-		},
 	}, origin)
+}
+
+// finder returns the Find of a transaction's chain.Delivery.
+func (a *Adapter) finder(ctx context.Context, tx chain.InFlight) func(chain.Endpoint, int64) (*chain.Fate, error) {
+	scanned := tx.From
+	return func(e chain.Endpoint, height int64) (*chain.Fate, error) {
+		result, err := a.FindTx(ctx, e, tx.Hash, &scanned, height)
+		switch {
+		case result == nil:
+			return nil, err
+		case result.Code != 0:
+			err = fault.New(fault.Chain, "transaction %s failed in block %d: code %d %s", tx.Hash, result.Height, result.Code, result.Log)
+		}
+		return &chain.Fate{Height: result.Height, Err: err}, nil
+	}
+}
+
+// Outcome implements chain.Adapter. The transactions have neither a sequence nor a timeout height.
+func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (chain.Outcome, error) {
+	return chain.OutcomeByHash(ctx, a, tx, a.finder(ctx, tx))
 }
 
 // unused returns the first transaction for the change that is in no block.

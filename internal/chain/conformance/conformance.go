@@ -276,9 +276,20 @@ var errLock = fault.New(fault.LockLost, "another run holds the lock")
 func (s *suite) lostLock(t *testing.T) {
 	gate := s.gate(t)
 	r := s.stake(s.Newcomers[0])
+	var recorded chain.InFlight
+	r.Origin.Record = func(_ context.Context, tx chain.InFlight) error {
+		recorded = tx
+		return nil
+	}
 	r.Origin.Check = func(context.Context) error { return errLock }
 	_, err := gate.adapter.Stake(t.Context(), r)
 	require.ErrorIs(t, err, errLock)
+	outcome, unknown := s.adapter.Outcome(t.Context(), recorded)
+	require.NoError(t, unknown)
+	require.Positive(t, outcome.Height)
+	if !recorded.Expires || outcome.Height < recorded.Until {
+		require.Equal(t, chain.TxPending, outcome.State, "another process cannot know that it was not sent")
+	}
 	s.refused(t, err, fault.LockLost)
 	require.Empty(t, gate.broadcasts())
 	require.Equal(t, chain.Unstaked, s.record(t, s.Newcomers[0]).Status)
@@ -290,8 +301,21 @@ func (s *suite) lostAnswer(t *testing.T) {
 	var told []string
 	request := s.stake(s.Newcomers[1])
 	request.Origin.Sending = func(hash string) { told = append(told, hash) }
+	var recorded chain.InFlight
+	request.Origin.Record = func(_ context.Context, tx chain.InFlight) error {
+		recorded = tx
+		return nil
+	}
 	r := s.sure(t, gate.adapter.Stake, request)
 	s.sent(t, r)
+	require.Equal(t, r.Hash, recorded.Hash)
+	s.eventually(t, "another adapter to learn the outcome", func() error {
+		o, err := s.adapter.Outcome(t.Context(), recorded)
+		if err == nil && o.State != chain.TxIncluded && o.State != chain.TxSequenceUsed {
+			err = fmt.Errorf("the transaction is %s at height %d", o.State, o.Height)
+		}
+		return err
+	})
 	require.Contains(t, told, r.Hash, "the hash is reported before the transaction is sent")
 	require.Len(t, gate.broadcasts(), 1, "different transactions")
 	id := s.identity(t, s.Newcomers[1])

@@ -27,6 +27,7 @@ type account struct {
 	number, sequence uint64
 	key              string // type of the key that it has signed with, if it has
 	members          uint64 // of a multisig key
+	height           int64  // of the state that was read
 }
 
 // parseAccountInfo reads an answer that has the same form for accounts of every type.
@@ -107,10 +108,11 @@ func parseAccount(raw []byte) (account, error) {
 // answer differs by type.
 func (a *Adapter) info(ctx context.Context, e chain.Endpoint, address string) (account, error) {
 	request := message(nil).str(1, address)
-	acc, _, err := ask(ctx, a, e, pathAccountInfo, request, 0, parseAccountInfo)
+	acc, at, err := ask(ctx, a, e, pathAccountInfo, request, 0, parseAccountInfo)
 	if isUnknownPath(err) {
-		acc, _, err = ask(ctx, a, e, pathAccount, request, 0, parseAccount)
+		acc, at, err = ask(ctx, a, e, pathAccount, request, 0, parseAccount)
 	}
+	acc.height = at
 	return acc, err
 }
 

@@ -358,7 +358,7 @@ func TestAccountsOfAnyTypeAndAge(t *testing.T) {
 		f.old = old
 		acc, err := adapterFor(t, f).account(t.Context(), f.Endpoint, "cosmos1x")
 		require.NoError(t, err)
-		require.Equal(t, account{number: 5, sequence: 7}, acc)
+		require.Equal(t, account{number: 5, sequence: 7, height: 10}, acc)
 	}
 }
 

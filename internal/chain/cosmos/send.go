@@ -125,8 +125,8 @@ func (a *Adapter) deliver(ctx context.Context, tx signed, origin chain.Origin) (
 		return no.fault()
 	}
 	receipt, err := chain.Deliver(ctx, a, chain.Delivery{
-		Hash: tx.hash, Until: tx.timeout, Expires: !tx.lasting,
-		Offer: func(e chain.Endpoint) (bool, error) { return a.Offer(ctx, e, tx.raw, refusal) },
+		InFlight: chain.InFlight{Hash: tx.hash, Account: tx.signer, Sequence: tx.sequence, From: max(scanned, 0), Until: tx.timeout, Expires: !tx.lasting},
+		Offer:    func(e chain.Endpoint) (bool, error) { return a.Offer(ctx, e, tx.raw, refusal) },
 		Find: func(e chain.Endpoint, height int64) (*chain.Fate, error) {
 			acc, err := a.account(ctx, e, tx.signer)
 			if err != nil {

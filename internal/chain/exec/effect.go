@@ -6,6 +6,8 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -126,6 +128,7 @@ func (a *Adapter) effect(ctx context.Context, k keys.Validator, origin chain.Ori
 
 func (a *Adapter) once(ctx context.Context, d Data, id chain.Identity, secret keys.Secret, origin chain.Origin, decide decision, send bool) (chain.Receipt, error) {
 	var receipt chain.Receipt
+	var expires bool
 	err := a.Ask(ctx, func(e chain.Endpoint, n chain.Node) error {
 		record, known, err := a.record(ctx, e, n, id)
 		if err != nil {
@@ -136,6 +139,7 @@ func (a *Adapter) once(ctx context.Context, d Data, id chain.Identity, secret ke
 		if receipt.Detail = detail; err != nil || calls == nil {
 			return err
 		}
+		expires = slices.ContainsFunc(calls, setsTimeout)
 		for i := range calls {
 			if _, err := a.call(ctx, &calls[i], d, secret); err != nil {
 				return a.refusal(err)
@@ -155,7 +159,7 @@ func (a *Adapter) once(ctx context.Context, d Data, id chain.Identity, secret ke
 	if err != nil || d.Hash == "" || !send {
 		return receipt, err
 	}
-	sent, err := a.deliver(ctx, d, secret, origin)
+	sent, err := a.deliver(ctx, d, secret, expires, origin)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
@@ -172,9 +176,10 @@ func (a *Adapter) refusal(err error) error {
 }
 
 // deliver sees the signed transaction into a block.
-func (a *Adapter) deliver(ctx context.Context, d Data, secret keys.Secret, origin chain.Origin) (chain.Receipt, error) {
+func (a *Adapter) deliver(ctx context.Context, d Data, secret keys.Secret, expires bool, origin chain.Origin) (chain.Receipt, error) {
 	return chain.Deliver(ctx, a, chain.Delivery{
-		Hash: d.Hash, Until: d.TimeoutHeight,
+		InFlight: chain.InFlight{Hash: d.Hash, From: d.Height, Until: d.TimeoutHeight, Expires: expires},
+		Find:     a.finder(ctx, d, secret),
 		Offer: func(e chain.Endpoint) (bool, error) {
 			d.Node = string(e)
 			r, err := a.call(ctx, &a.Broadcast, d, secret)
@@ -190,29 +195,46 @@ func (a *Adapter) deliver(ctx context.Context, d Data, secret keys.Secret, origi
 			}
 			return false, a.refusal(fault.New(fault.Chain, "a node rejected the transaction: %s", no))
 		},
-		Find: func(e chain.Endpoint, _ int64) (*chain.Fate, error) {
-			d.Node = string(e)
-			r, err := a.call(ctx, &a.Tx, d, secret)
-			if errors.Is(err, errNotFound) {
-				return nil, nil
-			}
-			if err != nil {
-				return nil, err
-			}
-			height, err := r.number("height", true)
-			if err != nil {
-				return nil, err
-			}
-			no, err := refused(r)
-			switch {
-			case err != nil:
-				return nil, err
-			case no != "":
-				err = a.refusal(fault.New(fault.Chain, "transaction %s failed in block %d: %s", d.Hash, height, no))
-			}
-			return &chain.Fate{Height: height, Err: err}, nil
-		},
 	}, origin)
+}
+
+// finder returns the Find of a transaction's chain.Delivery.
+func (a *Adapter) finder(ctx context.Context, d Data, secret keys.Secret) func(chain.Endpoint, int64) (*chain.Fate, error) {
+	return func(e chain.Endpoint, _ int64) (*chain.Fate, error) {
+		d.Node = string(e)
+		r, err := a.call(ctx, &a.Tx, d, secret)
+		if errors.Is(err, errNotFound) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		height, err := r.number("height", true)
+		if err != nil {
+			return nil, err
+		}
+		no, err := refused(r)
+		switch {
+		case err != nil:
+			return nil, err
+		case no != "":
+			err = a.refusal(fault.New(fault.Chain, "transaction %s failed in block %d: %s", d.Hash, height, no))
+		}
+		return &chain.Fate{Height: height, Err: err}, nil
+	}
+}
+
+// Outcome implements chain.Adapter. The tool does not report the sequence that it has signed.
+func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (chain.Outcome, error) {
+	d := Data{ChainID: a.ChainID(), Denom: a.Denom, Hash: tx.Hash, Height: tx.From, TimeoutHeight: tx.Until}
+	return chain.OutcomeByHash(ctx, a, tx, a.finder(ctx, d, nil))
+}
+
+// setsTimeout reports whether a command gives its transaction the timeout height.
+func setsTimeout(c Command) bool {
+	return slices.ContainsFunc(slices.AppendSeq(slices.Clone(c.Args), maps.Values(c.Files)), func(text string) bool {
+		return slices.ContainsFunc(placeholder.FindAllStringSubmatch(text, -1), func(m []string) bool { return m[1] == "TimeoutHeight" })
+	})
 }
 
 // refused returns what the chain says of a transaction that it doesn't take, "" if it does.

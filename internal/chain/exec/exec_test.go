@@ -237,3 +237,10 @@ func FuzzAnswers(f *testing.F) {
 		_ = redact(text, keys.Secret(secretWords), text)
 	})
 }
+
+func TestOnlyACommandThatUsesTheTimeoutHeightLetsItsTransactionExpire(t *testing.T) {
+	t.Parallel()
+	require.True(t, setsTimeout(Command{Args: []string{"--timeout-height", "{{ .TimeoutHeight }}"}}))
+	require.True(t, setsTimeout(Command{Files: map[string]string{"tx.json": `{"timeout_height":"{{.TimeoutHeight}}"}`}}))
+	require.False(t, setsTimeout(Command{Args: []string{"--height", "{{.Height}}", "TimeoutHeight"}}))
+}

@@ -187,10 +187,10 @@ func (a *Adapter) effect(ctx context.Context, k keys.Validator, origin chain.Ori
 // deliver sees a transaction into a block. Nodes drop one that isn't valid without a word.
 func (a *Adapter) deliver(ctx context.Context, s signer, c change, origin chain.Origin) (chain.Receipt, error) {
 	request := map[string]string{"address": hex.EncodeToString(s.address), "raw_hex_bytes": hex.EncodeToString(c.tx)}
-	h := hash(c.tx)
-	scanned := max(c.height-a.blocks, 0) // a run before may have sent it
+	// An earlier run may have sent the same bytes.
+	sent := chain.InFlight{Hash: strings.ToUpper(hash(c.tx)), From: max(c.height-a.blocks, 0), Until: c.height + a.blocks}
 	return chain.Deliver(ctx, a, chain.Delivery{
-		Hash: strings.ToUpper(h), Until: c.height + a.blocks,
+		InFlight: sent, Find: a.finder(ctx, sent),
 		Offer: func(e chain.Endpoint) (bool, error) {
 			err := a.call(ctx, e, http.MethodPost, "/v1/client/broadcast_tx_sync", request, nil)
 			if errors.Is(err, errCommitted) {
@@ -198,23 +198,38 @@ func (a *Adapter) deliver(ctx context.Context, s signer, c change, origin chain.
 			}
 			return fault.Is(err, fault.Transient) && !chain.Unsent(err), err
 		},
-		Find: func(e chain.Endpoint, height int64) (*chain.Fate, error) {
-			for ; scanned < height; scanned++ {
-				b, err := a.block(ctx, e, scanned+1)
-				if err != nil {
-					return nil, err
-				}
-				for _, tx := range b.Transactions {
-					switch {
-					case tx.Tx.Hash != h:
-					case tx.ResultCode != 0:
-						return &chain.Fate{Err: fault.New(fault.Chain, "transaction %s failed in block %d: code %d", h, scanned+1, tx.ResultCode)}, nil
-					default:
-						return &chain.Fate{Height: scanned + 1}, nil
-					}
+	}, origin)
+}
+
+// finder returns the Find of a transaction's chain.Delivery.
+func (a *Adapter) finder(ctx context.Context, sent chain.InFlight) func(chain.Endpoint, int64) (*chain.Fate, error) {
+	h, scanned := strings.ToLower(sent.Hash), sent.From
+	return func(e chain.Endpoint, height int64) (*chain.Fate, error) {
+		for ; scanned < height; scanned++ {
+			b, err := a.block(ctx, e, scanned+1)
+			if err != nil {
+				return nil, err
+			}
+			for _, tx := range b.Transactions {
+				switch {
+				case tx.Tx.Hash != h:
+				case tx.ResultCode != 0:
+					return &chain.Fate{Err: fault.New(fault.Chain, "transaction %s failed in block %d: code %d", h, scanned+1, tx.ResultCode)}, nil
+				default:
+					return &chain.Fate{Height: scanned + 1}, nil
 				}
 			}
-			return nil, nil
-		},
-	}, origin)
+		}
+		return nil, nil
+	}
+}
+
+// Outcome implements chain.Adapter. The transactions have neither a sequence nor a timeout height.
+// Each block costs a request, so a transaction that is included late stays pending; the validator's
+// record shows its effect.
+func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (chain.Outcome, error) {
+	find := a.finder(ctx, tx)
+	return chain.OutcomeByHash(ctx, a, tx, func(e chain.Endpoint, height int64) (*chain.Fate, error) {
+		return find(e, min(height, tx.Until+a.blocks))
+	})
 }

@@ -60,7 +60,7 @@ const (
 var Kinds = []Kind{
 	Wish, Replicas, OutOfBounds, Unstaked, Staked, Jailed, Tombstoned, Waiting, Silent, PodMissing, PodStuck, Foreign, StateLost, RunDied, TemplateWaits,
 	OrderChanged, OrderContradicted, Halted, TransitionPending, MixedRevisions, StrategyOverridden, UpgradePending, UpgradeIncomplete,
-	Diverged, HaltHeightPending, NodeLost,
+	Diverged, HaltHeightPending, NodeLost, TransactionPending,
 }
 
 // Options of a comparison.
@@ -111,6 +111,7 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 		f.add(Foreign, m.Address, fmt.Sprintf("has voting power %d of %d and is not managed by this network", m.Power, c.Power.Total), "none: external validator")
 	}
 	f.record()
+	f.transactions()
 	accepted := f.accepted()
 	f.decide()
 	// Accepted work comes first. A halted chain may need its pods back before anything can be proven.

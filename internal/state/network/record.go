@@ -85,6 +85,8 @@ const (
 	ReasonAllSigning        = "AllSigning"
 	ReasonNotAllSigning     = "NotAllSigning"
 	ReasonTransitionPending = "TransitionPending"
+	// ReasonTransactionPending: the outcome of a transaction is not known yet.
+	ReasonTransactionPending = "TransactionPending"
 	// ReasonUnreachable: no census is possible, because no node responds or none is synced.
 	ReasonUnreachable = "ChainUnreachable"
 	// ReasonUnverified: a run has failed, and the chain has not been checked since.
@@ -199,6 +201,9 @@ func readiness(n *v1alpha1.ValidatorNetwork, f Facts) (ready bool, reason, messa
 	if pending := DescribeTransitions(n); pending != "" {
 		return false, ReasonTransitionPending, "in progress: " + pending
 	}
+	if sent := WithTxInFlight(n); len(sent) > 0 {
+		return false, ReasonTransactionPending, "a transaction may still be included for " + fault.Several(workload.OrderOf(n).Names(sent))
+	}
 	st, want := &n.Status, Target(n, f)
 	wanted, _ := workload.OrderOf(n).First(int(want)) // too few names are told of where they count
 	here := want - int32(len(wanted)-len(wanted.Without(census.Elsewhere(n))))
@@ -227,7 +232,7 @@ func overridden(n *v1alpha1.ValidatorNetwork, f Facts) {
 func Forget(n *v1alpha1.ValidatorNetwork, c *census.Census) (changed bool) {
 	for _, v := range c.Validators {
 		e := Entry(n, v.Ordinal)
-		if e != nil && e.State == unknown && e.Transition == nil && v.Pod == nil && v.Member == nil && v.Record.Status == chain.Unstaked {
+		if e != nil && e.State == unknown && e.Transition == nil && e.InFlight == nil && v.Pod == nil && v.Member == nil && v.Record.Status == chain.Unstaked {
 			n.Status.Roster = slices.DeleteFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return int(e.Ordinal) == v.Ordinal })
 			changed = true
 		}

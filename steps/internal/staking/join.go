@@ -23,9 +23,9 @@ func Profile(s *step.Session, ordinal int) (moniker string, profile chain.Profil
 }
 
 // Unjail sends a validator's unjail transaction. The caller has checked its node and the quorum.
-func Unjail(ctx context.Context, s *step.Session, k keys.Validator, displace chain.Displace) (chain.Receipt, error) {
-	return Transact(ctx, s, k, v1alpha1.TxUnjail, func(origin chain.Origin) (chain.Receipt, error) {
-		return s.Adapter.Unjail(ctx, chain.UnstakeRequest{Keys: k, Origin: origin, Displace: displace})
+func (x *Sender) Unjail(ctx context.Context, k keys.Validator, displace chain.Displace) (chain.Receipt, error) {
+	return x.Transact(ctx, k, v1alpha1.TxUnjail, func(origin chain.Origin) (chain.Receipt, error) {
+		return x.s.Adapter.Unjail(ctx, chain.UnstakeRequest{Keys: k, Origin: origin, Displace: displace})
 	})
 }
 

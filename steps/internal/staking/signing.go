@@ -43,8 +43,9 @@ func offlineSigner(s *step.Session) (chain.OfflineSigner, error) {
 // Transact runs one of the adapter's effects for a validator. In a network that signs offline, the
 // effect sends the run's signed transaction. Without one, the unsigned transaction is recorded in
 // the roster, and the error is a fault.SignatureRequired.
-func Transact(ctx context.Context, s *step.Session, k keys.Validator, kind v1alpha1.TxKind, effect func(chain.Origin) (chain.Receipt, error)) (chain.Receipt, error) {
-	origin, name := s.Origin(k.Ordinal), s.Order.Name(k.Ordinal)
+func (x *Sender) Transact(ctx context.Context, k keys.Validator, kind v1alpha1.TxKind, effect func(chain.Origin) (chain.Receipt, error)) (chain.Receipt, error) {
+	s := x.s
+	origin, name := x.origin(k.Ordinal, kind), s.Order.Name(k.Ordinal)
 	if !s.Network.Spec.Keys.Offline {
 		return effect(origin)
 	}

@@ -3,6 +3,8 @@
 //
 // A batch is sent only after the previous batch has taken effect, and never to a halted chain. The
 // caller chooses the validators: the package does not check that a batch keeps the quorum.
+//
+// Each transaction is in the roster from before its broadcast until its outcome is known.
 package staking
 
 import (
@@ -39,6 +41,10 @@ type Pick struct {
 // is left. pick chooses them at each poll, and its error ends the wait. proven bounds the wait for
 // the previous batch to take effect and sign. settle bounds the wait for a refusal to clear.
 func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, pick func(*census.Census) (Pick, error)) (batch []census.Validator, err error) {
+	// The plan has not waited if the chain was halted.
+	if err := AwaitInFlight(ctx, s); err != nil {
+		return nil, err
+	}
 	start := time.Now()
 	first := s.PassedHeight(start)
 	err = s.WaitBlocks(ctx, "the next batch", proven, poll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
@@ -94,7 +100,7 @@ func Moving(c *census.Census) (names []string) {
 // Move is what is done to each validator of a batch.
 type Move struct {
 	// Send sends one validator's transaction, if it needs one.
-	Send func(ctx context.Context, v census.Validator, k keys.Validator) (chain.Receipt, error)
+	Send func(ctx context.Context, x *Sender, v census.Validator, k keys.Validator) (chain.Receipt, error)
 	// Reason and Done are the event's reason and verb, such as Staked and staked.
 	Reason, Done string
 	// Note records a receipt in the roster.
@@ -114,9 +120,10 @@ func SendBatch(ctx context.Context, s *step.Session, batch []census.Validator, m
 		return 0, nil, err
 	}
 	var wg sync.WaitGroup
+	x := NewSender(s)
 	receipts, errs := make([]chain.Receipt, len(batch)), make([]error, len(batch))
 	for i, v := range batch {
-		wg.Go(func() { receipts[i], errs[i] = sendOne(ctx, s, m, v, ks[v.Ordinal]) })
+		wg.Go(func() { receipts[i], errs[i] = sendOne(ctx, x, m, v, ks[v.Ordinal]) })
 	}
 	wg.Wait()
 	failed = map[int]error{}
@@ -132,7 +139,7 @@ func SendBatch(ctx context.Context, s *step.Session, batch []census.Validator, m
 			s.Event(ctx, network.Normal, m.Reason, fmt.Sprintf("%s %s: transaction %s in block %d", s.Order.Title(v.Ordinal), m.Done, r.Hash, r.Height))
 		}
 	}
-	_, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) (changed bool) {
+	err = x.Close(ctx, func(n *v1alpha1.ValidatorNetwork) (changed bool) {
 		for i, v := range batch {
 			if errs[i] == nil {
 				m.Note(network.Ensure(n, v.Ordinal), receipts[i])
@@ -144,7 +151,8 @@ func SendBatch(ctx context.Context, s *step.Session, batch []census.Validator, m
 	return sent, failed, err
 }
 
-func sendOne(ctx context.Context, s *step.Session, m Move, v census.Validator, k keys.Validator) (chain.Receipt, error) {
+func sendOne(ctx context.Context, x *Sender, m Move, v census.Validator, k keys.Validator) (chain.Receipt, error) {
+	s := x.s
 	if k.OperatorAddress == "" && len(k.Operator) == 0 && v.Record.Operator != "" {
 		k.OperatorAddress = v.Record.Operator
 	}
@@ -161,5 +169,5 @@ func sendOne(ctx context.Context, s *step.Session, m Move, v census.Validator, k
 		return chain.Receipt{}, fault.New(fault.Refused, "the keys in %s changed during the run: their address was %s and is now %s", k.Source, v.Identity.Address, id.Address).
 			Hint("start a new run")
 	}
-	return m.Send(ctx, v, k)
+	return m.Send(ctx, x, v, k)
 }

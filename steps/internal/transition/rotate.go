@@ -22,6 +22,9 @@ import (
 func (g *Gate) RotateOnChain(ctx context.Context, ordinal int, limit step.Limit) (message string, err error) {
 	t, title := g.pending(ordinal), g.s.Order.Title(ordinal)
 	message = fmt.Sprintf("the chain has consensus key %s for %s", t.ToKey, title)
+	if err := staking.AwaitTx(ctx, g.s, ordinal); err != nil {
+		return "", err
+	}
 	if !g.rotated(ctx, ordinal) {
 		r, err := g.sendRotation(ctx, ordinal)
 		if err != nil || g.pending(ordinal) == nil {
@@ -35,7 +38,7 @@ func (g *Gate) RotateOnChain(ctx context.Context, ordinal int, limit step.Limit)
 			}
 		}
 	}
-	if err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.Ensure(n, ordinal).Address = t.ToKey }); err != nil {
+	if err := g.noteRotated(ctx, ordinal); err != nil {
 		return "", err
 	}
 	// A node with a key of its own does not listen for a signer until it is restarted.
@@ -43,6 +46,38 @@ func (g *Gate) RotateOnChain(ctx context.Context, ordinal int, limit step.Limit)
 		err = g.awaitSwap(ctx, ordinal)
 	}
 	return message, err
+}
+
+// noteRotated records that the chain has the new key. The validator's outage starts here, however
+// long the run has waited before, so its deadline is computed again.
+func (g *Gate) noteRotated(ctx context.Context, ordinal int) error {
+	t := g.pending(ordinal)
+	if t.JailHeight > 0 {
+		if height, blocks, err := g.jailWindow(ctx, ordinal); err != nil {
+			g.s.Log.Warn("the jail deadline from before the rotation stays", "validator", g.s.ID(ordinal), "error", step.Line(err))
+		} else if height > t.Height {
+			t.Height, t.JailHeight = height, height+blocks
+		}
+	}
+	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		network.Ensure(n, ordinal).Address = t.ToKey
+		network.SetTransition(n, ordinal, t)
+	})
+}
+
+// jailWindow returns a height, and how many blocks the validator of a rotation may miss after it.
+// The chain may count the missed blocks under either key.
+func (g *Gate) jailWindow(ctx context.Context, ordinal int) (height, blocks int64, err error) {
+	jailer, ok := g.s.Adapter.(chain.Jailer)
+	if !ok {
+		return 0, 0, nil
+	}
+	t, operator := g.pending(ordinal), network.Entry(g.s.Network, ordinal).Operator
+	id := chain.Identity{Operator: operator, Address: t.ToKey}
+	r, errRecord := g.s.Adapter.Record(ctx, id)
+	withNew, errNew := jailer.MayMiss(ctx, id)
+	withOld, errOld := jailer.MayMiss(ctx, chain.Identity{Operator: operator, Address: t.FromKey})
+	return r.Height, min(withNew, withOld), errors.Join(errRecord, errNew, errOld)
 }
 
 // rotated reports whether the chain is known to have the transition's new key.
@@ -55,7 +90,8 @@ func (g *Gate) rotated(ctx context.Context, ordinal int) bool {
 	return err == nil && r.Address == t.ToKey
 }
 
-// inFlight is how many blocks a transaction of an interrupted run may take to show in the record.
+// inFlight is how many blocks a transaction that an earlier release has sent, and not recorded, may
+// take to show in the record.
 const inFlight = 10
 
 // sendRotation sends the transaction. It drops the transition if the key stays as it is.
@@ -96,13 +132,26 @@ func SendRotation(ctx context.Context, s *step.Session, ordinal int) (chain.Rece
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return staking.Transact(ctx, s, k, v1alpha1.TxRotate, func(origin chain.Origin) (chain.Receipt, error) {
+	x := staking.NewSender(s)
+	r, err := x.Transact(ctx, k, v1alpha1.TxRotate, func(origin chain.Origin) (chain.Receipt, error) {
 		return rotator.Rotate(ctx, chain.UnstakeRequest{Keys: k, Origin: origin})
 	})
+	// A transaction that stays in the roster is settled by the next run, and must not delay the restart.
+	if err := x.Close(ctx, func(*v1alpha1.ValidatorNetwork) bool { return false }); err != nil {
+		s.Log.Warn("cannot record the outcome of the transaction", "validator", s.ID(ordinal), "error", step.Line(err))
+	}
+	return r, err
 }
 
 // abandonRotation drops the transition unless a transaction of an interrupted run takes effect.
+// The transition stalls while such a transaction is pending.
 func (g *Gate) abandonRotation(ctx context.Context, ordinal int) error {
+	if err := staking.AwaitTx(ctx, g.s, ordinal); err != nil {
+		return err
+	}
+	if tx := network.InFlight(g.s.Network, ordinal); tx != nil && tx.Kind == v1alpha1.TxRotate {
+		return g.Stall(ctx, workload.Wanted{ordinal}, staking.RefusePending(g.s, ordinal))
+	}
 	var rotated bool
 	limit := step.Limit{Blocks: 2 * inFlight, Floor: time.Minute}
 	err := g.s.WaitBlocks(ctx, "a rotation that may have been sent", limit, g.patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {

@@ -237,7 +237,7 @@ func (a *Adapter) send(ctx context.Context, tx Tx, k keys.Validator, origin chai
 		tx.Timeout = until
 	}
 	receipt, err := chain.Deliver(ctx, a, chain.Delivery{
-		Hash: tx.Hash, Until: until, Expires: tx.Timeout > 0,
+		InFlight: chain.InFlight{Hash: tx.Hash, Account: tx.Operator, Sequence: uint64(tx.Sequence), From: before.Node.Height, Until: until, Expires: tx.Timeout > 0},
 		Offer: func(e chain.Endpoint) (bool, error) {
 			_, err := a.query(ctx, e, Query{Method: MethodBroadcast, Tx: tx})
 			return true, err
@@ -259,4 +259,29 @@ func (a *Adapter) send(ctx context.Context, tx Tx, k keys.Validator, origin chai
 	}
 	receipt.Effective, receipt.Detail = receipt.Height+2, string(tx.Message)+" "+tx.Operator
 	return receipt, nil
+}
+
+// Outcome implements chain.Adapter.
+func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (o chain.Outcome, err error) {
+	err = a.Ask(ctx, func(e chain.Endpoint, _ chain.Node) error {
+		// The record has the height of the state, and is read first so that the others are not older.
+		var answers []Answer
+		for _, method := range []Method{methodRecord, methodResult, methodCheck} {
+			r, err := a.query(ctx, e, Query{Method: method, Tx: Tx{Hash: tx.Hash, Operator: tx.Account}})
+			if err != nil {
+				return err
+			}
+			answers = append(answers, r)
+		}
+		switch o = (chain.Outcome{State: chain.TxPending, Height: answers[0].Record.Height}); {
+		case answers[1].Result.Height > 0:
+			o.State = chain.TxIncluded
+		case uint64(answers[2].Sequence) > tx.Sequence:
+			o.State = chain.TxSequenceUsed
+		case tx.Expires && o.Height >= tx.Until:
+			o.State = chain.TxExpired
+		}
+		return nil
+	})
+	return o, err
 }

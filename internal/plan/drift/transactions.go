@@ -1,0 +1,22 @@
+package drift
+
+import (
+	"fmt"
+
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// TransactionPending is the difference of a transaction that may still be included in a block.
+const TransactionPending = Kind(network.ReasonTransactionPending)
+
+// transactions reports the transactions in flight. A repair waits for them by itself.
+func (f *finder) transactions() {
+	for _, o := range network.WithTxInFlight(f.n) {
+		tx := network.InFlight(f.n, o)
+		found, answer := fmt.Sprintf("has %s transaction %s in flight", tx.Kind, tx.Hash), fmt.Sprintf("none: runs wait for it up to block %d", tx.Until)
+		if !tx.Expires && f.c.Height >= tx.Until {
+			answer = "not repaired: " + network.TxAdvice(f.n, o)
+		}
+		f.add(TransactionPending, f.order.Name(o), found, answer)
+	}
+}

@@ -1,0 +1,90 @@
+package network
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// ForgetTxAnnotation on a ValidatorNetwork has the hash of a transaction in flight for which no run
+// is to wait.
+const ForgetTxAnnotation = "rollcall.dev/forget-transaction"
+
+// InFlight returns a copy of a validator's transaction in flight; nil if there is none.
+func InFlight(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.InFlightTx {
+	if e := Entry(n, ordinal); e != nil {
+		return e.InFlight.DeepCopy()
+	}
+	return nil
+}
+
+// WithTxInFlight returns the validators that have a transaction in flight.
+func WithTxInFlight(n *v1alpha1.ValidatorNetwork) (ordinals workload.Wanted) {
+	for _, e := range n.Status.Roster {
+		if e.InFlight != nil {
+			ordinals = append(ordinals, int(e.Ordinal))
+		}
+	}
+	return ordinals
+}
+
+// StoredTx converts an adapter's transaction for the roster.
+func StoredTx(kind v1alpha1.TxKind, tx chain.InFlight) *v1alpha1.InFlightTx {
+	stored := &v1alpha1.InFlightTx{Kind: kind, Hash: tx.Hash, Account: tx.Account, Height: tx.From, Until: tx.Until, Expires: tx.Expires}
+	if tx.Account != "" {
+		stored.Sequence = strconv.FormatUint(tx.Sequence, 10)
+	}
+	return stored
+}
+
+// SentTx is the inverse of StoredTx.
+func SentTx(stored *v1alpha1.InFlightTx) (tx chain.InFlight, err error) {
+	tx = chain.InFlight{Hash: stored.Hash, Account: stored.Account, From: stored.Height, Until: stored.Until, Expires: stored.Expires}
+	if tx.Account != "" {
+		if tx.Sequence, err = strconv.ParseUint(stored.Sequence, 10, 64); err != nil {
+			err = fault.New(fault.Config, "read the sequence of transaction %s in status.roster: %w", tx.Hash, err)
+		}
+	}
+	return tx, err
+}
+
+// SettleTx removes a validator's transaction in flight if it has the hash, and reports whether it
+// had. A rotation that has stalled for that transaction can then continue.
+func SettleTx(n *v1alpha1.ValidatorNetwork, ordinal int, hash string) bool {
+	e := Entry(n, ordinal)
+	if e == nil || e.InFlight == nil || e.InFlight.Hash != hash {
+		return false
+	}
+	if t := e.Transition; t != nil && t.Kind == v1alpha1.TransitionRotate && e.InFlight.Kind == v1alpha1.TxRotate {
+		t.Stalled = ""
+	}
+	e.InFlight = nil
+	return true
+}
+
+// TxAdvice lists the ways to end the wait for a validator's transaction that has no timeout height.
+func TxAdvice(n *v1alpha1.ValidatorNetwork, ordinal int) string {
+	tx, name := InFlight(n, ordinal), workload.OrderOf(n).Name(ordinal)
+	var advice string
+	switch {
+	case Prepared(n, ordinal).Pending():
+		advice = "send it again with kubectl rollcall tx submit FILE"
+	case tx.Kind == v1alpha1.TxUnjail || tx.Kind == v1alpha1.TxRotate:
+		advice = fmt.Sprintf("send it again with kubectl rollcall %s %s", tx.Kind, name)
+	default:
+		advice = fmt.Sprintf("send it again with kubectl rollcall scale %d", Target(n, Facts{}))
+	}
+	if tx.Account != "" {
+		advice += fmt.Sprintf(", or invalidate it with any other transaction of account %s", tx.Account)
+	}
+	return advice + "; " + ForgetAdvice(n, tx)
+}
+
+// ForgetAdvice is the command with which a user accepts that a transaction may take effect unnoticed.
+func ForgetAdvice(n *v1alpha1.ValidatorNetwork, tx *v1alpha1.InFlightTx) string {
+	return fmt.Sprintf("if no node has it any more, run: kubectl -n %s annotate --overwrite vnet %s %s=%s", n.Namespace, n.Name, ForgetTxAnnotation, tx.Hash)
+}

@@ -1,0 +1,127 @@
+package staking
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// gather is how long a write of the roster waits for the other transactions of its batch. With a
+// write for each, a large batch would use up its timeout heights on conflicts.
+const gather = 50 * time.Millisecond
+
+// Sender records transactions in the roster before their broadcast. Its Transact may be called
+// concurrently for different validators.
+type Sender struct {
+	s *step.Session
+
+	mu sync.Mutex
+	// next is the write that still accepts transactions, and last the newest one; nil for none.
+	next, last *rosterWrite
+	// settled has, by ordinal, what replaces the record of a transaction that needs no watching.
+	settled map[int]*v1alpha1.InFlightTx
+}
+
+// rosterWrite is one write of the roster.
+type rosterWrite struct {
+	txs  map[int]*v1alpha1.InFlightTx
+	done chan struct{}
+	err  error
+}
+
+// NewSender returns a Sender for a run that holds the lock.
+func NewSender(s *step.Session) *Sender {
+	return &Sender{s: s, settled: map[int]*v1alpha1.InFlightTx{}}
+}
+
+// origin returns the origin of a validator's transactions of one kind.
+func (x *Sender) origin(ordinal int, kind v1alpha1.TxKind) chain.Origin {
+	origin, earlier := x.s.Origin(ordinal), network.InFlight(x.s.Network, ordinal)
+	if control.Disabled("record-transactions") {
+		return origin
+	}
+	origin.Record = func(ctx context.Context, tx chain.InFlight) error {
+		err := x.record(ctx, ordinal, network.StoredTx(kind, tx))
+		if err != nil { // the write may have succeeded
+			origin.Settled(false)
+		}
+		return err
+	}
+	origin.Settled = func(final bool) {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		// Otherwise an earlier transaction that this one was to repeat may still be included.
+		if final {
+			earlier = nil
+		}
+		x.settled[ordinal] = earlier
+	}
+	return origin
+}
+
+// record writes a transaction to the roster, together with those that arrive at the same time.
+func (x *Sender) record(ctx context.Context, ordinal int, tx *v1alpha1.InFlightTx) error {
+	x.mu.Lock()
+	w, previous, first := x.next, x.last, x.next == nil
+	if first {
+		w = &rosterWrite{txs: map[int]*v1alpha1.InFlightTx{}, done: make(chan struct{})}
+		x.next, x.last = w, w
+	}
+	w.txs[ordinal] = tx
+	delete(x.settled, ordinal)
+	x.mu.Unlock()
+	if first {
+		time.Sleep(gather)
+		if previous != nil {
+			<-previous.done
+		}
+		x.mu.Lock()
+		x.next = nil
+		x.mu.Unlock()
+		w.err = x.write(ctx, w.txs)
+		close(w.done)
+	}
+	<-w.done
+	return w.err
+}
+
+func (x *Sender) write(ctx context.Context, txs map[int]*v1alpha1.InFlightTx) error {
+	n, err := x.s.Store.UpdateStatus(ctx, x.s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		for o, tx := range txs {
+			network.Ensure(n, o).InFlight = tx.DeepCopy()
+		}
+		return true
+	})
+	if err != nil {
+		return err
+	}
+	for o := range txs {
+		if network.InFlight(n, o) == nil { // the API server prunes unknown fields
+			return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.roster.inFlight, so no later run could wait for the transaction").
+				Hint("update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -")
+		}
+	}
+	return nil
+}
+
+// Close removes the records of the transactions whose outcome is known, and refreshes the session's
+// roster. note adds to the same write, and reports whether it has changed the status.
+func (x *Sender) Close(ctx context.Context, note func(*v1alpha1.ValidatorNetwork) bool) error {
+	n, err := x.s.Store.UpdateStatus(ctx, x.s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		for o, tx := range x.settled {
+			network.Ensure(n, o).InFlight = tx.DeepCopy()
+		}
+		return note(n) || len(x.settled) > 0
+	})
+	if err == nil {
+		x.s.Network.Status.Roster = n.Status.Roster
+	}
+	return err
+}
