@@ -5,9 +5,10 @@ import "slices"
 var recoverOperation = Operation{
 	Name:  Recover,
 	Title: "Restart all validators of a halted chain",
-	Description: `Proves that the chain is halted, restarts all validators together with the current pod
-template, starts the missing pods, and verifies that they sign new blocks. No pod template,
-block or signing state is rolled back. A running chain is refused.`,
+	Description: `Proves that the chain is halted, restarts all validators together, starts the missing
+pods, and verifies that they sign new blocks. The pods get the current pod template. With an
+image that the template lacks, a change that was pending before the halt is reverted first.
+No block or signing state is rolled back. A running chain is refused.`,
 	Activity: "restarts the halted chain",
 	Steps:    slices.Concat(begin, []Step{{Name: "restart-chain", Summary: "restart all validators together and verify new blocks"}}, end),
 	Own: []Parameter{

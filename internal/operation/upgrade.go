@@ -27,7 +27,7 @@ reconcile CronJob carries out the upgrade.`,
 	},
 	Command: Command{
 		Name: Upgrade, Argument: ParamImage, Args: "[IMAGE]", Exclusive: []string{"height", "halt-height"},
-		Notes: "Without an image, the pods get their current pod template.",
+		Notes: "The pods keep their running revision apart from the image. They get the pod template if it has that image, or if no image is given.",
 		Example: `  kubectl rollcall upgrade registry.example.com/chain:v2
   kubectl rollcall upgrade registry.example.com/chain:v2.0.1 --halt-height 48000
   kubectl rollcall upgrade --dry-run`,

@@ -30,6 +30,9 @@ func NextHaltHeight(n *v1alpha1.ValidatorNetwork, height int64) (next int64) {
 // HaltHeightChange is what a roll must do so that the nodes' halt height matches spec.upgrades.
 type HaltHeightChange struct {
 	Height int64 // 0 removes the setting
+	// Abandoned is a halt height of spec.upgrades that is too near to reach every node. The change
+	// removes it, because the nodes without it would execute that block with the previous binary.
+	Abandoned int64
 	// Templates and Pods are the validators whose pod template, or pod, has another value.
 	Templates, Pods workload.Wanted
 }
@@ -40,12 +43,38 @@ func (h HaltHeightChange) Empty() bool { return len(h.Templates)+len(h.Pods) == 
 // PendingHaltHeight compares the nodes' halt height with spec.upgrades. It is empty on a halted
 // chain, where no roll is possible. The setting of a started upgrade leaves with that upgrade.
 func PendingHaltHeight(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted workload.Wanted) HaltHeightChange {
-	h := HaltHeightChange{Height: NextHaltHeight(n, c.Height)}
+	height := NextHaltHeight(n, c.Height)
 	if c.Halted() {
-		return h
+		return HaltHeightChange{Height: height}
 	}
+	set, removal := changeTo(n, c, wanted, height), changeTo(n, c, wanted, 0)
+	if len(set.Pods) == 0 || height == 0 {
+		return set
+	}
+	// A roll starts only while there is time to restart every node, so that the way back is open if
+	// it fails. Once it is too late for both directions, the shorter one is the better chance.
+	left, lacking, having := height-c.Height, len(set.Pods), len(removal.Pods.Without(set.Pods))
+	if left >= restartBlocks(n, c, lacking+having) || having >= lacking && left < restartBlocks(n, c, having) {
+		return set
+	}
+	removal.Abandoned = height
+	return removal
+}
+
+// restartBlocks is how many blocks a roll of some pods may take; 0 if the block interval is unknown.
+func restartBlocks(n *v1alpha1.ValidatorNetwork, c *census.Census, pods int) int64 {
+	if c.Interval <= 0 {
+		return 0
+	}
+	each := RestartTime(n) + time.Duration(2*n.Spec.Safety.SignedBlocks)*c.Interval
+	return int64(time.Duration(pods) * each / c.Interval)
+}
+
+func changeTo(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted workload.Wanted, height int64) HaltHeightChange {
+	h := HaltHeightChange{Height: height}
+	// The record of an upgrade is one block higher if its nodes halted late.
 	wrong := func(height int64) bool {
-		return height != h.Height && !slices.ContainsFunc(n.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool { return height > 0 && u.Height == height })
+		return height != h.Height && !slices.ContainsFunc(n.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool { return height > 0 && (u.Height == height || u.Height == height+1) })
 	}
 	for _, o := range Covered(c, wanted) {
 		unit := c.Units.Each[o]
@@ -59,17 +88,12 @@ func PendingHaltHeight(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted wo
 	return h
 }
 
-// RefuseLate refuses a roll that the halt height could overtake. The nodes without the setting
-// would then execute that block with the previous binary.
+// RefuseLate returns the refusal of an abandoned halt height.
 func (h HaltHeightChange) RefuseLate(n *v1alpha1.ValidatorNetwork, c *census.Census) error {
-	if h.Height == 0 || len(h.Pods) == 0 || c.Interval <= 0 {
+	if h.Abandoned == 0 {
 		return nil
 	}
-	each := RestartTime(n) + time.Duration(2*n.Spec.Safety.SignedBlocks)*c.Interval
-	need := int64(time.Duration(len(h.Pods)) * each / c.Interval)
-	if h.Height-c.Height >= need {
-		return nil
-	}
-	return fault.New(fault.Refused, "halt height %d is too near: the chain is at height %d, and restarting %s with the setting takes up to %s", h.Height, c.Height, Count(len(h.Pods), "validator"), census.Blocks(int(need), c.Interval)).
+	pods := len(c.Units.Pods())
+	return fault.New(fault.Refused, "halt height %d is too near to restart %s with the setting, which takes up to %s", h.Abandoned, Count(pods, "validator"), Count(int(restartBlocks(n, c, pods)), "block")).
 		Hint("choose a later height; if spec.upgrades has an entry for this height, remove it first: kubectl -n %s edit vnet %s", n.Namespace, n.Name)
 }

@@ -19,6 +19,8 @@ type Recovering struct {
 	Image string `json:"image,omitempty"`
 	// Run is the UID of the run that has proven the halt.
 	Run string `json:"run,omitempty"`
+	// Warnings are printed with the plan, and not recorded.
+	Warnings []string `json:"-"`
 }
 
 // InSet reports whether a validator was in the consensus set when the roster was last written.
@@ -79,9 +81,6 @@ func RefuseRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals wo
 			return err
 		}
 	}
-	if err := refuseSequential(u, ordinals); err != nil {
-		return err
-	}
 	return RefuseCopy(n, u, ordinals)
 }
 
@@ -112,4 +111,5 @@ func (r *Recovering) write(w io.Writer, p *Plan) {
 		with += " and image " + r.Image
 	}
 	fmt.Fprintf(w, "Plan: restart the chain, which is halted %s\nPods: replaced concurrently with %s, and not rolled back\n", at, with)
+	writeWarnings(w, r.Warnings)
 }

@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
-
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -31,6 +29,10 @@ type Upgrading struct {
 	Itself bool  `json:"itself,omitempty"`
 	Ours   int64 `json:"ours"`  // power of the validators here
 	Total  int64 `json:"total"` // power of the whole set; 0 while nobody tells
+	// LockSeconds shortens the lock's TTL for this run; 0 keeps it.
+	LockSeconds int32 `json:"lockSeconds,omitempty"`
+	// Warnings are printed with the plan, and not recorded.
+	Warnings []string `json:"-"`
 }
 
 // Asked is what is known when it is decided which upgrade a run is for.
@@ -63,9 +65,6 @@ func (a Asked) Next() (chain.Upgrade, error) {
 // MakeUpgrade plans an upgrade of the pods in scope that lack the image or, without an image, the
 // template. begun is true when an earlier run has started it.
 func MakeUpgrade(c *census.Census, scope workload.Wanted, u chain.Upgrade, begun bool, image string) (*Plan, error) {
-	if err := refuseSequential(c.Units, scope); err != nil {
-		return nil, err
-	}
 	up := &Upgrading{Upgrade: u, Requested: image, Entered: true, Total: c.Power.Total}
 	p := &Plan{
 		Operation: operation.Upgrade, Wanted: len(scope), Replicas: len(scope), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(),
@@ -111,15 +110,6 @@ func MakeUpgrade(c *census.Census, scope workload.Wanted, u chain.Upgrade, begun
 	return p, nil
 }
 
-// refuseSequential refuses to replace several pods together if their StatefulSet starts one at a time.
-func refuseSequential(u *workload.Units, ordinals workload.Wanted) error {
-	if s := u.Set; s != nil && len(ordinals) > 1 && s.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {
-		return fault.New(fault.Config, "StatefulSet %s starts its pods sequentially, and on a halted chain no pod may become ready", s.Name).
-			Hint("recreate the StatefulSet with podManagementPolicy: Parallel and its current replicas; kubectl delete --cascade=orphan keeps its pods running")
-	}
-	return nil
-}
-
 // write writes the first lines of an upgrade's plan.
 func (u *Upgrading) write(w io.Writer, p *Plan) {
 	when := ", the current height"
@@ -144,5 +134,12 @@ func (u *Upgrading) write(w io.Writer, p *Plan) {
 	}
 	if u.Total > 0 {
 		fmt.Fprintf(w, "Power: this network has %d of %d; the chain continues when more than %d runs the new version\n", u.Ours, u.Total, 2*u.Total/3)
+	}
+	writeWarnings(w, u.Warnings)
+}
+
+func writeWarnings(w io.Writer, warnings []string) {
+	for _, text := range warnings {
+		fmt.Fprintf(w, "Warning: %s\n", text)
 	}
 }

@@ -118,8 +118,8 @@ func TestThePlanOfAnUpgrade(t *testing.T) {
 			refused: `there is nothing to deploy for upgrade "v2" at height 500: all pods have the current pod template, with image chain:1`},
 		"all have it from a killed run":      {facts: at(running(4).born(1, 2, 3, 4).parallel(), 500), image: "chain:1", begun: true, want: []string{`Plan: upgrade "v2" at height 500, the current height`, "Nothing to do."}},
 		"all have it, and the chain went on": {facts: at(running(4).born(1, 2, 3, 4).parallel(), 600), image: "chain:1", want: []string{`Plan: upgrade "v2" at height 500, which has passed`, "Nothing to do."}},
-		"a new image after the upgrade":      {facts: at(running(4).born(1, 2, 3, 4).parallel(), 600), image: "chain:3", refused: "validator 0 is at height 600, and has already passed the upgrade at height 500"},
-		"pods that start one after another":  {facts: running(4).born(1, 2, 3, 4), image: "chain:2", refused: "starts its pods sequentially, and on a halted chain no pod may become ready"},
+		"a new image after the upgrade":      {facts: at(running(4).born(1, 2, 3, 4).parallel(), 600), image: "chain:3", refused: "validator-0 is at height 600, and has already passed the upgrade at height 500"},
+		"pods that start one after another":  {facts: running(4).born(1, 2, 3, 4), image: "chain:2", want: []string{`Plan: upgrade "v2" at height 500, in 400 blocks, about 7 min`}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

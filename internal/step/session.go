@@ -24,6 +24,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -254,11 +255,13 @@ func (s *Session) hold(ctx context.Context) (_ context.Context, done func(error)
 		return ctx, done, err
 	}
 	ctx, stop := s.Held.Keep(ctx)
+	ctx, stopYielding := s.yieldToUpgrade(ctx)
 	return ctx, func(err error) error {
 		// Why the context ended says more than that it ended.
 		if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(cause, context.Canceled) {
 			err = cause
 		}
+		stopYielding()
 		stop()
 		return err
 	}, nil
@@ -320,7 +323,7 @@ func (s *Session) LockView(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 	name := cmp.Or(n.Spec.Lock.Name, n.Name)
 	o := lock.Options{
 		Name: name,
-		TTL:  time.Duration(n.Spec.Lock.TTLSeconds) * time.Second,
+		TTL:  plan.LockTTL(n, s.Common.RunUID),
 		Holder: v1alpha1.Holder{
 			Run: s.Run(), User: s.user(), Host: s.host(), Pod: s.Common.Pod,
 			Operation: string(s.Common.Operation), Step: s.Step, Reason: s.Common.Reason,

@@ -11,7 +11,6 @@
 package awaitheight
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -21,7 +20,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
 
 // Config of the step.
@@ -59,6 +60,9 @@ func await(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	}
 	u := p.Rolling.Upgrade
 	entry, next := v1alpha1.UpgradeSpec{Name: u.Name, Image: u.Requested, HaltHeight: haltHeightOf(s, u.Name)}, Next{Upgrade: u.Upgrade}
+	if err := tryImage(ctx, s, p); err != nil {
+		return step.Result{}, err
+	}
 	added := false
 	err = s.Wait(ctx, "the upgrade height", longest, pollEvery, func(ctx context.Context) (_ bool, _ string, err error) {
 		// Days may have passed since the network was read.
@@ -78,9 +82,9 @@ func await(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 		if err := next.follow(ctx, s); err != nil {
 			return false, "", err
 		}
-		if !s.Common.Resume {
-			if unset, err := checkHaltHeight(ctx, s, next.Upgrade); err != nil || unset {
-				return false, "", cmp.Or(err, ErrHaltHeightUnset)
+		if !s.Common.Resume && next.Away() > 0 {
+			if err := readmit(ctx, s, *u, next); err != nil {
+				return false, "", err
 			}
 		}
 		if next.Away() > upgrade.Near && s.Common.Resume {
@@ -95,29 +99,60 @@ func await(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 func Planned(ctx context.Context, s *step.Session, t Target) (p *plan.Plan, err error) {
 	err = s.Wait(ctx, "the chain to report its upgrade plan", answerLimit, time.Second, func(ctx context.Context) (_ bool, _ string, err error) {
 		if p, err = Plan(ctx, s, t); err == nil {
-			err = preflight(ctx, s, p)
+			err = admit(ctx, s, p)
 		}
 		return err == nil, "", err
 	})
 	return p, err
 }
 
-// preflight refuses an upgrade that would fail at its height. Once the chain has halted, refusing
+// admit refuses an upgrade that would fail at its height. Once the chain has halted, refusing
 // would only keep it halted.
-func preflight(ctx context.Context, s *step.Session, p *plan.Plan) error {
-	if p.Takes == "" || p.Rolling.Upgrade.Itself || s.Common.Resume {
+func admit(ctx context.Context, s *step.Session, p *plan.Plan) error {
+	if p.Takes == "" {
 		return nil
 	}
-	unset, err := checkHaltHeight(ctx, s, p.Rolling.Upgrade.Upgrade)
-	if err == nil && unset && s.Held != nil {
-		err = fault.New(fault.Refused, "a node has lost its halt height").Hint("run the command again")
+	unset, err := upgrade.Admit(ctx, s, p.Rolling.Upgrade)
+	if err == nil && unset && (s.Held != nil || s.Common.Resume) { // the roll needs the lock
+		err = fault.New(fault.Refused, "a node lacks the halt height").Hint("run the command again, or let reconcile set it")
 	}
+	return err
+}
+
+// readmit repeats the admission while the run waits. A user may still remove most obstacles, so they
+// only set the condition UpgradeUnprepared. A refused halt height ends the run.
+func readmit(ctx context.Context, s *step.Session, u plan.Upgrading, next Next) error {
+	u.Upgrade = next.Upgrade
+	unset, admitted := upgrade.Admit(ctx, s, &u)
+	reason, message, err := upgrade.Unprepared(u.Name, u.Height, admitted)
+	if err == nil {
+		err = upgrade.RecordUnprepared(ctx, s, reason, message)
+	}
+	switch {
+	case err != nil:
+		return err
+	case reason == upgrade.ReasonHaltHeight:
+		return admitted
+	case reason != "":
+		s.Log.Warn("the upgrade would fail at its height", "error", step.Line(admitted))
+	case unset:
+		return ErrHaltHeightUnset
+	}
+	return nil
+}
+
+// tryImage refuses an image that cannot be pulled, before it enters spec.upgrades. If the height is
+// near, only the deployment pulls it.
+func tryImage(ctx context.Context, s *step.Session, p *plan.Plan) error {
+	u := p.Rolling.Upgrade
+	interval, _ := time.ParseDuration(p.Interval) // 0 if it is unknown
+	away := upgrade.Away(u.Height, p.Height, interval)
+	if s.Common.Resume || u.Itself || away <= upgrade.Near {
+		return nil
+	}
+	units, err := s.Workload.List(ctx)
 	if err != nil {
 		return err
 	}
-	u, err := s.Workload.List(ctx)
-	if err != nil {
-		return err
-	}
-	return upgrade.Preflight(ctx, s, u)
+	return transition.NewGate(s, waitready.Patience{}).PullBefore(ctx, units, p.Rolling.Ordinals, u.Requested, upgrade.Near/2)
 }

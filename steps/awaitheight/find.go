@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -11,10 +12,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
 )
 
@@ -69,7 +72,7 @@ func (n *Next) follow(ctx context.Context, s *step.Session) error {
 			return err
 		}
 		if at == 0 {
-			return upgrade.Cancelled(s, n.Name, f.Planned)
+			return upgrade.Cancelled(ctx, s, n.Name, f.Planned)
 		}
 		n.Height = at
 	}
@@ -93,8 +96,8 @@ func find(ctx context.Context, s *step.Session, f *upgrade.Facts, t Target) (nex
 	if asked.Unfinished, err = unfinished(n.Status.LastOperation); err != nil {
 		return next, err
 	}
-	if s.Held != nil && plan.UpgradeEntry(n, f.Planned.Name) != nil {
-		asked.Height = 0 // await-height has checked it, and the plan may have moved since
+	if entry := plan.UpgradeEntry(n, f.Planned.Name); entry != nil && (s.Held != nil || entry.HaltHeight == asked.Height) {
+		asked.Height = 0 // await-height has checked it, and the plan may have moved since; nodes may halt late
 	}
 	if len(n.Status.Upgrades) > 0 {
 		last := n.Status.Upgrades[0]
@@ -170,7 +173,49 @@ func Plan(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 		return nil, err
 	}
 	c.Units = f.Units
-	return plan.MakeUpgrade(c, scope, next.Upgrade, next.begun, image)
+	p, err := plan.MakeUpgrade(c, scope, next.Upgrade, next.begun, image)
+	if err != nil {
+		return nil, err
+	}
+	p.Rolling.Upgrade.LockSeconds = lockSeconds(ctx, s, c, scope)
+	if !s.Common.Resume {
+		p.Rolling.Upgrade.Warnings = warnings(ctx, s, f.Units, p.Rolling.Upgrade, next.Away() == 0)
+	}
+	return p, nil
+}
+
+// warnings returns what a user should know before the height.
+func warnings(ctx context.Context, s *step.Session, u *workload.Units, up *plan.Upgrading, halted bool) (all []string) {
+	if plan.UpgradeRecord(s.Network, up.Name) == nil {
+		unasked, err := transition.UnaskedTemplates(ctx, s, u, u.Asked(), up.Requested, halted)
+		if err != nil {
+			all = append(all, "a pending change of the pod template may be deployed: "+step.Line(err))
+		}
+		for _, o := range slices.Sorted(maps.Keys(unasked)) {
+			all = append(all, plan.Discarded(u, o, up.Requested))
+		}
+	}
+	hazards, err := hazard.OfNetwork(ctx, s.Clients, s.Network, u)
+	if err != nil { // the admission fails on this error before the height
+		return append(all, "the workloads were not checked for hazards: "+step.Line(err))
+	}
+	return append(all, upgrade.Warnings(hazards)...)
+}
+
+// lockSeconds returns the lock TTL for the run. If it is lost between two deletions, the chain may
+// resume, and the remaining validators miss blocks until another run has the lock.
+func lockSeconds(ctx context.Context, s *step.Session, c *census.Census, scope workload.Wanted) (seconds int32) {
+	if s.Held == nil || c.Interval <= 0 {
+		return 0
+	}
+	for _, o := range scope {
+		if blocks := transition.MayMiss(ctx, s, c.Get(o)); blocks >= 0 {
+			if ttl := plan.TTLBefore(s.Network, time.Duration(blocks)*c.Interval); ttl > 0 && (seconds == 0 || ttl < seconds) {
+				seconds = ttl
+			}
+		}
+	}
+	return seconds
 }
 
 // staged returns the image that a user has put into the pod template in place of the entry's.

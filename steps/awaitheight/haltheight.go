@@ -3,14 +3,9 @@ package awaitheight
 import (
 	"context"
 	"errors"
-	"strings"
 
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
-	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
@@ -46,48 +41,6 @@ func haltHeightOf(s *step.Session, name string) int64 {
 		return entry.HaltHeight
 	}
 	return 0
-}
-
-// checkHaltHeight refuses an upgrade at a halt height unless every node will stop there. unset is true
-// if a roll has to give the nodes the setting first.
-func checkHaltHeight(ctx context.Context, s *step.Session, u chain.Upgrade) (unset bool, err error) {
-	if haltHeightOf(s, u.Name) == 0 || plan.UpgradeRecord(s.Network, u.Name) != nil {
-		return false, nil
-	}
-	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
-	if err != nil || c.Height >= u.Height {
-		return false, err
-	}
-	h := plan.PendingHaltHeight(s.Network, c, s.Wanted)
-	for _, o := range plan.Covered(c, s.Wanted) {
-		if err := checkNode(ctx, s, c, o, h); err != nil {
-			return false, err
-		}
-	}
-	return len(h.Pods) > 0, h.RefuseLate(s.Network, c)
-}
-
-func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal int, h plan.HaltHeightChange) error {
-	unit, v, title := c.Units.Each[ordinal], c.Get(ordinal), c.Title(ordinal)
-	if unit.Pod == nil {
-		return nil
-	}
-	const manually = "set halt-height in the nodes' settings and run kubectl rollcall roll; at the halt, remove the setting and run: kubectl rollcall recover --image IMAGE"
-	log, _ := workload.LogHead(ctx, s.Clients, unit.Pod) // a log that is unreadable or rotated shows nothing
-	switch prepared := nodeapi.ReadLog(log).Prepared; {
-	case !nodepod.Runs(workload.NodeContainer(unit.Pod)):
-		return fault.New(fault.Refused, "%s does not run rollcall-node, so Rollcall cannot set its halt height", title).Hint(manually)
-	case prepared != nil && (prepared.SnapshotInterval == nil || !h.Pods.Has(ordinal) && prepared.HaltHeight != h.Height):
-		return fault.New(fault.Refused, "the rollcall-node of %s is too old to set a halt height", title).
-			Hint("update the rollcall-node image in the pod template, then run: kubectl rollcall roll")
-	case v != nil && v.Node != nil && (strings.HasPrefix(v.Node.Version, "0.34.") || strings.HasPrefix(v.Node.Version, "0.37.")):
-		return fault.New(fault.Refused, "%s runs CometBFT %s: before Cosmos SDK 0.50, a restarted node continues above its halt height", title, v.Node.Version).
-			Hint("schedule the upgrade by a governance proposal")
-	case unit.Old && h.Templates.Has(ordinal):
-		return fault.New(fault.Refused, "the pod template of %s has a pending change, which the restart that sets the halt height would deploy", title).
-			Hint("revert the change, or deploy it first: kubectl rollcall roll")
-	}
-	return nil
 }
 
 // adviseSignalling replaces the error for a missing upgrade plan on a chain that upgrades by signalling.

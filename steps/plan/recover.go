@@ -12,11 +12,14 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
+	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/restartchain"
 )
 
@@ -55,7 +58,40 @@ func planRecovery(ctx context.Context, s *step.Session, cfg Config) (step.Result
 	if err != nil {
 		return step.Result{}, err
 	}
-	return accept(ctx, s, plan.MakeRecovery(s.Network, u, slices.Sorted(maps.Keys(batch)), height, plan.Recovering{Image: image, Run: s.Common.RunUID}))
+	r, ordinals := plan.Recovering{Image: image, Run: s.Common.RunUID}, slices.Sorted(maps.Keys(batch))
+	if r.Warnings, err = admitRecovery(ctx, s, u, ordinals, image); err != nil {
+		return step.Result{}, err
+	}
+	if s.Held != nil { // the nodes keep serving queries if the image is wrong
+		if err := gate.PullBefore(ctx, u, ordinals, image, cfg.ReadyTimeout); err != nil {
+			return step.Result{}, err
+		}
+	}
+	return accept(ctx, s, plan.MakeRecovery(s.Network, u, ordinals, height, r))
+}
+
+// admitRecovery refuses a recovery whose pods could not start, and returns the warnings of its plan.
+func admitRecovery(ctx context.Context, s *step.Session, u *workload.Units, ordinals workload.Wanted, image string) (warnings []string, err error) {
+	unasked, err := transition.UnaskedTemplates(ctx, s, u, ordinals, image, true)
+	if err != nil {
+		return nil, err
+	}
+	hazards, err := hazard.OfNetwork(ctx, s.Clients, s.Network, u)
+	if err != nil {
+		return nil, err
+	}
+	if f, blocks := hazards.Blocking(len(unasked) == 0); blocks {
+		// No roll is possible on a halted chain.
+		fix := strings.ReplaceAll(f.Fix, "kubectl rollcall roll", "kubectl rollcall recover")
+		return nil, fault.New(fault.Refused, "%s", f.Message).Hint("%s", fix)
+	}
+	if s.Held != nil {
+		err = workload.MayStartHeldBack(ctx, s.Clients, u)
+	}
+	for _, o := range slices.Sorted(maps.Keys(unasked)) {
+		warnings = append(warnings, plan.Discarded(u, o, image))
+	}
+	return append(warnings, upgrade.Warnings(hazards)...), err
 }
 
 // recovering reports whether an interrupted recovery may be why the chain is running.

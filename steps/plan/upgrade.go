@@ -64,6 +64,8 @@ func refuseNearUpgrade(ctx context.Context, s *step.Session, c *census.Census) (
 	switch {
 	case errors.Is(err, chain.ErrNoUpgrades):
 		return u, nil
+	case err == nil && u.Height > 0 && plan.PendingHaltHeight(s.Network, c, s.Wanted).Abandoned == u.Height: // it will not take place
+		return u, nil
 	case err == nil && sources[0].Witness > 0 && slices.ContainsFunc(c.Validators, broken):
 		return u, nil
 	case err != nil || plan.UpgradeEntry(s.Network, u.Name) == nil || upgrade.Away(u.Height, c.Height, c.Interval) > upgrade.Near:

@@ -1,20 +1,18 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
-	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
 )
@@ -53,18 +51,15 @@ func checkUpgrades(ctx context.Context, s *step.Session, c *census.Census) (u dr
 		away = upgrade.Away(planned.Height, f.Head, chain.Interval(ctx, s.Adapter, f.Witness, f.Head))
 	}
 	if f != nil && upgrade.Incomplete(s.Network, f.Units) {
-		u.Started = describeUpgrade(s.Network.Status.Upgrades[0].Name, s.Network.Status.Upgrades[0].Height)
+		u.Started = upgrade.Describe(s.Network.Status.Upgrades[0].Name, s.Network.Status.Upgrades[0].Height)
 		u.Remaining, u.Actionable = f.Remaining(ctx, c)
 	}
-	var reason, message string
 	if planned.Height > 0 {
-		u.Planned = describeUpgrade(planned.Name, planned.Height)
+		u.Planned = upgrade.Describe(planned.Name, planned.Height)
 	}
-	if planned.Height > 0 && plan.UpgradeRecord(s.Network, planned.Name) == nil {
-		if reason, message, err = unprepared(ctx, s, planned); err != nil {
-			return u, err
-		}
-		u.Due = away <= upgradeLead && (reason == "" || reason == reasonPreflight && away == 0)
+	reason, message, err := judge(ctx, s, c, planned, away, &u)
+	if err != nil {
+		return u, err
 	}
 	if control.Disabled("reconcile-upgrades") {
 		u.Due, u.Actionable = false, false
@@ -72,59 +67,76 @@ func checkUpgrades(ctx context.Context, s *step.Session, c *census.Census) (u dr
 	if c == nil && planned.Height == 0 {
 		return u, nil // unknown
 	}
-	return u, recordUnprepared(ctx, s, reason, message)
+	return u, upgrade.RecordUnprepared(ctx, s, reason, message)
 }
 
-func describeUpgrade(name string, height int64) string {
-	return fmt.Sprintf("upgrade %q at height %d", name, height)
+// judge decides whether the planned upgrade is due and whether a halt height may be set. It returns
+// the reason and the message of UpgradeUnprepared.
+func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain.Upgrade, away time.Duration, u *drift.Upgrades) (reason, message string, err error) {
+	if planned.Height > 0 && plan.UpgradeRecord(s.Network, planned.Name) == nil {
+		if reason, message, err = unprepared(ctx, s, planned, away); err != nil {
+			return "", "", err
+		}
+		u.Due = away <= upgradeLead && (reason == "" || reason == upgrade.ReasonPreflight && away == 0)
+	}
+	if c == nil {
+		return reason, message, nil
+	}
+	// The roll for a halt height may also precede a plan of the chain.
+	switch next := plan.NextHaltHeight(s.Network, c.Height); {
+	case next == 0:
+	case next == planned.Height:
+		u.HaltRefusal = message
+	default:
+		_, admitted := upgrade.AdmitHaltHeight(ctx, s, c)
+		if !fault.Is(admitted, fault.Refused) && !fault.Is(admitted, fault.Config) {
+			return reason, message, admitted
+		}
+		u.HaltRefusal = step.Line(admitted)
+		return cmp.Or(reason, upgrade.ReasonHaltHeight), cmp.Or(message, u.HaltRefusal), nil
+	}
+	return reason, message, nil
 }
-
-// The reasons of the condition UpgradeUnprepared.
-const (
-	reasonNoEntry   = "NoEntry"
-	reasonNoChange  = "NothingToDeploy"
-	reasonPreflight = "PreflightFailed"
-)
 
 // unprepared returns why a planned upgrade would not be carried out; no reason if it would.
-func unprepared(ctx context.Context, s *step.Session, planned chain.Upgrade) (reason, message string, err error) {
-	what := describeUpgrade(planned.Name, planned.Height)
+func unprepared(ctx context.Context, s *step.Session, planned chain.Upgrade, away time.Duration) (reason, message string, err error) {
+	what := upgrade.Describe(planned.Name, planned.Height)
 	if i := slices.IndexFunc(s.Wanted, s.Order.WatchOnly); i >= 0 {
-		return reasonNoChange, "the chain plans " + what + ", but Rollcall cannot restart " + s.Order.Title(s.Wanted[i]) + "; deploy the upgrade with the tool that manages the pods", nil
+		return upgrade.ReasonNoChange, "the chain plans " + what + ", but Rollcall cannot restart " + s.Order.Title(s.Wanted[i]) + "; deploy the upgrade with the tool that manages the pods", nil
 	}
 	entry := plan.UpgradeEntry(s.Network, planned.Name)
 	if entry == nil {
-		return reasonNoEntry, "the chain plans " + what + ", but spec.upgrades has no entry for it; run: kubectl rollcall upgrade IMAGE", nil
+		return upgrade.ReasonNoEntry, "the chain plans " + what + ", but spec.upgrades has no entry for it; run: kubectl rollcall upgrade IMAGE", nil
 	}
 	u, err := s.Workload.List(ctx)
 	if err != nil {
 		return "", "", err
 	}
-	if _, err := plan.MakeUpgrade(&census.Census{Units: u}, upgrade.Scope(ctx, s, u), planned, false, entry.Image); err != nil && !u.Unobserved() {
-		return reasonNoChange, what + ": " + step.Line(err), nil
+	up := &plan.Upgrading{Upgrade: planned, Requested: entry.Image}
+	if p, err := plan.MakeUpgrade(&census.Census{Units: u}, upgrade.Scope(ctx, s, u), planned, false, entry.Image); err == nil {
+		up = p.Rolling.Upgrade
+	} else if !u.Unobserved() {
+		return upgrade.ReasonNoChange, what + ": " + step.Line(err), nil
 	}
-	err = upgrade.Preflight(ctx, s, u)
-	if fault.Is(err, fault.Config) || fault.Is(err, fault.Refused) {
-		return reasonPreflight, what + ": " + step.Line(err), nil
+	var admitted error
+	if away > 0 {
+		_, admitted = upgrade.Admit(ctx, s, up)
+	} else {
+		admitted = admitAtHeight(ctx, s, up)
 	}
-	return "", "", err
+	return upgrade.Unprepared(planned.Name, planned.Height, admitted)
 }
 
-func recordUnprepared(ctx context.Context, s *step.Session, reason, message string) error {
-	if !network.SetUpgradeUnprepared(s.Network.DeepCopy(), reason, message) {
-		return nil
+// admitAtHeight is the admission on a chain that has halted for the upgrade, where a failed request
+// must not delay the deployment. The deployment checks for a split again.
+func admitAtHeight(ctx context.Context, s *step.Session, up *plan.Upgrading) (err error) {
+	if entry := plan.UpgradeEntry(s.Network, up.Name); entry.HaltHeight == 0 {
+		_, err = upgrade.Admit(ctx, s, up)
+	} else if f, unobserved := upgrade.Observe(ctx, s); unobserved == nil {
+		err = f.RefuseSplit(ctx, up.Upgrade)
 	}
-	n, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
-		return network.SetUpgradeUnprepared(n, reason, message)
-	})
-	if fault.Is(err, fault.LockLost) {
-		return nil // a run has started; the next reconciliation records it
-	}
-	if err != nil {
+	if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
 		return err
-	}
-	if s.Network = n; reason != "" {
-		s.Event(ctx, network.Warning, v1alpha1.ConditionUpgradeUnprepared, message)
 	}
 	return nil
 }

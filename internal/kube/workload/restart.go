@@ -186,7 +186,7 @@ func (w *statefulSet) replace(ctx context.Context, pods []Replacement, wait bool
 		return nil
 	}
 	for _, p := range pods {
-		if err := w.awaitSuccessor(ctx, p.Pod); err != nil {
+		if err := w.awaitSuccessor(ctx, p.Pod, c); err != nil {
 			return err
 		}
 	}
@@ -223,13 +223,17 @@ func StuckTerminating(p *corev1.Pod) error {
 }
 
 // awaitSuccessor waits until a deleted pod's successor exists.
-func (w *statefulSet) awaitSuccessor(ctx context.Context, p *corev1.Pod) error {
+func (w *statefulSet) awaitSuccessor(ctx context.Context, p *corev1.Pod, c Change) error {
 	began, limit := time.Now(), terminationSlack
 	return retry.Do(ctx, retry.NewConstant(200*time.Millisecond), func(ctx context.Context) error {
 		now, err := w.clients.Kube.CoreV1().Pods(w.clients.Namespace).Get(ctx, p.Name, metav1.GetOptions{})
 		switch {
 		case apierrors.IsNotFound(err):
-			err = fault.New(fault.TimedOut, "StatefulSet %s has not recreated pod %s", w.name, p.Name).Hint("kubectl describe statefulset %s", w.name)
+			held := w.startHeldBack(ctx, c)
+			if fault.Is(held, fault.LockLost) {
+				return held
+			}
+			err = errors.Join(fault.New(fault.TimedOut, "StatefulSet %s has not recreated pod %s", w.name, p.Name).Hint("kubectl describe statefulset %s", w.name), held)
 		case err != nil:
 			if err = kube.Explain(err, "get", "pods", w.clients.Namespace, p.Name); !fault.Is(err, fault.Transient) {
 				return err

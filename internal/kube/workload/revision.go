@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"encoding/json"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -59,4 +60,13 @@ func RevisionTemplate(ctx context.Context, c *kube.Clients, revision string) (t 
 		err = json.Unmarshal(raw, &t)
 	}
 	return t, err
+}
+
+// RevisionCreated returns when a StatefulSet first had the pod template of a revision.
+func RevisionCreated(ctx context.Context, c *kube.Clients, revision string) (time.Time, error) {
+	r, err := c.Kube.AppsV1().ControllerRevisions(c.Namespace).Get(ctx, revision, metav1.GetOptions{})
+	if err != nil {
+		return time.Time{}, kube.Explain(err, "get", "controllerrevisions.apps", c.Namespace, revision)
+	}
+	return r.CreationTimestamp.Time, nil
 }

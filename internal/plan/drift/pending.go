@@ -21,6 +21,8 @@ type Upgrades struct {
 	// true when a run can do something about that.
 	Started, Remaining string
 	Actionable         bool
+	// HaltRefusal is why the next halt height of spec.upgrades must not be set; empty if it may.
+	HaltRefusal string
 }
 
 // accepted reports the work that a user has requested and that no run is doing, and returns the

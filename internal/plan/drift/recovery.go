@@ -31,16 +31,22 @@ func (f *finder) haltHeight() (pending, repairable bool) {
 		return false, false
 	}
 	h := plan.PendingHaltHeight(f.n, f.c, f.wanted)
-	if h.Empty() {
+	late := h.RefuseLate(f.n, f.c)
+	if h.Empty() && late == nil {
 		return false, false
 	}
-	found, answer := fmt.Sprintf("lacks halt height %d in a pod or a pod template", h.Height), "repair: set it, and restart one validator at a time"
-	if h.Height == 0 {
+	found, answer := fmt.Sprintf("lacks halt height %d in a pod or a pod template", max(h.Height, h.Abandoned)), "repair: set it, and restart one validator at a time"
+	switch {
+	case late != nil:
+		answer = "repair: remove it from the other validators, because too little time is left"
+	case h.Height == 0:
 		found, answer = "has a halt height without an entry in spec.upgrades", "repair: remove it, and restart one validator at a time"
 	}
-	switch late := h.RefuseLate(f.n, f.c); {
-	case late != nil:
+	switch refusal := f.o.Upgrades.HaltRefusal; {
+	case h.Empty():
 		answer = "not repaired: " + late.Error()
+	case refusal != "" && h.Height > 0:
+		answer = "not repaired: " + refusal
 	case f.stalled || len(h.Templates) == 0 && f.failed(h.Pods):
 		answer = "not repaired: a restart has failed; fix its cause, then run kubectl rollcall roll"
 	default:

@@ -49,6 +49,20 @@ func (s *Store) SetUpgradeEntry(ctx context.Context, entry v1alpha1.UpgradeSpec)
 	return n, err
 }
 
+// RemoveUpgradeEntry removes an entry from spec.upgrades. Like SetUpgradeEntry it needs no lock.
+func (s *Store) RemoveUpgradeEntry(ctx context.Context, name string) error {
+	before, err := s.Get(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = s.update(ctx, max(before.Status.Token, before.Spec.Token), specToo, func(n *v1alpha1.ValidatorNetwork) bool {
+		found := plan.UpgradeEntry(n, name) != nil
+		n.Spec.Upgrades = slices.DeleteFunc(n.Spec.Upgrades, func(u v1alpha1.UpgradeSpec) bool { return u.Name == name })
+		return found
+	})
+	return err
+}
+
 // SetUpgradeRecord adds an upgrade to status.upgrades, or replaces the record with its name.
 func SetUpgradeRecord(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus) {
 	if r := plan.UpgradeRecord(n, record.Name); r != nil {

@@ -116,7 +116,11 @@ func (p *haltProof) withoutCensus(ctx context.Context) (missing string, err erro
 // starting names a new pod that may end the halt by itself; empty if there is none.
 func (p *haltProof) starting(u *workload.Units) string {
 	for _, o := range u.Asked() {
-		if pod := u.Each[o].Pod; pod != nil && p.s.Now().Sub(pod.CreationTimestamp.Time) < plan.Outage {
+		pod, limit := u.Each[o].Pod, plan.Outage
+		if pod != nil && !workload.Ready(pod) && runsWithoutCrash(pod) {
+			limit = max(limit, plan.RestartTime(p.s.Network)) // a restart would begin its start again
+		}
+		if pod != nil && p.s.Now().Sub(pod.CreationTimestamp.Time) < limit {
 			return "the new pod of " + u.Order.Title(o) + ", which may end the halt"
 		}
 	}

@@ -35,39 +35,55 @@ func (g *Gate) PullImages(ctx context.Context, roll workload.Wanted, batch map[i
 		return false, nil
 	}
 	g.pulled = true
-	started, err := g.startPulls(ctx, u, roll)
+	failed, cause, waited, err := g.pull(ctx, u, roll, g.patience.ReadyTimeout, func(unit workload.Unit) []string {
+		if !unit.Old || !workload.Ready(unit.Pod) {
+			return nil
+		}
+		return slices.Clone(unit.Images)
+	})
+	if err == nil && cause != "" {
+		err = g.refusePull(ctx, u, failed, cause)
+	}
+	return waited, err
+}
+
+// pull pulls the images that a validator's next pod needs and its pod lacks. cause is empty unless
+// there is evidence that the Kubernetes node of the validator failed cannot pull one.
+func (g *Gate) pull(ctx context.Context, u *workload.Units, ordinals workload.Wanted, limit time.Duration, next func(workload.Unit) []string) (failed int, cause string, waited bool, err error) {
+	started, err := g.startPulls(ctx, u, ordinals, next)
 	defer g.removePulls(ctx, u, started)
 	switch {
 	case ctx.Err() != nil || fault.Is(err, fault.LockLost):
-		return false, err
+		return 0, "", false, err
 	case apierrors.IsForbidden(err) && kube.Refusal(err.Error()) == "":
 		g.s.Log.Warn("images are not pulled in advance: permission to create pods is missing", "do", "kubectl rollcall rbac --apply")
 	case err != nil:
 		g.s.Log.Warn("images are not pulled in advance", "error", step.Line(err))
 	}
 	if len(started) == 0 {
-		return false, nil
+		return 0, "", false, nil
 	}
-	return true, g.awaitPulls(ctx, u, started)
+	failed, cause, err = g.awaitPulls(ctx, u, started, limit)
+	return failed, cause, true, err
 }
 
 // startPulls creates one pod for each Kubernetes node and list of images, and returns their validators.
-func (g *Gate) startPulls(ctx context.Context, u *workload.Units, roll workload.Wanted) (started workload.Wanted, err error) {
+func (g *Gate) startPulls(ctx context.Context, u *workload.Units, ordinals workload.Wanted, next func(workload.Unit) []string) (started workload.Wanted, err error) {
 	pods, seen := g.s.Clients.Kube.CoreV1().Pods(g.s.Clients.Namespace), map[string]bool{}
-	for _, o := range roll {
+	for _, o := range ordinals {
 		unit := u.Each[o]
-		if !unit.Old || !workload.Ready(unit.Pod) || unit.Pod.Spec.NodeName == "" {
+		if unit.Pod == nil || unit.Pod.DeletionTimestamp != nil || unit.Pod.Spec.NodeName == "" || g.s.Order.WatchOnly(o) {
 			continue
 		}
 		has := workload.Images(&unit.Pod.Spec)
-		images := slices.DeleteFunc(slices.Clone(unit.Images), func(image string) bool { return slices.Contains(has, image) })
+		images := slices.DeleteFunc(next(unit), func(image string) bool { return slices.Contains(has, image) })
 		key := fmt.Sprint(unit.Pod.Spec.NodeName, images)
 		if len(images) == 0 || seen[key] {
 			continue
 		}
 		seen[key] = true
 		set, err := g.s.Order.Set(ctx, g.s.Clients, o)
-		if err == nil {
+		if err == nil && g.s.Held != nil {
 			err = g.s.Held.Check(ctx)
 		}
 		if err != nil {
@@ -96,10 +112,10 @@ func (g *Gate) removePulls(ctx context.Context, u *workload.Units, ordinals work
 	}
 }
 
-// awaitPulls returns an error only on evidence that an image cannot be pulled.
-func (g *Gate) awaitPulls(ctx context.Context, u *workload.Units, left workload.Wanted) error {
+// awaitPulls returns a cause only on evidence that an image cannot be pulled.
+func (g *Gate) awaitPulls(ctx context.Context, u *workload.Units, left workload.Wanted, limit time.Duration) (failed int, cause string, err error) {
 	began, troubles := time.Now(), map[int]workload.Diagnosis{}
-	err := g.s.Wait(ctx, "the new images", g.patience.ReadyTimeout, time.Second, func(ctx context.Context) (bool, string, error) {
+	err = g.s.Wait(ctx, "the new images", limit, time.Second, func(ctx context.Context) (bool, string, error) {
 		for _, o := range left {
 			validator := u.Each[o].Pod
 			pod, err := g.s.Clients.Kube.CoreV1().Pods(g.s.Clients.Namespace).Get(ctx, pullpod.Name(validator.Name), metav1.GetOptions{})
@@ -127,15 +143,15 @@ func (g *Gate) awaitPulls(ctx context.Context, u *workload.Units, left workload.
 		return len(left) == 0, plan.Count(len(left), "pull") + " to finish", nil
 	})
 	if ctx.Err() != nil || err != nil && !fault.Is(err, fault.TimedOut) {
-		return err
+		return 0, "", err
 	}
 	if i := slices.IndexFunc(left, func(o int) bool { return troubles[o].Text != "" }); i >= 0 {
-		return g.refusePull(ctx, u, left[i], troubles[left[i]].Text)
+		return left[i], troubles[left[i]].Text, nil
 	}
 	if err != nil {
-		g.s.Log.Warn("the roll continues although not all images are pulled", "error", step.Line(err))
+		g.s.Log.Warn("the run continues although not all images are pulled", "error", step.Line(err))
 	}
-	return nil
+	return 0, "", nil
 }
 
 // refusePull records the template as failed, so that reconcile does not roll it out again.

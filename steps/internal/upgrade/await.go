@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
@@ -46,6 +48,11 @@ type waiter struct {
 	first    time.Time       // when a halted node was first seen
 	rest     time.Time       // since when only stragglers are waited for
 	restAt   int64           // and the height then
+
+	unbonded  workload.Wanted // outside the consensus set, so their slow start is no reason to keep the lock
+	heldBack  string          // why pods have to wait for the pods before them
+	stuck     time.Time       // since when the chain is halted although no node is starting
+	diagnosis string          // the last one of that halt
 }
 
 func (d *deployment) await(ctx context.Context) (action, error) {
@@ -63,7 +70,7 @@ func (d *deployment) await(ctx context.Context) (action, error) {
 	}
 	err := d.s.WaitBlocks(ctx, what, limit, d.patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		done, waiting, err := w.poll(ctx, pulse)
-		return done || w.failure != nil, waiting, err
+		return done || w.failure != nil, joinNotes(waiting, w.heldBack), err
 	})
 	return w.next, cmp.Or(w.failure, err)
 }
@@ -80,36 +87,72 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waitin
 	if f.Units.Unobserved() {
 		return false, "the StatefulSet controller", nil
 	}
+	if w.heldBack, err = w.gate.StartHeldBack(ctx, f.Units); err != nil {
+		return false, "", err
+	}
 	w.next = action{units: f.Units}
 	w.stopped = pulse.Halted() || f.Head == 0 || f.Outside
 	w.following = slices.DeleteFunc(slices.Clone(w.scope), func(o int) bool {
 		return f.Nodes[o].Height <= w.record.Height || !workload.Ready(f.Units.Each[o].Pod) || w.stopped || control.Disabled("upgrade-keeps-running-pods")
 	})
 	if !w.started {
-		applied, err := w.followPlan(ctx, f)
-		if applied {
-			// With the image in its template, a node below the height would not survive a restart.
-			behind := w.sortOut(ctx, f)
-			if f.Outside && len(w.next.halted)+len(w.next.passed) == 0 && !control.Disabled("upgrade-own-evidence") {
-				return false, fault.Several(w.describe(f, behind)) + "; the chain has applied the upgrade", nil
-			}
-		}
-		if err != nil || applied || w.next.moved || w.failure != nil {
-			return err == nil, "", err
-		}
+		return w.pollBeforeStart(ctx, f)
 	}
 	behind := w.sortOut(ctx, f)
-	if len(w.next.halted)+len(w.next.early) > 0 {
-		w.first = cmp.Or(w.first, time.Now())
-		return len(behind) == 0 || w.started || time.Since(w.first) > together, fault.Several(w.describe(f, behind)), nil
-	}
-	if !w.started {
-		return false, w.beforeStart(ctx, f, behind), nil
-	}
-	if changed || w.reverted(f.Units) {
+	if len(w.next.halted)+len(w.next.early) > 0 || changed || w.reverted(f.Units) {
 		return true, "", nil
 	}
+	if w.starts.Progress(f.Units, f.Nodes, transitions(w.s.Network).Without(w.unbonded)) || w.gate.Reconnecting() {
+		pulse.Extend()
+		if extended := time.Now().Add(time.Minute); extended.After(w.deadline) {
+			w.deadline = extended
+		}
+	}
 	return w.prove(ctx, f, behind)
+}
+
+// pollBeforeStart waits until nodes have halted, or the chain has applied the upgrade.
+func (w *waiter) pollBeforeStart(ctx context.Context, f *Facts) (done bool, waiting string, err error) {
+	applied, err := w.followPlan(ctx, f)
+	if err != nil || w.next.moved || w.failure != nil {
+		return err == nil, "", err
+	}
+	behind := w.sortOut(ctx, f)
+	switch {
+	// With the image in its template, a node below the height would not survive a restart.
+	case applied && f.Outside && len(w.next.halted)+len(w.next.passed) == 0 && !control.Disabled("upgrade-own-evidence"):
+		return false, fault.Several(w.describe(f, behind)) + "; the chain has applied the upgrade", nil
+	case applied:
+		return true, "", nil
+	case len(w.next.halted)+len(w.next.early) == 0:
+		return false, w.beforeStart(ctx, f, behind), w.pullImage(ctx, f)
+	}
+	if w.first = cmp.Or(w.first, time.Now()); len(behind) > 0 && time.Since(w.first) <= together {
+		return false, fault.Several(w.describe(f, behind)), nil
+	}
+	err = f.RefuseSplit(ctx, w.upgrade())
+	return err == nil, "", err
+}
+
+// pullImage pulls the image while the chain still runs, for at most half of the time that is left.
+// The upgrade continues after a failure: the registry may recover, or a user may correct the entry.
+func (w *waiter) pullImage(ctx context.Context, f *Facts) error {
+	if w.pulled != nil && *w.pulled == w.record.Image || f.Head == 0 || f.Head >= w.record.Height {
+		return nil
+	}
+	w.pulled = new(w.record.Image)
+	away := Away(w.record.Height, f.Head, chain.Interval(ctx, w.s.Adapter, f.Witness, f.Head))
+	err := w.gate.PullBefore(ctx, f.Units, w.scope, w.record.Image, away/2)
+	if fault.Is(err, fault.Config) {
+		w.s.Event(ctx, network.Warning, v1alpha1.ConditionUpgradeUnprepared, Describe(w.record.Name, w.record.Height)+": "+step.Line(err))
+		return nil
+	}
+	return err
+}
+
+// joinNotes joins the notes that are not empty.
+func joinNotes(notes ...string) string {
+	return strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; ")
 }
 
 // followEntry reads the entry's image again: a user may correct it while the run holds the lock.
@@ -158,17 +201,21 @@ func (w *waiter) followPlan(ctx context.Context, f *Facts) (applied bool, err er
 		w.record.Height = cmp.Or(at, u.Height)
 		return at > 0, err
 	}
-	return false, Cancelled(w.s, u.Name, f.Planned)
+	return false, Cancelled(ctx, w.s, u.Name, f.Planned)
 }
 
-// Cancelled is the error for an upgrade that the chain has cancelled, or replaced with another.
-func Cancelled(s *step.Session, name string, planned chain.Upgrade) error {
+// Cancelled is the error for an upgrade that the chain has cancelled, or replaced with another. A run
+// that a user has started removes its entry, which would apply to the next plan with that name.
+func Cancelled(ctx context.Context, s *step.Session, name string, planned chain.Upgrade) error {
 	now := "it has no upgrade planned"
 	if planned.Height > 0 {
 		now = fmt.Sprintf("it plans upgrade %q at height %d instead", planned.Name, planned.Height)
 	}
-	return fault.New(fault.Config, "the chain has cancelled upgrade %q: %s; no pod was replaced", name, now).
-		Hint("remove the entry from spec.upgrades, or it applies to the next plan with that name: kubectl -n %s edit vnet %s", s.Network.Namespace, s.Network.Name)
+	cancelled := fault.New(fault.Config, "the chain has cancelled upgrade %q: %s; no pod was replaced", name, now)
+	if !s.Common.Resume && s.Store.RemoveUpgradeEntry(ctx, name) == nil {
+		return cancelled.Hint("its entry was removed from spec.upgrades; for another plan, run: kubectl rollcall upgrade IMAGE")
+	}
+	return cancelled.Hint("remove the entry from spec.upgrades, or it applies to the next plan with that name: kubectl -n %s edit vnet %s", s.Network.Namespace, s.Network.Name)
 }
 
 // sortOut fills in the pods to replace, and returns the validators that need the new binary but
@@ -185,6 +232,9 @@ func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind workload.Wanted)
 		case leaving && !w.started, !leaving && w.needs(o, unit) && !w.pending(o) && !f.halted(ctx, o, w.upgrade()):
 			behind = append(behind, o)
 		case leaving:
+		// A user has run the command again, so the cause may be fixed. The kubelet would wait for minutes.
+		case w.retry && w.pending(o) && w.onTarget(unit) && workload.CrashLooping(unit.Pod) && !f.early(ctx, o, w.upgrade()) && !holdsSignersKey(ctx, w.s, o):
+			w.next.halted = append(w.next.halted, o)
 		case w.needs(o, unit) && holdsSignersKey(ctx, w.s, o):
 			behind, w.withheld = append(behind, o), w.withheld.And(workload.Wanted{o})
 		case w.needs(o, unit):
@@ -228,7 +278,9 @@ func (w *waiter) beforeStart(ctx context.Context, f *Facts, behind workload.Want
 func (w *waiter) reverted(u *workload.Units) bool {
 	return !control.Disabled("upgrade-reverted") && slices.ContainsFunc(w.scope, func(o int) bool {
 		unit := u.Each[o]
-		return unit.Pod != nil && !w.needs(o, unit) && fixable(w.s.Network, w.record, unit) && plan.NextPredates(w.s.Network, unit) != nil
+		// A tool that reverts each write usually does so while the deleted pods stop.
+		coming := w.pending(o) && unit.Asked && (unit.Pod == nil || unit.Pod.DeletionTimestamp != nil)
+		return (coming || unit.Pod != nil && !w.needs(o, unit)) && fixable(w.s.Network, w.record, unit) && plan.NextPredates(w.s.Network, unit) != nil
 	})
 }
 
@@ -239,22 +291,38 @@ func (w *waiter) prove(ctx context.Context, f *Facts, behind workload.Wanted) (d
 	subjects := slices.DeleteFunc(slices.Clone(upgraded), func(o int) bool { return w.late && !w.pending(o) && w.replaced[o] == 0 })
 	stuck := w.proof.Watch(ctx, f.Units, subjects)
 	c, err := w.gate.Census(ctx)
-	if running := err == nil && c.Height > w.record.Height+1; !running {
-		troubles := slices.DeleteFunc(w.troubles(subjects), func(t string) bool { return t == "" })
-		if w.failure = stuck; len(troubles) > 0 || stuck != nil {
-			return false, fault.Several(troubles), nil //nolint:nilerr // the pods explain why no node responds
-		}
-		return false, fmt.Sprintf("a block above height %d", w.record.Height), err
+	if err != nil && !fault.Is(err, fault.Transient) && stuck == nil {
+		return false, "", err
 	}
+	halted := err != nil || c.Height <= w.record.Height+1
+	note, err := w.gate.Reconnect(ctx, f.Units, transitions(w.s.Network), w.stopped && !f.Outside)
+	if err != nil {
+		return false, "", err
+	}
+	if halted {
+		waiting = w.whileHalted(ctx, f, subjects, w.gate.Reconnecting())
+		w.failure = cmp.Or(stuck, w.failure)
+		return false, joinNotes(waiting, note), nil
+	}
+	w.stuck = time.Time{}
 	w.next.release = slices.DeleteFunc(behind.Without(w.released), func(o int) bool { return !w.gate.AwaitsRelease(o, f.Units.Each[o]) })
 	if len(w.next.release) > 0 {
 		return true, "", nil
 	}
+	done, waiting = w.countSignatures(c, f, subjects, behind)
+	return done, joinNotes(waiting, note), nil
+}
+
+// countSignatures is the part of the proof that needs a running chain.
+func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind workload.Wanted) (done bool, waiting string) {
 	w.next.unproven, w.next.missed = behind, w.describe(f, slices.DeleteFunc(slices.Clone(behind), func(o int) bool { return w.late || !w.s.Wanted.Has(o) }))
 	all, hopeful := w.describe(f, behind), false
 	for _, o := range subjects {
 		v, t := c.Get(o), network.Transition(w.s.Network, o)
 		missing := w.proof.Missing(c, o, "", w.record.Height)
+		if v == nil || v.Member == nil {
+			w.unbonded = w.unbonded.And(workload.Wanted{o})
+		}
 		if unit := c.Units.Each[o]; missing == "" && w.needs(o, unit) {
 			missing = "to get the new binary"
 		}
@@ -278,12 +346,5 @@ func (w *waiter) prove(ctx context.Context, f *Facts, behind workload.Wanted) (d
 	}
 	overdue := !hopeful && time.Since(w.rest) >= w.stragglers.Floor && c.Height-w.restAt >= w.stragglers.Blocks
 	w.next.done = len(all) == 0 || overdue || w.late && len(all) == len(behind)
-	return w.next.done, fault.Several(all), nil
-}
-
-func (w *waiter) troubles(ordinals workload.Wanted) (all []string) {
-	for _, o := range ordinals {
-		all = append(all, w.proof.Trouble(o))
-	}
-	return all
+	return w.next.done, fault.Several(all)
 }

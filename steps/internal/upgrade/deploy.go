@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -23,6 +24,8 @@ import (
 // ErrPostponed is in the error of a run that holds the lock for an upgrade which the chain has
 // moved far ahead. The run waits for it again, without the lock.
 var ErrPostponed = errors.New("was postponed")
+
+var errReverted = errors.New("another writer keeps reverting")
 
 // Outcome of a completed upgrade.
 type Outcome struct {
@@ -40,8 +43,8 @@ func Deploy(ctx context.Context, s *step.Session, gate *transition.Gate, u chain
 		return Outcome{}, err
 	}
 	d := &deployment{
-		s: s, gate: gate, patience: p, stragglers: stragglers, proof: transition.NewProof(s, p), scope: Scope(ctx, s, units),
-		record: v1alpha1.UpgradeStatus{Name: u.Name, Height: u.Height}, replaced: map[int]int{}, retry: !s.Common.Resume, deadline: time.Now().Add(p.ReadyTimeout),
+		s: s, gate: gate, patience: p, stragglers: stragglers, proof: transition.NewProof(s, p), starts: gate.NewStarts(), scope: Scope(ctx, s, units),
+		record: v1alpha1.UpgradeStatus{Name: u.Name, Height: u.Height}, replaced: map[int]int{}, retry: !s.Common.Resume, deadline: time.Now().Add(gate.StartLimit()),
 	}
 	if r := plan.UpgradeRecord(s.Network, u.Name); r != nil {
 		d.record, d.started, d.late = *r.DeepCopy(), true, r.Applied && s.Common.Resume
@@ -71,6 +74,7 @@ type deployment struct {
 	patience   waitready.Patience
 	stragglers step.Limit // how long to wait for nodes that are behind, once the others sign
 	proof      *transition.Proof
+	starts     *transition.Starts
 	scope      workload.Wanted
 
 	record  v1alpha1.UpgradeStatus
@@ -85,6 +89,9 @@ type deployment struct {
 	// following are the validators whose ready nodes follow a running chain above the height.
 	following workload.Wanted
 	released  workload.Wanted // whose handovers this run has continued
+	pulled    *string         // the image that this run has pulled in advance; nil before
+	// doubleSignCheck is true once a node has failed to start because it found its own signature.
+	doubleSignCheck bool
 }
 
 func (d *deployment) upgrade() chain.Upgrade {
@@ -188,15 +195,16 @@ const replacements = 5
 // apply records the upgrade, writes the image, and replaces the pods that are due.
 func (d *deployment) apply(ctx context.Context, next action) error {
 	if d.started && time.Now().After(d.deadline) {
-		return fault.New(fault.TimedOut, "another writer keeps reverting the pod template")
+		return fault.New(fault.TimedOut, "%w the pod template", errReverted)
 	}
-	if !d.started {
-		d.deadline = time.Now().Add(d.patience.ReadyTimeout)
+	first := !d.started
+	if first {
+		d.deadline = time.Now().Add(d.gate.StartLimit())
 	}
 	if err := d.begin(ctx, next); err != nil {
 		return err
 	}
-	if err := d.prepareTemplates(ctx, next.units, next.halted); err != nil {
+	if err := d.prepareTemplates(ctx, next.units, next.halted, first); err != nil {
 		return err
 	}
 	u, err := d.gate.Units(ctx)
@@ -216,7 +224,7 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 			continue // reverted again; the next poll sets it again
 		}
 		if d.replaced[o]++; d.replaced[o] > replacements {
-			return fault.New(fault.TimedOut, "%s was recreated with the wrong binary %d times: another writer reverts StatefulSet %s", u.Order.Title(o), replacements, u.Order.StatefulSet(o))
+			return fault.New(fault.TimedOut, "%s was recreated with the wrong binary %d times: %w StatefulSet %s", u.Order.Title(o), replacements, errReverted, u.Order.StatefulSet(o))
 		}
 		pods = append(pods, workload.Replacement{Pod: before, Revision: revision})
 	}
@@ -234,7 +242,7 @@ func nothingStaged(u *workload.Units, ordinal int) error {
 
 // prepareTemplates writes the image, and makes the previous revision unreachable. A StatefulSet
 // of one validator whose node has not halted must keep creating the previous revision.
-func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, halted workload.Wanted) error {
+func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, halted workload.Wanted, first bool) error {
 	var images, pins workload.Wanted
 	for _, o := range d.scope {
 		unit := u.Each[o]
@@ -247,7 +255,7 @@ func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, ha
 			pins = append(pins, o)
 		}
 	}
-	if err := d.dropFailedTemplates(ctx, u, images); err != nil {
+	if err := d.dropUnasked(ctx, u, images, first); err != nil {
 		return err
 	}
 	if err := d.s.Workload.SetImage(ctx, images, d.record.Image, d.s.Change()); err != nil {
@@ -259,24 +267,42 @@ func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, ha
 	return d.s.Workload.Pin(ctx, pins, d.s.Change())
 }
 
-// dropFailedTemplates restores the running revision where the template is one that a roll has
-// rolled back. The image would otherwise carry that change to every validator at once.
-func (d *deployment) dropFailedTemplates(ctx context.Context, u *workload.Units, ordinals workload.Wanted) error {
+// dropUnasked restores the running revision where the template has a change from before the halt, or
+// one that has failed. The image would otherwise carry it to every validator at once. A later change
+// is the user's remedy.
+func (d *deployment) dropUnasked(ctx context.Context, u *workload.Units, ordinals workload.Wanted, first bool) error {
 	seen := map[string]bool{}
 	for _, o := range ordinals {
-		unit := u.Each[o]
-		if seen[unit.Template] || !unit.Old || !slices.Contains(d.s.Network.Status.FailedRevisions, unit.Template) || control.Disabled("upgrade-failed-template") {
+		template, running := u.Each[o].Template, plan.RunningRevision(d.s.Network, u, o, d.record.Image)
+		if running == "" || seen[template] {
 			continue
 		}
-		seen[unit.Template] = true
-		_, err := d.s.Workload.RestoreTemplate(ctx, o, unit.Revision, d.s.Change())
-		if fault.Is(err, fault.Config) {
-			d.s.Log.Warn("the upgrade uses a pod template that has failed before", "error", step.Line(err))
-		} else if err != nil {
+		seen[template] = true
+		unasked, err := d.unasked(ctx, u, o, first)
+		if err == nil && unasked {
+			_, err = d.s.Workload.RestoreTemplate(ctx, o, running, d.s.Change())
+		}
+		switch {
+		case fault.Is(err, fault.Config): // the chain stays halted without the image
+			d.s.Log.Warn("the upgrade deploys the pending pod template, because the running revision is unreadable", "error", step.Line(err))
+		case err != nil:
 			return err
+		case first && unasked:
+			d.s.Event(ctx, network.Warning, "TemplateReverted", plan.Discarded(u, o, d.record.Image))
 		}
 	}
 	return nil
+}
+
+func (d *deployment) unasked(ctx context.Context, u *workload.Units, ordinal int, first bool) (bool, error) {
+	switch template := u.Each[ordinal].Template; {
+	case slices.Contains(d.s.Network.Status.FailedRevisions, template):
+		return true, nil
+	case !first:
+		return !d.record.Applied && slices.Contains(d.record.PreviousRevisions, template), nil
+	}
+	unasked, err := transition.UnaskedTemplates(ctx, d.s, u, workload.Wanted{ordinal}, d.record.Image, true)
+	return len(unasked) > 0, err
 }
 
 // finish clears the proven transitions, and fails if a desired validator was left behind.
@@ -291,6 +317,9 @@ func (d *deployment) finish(ctx context.Context, last action) (Outcome, error) {
 			network.CompleteTransition(n, o)
 		}
 	})
+	if err == nil {
+		err = d.gate.ReconnectOthers(ctx)
+	}
 	if err == nil {
 		_, err = d.gate.Pause(ctx)
 	}
@@ -316,6 +345,12 @@ func (d *deployment) fail(ctx context.Context, cause error) error {
 	if !fault.Is(cause, fault.TimedOut) || ctx.Err() != nil || !d.started {
 		return cause
 	}
-	return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "after upgrade %q at height %d: %w", d.record.Name, d.record.Height, cause).
-		Hint("nothing is rolled back, because the previous binary cannot continue; if the image is wrong, run: kubectl rollcall upgrade IMAGE"))
+	hint := "nothing is rolled back, because the previous binary cannot continue; fix the cause and run kubectl rollcall upgrade, or, if the image is wrong: kubectl rollcall upgrade IMAGE"
+	switch {
+	case errors.Is(cause, errReverted):
+		hint = "suspend that tool, or " + hazard.SelfHealAdvice + "; then run: kubectl rollcall upgrade"
+	case d.doubleSignCheck:
+		hint = "set double_sign_check_height to 0 in the nodes' settings, then run: kubectl rollcall upgrade"
+	}
+	return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "after upgrade %q at height %d: %w", d.record.Name, d.record.Height, cause).Hint("%s", hint))
 }

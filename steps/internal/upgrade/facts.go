@@ -21,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -99,11 +100,7 @@ func observeNodes(ctx context.Context, s *step.Session) (*Facts, error) {
 	f := &Facts{Units: units, s: s, upgrader: upgrader, stops: map[int]stop{}}
 	running := slices.Sorted(maps.Keys(units.Pods()))
 	f.Nodes, _ = s.Nodes(ctx, running)
-	for _, o := range running {
-		if n, ok := f.Nodes[o]; ok && n.Height > f.Head && !n.CatchingUp {
-			f.Head, f.Witness = n.Height, census.Endpoint(s.Network, o)
-		}
-	}
+	f.chooseWitness(running)
 	for _, o := range running {
 		// The nodes that still respond may be the ones that never reached the height.
 		if _, responds := f.Nodes[o]; !responds && !control.Disabled("stale-witness") {
@@ -122,6 +119,19 @@ func observeNodes(ctx context.Context, s *step.Session) (*Facts, error) {
 		}
 	}
 	return f, nil
+}
+
+// chooseWitness sets the head. Among the nodes that have it, one with a halt height is preferred:
+// the others execute that block, and then report no plan.
+func (f *Facts) chooseWitness(running []int) {
+	halts := false
+	for _, o := range running {
+		n, responds := f.Nodes[o]
+		set := workload.HaltHeight(workload.NodeContainer(f.Units.Each[o].Pod)) > 0
+		if responds && !n.CatchingUp && (n.Height > f.Head || n.Height == f.Head && set && !halts) {
+			f.Head, f.Witness, halts = n.Height, census.Endpoint(f.s.Network, o), set
+		}
+	}
 }
 
 // AppliedAt returns the height at which the witness applied an upgrade; 0 if it has not.
@@ -199,6 +209,9 @@ func (f *Facts) halted(ctx context.Context, ordinal int, u chain.Upgrade) bool {
 	n, responds := f.Nodes[ordinal]
 	if control.Disabled("upgrade-evidence") {
 		return n.Height == u.Height || !responds && workload.Trouble(f.Units.Each[ordinal].Pod) != ""
+	}
+	if entry := plan.UpgradeEntry(f.s.Network, u.Name); entry != nil && entry.HaltHeight > 0 && u.Height > entry.HaltHeight {
+		return f.haltedLate(ctx, ordinal, u)
 	}
 	if responds && n.Height == u.Height {
 		// A chain that merely passes the height has no such plan in its state.

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"regexp"
@@ -17,21 +18,27 @@ import (
 
 // A node with a halt height stores that block and does not execute it, exactly as for a plan of
 // x/upgrade. So an entry of spec.upgrades with a halt height is deployed as if the chain had planned it.
+// Cosmos SDK 0.50.0 to 0.50.9 halt late: they execute that block, and stop at the next one.
 
 // Upgrader returns the source of the network's upgrade plans: the chain, and the halt heights in
 // spec.upgrades. ok is false if the adapter reports no plans.
 func Upgrader(s *step.Session) (_ chain.Upgrader, ok bool) {
 	upgrader, ok := s.Adapter.(chain.Upgrader)
 	var halts []v1alpha1.UpgradeSpec
+	started := map[string]int64{}
 	for _, entry := range s.Network.Spec.Upgrades {
-		if r := plan.UpgradeRecord(s.Network, entry.Name); entry.HaltHeight > 0 && (r == nil || !r.Applied) {
+		r := plan.UpgradeRecord(s.Network, entry.Name)
+		if entry.HaltHeight > 0 && (r == nil || !r.Applied) {
 			halts = append(halts, entry)
+		}
+		if r != nil {
+			started[r.Name] = r.Height
 		}
 	}
 	if !ok || len(halts) == 0 {
 		return upgrader, ok
 	}
-	return haltPlanner{upgrader, s.Adapter, halts}, true
+	return haltPlanner{upgrader, s.Adapter, halts, started}, true
 }
 
 // haltPlanner adds halt heights to the plans of a chain.
@@ -39,6 +46,8 @@ type haltPlanner struct {
 	chain.Upgrader
 	nodes chain.Observer
 	halts []v1alpha1.UpgradeSpec
+	// started are the heights of the upgrades that have started, by name.
+	started map[string]int64
 }
 
 // PlannedUpgradeAt returns the earliest upgrade whose block a node has not executed.
@@ -49,8 +58,10 @@ func (h haltPlanner) PlannedUpgradeAt(ctx context.Context, e chain.Endpoint) (ch
 	}
 	executed, err := h.executed(ctx, e)
 	for _, entry := range h.halts {
-		if entry.HaltHeight > executed && (next.Height == 0 || entry.HaltHeight < next.Height) {
-			next = chain.Upgrade{Name: entry.Name, Height: entry.HaltHeight}
+		// A node that has just executed the halt height may be one that halts late.
+		height := cmp.Or(h.started[entry.Name], min(max(entry.HaltHeight, executed+1), entry.HaltHeight+1))
+		if height > executed && (next.Height == 0 || height < next.Height) {
+			next = chain.Upgrade{Name: entry.Name, Height: height}
 		}
 	}
 	return next, err
@@ -96,12 +107,28 @@ func (f *Facts) explain(log string) stop {
 	return parseStop(log)
 }
 
+// haltedLate reports whether a validator's node has stopped one block above the halt height of an
+// upgrade. Only its log shows that: a node without the setting passes through the same state.
+func (f *Facts) haltedLate(ctx context.Context, ordinal int, u chain.Upgrade) bool {
+	st := f.stop(ctx, ordinal)
+	if n, responds := f.Nodes[ordinal]; responds && n.Height != u.Height {
+		return false
+	} else if responds && st.kind == unexplained {
+		log, _ := workload.LogTail(ctx, f.s.Clients, f.Units.Each[ordinal].Pod) // without the log there is no evidence
+		st = f.explain(log)
+	}
+	return st.kind == haltedFor && st.Name == u.Name
+}
+
 // clearHaltHeight removes the upgrade's halt height from the templates that have its image, or have
 // just got it. In the other order, a lost pod could pass the height with the previous binary.
 func (d *deployment) clearHaltHeight(ctx context.Context, u *workload.Units, renewed workload.Wanted) error {
+	entry := plan.UpgradeEntry(d.s.Network, d.record.Name)
 	halting := slices.DeleteFunc(slices.Clone(d.scope), func(o int) bool {
 		unit := u.Each[o]
-		return unit.HaltHeight != d.record.Height || !renewed.Has(o) && unit.Image != d.record.Image
+		// A renewed template may be a restored revision, whose setting u does not show.
+		has := unit.HaltHeight == d.record.Height || entry != nil && entry.HaltHeight > 0 && (renewed.Has(o) || unit.HaltHeight == entry.HaltHeight)
+		return !has || !renewed.Has(o) && unit.Image != d.record.Image
 	})
 	return d.s.Workload.SetHaltHeight(ctx, halting, 0, d.s.Change())
 }

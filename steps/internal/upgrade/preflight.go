@@ -3,6 +3,8 @@ package upgrade
 import (
 	"context"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -12,9 +14,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Preflight checks what would make an upgrade fail at its height: the permission to delete every
+// preflight checks what would make an upgrade fail at its height: the permission to delete every
 // pod, and Secrets with which a restarted validator would not sign.
-func Preflight(ctx context.Context, s *step.Session, u *workload.Units) error {
+func preflight(ctx context.Context, s *step.Session, u *workload.Units) error {
 	for _, o := range Scope(ctx, s, u) {
 		if pod := u.Each[o].Pod; pod != nil {
 			if err := s.Workload.MayRestart(ctx, pod); err != nil {
@@ -25,18 +27,24 @@ func Preflight(ctx context.Context, s *step.Session, u *workload.Units) error {
 			return err
 		}
 	}
-	return nil
+	return workload.MayStartHeldBack(ctx, s.Clients, u)
 }
 
-// checkSecret refuses a bonded validator's Secret that is prepared for a handover or a rotation.
+// checkSecret refuses a bonded validator's Secret that is missing, damaged, or prepared for a handover
+// or a rotation.
 func checkSecret(ctx context.Context, s *step.Session, ordinal int) error {
 	e := network.Entry(s.Network, ordinal)
 	if e == nil || e.Transition != nil || chain.Status(e.State) != chain.Bonded {
 		return nil
 	}
 	ks, err := s.Keys(ctx, []int{ordinal})
-	if err != nil {
-		return nil //nolint:nilerr // an upgrade needs no Secret, and the kubelet may be able to read it
+	switch {
+	case apierrors.IsForbidden(err):
+		return nil // an upgrade needs no Secret, and the kubelet may be able to read it
+	case fault.Is(err, fault.Config):
+		return fault.New(fault.Refused, "%s would not sign after the upgrade's restart: %w", s.Order.Title(ordinal), err)
+	case err != nil:
+		return err
 	}
 	id, err := s.Adapter.Identity(ks[ordinal])
 	if err != nil || id.Address == e.Address && ks[ordinal].Remote == e.RemoteSigner {
@@ -47,12 +55,13 @@ func checkSecret(ctx context.Context, s *step.Session, ordinal int) error {
 }
 
 // holdsSignersKey reports whether a validator's Secret holds the private key that a remote signer
-// or another network has. A new pod would be a second signer.
+// or another network has. A new pod would be a second signer. A request that may succeed later
+// counts as yes.
 func holdsSignersKey(ctx context.Context, s *step.Session, ordinal int) bool {
 	e := network.Entry(s.Network, ordinal)
 	if e == nil || !e.RemoteSigner || e.Transition != nil && e.Transition.Kind == v1alpha1.TransitionRotate {
 		return false
 	}
 	ks, err := s.Keys(ctx, []int{ordinal})
-	return err == nil && !ks[ordinal].Remote && keys.Address(ks[ordinal].Consensus) == e.Address
+	return fault.Is(err, fault.Transient) || err == nil && !ks[ordinal].Remote && keys.Address(ks[ordinal].Consensus) == e.Address
 }

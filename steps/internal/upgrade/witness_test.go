@@ -48,7 +48,7 @@ func TestWhenAWitnessReportsThePlan(t *testing.T) {
 			}}
 			f := &Facts{Head: c.own, s: s, upgrader: fakeUpgrader{plan: v2}}
 			if c.haltHeight > 0 {
-				f.upgrader = haltPlanner{f.upgrader, s.Adapter, []v1alpha1.UpgradeSpec{{Name: "halt", HaltHeight: c.haltHeight}}}
+				f.upgrader = haltPlanner{f.upgrader, s.Adapter, []v1alpha1.UpgradeSpec{{Name: "halt", HaltHeight: c.haltHeight}}, nil}
 			}
 			require.NoError(t, f.consultWitnesses(t.Context()))
 			require.Equal(t, c.outside, f.Outside)

@@ -1,0 +1,53 @@
+package plan_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+)
+
+func TestTheDirectionOfAnUnfinishedHaltHeight(t *testing.T) {
+	t.Parallel()
+	const height = 1000 // a restart takes 15 blocks
+	all := workload.Wanted{0, 1, 2, 3, 4}
+	for name, c := range map[string]struct {
+		having    int
+		left      int64
+		abandoned bool
+		restarts  workload.Wanted
+	}{
+		"time for every restart":            {having: 2, left: 75, restarts: all[2:]},
+		"time only for the way back":        {having: 2, left: 74, abandoned: true, restarts: all[:2]},
+		"late, and the way back is shorter": {having: 2, left: 10, abandoned: true, restarts: all[:2]},
+		"late, and the way on is shorter":   {having: 4, left: 59, restarts: all[4:]},
+		"too near from the start":           {left: 74, abandoned: true},
+		"complete":                          {having: 5, left: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := &v1alpha1.ValidatorNetwork{}
+			n.Spec.Upgrades = []v1alpha1.UpgradeSpec{plan.HaltUpgrade(height, "chain:v2")}
+			facts := &census.Census{Height: height - c.left, Interval: time.Second, Units: &workload.Units{Each: map[int]workload.Unit{}}}
+			for _, o := range all {
+				var node corev1.Container
+				if o < c.having {
+					node.Env = []corev1.EnvVar{{Name: nodeapi.HaltHeightVariable, Value: fmt.Sprint(height)}}
+				}
+				facts.Units.Each[o] = workload.Unit{Asked: true, Pod: &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{node}}}}
+			}
+			h := plan.PendingHaltHeight(n, facts, all)
+			require.Equal(t, c.restarts, h.Pods)
+			require.Equal(t, c.abandoned, h.Height == 0)
+			require.Equal(t, c.abandoned, h.RefuseLate(n, facts) != nil)
+		})
+	}
+}

@@ -1,0 +1,118 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// The reasons of the condition UpgradeUnprepared.
+const (
+	ReasonNoEntry    = "NoEntry"
+	ReasonNoChange   = "NothingToDeploy"
+	ReasonPreflight  = "PreflightFailed"
+	ReasonHaltHeight = "HaltHeightRefused"
+)
+
+// Admit refuses an upgrade that has not started and would fail at its height. The command, resumed
+// runs and reconcile all call it. unset is true if a roll must first give the nodes the halt height.
+// Once the chain has halted, a caller ignores the refusal, which would only keep the chain halted.
+func Admit(ctx context.Context, s *step.Session, u *plan.Upgrading) (unset bool, err error) {
+	if plan.UpgradeRecord(s.Network, u.Name) != nil {
+		return false, nil
+	}
+	if entry := plan.UpgradeEntry(s.Network, u.Name); entry != nil && entry.HaltHeight > 0 {
+		c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+		if err != nil || c.Height >= u.Height {
+			return false, err
+		}
+		h, err := AdmitHaltHeight(ctx, s, c)
+		if err != nil {
+			return false, err
+		}
+		unset = len(h.Pods) > 0
+	}
+	units, err := s.Workload.List(ctx)
+	if err != nil {
+		return false, err
+	}
+	return unset, admitRestarts(ctx, s, units, u.Requested, !u.Itself)
+}
+
+// admitRestarts checks that every node can start again on the halted chain. replaced is false if
+// the nodes restart inside their pods.
+func admitRestarts(ctx context.Context, s *step.Session, u *workload.Units, image string, replaced bool) error {
+	hazards, err := hazard.OfNetwork(ctx, s.Clients, s.Network, u)
+	if err != nil {
+		return err
+	}
+	running := slices.ContainsFunc(u.Asked(), func(o int) bool { return plan.RunningRevision(s.Network, u, o, image) != "" })
+	if f, blocks := hazards.Blocking(replaced && !running); blocks {
+		return fault.New(fault.Refused, "%s", f.Message).Hint("%s", f.Fix)
+	}
+	if !replaced {
+		return nil
+	}
+	return preflight(ctx, s, u)
+}
+
+// Warnings returns the hazards of a network for the plan of an upgrade or a recovery.
+func Warnings(r hazard.Report) (all []string) {
+	for _, f := range r.Findings {
+		all = append(all, f.Message+"; "+f.Fix)
+	}
+	for _, f := range r.Unchecked {
+		if f.Kind == hazard.DoubleSignCheck { // runs lack the permissions for the other checks by design
+			all = append(all, f.Message+"; check it with: kubectl rollcall doctor")
+		}
+	}
+	return all
+}
+
+// Unprepared returns the reason and the message of the condition UpgradeUnprepared for a result of
+// Admit. It returns the error if that leaves the answer unknown.
+func Unprepared(name string, height int64, admitted error) (reason, message string, err error) {
+	if !fault.Is(admitted, fault.Config) && !fault.Is(admitted, fault.Refused) {
+		return "", "", admitted
+	}
+	reason = ReasonPreflight
+	if errors.As(admitted, new(haltRefusal)) {
+		reason = ReasonHaltHeight
+	}
+	return reason, Describe(name, height) + ": " + step.Line(admitted), nil
+}
+
+// Describe names an upgrade in a message.
+func Describe(name string, height int64) string {
+	return fmt.Sprintf("upgrade %q at height %d", name, height)
+}
+
+// RecordUnprepared sets the condition UpgradeUnprepared without the lock; an empty reason clears it.
+func RecordUnprepared(ctx context.Context, s *step.Session, reason, message string) error {
+	if !network.SetUpgradeUnprepared(s.Network.DeepCopy(), reason, message) {
+		return nil
+	}
+	n, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
+		return network.SetUpgradeUnprepared(n, reason, message)
+	})
+	if fault.Is(err, fault.LockLost) {
+		return nil // a run has started; the next check records it
+	}
+	if err != nil {
+		return err
+	}
+	if s.Network = n; reason != "" {
+		s.Event(ctx, network.Warning, v1alpha1.ConditionUpgradeUnprepared, message)
+	}
+	return nil
+}

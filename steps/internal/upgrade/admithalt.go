@@ -1,0 +1,118 @@
+package upgrade
+
+import (
+	"context"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// haltRefusal marks the refusal of a halt height. Unlike a plan of the chain, such an upgrade does not
+// take place without Rollcall.
+type haltRefusal struct{ error }
+
+func (r haltRefusal) Unwrap() error { return r.error }
+
+// AdmitHaltHeight returns the change that the nodes' halt height needs, and refuses the next halt height
+// of spec.upgrades unless every node will stop there. A removal is returned even with a refusal.
+func AdmitHaltHeight(ctx context.Context, s *step.Session, c *census.Census) (plan.HaltHeightChange, error) {
+	h := plan.PendingHaltHeight(s.Network, c, s.Wanted)
+	err := h.RefuseLate(s.Network, c)
+	// The logs are large, and the height may be weeks away.
+	if h.Height > 0 && (!h.Empty() || Away(h.Height, c.Height, c.Interval) <= Near) {
+		for _, o := range plan.Covered(c, s.Wanted) {
+			if err = checkNode(ctx, s, c, o, h); err != nil {
+				break
+			}
+		}
+	}
+	if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
+		err = haltRefusal{err}
+	}
+	return h, err
+}
+
+func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal int, h plan.HaltHeightChange) error {
+	unit, v, title := c.Units.Each[ordinal], c.Get(ordinal), c.Title(ordinal)
+	if unit.Pod == nil {
+		return nil
+	}
+	const manually = "without an entry in spec.upgrades, set halt-height in the nodes' settings and run kubectl rollcall roll; at the halt, remove the setting and run: kubectl rollcall recover --image IMAGE"
+	log, _ := workload.LogHead(ctx, s.Clients, unit.Pod) // a log may be rotated; RefuseSplit checks the effect of the setting
+	switch prepared := nodeapi.ReadLog(log).Prepared; {
+	case !nodepod.Runs(workload.NodeContainer(unit.Pod)):
+		return fault.New(fault.Refused, "%s does not run rollcall-node, so Rollcall cannot set its halt height", title).Hint(manually)
+	case prepared != nil && (prepared.SnapshotInterval == nil || !h.Pods.Has(ordinal) && prepared.HaltHeight != h.Height):
+		return fault.New(fault.Refused, "the rollcall-node of %s is too old to set a halt height", title).
+			Hint("update the rollcall-node image in the pod template, then run: kubectl rollcall roll")
+	case v != nil && v.Node != nil && (strings.HasPrefix(v.Node.Version, "0.34.") || strings.HasPrefix(v.Node.Version, "0.37.")):
+		return fault.New(fault.Refused, "%s runs CometBFT %s: before Cosmos SDK 0.50, a restarted node continues above its halt height", title, v.Node.Version).
+			Hint("schedule the upgrade by a governance proposal")
+	case !h.Pods.Has(ordinal):
+		return nil
+	}
+	pending, err := workload.PendingChange(ctx, s.Clients, unit)
+	if err != nil || !pending {
+		return err
+	}
+	hint := "revert the change, or deploy it first: kubectl rollcall roll"
+	if unit.Image != workload.NodeContainer(unit.Pod).Image {
+		hint += "; the upgrade's image belongs only in spec.upgrades until the height"
+	}
+	return fault.New(fault.Refused, "the pod template of %s has a pending change, which the restart that sets the halt height would deploy", title).Hint("%s", hint)
+}
+
+// RefuseSplit refuses to start an upgrade at a halt height if a third of the voting power executes
+// that block with the previous binary. Neither binary would then have a quorum.
+func (f *Facts) RefuseSplit(ctx context.Context, u chain.Upgrade) error {
+	n := f.s.Network
+	entry := plan.UpgradeEntry(n, u.Name)
+	planner, ok := f.upgrader.(haltPlanner)
+	if !ok || entry == nil || entry.HaltHeight == 0 || plan.UpgradeRecord(n, u.Name) != nil {
+		return nil
+	}
+	var passing workload.Wanted
+	var own, power int64
+	for _, e := range n.Status.Roster {
+		o := int(e.Ordinal)
+		pod := f.Units.Each[o].Pod
+		if own += e.Power; pod == nil || e.Power == 0 || f.halted(ctx, o, u) {
+			continue
+		}
+		passes := workload.HaltHeight(workload.NodeContainer(pod)) != entry.HaltHeight
+		if f.Nodes[o].Height >= u.Height && !passes {
+			executed, err := planner.executed(ctx, census.Endpoint(n, o))
+			if err != nil {
+				return err
+			}
+			passes = executed >= u.Height
+		}
+		if passes {
+			passing, power = append(passing, o), power+e.Power
+		}
+	}
+	if len(passing) == 0 {
+		return nil
+	}
+	total := own
+	if f.Head > 0 {
+		set, err := f.s.Adapter.Set(ctx, f.Witness, f.Head)
+		if err != nil {
+			return err
+		}
+		total = set.Power()
+	}
+	if 3*power < total {
+		return nil
+	}
+	return haltRefusal{fault.New(fault.Refused, "%s (power %d of %d) did not halt at height %d, so the new binary would have no quorum; no pod was replaced",
+		fault.Several(f.Units.Order.Names(passing)), power, total, entry.HaltHeight).
+		Hint("remove the entry %s with kubectl -n %s edit vnet %s; if the chain is halted, then run: kubectl rollcall recover", entry.Name, n.Namespace, n.Name)}
+}
