@@ -6300,9 +6300,10 @@ kind: WorkflowTemplate
 metadata:
   annotations:
     workflows.argoproj.io/description: |
-      Proves that the chain is halted, restarts all validators together with the current pod
-      template, starts the missing pods, and verifies that they sign new blocks. No pod template,
-      block or signing state is rolled back. A running chain is refused.
+      Proves that the chain is halted, restarts all validators together, starts the missing
+      pods, and verifies that they sign new blocks. The pods get the current pod template. With an
+      image that the template lacks, a change that was pending before the halt is reverted first.
+      No block or signing state is rolled back. A running chain is refused.
     workflows.argoproj.io/title: Restart all validators of a halted chain
   labels:
     app.kubernetes.io/name: rollcall
