@@ -10,14 +10,26 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// StateDB is CometBFT's database with the chain ID and the last block, relative to a node's home.
-const StateDB = "data/state.db"
+// Databases, relative to a node's home.
+const (
+	// StateDB is CometBFT's database with the chain ID and the last block.
+	StateDB = "data/state.db"
+	// AppDB is the application's database.
+	AppDB = "data/application.db"
+)
+
+// earlyDir holds the files that an archive has before the first entry that shows its layout.
+const earlyDir = ".early"
+
+// mostSkipped bounds Extracted.Skipped.
+const mostSkipped = 20
 
 // blockSize is what a file occupies at least on most file systems.
 const blockSize = 4 << 10
@@ -39,36 +51,10 @@ type Extracted struct {
 	Complete bool
 	// HasState is false if not even StateDB had room.
 	HasState bool
-}
-
-// IsChainData reports whether an entry of a node's data directory belongs to the chain. The other
-// entries belong to the node: its signing state, its keys, and the records of rollcall-node.
-func IsChainData(name string) bool {
-	own := strings.Contains(name, ".json") || strings.HasPrefix(name, "priv_validator") || strings.HasPrefix(name, "keyring") || name == "lost+found"
-	return !own || name == "upgrade-info.json"
-}
-
-// place returns where an entry of an archive belongs below a node's home; empty if it must not get
-// onto the volume, as another node's keys and signing state must not.
-func place(name string) string {
-	name = path.Clean(name)
-	if !filepath.IsLocal(name) {
-		return ""
-	}
-	top, _, _ := strings.Cut(name, "/")
-	if strings.HasSuffix(top, ".db") || top == "cs.wal" || top == "snapshots" { // archived from inside the data directory
-		name, top = "data/"+name, "data"
-	}
-	inData, _, _ := strings.Cut(strings.TrimPrefix(name, "data/"), "/")
-	switch base := path.Base(name); {
-	case strings.HasPrefix(base, "priv_validator") || base == "node_key.json", name == top:
-		return ""
-	case top == "data" && IsChainData(inData):
-		return name
-	case strings.Contains(top, "wasm") && !strings.HasPrefix(top, "."): // CosmWasm's code, and that of IBC light clients
-		return name
-	}
-	return ""
+	// Backends are those of its databases.
+	Backends Backends
+	// Skipped names the first files and directories that are not chain data.
+	Skipped []string
 }
 
 // Extract reads the whole archive, verifies its checksums, and writes its chain data into dir. An
@@ -86,8 +72,7 @@ func (a Archive) Extract(ctx context.Context, dir string, room Room) (Extracted,
 	if s.source.size > room.Most {
 		return Extracted{}, tooLarge(s.source.size)
 	}
-	x := extraction{dir: dir, free: room.Free, buffer: make([]byte, readBuffer), Extracted: Extracted{Complete: true, HasState: true}}
-	found := false
+	x := extraction{dir: dir, free: room.Free, buffer: make([]byte, readBuffer), early: map[string]int64{}, Extracted: Extracted{Complete: true, HasState: true}}
 	for {
 		h, err := s.next()
 		if err != nil {
@@ -96,11 +81,13 @@ func (a Archive) Extract(ctx context.Context, dir string, room Room) (Extracted,
 		if h == nil {
 			break
 		}
-		to := place(h.Name)
-		if to == "" || h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeGNUSparse && h.Typeflag != tar.TypeLink {
+		to, err := x.destination(h)
+		if err != nil {
+			return Extracted{}, fmt.Errorf("extract the snapshot from %s: %w", s.source.at, err)
+		}
+		if to == "" {
 			continue
 		}
-		found = found || strings.HasPrefix(to, "data/")
 		if h.Size > room.Most-x.Size {
 			return Extracted{}, tooLarge(max(h.Size, x.Size+h.Size))
 		}
@@ -115,7 +102,7 @@ func (a Archive) Extract(ctx context.Context, dir string, room Room) (Extracted,
 	if err := s.verify(); err != nil {
 		return Extracted{}, err
 	}
-	if !found {
+	if x.layout == nil {
 		return Extracted{}, s.noData()
 	}
 	return x.Extracted, nil
@@ -129,10 +116,83 @@ type extraction struct {
 	stateSize   int64
 	buffer      []byte
 	lastCreated string // directory
+	// layout is decided once, by the first database. early has the sizes of the files before it.
+	layout *layout
+	early  map[string]int64
+}
+
+func occupies(size int64) int64 { return (size + blockSize - 1) / blockSize * blockSize }
+
+// destination returns where an entry is written, relative to dir; empty if it is skipped.
+func (x *extraction) destination(h *tar.Header) (to string, err error) {
+	name := path.Clean(h.Name)
+	if h.Typeflag == tar.TypeDir || h.Typeflag == tar.TypeXGlobalHeader {
+		return "", nil
+	}
+	if h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeGNUSparse && h.Typeflag != tar.TypeLink {
+		x.skip(name)
+		return "", nil
+	}
+	if x.layout == nil {
+		if x.layout = layoutOf(name); x.layout != nil {
+			err = x.placeEarly()
+		}
+	}
+	switch to = x.place(name); {
+	case to == "":
+		x.skip(name)
+	case x.layout == nil:
+		x.early[name] = occupies(h.Size)
+	}
+	x.Backends.Note(to)
+	return to, err
+}
+
+func (x *extraction) place(name string) string {
+	switch {
+	case x.layout != nil:
+		return x.layout.place(name)
+	case eligible(name):
+		return path.Join(earlyDir, name)
+	}
+	return ""
+}
+
+func (x *extraction) skip(name string) {
+	if x.layout != nil {
+		name = x.layout.brief(name)
+	}
+	if name = fault.Clip(name, 100); len(x.Skipped) < mostSkipped && !slices.Contains(x.Skipped, name) {
+		x.Skipped = append(x.Skipped, name)
+	}
+}
+
+// placeEarly moves the files that came before the layout was known.
+func (x *extraction) placeEarly() error {
+	before := x.Skipped
+	x.Skipped, x.lastCreated = nil, ""
+	for _, name := range before {
+		x.skip(name)
+	}
+	for name, size := range x.early {
+		to := x.layout.place(name)
+		if to == "" {
+			x.Size -= size
+			x.skip(name)
+		}
+		if to == "" || !x.Complete {
+			continue
+		}
+		to = filepath.Join(x.dir, to)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o700), os.Rename(filepath.Join(x.dir, earlyDir, name), to)); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(filepath.Join(x.dir, earlyDir))
 }
 
 func (x *extraction) add(h *tar.Header, to string, content io.Reader) error {
-	size, isState := (h.Size+blockSize-1)/blockSize*blockSize, strings.HasPrefix(to, StateDB+"/")
+	size, isState := occupies(h.Size), strings.HasPrefix(to, StateDB+"/")
 	if x.Size += size; isState {
 		x.stateSize += size
 	}
@@ -180,7 +240,7 @@ func (x *extraction) write(h *tar.Header, file string, content io.Reader) error 
 		x.lastCreated = parent
 	}
 	if h.Typeflag == tar.TypeLink {
-		target := place(h.Linkname)
+		target := x.place(path.Clean(h.Linkname))
 		if target == "" {
 			return fmt.Errorf("%q is a hard link to %q, which is not chain data", h.Name, h.Linkname)
 		}

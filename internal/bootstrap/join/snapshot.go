@@ -9,6 +9,7 @@ import (
 	"errors"
 	"hash"
 	"io"
+	"path"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -140,8 +141,8 @@ func (s *stream) fail(err error) error {
 }
 
 func (s *stream) noData() error {
-	return fault.New(fault.Config, "the snapshot from %s has no top-level data directory", s.source.at).
-		Hint("create the archive in the node's home directory: tar -czf snapshot.tar.gz data")
+	return fault.New(fault.Config, "the snapshot from %s has no application.db or state.db in any directory", s.source.at).
+		Hint("use the URL of an archive of a node's data directory")
 }
 
 // IsSnapshot returns an error unless the file at a URL begins as a snapshot does.
@@ -151,18 +152,18 @@ func IsSnapshot(ctx context.Context, from string) error {
 		return err
 	}
 	defer s.close()
-	const some = 100 // files that come before the node's data
+	const some = 100 // contracts may precede the databases, so only the end of a small archive proves that it has none
 	for range some {
 		h, err := s.next()
 		if err != nil {
 			return s.fail(err)
 		}
 		if h == nil {
+			return s.noData()
+		}
+		if layoutOf(path.Clean(h.Name)) != nil {
 			break
 		}
-		if place(h.Name) != "" {
-			return nil
-		}
 	}
-	return s.noData()
+	return nil
 }

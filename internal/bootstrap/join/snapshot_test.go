@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"io"
 	"io/fs"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -109,7 +110,7 @@ func extract(t *testing.T, a Archive, room Room) (map[string]string, Extracted, 
 func TestASnapshotBringsChainDataAndNoKeys(t *testing.T) {
 	t.Parallel()
 	whole := pack(t, "README", "x", "./data/state.db/1.ldb", "a", "data/state.db/2.ldb", "=> ./data/state.db/1.ldb", "wasm/code", "b", "ibc_08-wasm/code", "c",
-		"data/upgrade-info.json", "d", "blockstore.db/1.ldb", "e",
+		"data/upgrade-info.json", "d", "data/blockstore.db/1.ldb", "e",
 		"data/priv_validator_state.json", "x", "data/identity.json", "x", "data/released_key.json", "x", "data/x/node_key.json", "x", "config/config.toml", "x",
 		"cosmovisor/current/bin/d", "x", "keyring-test/a.info", "x", "../outside", "x", "data/../../outside", "x", "/data/root", "x", "data/link", "-> /")
 	for _, format := range []string{"tar", "gzip", "zstd", "lz4"} {
@@ -130,6 +131,44 @@ func TestASnapshotBringsChainDataAndNoKeys(t *testing.T) {
 	}
 }
 
+func TestTheLayoutIsDecidedOnceForAnArchive(t *testing.T) {
+	t.Parallel()
+	for name, scene := range map[string]struct{ entries, want, skipped []string }{
+		"made inside data": {
+			entries: []string{"./wasm/early", "./snapshots/metadata.db/1", "./priv_validator_state.json", "./state.db/1", "./wasm/late"},
+			want:    []string{"data/wasm/early", "data/snapshots/metadata.db/1", "data/state.db/1", "data/wasm/late"},
+			skipped: []string{"priv_validator_state.json"},
+		},
+		"a top folder": {
+			entries: []string{".gaia/config/app.toml", ".gaia/wasm/early", ".gaia/data-backup-1/state.db/1", ".gaia/data/state.db/1", ".gaia/data/wasm/x", "other/data/state.db/2"},
+			want:    []string{"wasm/early", "data/state.db/1", "data/wasm/x"},
+			skipped: []string{".gaia/config", ".gaia/data-backup-1", "other"},
+		},
+		"a data directory with another name": {
+			entries: []string{"README", "snapshot-7/wasm/x", "snapshot-7/application.db/1", "more/x"},
+			want:    []string{"data/wasm/x", "data/application.db/1"},
+			skipped: []string{"README", "more"},
+		},
+		"other directories": {
+			entries: []string{"old-data/x/data/state.db/1", "data/state.db/1", "files/x", "oracle/x", ".ssh/x", "config/app.toml", "resync.json"},
+			want:    []string{"data/state.db/1", "files/x", "oracle/x"},
+			skipped: []string{"old-data", ".ssh", "config", "resync.json"},
+		},
+	} {
+		var pairs []string
+		for _, entry := range scene.entries {
+			pairs = append(pairs, entry, "x")
+		}
+		a := Archive{URL: publish(t, pack(t, pairs...))}
+		files, x, err := extract(t, a, plenty)
+		require.NoError(t, err, name)
+		require.ElementsMatch(t, scene.want, slices.Collect(maps.Keys(files)), name)
+		require.ElementsMatch(t, scene.skipped, x.Skipped, name)
+		require.EqualValues(t, len(files)*blockSize, x.Size, name)
+		require.NoError(t, IsSnapshot(t.Context(), a.URL), name)
+	}
+}
+
 func TestBadArchivesAreRefused(t *testing.T) {
 	t.Parallel()
 	const size = 200 << 10
@@ -142,7 +181,7 @@ func TestBadArchivesAreRefused(t *testing.T) {
 		"cut between two files": {body: whole[:512+size], want: "is truncated"},
 		"cut within a file":     {body: whole[:size], want: "is truncated"},
 		"another digest":        {body: flip(whole, size), sha256: Digest(whole), want: "expected " + Digest(whole)},
-		"no data":               {body: pack(t, "osmosisd/data/x", "x"), want: "has no top-level data directory; create the archive in the node's home directory"},
+		"no data":               {body: pack(t, "osmosisd/data/x", "x"), want: "has no application.db or state.db in any directory"},
 		"a web page":            {body: bytes.Repeat([]byte("<html>"), 1000), want: "is not a snapshot: archive/tar: invalid tar header; " + form},
 		"an empty file":         {want: "is not a snapshot"},
 		"xz":                    {body: []byte("\xfd7zXZ\x00rest"), want: "unsupported format xz"},
@@ -189,7 +228,7 @@ func TestAnArchiveIsWrittenOnlyAsFarAsThereIsRoom(t *testing.T) {
 
 func TestWhatIsNoSnapshotIsReportedBeforeItIsDownloaded(t *testing.T) {
 	t.Parallel()
-	for want, body := range map[string][]byte{"is not a snapshot: ": []byte("{}"), "has no top-level data directory": pack(t, "osmosisd/data/x", "x")} {
+	for want, body := range map[string][]byte{"is not a snapshot: ": []byte("{}"), "has no application.db or state.db": pack(t, "osmosisd/data/x", "x")} {
 		err := IsSnapshot(t.Context(), publish(t, body))
 		require.ErrorContains(t, err, want)
 		require.Equal(t, fault.Config, fault.CodeOf(err))
