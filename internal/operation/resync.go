@@ -5,16 +5,19 @@ import "slices"
 var resyncOperation = Operation{
 	Name:  Resync,
 	Title: "Replace a validator's chain data, and keep its signing state",
-	Description: `Stops the validator, replaces its chain data by state sync or from a snapshot archive, and
-verifies that it signs again. The signing state is kept; a volume that has lost it gets a
-minimum signing height. A jailed validator is unjailed if spec.safety.unjail is set. If the
-node refuses the archive, the previous data stays.`,
+	Description: `Stops the validator, replaces its chain data by state sync, from a snapshot archive or
+from another validator, and verifies that it signs again. The previous data is deleted once
+the node has executed new blocks; if the new data fails, the node returns to it. The signing
+state is kept; a volume that has lost it gets a minimum signing height. A jailed validator
+is unjailed if spec.safety.unjail is set.`,
 	Activity: "replaces a validator's chain data",
 	Steps:    slices.Concat(begin, []Step{{Name: "resync", Summary: "replace the chain data and verify that the validator signs again"}}, end),
 	Own: []Parameter{
 		oneValidator,
 		{Name: "snapshot", Description: "The URL of a tar archive, optionally compressed with lz4, zstd or gzip; if unset, the node uses state sync."},
 		{Name: "sha256", Description: "Expected SHA-256 of the archive."},
+		{Name: "from", Description: "On a halted chain: the validator whose chain data is copied."},
+		{Name: "deleteFirst", Kind: Boolean, Default: "false", Description: "If the volume cannot hold both, delete the previous data of a signing validator before the new data works."},
 		{Name: ParamKeepOld, Kind: Boolean, Default: "false", Description: "Move the previous chain data to old-data on the volume instead of deleting it."},
 		{Name: "home", Description: "Home directory of a node that does not run rollcall-node, if its command has no --home."},
 		{Name: ParamYes, Kind: Boolean, Default: "false", Description: "Confirm that the previous chain data is deleted, with the data that earlier resyncs have kept."},
@@ -24,7 +27,8 @@ node refuses the archive, the previous data stays.`,
 		Name: Resync, Argument: ParamNames, Args: "NAME", PlanInCluster: true,
 		Notes: "The command asks before it deletes data, unless --yes or --keep-old is set.",
 		Example: `  kubectl rollcall resync validator-2 --reason "corrupt database"
-  kubectl rollcall resync validator-2 --snapshot https://snapshots.example.com/chain.tar.lz4 --yes`,
+  kubectl rollcall resync validator-2 --snapshot https://snapshots.example.com/chain.tar.lz4 --yes
+  kubectl rollcall resync validator-2 --from validator-0 --keep-old`,
 	},
 	// Reconcile only finishes a resync that a user has started.
 	Restarts: true, Repairs: true,

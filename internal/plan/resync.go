@@ -19,6 +19,8 @@ type Resyncing struct {
 	// Source names where the data comes from. It has no credentials and no query of a URL.
 	Source  string `json:"source"`
 	KeepOld bool   `json:"keepOld,omitempty"`
+	// DeleteFirst is true if the previous data is deleted in advance where the volume cannot hold both.
+	DeleteFirst bool `json:"deleteFirst,omitempty"`
 	// MayMiss is how many blocks a validator that signs may miss; 0 if it does not sign, or that is unknown.
 	MayMiss int64 `json:"mayMiss,omitempty"`
 	// Run is the UID of the run that planned this, and Synced is true once its node has synced
@@ -60,12 +62,15 @@ func MakeResync(c *census.Census, v census.Validator, r Resyncing) *Plan {
 }
 
 func (r *Resyncing) write(w io.Writer, p *Plan) {
-	old := "deleted, with the data that earlier resyncs have kept"
+	old := "deleted once the new data works, with the data that earlier resyncs have kept"
 	if r.KeepOld {
 		old = "kept in old-data on the volume"
 	}
 	fmt.Fprintf(w, "Plan: replace a validator's chain data from %s, at height %d (a block every %s)\n", r.Source, p.Height, p.Interval)
 	fmt.Fprintf(w, "Data: the previous chain data is %s; the signing state stays\n", old)
+	if r.DeleteFirst && !r.KeepOld {
+		fmt.Fprintln(w, "Risk: if the volume cannot hold both, the previous data is deleted before the new data works")
+	}
 	if r.MayMiss > 0 {
 		fmt.Fprintf(w, "Risk: the validator is signing, and is jailed if it misses more than %d blocks\n", r.MayMiss)
 	}

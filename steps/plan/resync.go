@@ -46,7 +46,7 @@ func planResync(ctx context.Context, s *step.Session, cfg Config) (step.Result, 
 	if v == nil || network.Entry(s.Network, o) == nil && s.Held != nil {
 		return step.Result{}, fault.New(fault.Config, "%s is not a validator of this network yet", s.Common.Names[0]).Hint("list the validators with: kubectl rollcall status")
 	}
-	r := plan.Resyncing{Source: resync.Describe(request), KeepOld: request.KeepOld, Run: s.Common.RunUID}
+	r := plan.Resyncing{Source: resync.Describe(request), KeepOld: request.KeepOld, DeleteFirst: request.DeleteFirst, Run: s.Common.RunUID}
 	if gate.ContinuesResync(o, c.Units.Each[o], request) {
 		return accept(ctx, s, plan.MakeResync(c, *v, r))
 	}
@@ -55,6 +55,7 @@ func planResync(ctx context.Context, s *step.Session, cfg Config) (step.Result, 
 	if c.Signs(*v) {
 		r.MayMiss = max(0, mayMiss)
 	}
+	r.DeleteFirst = r.DeleteFirst || !c.Signs(*v) || c.Halted()
 	if _, err = refuseNearUpgrade(ctx, s, c); err == nil {
 		err = plan.RefuseResync(s.Network, c, v, mayMiss)
 	}

@@ -1,13 +1,13 @@
-// Package resync is the step that replaces one validator's chain data, by state sync or from a
-// snapshot archive, and verifies that the validator signs again.
+// Package resync is the step that replaces one validator's chain data, by state sync, from a
+// snapshot archive or from another validator, and verifies that the validator signs again.
 //
 // The signing state stays on the volume and is never lowered. If the key has not voted for 20 blocks,
 // the state is raised to the chain's height, which protects a volume that has lost it. A validator
-// that signs is stopped only if the chain can spare it, and gets its previous data back if jailing is
-// near before that data is deleted. A jailed validator is unjailed if spec.safety.unjail allows it.
+// that signs is stopped only if the chain can spare it. The previous data stays until the node has
+// executed new blocks, and comes back if the new data fails or jailing is near. A jailed validator is unjailed if spec.safety.unjail allows it.
 //
 // The resync is recorded in the roster first, so that any later run can finish it. The step does not
-// guarantee that a sync ends before the chain jails the validator.
+// prevent a jailing after a deletion that --delete-first has allowed.
 package resync
 
 import (
@@ -36,10 +36,12 @@ type Config struct {
 
 // Source specifies where the new chain data comes from, and what happens to the previous data.
 type Source struct {
-	Snapshot string `desc:"for a resync: HTTP or HTTPS URL of a snapshot archive; if empty, the node uses state sync"`
-	SHA256   string `desc:"for a resync: SHA-256 of the archive, in hex"`
-	KeepOld  bool   `split_words:"true" desc:"for a resync: move the previous chain data to old-data on the volume instead of deleting it"`
-	Home     string `desc:"for a resync of a node without rollcall-node: its home directory, if its command has no --home"`
+	Snapshot    string `desc:"for a resync: HTTP or HTTPS URL of a snapshot archive; if empty, the node uses state sync"`
+	SHA256      string `desc:"for a resync: SHA-256 of the archive, in hex"`
+	From        string `desc:"for a resync on a halted chain: the validator whose chain data is copied"`
+	DeleteFirst bool   `split_words:"true" desc:"for a resync: if the volume cannot hold both, delete the previous data of a signing validator before the new data works"`
+	KeepOld     bool   `split_words:"true" desc:"for a resync: move the previous chain data to old-data on the volume instead of deleting it"`
+	Home        string `desc:"for a resync of a node without rollcall-node: its home directory, if its command has no --home"`
 }
 
 // The CRD's limits.
@@ -47,13 +49,17 @@ const maxURL, maxHome = 2048, 512
 
 // Request validates the source. Its errors never quote the URL, which may hold credentials.
 func (s Source) Request() (r v1alpha1.ResyncRequest, err error) {
-	r = v1alpha1.ResyncRequest{Snapshot: strings.TrimSpace(s.Snapshot), KeepOld: s.KeepOld, Home: strings.TrimSpace(s.Home)}
+	r = v1alpha1.ResyncRequest{Snapshot: strings.TrimSpace(s.Snapshot), From: strings.TrimSpace(s.From), KeepOld: s.KeepOld, DeleteFirst: s.DeleteFirst, Home: strings.TrimSpace(s.Home)}
 	if r.SHA256, err = nodeapi.ParseDigest(s.SHA256); err != nil {
 		return r, err
 	}
 	switch u, invalid := url.Parse(r.Snapshot); {
 	case len(r.Home) > maxHome:
 		return r, fault.New(fault.Config, "the home directory is longer than %d characters", maxHome)
+	case r.KeepOld && r.DeleteFirst:
+		return r, fault.New(fault.Config, "--keep-old and --delete-first contradict each other").Hint("omit one of the two flags")
+	case r.From != "" && r.Snapshot != "":
+		return r, fault.New(fault.Config, "a resync has one source").Hint("omit --from or --snapshot")
 	case r.Snapshot == "" && r.SHA256 != "":
 		return r, fault.New(fault.Config, "a SHA-256 applies only to a snapshot archive").Hint("specify the archive with --snapshot URL")
 	case r.Snapshot == "":
@@ -66,6 +72,9 @@ func (s Source) Request() (r v1alpha1.ResyncRequest, err error) {
 
 // Describe names the source of a valid request, without credentials.
 func Describe(r v1alpha1.ResyncRequest) string {
+	if r.From != "" {
+		return fault.Clip(r.From, 300)
+	}
 	u, err := url.Parse(r.Snapshot)
 	if err != nil || r.Snapshot == "" {
 		return "its peers by state sync"

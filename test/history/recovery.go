@@ -16,6 +16,10 @@ const (
 	RecoverImage  Kind = "recover --image FIXED"
 )
 
+// ArchiveFlaws is the number of ways in which the archive of ResyncDamaged is unusable; N selects one:
+// a wrong checksum, a database that does not open, a state too old to catch up from, or too large a size.
+const ArchiveFlaws = 4
+
 // Faults that no restart ends.
 const (
 	CorruptData Kind = "corrupt the database of NAME"
@@ -61,6 +65,9 @@ func Recovery(seed uint64) History {
 	}
 	if oneIn(8) {
 		remedy.Kind = pick(r, recoveryCommands)
+	}
+	if remedy.Kind == ResyncDamaged {
+		remedy.N = int(seed % ArchiveFlaws)
 	}
 	remedy.Delay = time.Duration(r.IntN(pick(r, []int{50, 900}))) * 100 * time.Millisecond
 	if oneIn(2) {

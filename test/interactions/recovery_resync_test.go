@@ -174,18 +174,22 @@ func TestRecoveryRefusesBadArchives(t *testing.T) {
 // volume.
 func TestRecoveryOfAPodWithoutRollcallNode(t *testing.T) {
 	const plain = 3
-	n := recoveryStart(t, recoveryOptions{options: options{name: "plain", each: true}})
+	n := recoveryStart(t, recoveryOptions{options: options{name: "plain", each: true, jailAfter: 270}})
 	n.installReconcile(t, "resync-job")
 	n.kubectl(t, "patch", "statefulset", validator(plain)+"-node", "-p", `{"spec": {"template": {"spec": {"containers": [{
 		"name": "node", "command": ["demo-chain", "start", "--home", "/data"], "readinessProbe": {"httpGet": {"path": "/health", "port": "rpc"}},
 		"volumeMounts": [{"name": "secrets", "mountPath": "/tmp/keys", "readOnly": true}]}]}}}}`)
 	n.rollcall(t, "roll", "--without-argo")
-	published := recoveryPublish(t, map[string][]byte{"good": recoveryArchive(t, n, 0)})
-	recoveryMayJail(t, n, plain)
+	good := recoveryArchive(t, n, 0)
+	published := recoveryPublish(t, map[string][]byte{"good": good, "broken": recoveryBroken(t, good)})
 	recoveryKeepsState(t, n, plain)
+	recoveryRolledBack(t, n, plain, "the node fails on the new data", "--snapshot", published+"broken")
+
+	recoveryMayJail(t, n, plain)
 	recoveryTruncate(t, n, plain)
 
 	require.NotEqual(t, fault.OK, n.exitCode(t, recoveryResync(t, n, plain)), "only rollcall-node can use state sync")
 	n.requireExit(t, recoveryResync(t, n, plain, "--snapshot", published+"good"), fault.OK)
+	recoveryShell(t, n, plain, "test ! -e old-data")
 	recoveryRequireRebuilt(t, n, plain)
 }

@@ -7,7 +7,9 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -109,6 +111,38 @@ func recoveryArchive(t *testing.T, n *network, ordinal int) []byte {
 	resume()
 	n.awaitHealthy(t) // until it signs again, no other validator may be stopped
 	return recoveryCompress(t, []byte(plain))
+}
+
+// recoveryRepack returns an archive with the files of another one under new names, and with more
+// files. rename returns an empty name to omit a file.
+func recoveryRepack(t *testing.T, archive []byte, rename func(string) string, more ...string) []byte {
+	t.Helper()
+	var b bytes.Buffer
+	r, w := tar.NewReader(lz4.NewReader(bytes.NewReader(archive))), tar.NewWriter(&b)
+	for _, name := range more {
+		require.NoError(t, w.WriteHeader(&tar.Header{Name: name}))
+	}
+	for h, err := r.Next(); !errors.Is(err, io.EOF); h, err = r.Next() {
+		require.NoError(t, err)
+		if h.Name = rename(h.Name); h.Name != "" && h.Typeflag == tar.TypeReg {
+			require.NoError(t, w.WriteHeader(h))
+			_, err = io.Copy(w, r)
+			require.NoError(t, err)
+		}
+	}
+	require.NoError(t, w.Close())
+	return recoveryCompress(t, b.Bytes())
+}
+
+// recoveryBroken returns an intact archive whose application database does not open.
+func recoveryBroken(t *testing.T, archive []byte) []byte {
+	t.Helper()
+	return recoveryRepack(t, archive, func(name string) string {
+		if strings.HasPrefix(name, "data/application.db/MANIFEST-") {
+			return ""
+		}
+		return name
+	})
 }
 
 // recoveryOtherChain returns an archive of another chain that has the same chain ID.

@@ -51,6 +51,7 @@ func (w *world) injectDamage(a history.Action, v *validator) {
 		w.cluster.Evict(p)
 		v.lostState, v.result.ID = max(v.lostState, v.disk.Signed), ""
 		v.disk, v.diskKey = chainmodel.Disk{}, ""
+		v.current.ID, v.verifying = "", false
 	}
 }
 
@@ -66,7 +67,7 @@ func (w *world) blamePanics() {
 // recoveryCommand makes a job run resync or recover.
 func (w *world) recoveryCommand(j *job, a history.Action, v *validator) {
 	if a.Kind != history.Recover && a.Kind != history.RecoverImage {
-		j.common.Operation, j.variables["Yes"], j.variables["Snapshot"] = operation.Resync, true, archives[a.Kind]
+		j.common.Operation, j.variables["Yes"], j.variables["Snapshot"] = operation.Resync, true, archiveOf(a)
 		v.resyncRequested = true
 		return
 	}

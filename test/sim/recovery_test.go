@@ -21,6 +21,10 @@ func isolated(validator, seconds int) action {
 	return action{Kind: history.Isolate, Validator: validator, N: seconds}
 }
 
+func flawed(validator int, archive string) action {
+	return action{Kind: history.ResyncDamaged, Validator: validator, N: slices.Index(flawedArchives[:], archive)}
+}
+
 func (a action) after(delay time.Duration) action { return a.during(0, delay) }
 
 func init() {
@@ -29,6 +33,7 @@ func init() {
 		"recover-failed-template": scenario(resyncing, on(history.RollCrashing, 0), isolated(0, 70), isolated(1, 70), on(history.Recover, 0)),
 		"resync-quorum":           scenario(resyncing, isolated(4, 45), on(history.Resync, 2).after(10*time.Second)),
 		"resync-deadline":         scenario(resyncing, on(history.ResyncSlow, 2)),
+		"resync-revert":           scenario(resyncing, flawed(2, oldArchive)),
 	})
 }
 
@@ -73,7 +78,26 @@ func TestRecoveryRemedies(t *testing.T) {
 		r, trace := outcome(scenarios[name])
 		require.Equal(t, want, fault.CodeOf(r.Commands[len(r.Commands)-1].Err), trace)
 	}
-	r, trace := outcome(scenario(resyncing, on(history.ResyncDamaged, 2)))
-	require.Equal(t, fault.Refused, fault.CodeOf(r.Commands[0].Err), trace)
-	require.True(t, r.Ready, trace)
+}
+
+// A signing validator ends up on its previous data, also if the run is killed at any effect.
+func TestAResyncFromAnUnusableArchiveIsRolledBack(t *testing.T) {
+	for archive, want := range map[string]fault.Code{damagedArchive: fault.Refused, brokenArchive: fault.Refused, largeArchive: fault.Refused, oldArchive: fault.TimedOut} {
+		for effect, effects := 0, 1; effect < effects; effect++ {
+			a := flawed(2, archive)
+			if effect > 0 {
+				a = a.killedAfter(effect)
+			}
+			r := play(t, scenario(resyncing, a), false)
+			trace := archive + "\n" + strings.Join(r.Trace, "\n")
+			require.Nil(t, r.Violation, trace)
+			require.True(t, r.Ready, trace)
+			require.NotContains(t, trace, "stays with its new data")
+			if effect == 0 {
+				effects = r.Commands[0].Effects
+				require.Equal(t, want, fault.CodeOf(r.Commands[0].Err), trace)
+				require.ErrorContains(t, r.Commands[0].Err, "the node has its previous chain data", trace)
+			}
+		}
+	}
 }

@@ -9,7 +9,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
@@ -23,13 +25,27 @@ const (
 	goodArchive    = "http://snapshots/good"
 	damagedArchive = "http://snapshots/damaged"
 	slowArchive    = "http://snapshots/slow"
+	// These pass every check of the download.
+	brokenArchive = "http://snapshots/broken" // no node starts on it
+	oldArchive    = "http://snapshots/old"    // no node catches up from it
+	largeArchive  = "http://snapshots/large"  // it fits only in place of the previous data
 
 	snapshotWait  = 2 * time.Second
 	restoreTime   = 6 * time.Second
 	slowestSource = 3 * chainmodel.MaxMissed / 2 * time.Second
 )
 
-var archives = map[history.Kind]string{history.ResyncArchive: goodArchive, history.ResyncDamaged: damagedArchive, history.ResyncSlow: slowArchive}
+var archives = map[history.Kind]string{history.ResyncArchive: goodArchive, history.ResyncSlow: slowArchive}
+
+// flawedArchives are those of history.ResyncDamaged, by the action's N.
+var flawedArchives = [history.ArchiveFlaws]string{damagedArchive, brokenArchive, oldArchive, largeArchive}
+
+func archiveOf(a history.Action) string {
+	if a.Kind == history.ResyncDamaged {
+		return flawedArchives[a.N%len(flawedArchives)]
+	}
+	return archives[a.Kind]
+}
 
 // volume is what a resync knows about a validator's volume.
 type volume struct {
@@ -40,6 +56,10 @@ type volume struct {
 	// resyncRequested is true once the user has asked for new data.
 	resyncRequested bool
 	replacedAt      time.Time
+	// current is the request that has set previous aside, and verifying is true once its data is complete.
+	current   nodeapi.Resync
+	previous  chainmodel.Disk
+	verifying bool
 }
 
 // replacement is a request that a container is working on.
@@ -81,27 +101,63 @@ func (w *world) preparedFields(r nodeapi.Resync) string {
 	if !w.Resyncs {
 		return ""
 	}
-	return fmt.Sprintf(`,"snapshotInterval":100,"resync":%q`, r.ID)
+	return fmt.Sprintf(`,"snapshotInterval":100,"reverts":true,"resync":%q`, r.ID)
 }
 
 // prepareData launches the chain binary, after the request if the volume has not carried that out yet.
 func (c *container) prepareData(v *validator, r nodeapi.Resync, launch func()) {
-	switch r.ID {
-	case "":
-		launch()
-	case v.result.ID:
+	if v.current.ID != "" && v.current.ID != r.ID {
+		c.w.revertData(v, "the request was withdrawn")
+	}
+	switch {
+	case r.ID == "" || r.ID == v.result.ID:
 		c.sync = v.result
 		launch()
+	case v.verifying:
+		c.launchOnNewData(v, launch)
 	default:
 		c.replacing = &replacement{r, v, time.Now(), launch}
 		c.replaceData()
 	}
 }
 
+// launchOnNewData starts the node on data that is not proven yet.
+func (c *container) launchOnNewData(v *validator, launch func()) {
+	c.sync = nodeapi.Sync{ID: v.current.ID, Phase: nodeapi.Verifying, Revertible: true}
+	launch()
+	switch {
+	case v.disk.Damage != "" || behavior(&c.pod.Spec) == crashes:
+		c.w.revertData(v, "the node failed on the new data: "+c.node.Failure)
+		c.sync = v.result
+		c.exit(int32(fault.Transient), "the node starts again on its previous chain data")
+	case v.current.Snapshot == oldArchive:
+		c.node.SyncsAt = time.Now().Add(24 * time.Hour)
+		c.node.VotesAt = c.node.SyncsAt
+	}
+}
+
+// verifyData ends a request whose node has synced.
+func (c *container) verifyData() {
+	if v := c.w.owner(c.pod.Name); v.verifying && c.node.Synced {
+		c.w.tracef("%s stays with its new data", v.name)
+		v.result = nodeapi.Sync{ID: v.current.ID, Phase: nodeapi.Replaced}
+		c.sync, v.replacedAt, v.current, v.verifying = v.result, time.Now(), nodeapi.Resync{}, false
+	}
+}
+
+// revertData returns a volume to its previous data, but not to its previous signing state.
+func (w *world) revertData(v *validator, cause string) {
+	w.tracef("%s returns to its previous data: %s", v.name, cause)
+	v.result = nodeapi.Sync{ID: v.current.ID, Phase: nodeapi.Refused, Detail: cause}
+	v.previous.Signed = v.disk.Signed
+	v.disk, v.current, v.verifying = v.previous, nodeapi.Resync{}, false
+}
+
 // replaceData advances the container's request.
 func (c *container) replaceData() {
 	r := c.replacing
 	if r == nil {
+		c.verifyData()
 		return
 	}
 	v, elapsed := r.v, time.Since(r.began)
@@ -114,16 +170,23 @@ func (c *container) replaceData() {
 		c.w.violate(OneSigner, "%s may sign above height %d, but its lost volume has signed height %d", v.name, r.MinSigningHeight, v.lostState)
 	case r.Snapshot == damagedArchive && elapsed >= snapshotWait:
 		c.conclude(nodeapi.Refused, "the archive is damaged")
+	case r.Snapshot == largeArchive && elapsed >= snapshotWait && !r.DeleteFirst:
+		c.conclude(nodeapi.Refused, "the archive does not fit beside the previous data")
 	case r.Snapshot == "" && (elapsed < snapshotWait || !hasPeer):
 		c.sync.Phase, c.sync.Bytes = nodeapi.WaitingForSnapshot, 0
 	case r.Snapshot == "" && elapsed < restoreTime:
-		c.sync.Phase = nodeapi.StateSyncing
+		c.sync.Phase, c.sync.Revertible = nodeapi.StateSyncing, true
 		c.w.setData(v, r.Resync, 0)
 	case elapsed >= slowestSource || elapsed >= restoreTime && r.Snapshot != slowArchive:
 		ahead := slices.MaxFunc(c.w.validators, func(a, b *validator) int { return int(a.disk.Executed - b.disk.Executed) })
 		c.w.setData(v, r.Resync, ahead.disk.Executed)
-		v.replacedAt = time.Now()
-		c.conclude(nodeapi.Replaced, "")
+		if r.Snapshot == largeArchive {
+			v.replacedAt, v.current = time.Now(), nodeapi.Resync{}
+			c.conclude(nodeapi.Replaced, "")
+			return
+		}
+		c.replacing, v.verifying = nil, true
+		c.launchOnNewData(v, r.launch)
 	}
 }
 
@@ -132,10 +195,27 @@ func (w *world) setData(v *validator, r nodeapi.Resync, height int64) {
 	if !v.resyncRequested {
 		w.violate(OnRequest, "Rollcall replaces the data of %s, which the user has not asked for", v.name)
 	}
+	// No user of the simulator passes --delete-first.
+	if r.Snapshot == largeArchive && w.signedAtRequest(v) {
+		w.violate(DataKept, "the working data of %s is deleted before its replacement works, without the user's consent", v.name)
+	}
+	if v.current.ID != r.ID {
+		v.current, v.previous = r, v.disk
+	}
 	v.disk = chainmodel.Disk{Stored: height, Executed: height, Signed: max(v.disk.Signed, r.MinSigningHeight)}
 	if r.Snapshot == "" {
 		v.disk.Earliest = height
 	}
+	if r.Snapshot == brokenArchive {
+		v.disk.Damage = "failed to initialize database"
+	}
+}
+
+// signedAtRequest reports whether the run found the validator signing on a running chain.
+func (w *world) signedAtRequest(v *validator) bool {
+	return slices.ContainsFunc(w.network().Status.Roster, func(e v1alpha1.RosterEntry) bool {
+		return e.Operator == v.operator && e.Transition != nil && e.Transition.JailHeight > 0
+	})
 }
 
 func (c *container) conclude(phase nodeapi.Phase, detail string) {

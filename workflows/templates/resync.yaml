@@ -9,10 +9,11 @@ metadata:
   annotations:
     workflows.argoproj.io/title: "Replace a validator's chain data, and keep its signing state"
     workflows.argoproj.io/description: |
-      Stops the validator, replaces its chain data by state sync or from a snapshot archive, and
-      verifies that it signs again. The signing state is kept; a volume that has lost it gets a
-      minimum signing height. A jailed validator is unjailed if spec.safety.unjail is set. If the
-      node refuses the archive, the previous data stays.
+      Stops the validator, replaces its chain data by state sync, from a snapshot archive or
+      from another validator, and verifies that it signs again. The previous data is deleted once
+      the node has executed new blocks; if the new data fails, the node returns to it. The signing
+      state is kept; a volume that has lost it gets a minimum signing height. A jailed validator
+      is unjailed if spec.safety.unjail is set.
 spec:
   entrypoint: resync
   # Cleans up after a failed run. Correctness does not depend on it: a terminated workflow runs no
@@ -43,6 +44,13 @@ spec:
       - name: sha256
         value: ""
         description: "Expected SHA-256 of the archive."
+      - name: from
+        value: ""
+        description: "On a halted chain: the validator whose chain data is copied."
+      - name: deleteFirst
+        value: "false"
+        enum: ["false", "true"]
+        description: "If the volume cannot hold both, delete the previous data of a signing validator before the new data works."
       - name: keepOld
         value: "false"
         enum: ["false", "true"]
@@ -147,6 +155,8 @@ spec:
               - {name: ROLLCALL_NAMES, value: "{{workflow.parameters.names}}"}
               - {name: ROLLCALL_SNAPSHOT, value: "{{workflow.parameters.snapshot}}"}
               - {name: ROLLCALL_SHA256, value: "{{workflow.parameters.sha256}}"}
+              - {name: ROLLCALL_FROM, value: "{{workflow.parameters.from}}"}
+              - {name: ROLLCALL_DELETE_FIRST, value: "{{workflow.parameters.deleteFirst}}"}
               - {name: ROLLCALL_KEEP_OLD, value: "{{workflow.parameters.keepOld}}"}
               - {name: ROLLCALL_HOME, value: "{{workflow.parameters.home}}"}
               - {name: ROLLCALL_YES, value: "{{workflow.parameters.yes}}"}

@@ -21,8 +21,13 @@ func confirmResync(cmd *cobra.Command, name string, values operation.Values) err
 	if err != nil || isDryRun(values) || request.KeepOld || values[operation.ParamYes] == "true" {
 		return err
 	}
+	when := "The deletion waits until the new data works, unless the volume cannot hold both"
+	if !request.DeleteFirst {
+		when += " and the validator does not sign"
+	}
+	when += "."
 	confirmed, err := confirm(cmd, fmt.Sprintf("This deletes the chain data of %s, and any data that --keep-old has set aside before.\n"+
-		"The new data comes from %s. The signing state is kept.", name, resync.Describe(request)))
+		"The new data comes from %s. The signing state is kept.\n%s", name, resync.Describe(request), when))
 	if err == nil && !confirmed {
 		err = fault.New(fault.Refused, "the resync was not confirmed; nothing was changed").Hint("to keep the previous data, add --keep-old")
 	}

@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
@@ -14,19 +17,28 @@ import (
 
 // supplier gets a volume the chain data that its node can start from.
 type supplier struct {
-	c      Config
-	volume *resync.Volume
-	peers  subject
-	log    *slog.Logger
+	c       Config
+	program string // the chain binary's path
+	volume  *resync.Volume
+	peers   subject
+	log     *slog.Logger
 }
 
 // supply carries out a pending request, and otherwise fills an empty volume or replaces outdated
 // data. It returns the state sync that the chain binary must do; nil if there is none.
 func (d supplier) supply(ctx context.Context, r nodeapi.Resync, old *outdatedError) (*stateSync, error) {
-	if end, finished := d.volume.Result(r.ID); finished {
+	if err := d.volume.Withdraw(r.ID); err != nil {
+		return nil, err
+	}
+	switch end, finished := d.volume.Result(r.ID); {
+	case finished:
 		d.volume.Report(end)
-	} else if r.ID != "" {
-		sync, err := d.replace(ctx, r, resync.KeepAs(r))
+	case r.ID == "": // a step may wait for the result of a request that it has withdrawn
+		d.volume.ReportLast()
+	case d.volume.Verifying():
+		return nil, nil
+	default:
+		sync, err := d.replace(ctx, r, "")
 		if err == nil || ctx.Err() != nil {
 			return sync, err
 		}
@@ -55,12 +67,16 @@ func (d supplier) supply(ctx context.Context, r nodeapi.Resync, old *outdatedErr
 	return nil, d.volume.KeepData()
 }
 
-// replace installs the request's archive, or prepares a state sync. The previous data stays until
-// a source for the new data is known.
+// replace installs the request's archive, or prepares a state sync. keepAs applies without a request:
+// see resync.Volume.BeginStateSync.
 func (d supplier) replace(ctx context.Context, r nodeapi.Resync, keepAs string) (*stateSync, error) {
 	if r.Snapshot != "" {
 		d.log.Info("downloading the snapshot")
-		of := resync.Chain{ID: d.peers.chainID}
+		backends, err := d.backends(ctx)
+		if err != nil {
+			return nil, err
+		}
+		of := resync.Chain{ID: d.peers.chainID, OnlyPeers: d.c.Join.ChainID == "", Backends: backends}
 		for _, host := range d.peers.hosts {
 			of.Nodes = append(of.Nodes, rpcOf(host))
 		}
@@ -70,7 +86,7 @@ func (d supplier) replace(ctx context.Context, r nodeapi.Resync, keepAs string) 
 	if err != nil {
 		return nil, err
 	}
-	chunks, err := d.volume.BeginStateSync(r.ID, keepAs) // they may exceed the directory in memory
+	chunks, err := d.volume.BeginStateSync(r, keepAs) // they may exceed the directory in memory
 	if err != nil {
 		return nil, err
 	}
@@ -82,6 +98,18 @@ func (d supplier) replace(ctx context.Context, r nodeapi.Resync, keepAs string) 
 		settings["discovery_time"] = "5s" // CometBFT's minimum; siblings answer at once
 	}
 	return &stateSync{volume: d.volume, id: r.ID, settings: map[string]any{"statesync": settings}, patience: 2 * d.c.Wait}, nil
+}
+
+// backends returns the database backends that the node's settings specify; none if an argument or a
+// variable may override them.
+func (d supplier) backends(ctx context.Context) (join.Backends, error) {
+	if overrides := strings.ToLower(strings.Join(slices.Concat(d.c.Start, os.Environ()), " ")); containsAny(overrides, []string{"db_backend", "db-backend"}) {
+		return join.Backends{}, nil
+	}
+	if err := d.c.makeDefaults(ctx, d.program, d.peers.chainID, nil); err != nil {
+		return join.Backends{}, err
+	}
+	return resync.ConfiguredBackends(filepath.Join(d.c.defaultsDir(), "config"), d.c.Settings), nil
 }
 
 // source is what CometBFT's light client verifies a snapshot with.

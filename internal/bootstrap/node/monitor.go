@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
@@ -16,8 +17,10 @@ import (
 
 const (
 	monitorEvery = 500 * time.Millisecond
-	// peerEvery limits the requests to peers, which may be public RPC nodes.
-	peerEvery = 2 * time.Second
+	// peerEvery is the time between two requests to peers. A healthy node on a live network waits
+	// publicEvery instead, which makes 2,700 requests a day: public RPC nodes have quotas.
+	peerEvery   = 2 * time.Second
+	publicEvery = 32 * time.Second
 	// outdatedEvery limits how often a stalled node asks whether it can catch up at all.
 	outdatedEvery = 10 * time.Second
 )
@@ -34,9 +37,13 @@ type monitor struct {
 
 	// Only run uses these fields until it has returned.
 	restoring     *stateSync // nil once the node has a block
-	failure       error      // why run has stopped the daemon, apart from its settings
+	verifying     *verification
+	failure       error // why run has stopped the daemon, apart from its settings
 	haltNoted     bool
 	askedSiblings time.Time
+
+	// unverified is true while the node may return to the previous data of a resync.
+	unverified atomic.Bool
 
 	mu       sync.Mutex
 	progress progress
@@ -51,7 +58,9 @@ func (m *monitor) run(ctx context.Context, stop func()) {
 	client := comet.New(comet.WithTimeout(askTimeout))
 	var peers sync.WaitGroup
 	defer peers.Wait()
-	peers.Go(func() { m.followPeers(ctx, client) })
+	peers.Go(func() {
+		m.followPeers(ctx, func(host string) (peer, error) { return statusOf(ctx, client, host, m.peers.chainID) })
+	})
 	var symptomsAt int64 // the node's height when it had logged a symptom
 	for range ticks(ctx, monitorEvery) {
 		seen := m.output.symptoms()
@@ -90,7 +99,11 @@ func (m *monitor) checkData(ctx context.Context, s sample, seen symptoms) error 
 	}
 	m.mu.Lock()
 	stalled := !m.proven && m.progress.startup > 0 && m.progress.stalled() != ""
+	s.head = m.head
 	m.mu.Unlock()
+	if err := m.verifyData(s, seen); err != nil {
+		return err
+	}
 	if !stalled || s.own == nil || s.at.Sub(m.askedSiblings) < outdatedEvery {
 		return nil
 	}
@@ -168,24 +181,33 @@ func (m *monitor) record(s sample, seen symptoms) bool {
 	return m.stall != ""
 }
 
-// followPeers keeps head current. It asks one peer at a time, in turn, and all of them after a
-// peer has failed to answer.
-func (m *monitor) followPeers(ctx context.Context, client *comet.Client) {
+// followPeers keeps head current. It asks one peer at a time, in turn.
+func (m *monitor) followPeers(ctx context.Context, ask func(host string) (peer, error)) {
 	if len(m.peers.hosts) == 0 {
 		return
 	}
 	heights, turn := map[string]int64{}, 0
+	var asked time.Time
 	for range ticks(ctx, peerEvery) {
-		p, err := statusOf(ctx, client, m.peers.hosts[turn%len(m.peers.hosts)], m.peers.chainID)
-		answered := []peer{p}
-		if turn++; err != nil {
-			clear(heights)
-			answered, _ = m.peers.survey(ctx, client) // without peers the node is judged alone
+		public := m.trial.c.Join.ChainID != ""
+		if public && m.healthy() && time.Since(asked) < publicEvery {
+			continue
 		}
-		for _, p := range answered {
-			heights[p.name] = p.Height
+		asked = time.Now()
+		// Siblings have no quota, and many of them may be down, so the next one is asked at once.
+		for range m.peers.hosts {
+			host := m.peers.hosts[turn%len(m.peers.hosts)]
+			turn++
+			p, err := ask(host)
+			if err == nil {
+				heights[host] = p.Height
+				break
+			}
+			if delete(heights, host); public {
+				break
+			}
 		}
-		var head int64
+		var head int64 // without peers the node is judged alone
 		for _, height := range heights {
 			head = max(head, height)
 		}
@@ -193,6 +215,14 @@ func (m *monitor) followPeers(ctx context.Context, client *comet.Client) {
 		m.head = head
 		m.mu.Unlock()
 	}
+}
+
+// healthy reports whether the node is level with what its peers have last reported.
+func (m *monitor) healthy() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	own := m.progress.latest.own
+	return m.proven && own != nil && !own.CatchingUp && m.head-own.Height <= syncedLag
 }
 
 var haltHeight = regexp.MustCompile(`halt per configuration height (\d+)`)
@@ -232,6 +262,9 @@ func (m *monitor) verdict(e exit) string {
 func (m *monitor) unready() string {
 	if seen := m.output.symptoms(); seen.consensusFailed && seen.kind != causeUpgrade && !m.planned(seen) {
 		return "consensus has failed: " + seen.cause
+	}
+	if m.unverified.Load() {
+		return "the new chain data is not proven to work yet"
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

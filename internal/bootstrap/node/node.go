@@ -31,7 +31,7 @@ const (
 	RPCPort     = 26657
 	SignerPort  = 26659 // open only where a remote signer has the key
 	MetricsPort = 26660
-	ReadyPort   = 26670 // rollcall-node's own, where siblings ask for snapshots
+	ReadyPort   = nodeapi.Port // rollcall-node's own, where siblings ask for snapshots
 )
 
 // Config is where everything is, and how the node is to run.
@@ -116,7 +116,7 @@ func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger)
 	if volume.stateLost { // the guard must find the key silent, as for a new volume
 		s.lastSigned, s.inGenesis = 0, false
 	}
-	restoring, err := supplier{c: c, volume: data, peers: s, log: log}.supply(ctx, request, old)
+	restoring, err := supplier{c: c, program: program, volume: data, peers: s, log: log}.supply(ctx, request, old)
 	if err != nil {
 		return 0, err
 	}
@@ -151,14 +151,17 @@ func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger)
 	}
 	log.Info(nodeapi.PreparedMessage, "validator", c.Name, "chain", chain.id, "address", own.address, "remoteSigner", own.remote(), "inGenesis", chain.inGenesis,
 		"hasSigned", volume.lastSigned > 0 && (own.remote() || s.lastSigned > 0), "peers", len(peers), "previousSettings", settings.fallback,
-		"resync", request.ID, "snapshotInterval", c.configuredInterval(), "haltHeight", c.HaltHeight, "joined", c.Join.ChainID != "")
+		"resync", request.ID, "snapshotInterval", c.configuredInterval(), "haltHeight", c.HaltHeight, "joined", c.Join.ChainID != "", "reverts", true)
 	if ctx.Err() != nil { // told to end meanwhile
 		return 0, fmt.Errorf("start %s: %w", c.Program, context.Cause(ctx))
 	}
-	return c.runDaemon(ctx, program, &monitor{
+	m := &monitor{
 		rpc: chains.Endpoint(fmt.Sprintf("http://%s:%d", c.Listen, RPCPort)), peers: s, remote: own.remote(), trial: settings, restoring: restoring, log: log,
-		progress: progress{started: time.Now(), usualStartup: settings.working.Startup},
-	})
+		progress:  progress{started: time.Now(), usualStartup: settings.working.Startup},
+		verifying: &verification{volume: data, id: request.ID, patience: 2 * c.Wait},
+	}
+	m.unverified.Store(data.Revertible())
+	return c.runDaemon(ctx, program, m)
 }
 
 // runDaemon runs the daemon under the monitor, and reports why it has failed.
@@ -167,6 +170,7 @@ func (c Config) runDaemon(ctx context.Context, program string, m *monitor) (int,
 	defer stop()
 	var background sync.WaitGroup
 	background.Go(func() { serveReady(running, c.Ready, m) })
+	background.Go(func() { m.watchStart(running) })
 	background.Go(func() { m.run(running, stop) })
 	e, err := supervise(running, program, append(c.Start, "--home", c.Home), &m.output)
 	stop()
@@ -175,6 +179,9 @@ func (c Config) runDaemon(ctx context.Context, program string, m *monitor) (int,
 		return 0, err
 	}
 	m.noteHalt(m.output.symptoms())
+	if err := m.revert(ctx, e); err != nil {
+		return 0, err
+	}
 	if m.failure != nil && ctx.Err() == nil {
 		return 0, m.failure
 	}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 )
 
@@ -15,11 +16,12 @@ const readyTimeout = 1500 * time.Millisecond
 // serveReady answers /readyz with 200 while the node has blocks, is not catching up, is not
 // behind its peers, and its consensus has not failed. On a chain that lacks a quorum all nodes
 // stay ready, so that nothing cuts off validators that are needed to resume. It also serves the
-// node's offer of snapshots.
+// node's offer of snapshots, and its data.
 func serveReady(ctx context.Context, address string, m *monitor) {
 	mux := http.NewServeMux()
 	mux.Handle("GET /readyz", ready(m))
 	mux.Handle("GET "+offerPath, serveOffer(m.trial.c.Home, m.trial.c.configuredInterval()))
+	mux.Handle("GET "+nodeapi.DataPath, serveData(m))
 	s := &http.Server{Addr: address, Handler: mux, ReadHeaderTimeout: time.Second}
 	stop := context.AfterFunc(ctx, func() { _ = s.Close() })
 	defer stop()

@@ -11,8 +11,11 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
-	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
+
+// quiet is the log for repeated reads of a request, whose errors the first read has logged.
+var quiet = slog.New(slog.DiscardHandler)
 
 // readRequest returns this validator's resync request; the zero value if it has none. An invalid
 // entry must not keep a validator from starting.
@@ -50,12 +53,15 @@ func (c Config) raiseForRequest(ctx context.Context, s subject) error {
 	if s.request.ID != "" && s.lastSigned == 0 && s.address != "" {
 		// The lost volume may have signed after the request was made. The lowest synced peer counts,
 		// because a wrong height from one public node would silence the key for good.
-		peers, _ := s.survey(ctx, comet.New(comet.WithTimeout(askTimeout)))
+		peers, failed := s.survey(ctx, s.client())
 		var lowest int64
 		for _, p := range peers {
 			if !p.CatchingUp && p.Height > 0 {
 				lowest = p.Height
 			}
+		}
+		if lowest == 0 && len(s.hosts) > 0 && !c.Unguarded {
+			return errors.Join(fault.New(fault.Transient, "no synced peer reports the height above which the key of %s may sign", c.Name), failed)
 		}
 		height = max(height, lowest)
 	}

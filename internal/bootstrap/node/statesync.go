@@ -48,7 +48,11 @@ func (y *stateSync) observe(s sample, seen symptoms, name string) (done bool, er
 		return true, y.volume.Synced()
 	}
 	if seen.kind == causeStateSync {
-		return false, fault.New(fault.Transient, "%s", seen.cause).Hint("the next start deletes the partial data and tries again")
+		hint := "the next start deletes the partial data and tries again"
+		if y.volume.Revertible() {
+			hint = "use an archive: kubectl rollcall resync " + name + " --snapshot URL"
+		}
+		return false, fault.New(fault.Transient, "%s", seen.cause).Hint("%s", hint)
 	}
 	detail := fmt.Sprintf("restoring a snapshot: %d chunks applied", seen.sync.chunks)
 	switch {
@@ -66,7 +70,7 @@ func (y *stateSync) observe(s sample, seen symptoms, name string) (done bool, er
 			what += " that this node can verify and restore"
 		}
 		return false, fault.New(fault.Transient, "no peer has offered %s within %s", what, y.patience).
-			Hint("add a peer that offers snapshots to p2p.seeds in ConfigMap chain-settings, or use an archive: kubectl rollcall resync %s --snapshot URL", name)
+			Hint("connect the node to a peer or sentry whose state-sync.snapshot-interval is above 0, or use an archive: kubectl rollcall resync %s --snapshot URL", name)
 	}
 	if s.at.Sub(y.reported) >= resync.ReportEvery {
 		y.reported = s.at

@@ -20,9 +20,11 @@ const (
 	WaitingForSnapshot Phase = "WaitingForSnapshot"
 	// Downloading means that an archive is being extracted.
 	Downloading Phase = "Downloading"
-	// StateSyncing means that the previous data is gone and the node restores a peer's snapshot.
+	// StateSyncing means that the node restores a peer's snapshot.
 	StateSyncing Phase = "StateSyncing"
-	// Replaced means that the new data is in place. The node may still have to catch up.
+	// Verifying means that the new data is in place, and has not been proven to work yet.
+	Verifying Phase = "Verifying"
+	// Replaced means that the node stays with the new data. It may still have to catch up.
 	Replaced Phase = "Replaced"
 	// Refused means that the request has failed and is not tried again.
 	Refused Phase = "Refused"
@@ -37,8 +39,10 @@ type Sync struct {
 	Detail string `json:"detail,omitempty"`
 	// Bytes of the archive that have been read.
 	Bytes int64 `json:"bytes,omitempty"`
-	// DataLost is true when a request was refused after the previous data had been deleted.
+	// DataLost is true once the request has deleted the previous data before the new data worked.
 	DataLost bool `json:"dataLost,omitempty"`
+	// Revertible is true while the previous data is set aside, and the node can return to it.
+	Revertible bool `json:"revertible,omitempty"`
 }
 
 // Prepared is the line that rollcall-node logs right before it starts the chain binary.
@@ -52,6 +56,8 @@ type Prepared struct {
 	HaltHeight int64 `json:"haltHeight"`
 	// Joined is true when the node state-syncs from public nodes instead of its siblings.
 	Joined bool `json:"joined"`
+	// Reverts is false from a rollcall-node that deletes the previous data before the new data works.
+	Reverts bool `json:"reverts"`
 }
 
 // Log is the latest of each kind of report in a log; nil for a kind that it lacks.

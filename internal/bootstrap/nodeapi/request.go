@@ -18,6 +18,9 @@ const (
 	HaltHeightVariable = "ROLLCALL_HALT_HEIGHT"
 	// ResyncVariable holds the encoded Resync for the Job that restores a volume.
 	ResyncVariable = "ROLLCALL_RESYNC"
+	// Port is rollcall-node's own. At DataPath it serves an archive of a halted node's chain data.
+	Port     = 26670
+	DataPath = "/data.tar"
 )
 
 // Resync requests that a volume's chain data is replaced. The signing state stays.
@@ -28,8 +31,11 @@ type Resync struct {
 	Snapshot string `json:"snapshot,omitempty"`
 	// SHA256 is the archive's digest in hex; optional.
 	SHA256 string `json:"sha256,omitempty"`
-	// KeepOld moves the previous data to old-data/ID on the volume instead of deleting it.
+	// KeepOld moves the previous data to old-data/ID on the volume for good, instead of until the new data works.
 	KeepOld bool `json:"keepOld,omitempty"`
+	// DeleteFirst allows the deletion of the previous data before the new data works, if the volume
+	// cannot hold both.
+	DeleteFirst bool `json:"deleteFirst,omitempty"`
 	// MinSigningHeight raises the signing state, so that the key signs only above this height. A
 	// volume whose signing state is lost or unreadable requires it.
 	MinSigningHeight int64 `json:"minSigningHeight,omitempty"`
@@ -40,7 +46,20 @@ type Resync struct {
 	// RPC are URLs of synced nodes that confirm the archive's last block; optional. Only that Job
 	// reads them.
 	RPC []string `json:"rpc,omitempty"`
+	// Conclude, if set, makes that Job end a request that an earlier Job has carried out.
+	Conclude Conclusion `json:"conclude,omitempty"`
 }
+
+// Conclusion is what happens to the previous data that a request has set aside.
+type Conclusion string
+
+// The conclusions.
+const (
+	// Revert returns to the previous data.
+	Revert Conclusion = "Revert"
+	// Discard deletes the previous data.
+	Discard Conclusion = "Discard"
+)
 
 // ResyncEntry is the entry of the settings ConfigMap that holds a validator's request. name is the
 // value of POD_NAME in the validator's pod.

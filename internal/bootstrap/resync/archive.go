@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
@@ -19,16 +20,17 @@ const (
 	reserve = 1 << 20
 )
 
-// KeepAs returns the name under which a request sets the previous data aside; empty if it deletes it.
-func KeepAs(r nodeapi.Resync) string {
+// noRoom is the refusal of new data that fits only in place of the previous data.
+func noRoom(r nodeapi.Resync, cause error) error {
 	if r.KeepOld {
-		return r.ID
+		return fault.New(fault.Config, "%w", cause).Hint("enlarge the volume, or omit --keep-old")
 	}
-	return ""
+	return fault.New(fault.Config, "%w", cause).Hint("enlarge the volume, or add --delete-first to delete the previous data before the new data is proven to work")
 }
 
 // FromArchive replaces the chain data with the request's snapshot. The archive is extracted beside
-// the previous data. If both do not fit, it is downloaded twice: to verify it, and after the deletion.
+// the previous data. If both do not fit and the request allows it, the archive is downloaded twice:
+// to verify it, and after the deletion.
 func (v *Volume) FromArchive(ctx context.Context, r nodeapi.Resync, of Chain) error {
 	if err := os.MkdirAll(v.home, 0o700); err != nil {
 		return fmt.Errorf("create the node's home: %w", err)
@@ -36,30 +38,8 @@ func (v *Volume) FromArchive(ctx context.Context, r nodeapi.Resync, of Chain) er
 	if !sameFileSystem(v.home, v.path("data")) {
 		return fault.New(fault.Config, "%s and its data directory are on different volumes", v.home).Hint("mount one volume at the node's home")
 	}
-	var reclaimable int64
-	if r.ID != "" && !r.KeepOld {
-		var err error
-		if reclaimable, err = v.reclaimable(); err != nil {
-			return err
-		}
-	}
-	x, err := v.stage(ctx, r, of, reclaimable)
-	if err == nil && !x.Complete && reclaimable > 0 {
-		v.log.Warn("the snapshot is intact, but does not fit beside the previous data: deleting the data and downloading the snapshot again", "size", join.Size(x.Size))
-		if err := os.RemoveAll(v.path(stagingDir)); err != nil {
-			return err
-		}
-		if err := v.begin(replacement{ID: r.ID}); err != nil {
-			return err
-		}
-		x, err = v.stage(ctx, r, of, 0)
-	}
-	if err == nil && !x.Complete {
-		err = fault.New(fault.Config, "the snapshot %w: it needs %s", join.ErrTooLarge, join.Size(x.Size))
-	}
+	err := v.download(ctx, r, of)
 	switch {
-	case errors.Is(err, join.ErrTooLarge) && r.KeepOld:
-		err = fault.New(fault.Config, "%w", err).Hint("enlarge the volume, or omit --keep-old")
 	case errors.Is(err, join.ErrTooLarge):
 		err = fault.New(fault.Config, "%w", err).Hint("enlarge the volume, or use a pruned snapshot or state sync")
 	case err == nil:
@@ -68,7 +48,50 @@ func (v *Volume) FromArchive(ctx context.Context, r nodeapi.Resync, of Chain) er
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(v.path(stagingDir)))
 	}
-	return v.begin(replacement{ID: r.ID, KeepAs: KeepAs(r), Staged: true})
+	next := setAside(r)
+	if current := v.journal.Current; current.lost() && current.ID == r.ID {
+		next = replacement{ID: r.ID}
+	}
+	next.Staged = true
+	return v.begin(next)
+}
+
+// download leaves a complete and verified archive in stagingDir.
+func (v *Volume) download(ctx context.Context, r nodeapi.Resync, of Chain) error {
+	free, err := v.free(v.home)
+	var reclaimable int64
+	if err == nil && r.ID != "" {
+		reclaimable, err = v.reclaimable()
+	}
+	if err != nil {
+		return err
+	}
+	of.existing = backendsIn(v.home)
+	x, err := v.stage(ctx, r, of, reclaimable)
+	if err == nil && !x.Complete && reclaimable > 0 {
+		if r.KeepOld || !r.DeleteFirst {
+			return noRoom(r, fmt.Errorf("the snapshot needs %s, and only %s is free beside the previous data of %s", join.Size(x.Size), join.Size(free), join.Size(reclaimable)))
+		}
+		v.log.Warn("the snapshot is intact, but does not fit beside the previous data: deleting the data and downloading the snapshot again", "size", join.Size(x.Size), "free", join.Size(free))
+		if err := os.RemoveAll(v.path(stagingDir)); err != nil {
+			return err
+		}
+		if err := v.begin(replacement{ID: r.ID}); err != nil {
+			return err
+		}
+		x, err = v.stage(ctx, r, of, 0)
+	}
+	if err != nil {
+		return err
+	}
+	if !x.Complete {
+		return fault.New(fault.Config, "the snapshot %w: it needs %s", join.ErrTooLarge, join.Size(x.Size))
+	}
+	unknown, err := v.skipUnknown()
+	if skipped := slices.Concat(x.Skipped, unknown); len(skipped) > 0 {
+		v.log.Info("skipping entries of the snapshot", "entries", skipped)
+	}
+	return err
 }
 
 // stage extracts and verifies the archive.
@@ -90,11 +113,14 @@ func (v *Volume) stage(ctx context.Context, r nodeapi.Resync, of Chain, reclaima
 		v.Report(nodeapi.Sync{ID: r.ID, Phase: nodeapi.Downloading, Detail: detail, Bytes: read})
 	}}
 	x, err := a.Extract(ctx, v.path(stagingDir), join.Room{Free: max(0, free-reserve), Most: max(0, free+reclaimable-reserve)})
+	if err == nil {
+		err = of.refuseBackends(x.Backends)
+	}
 	if err != nil || !x.HasState {
 		return x, err
 	}
 	of.UpgradeHeight = max(of.UpgradeHeight, r.UpgradeHeight)
-	if err = of.verify(ctx, v.path(stagingDir)); errors.Is(err, ErrBackend) {
+	if err = of.verify(ctx, v.path(stagingDir), v.log); errors.Is(err, ErrBackend) {
 		v.log.Warn("the snapshot's chain is not verified", "error", err)
 		return x, ctx.Err()
 	}

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"io/fs"
+	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
@@ -22,6 +24,12 @@ type Chain struct {
 	Nodes []chain.Endpoint
 	// UpgradeHeight is the height of the last upgrade, as far as the caller knows it.
 	UpgradeHeight int64
+	// OnlyPeers is true if the node has no peers apart from Nodes.
+	OnlyPeers bool
+	// Backends are those that the node is configured for.
+	Backends join.Backends
+
+	existing join.Backends // of the previous data
 }
 
 // Predates reports whether data at a height needs the binary from before an upgrade. A node that
@@ -43,7 +51,7 @@ func LastUpgrade(ctx context.Context, client *comet.Client, e chain.Endpoint) in
 
 // verify refuses extracted data that the node cannot continue from. It returns ErrBackend if it
 // cannot read the data.
-func (c Chain) verify(ctx context.Context, dir string) error {
+func (c Chain) verify(ctx context.Context, dir string, log *slog.Logger) error {
 	head, err := ReadHead(dir)
 	switch {
 	case errors.Is(err, ErrBackend):
@@ -57,14 +65,20 @@ func (c Chain) verify(ctx context.Context, dir string) error {
 	case head.ChainID != c.ID:
 		return fault.New(fault.Config, "the snapshot belongs to chain %q, not to %q", fault.Clip(head.ChainID, 64), c.ID).Hint("check the URL")
 	}
+	return c.compare(ctx, head, log)
+}
+
+// compare refuses data whose last block the chain's nodes contradict, or cannot continue.
+func (c Chain) compare(ctx context.Context, head Head, log *slog.Logger) error {
 	client, upgrade := comet.New(comet.WithTimeout(askTimeout)), c.UpgradeHeight
 	var objection error
+	var earliest []int64
 	for _, e := range c.Nodes {
 		n, err := client.Status(ctx, e)
 		if err != nil || n.ChainID != c.ID || n.CatchingUp {
 			continue
 		}
-		upgrade = max(upgrade, LastUpgrade(ctx, client, e))
+		upgrade, earliest = max(upgrade, LastUpgrade(ctx, client, e)), append(earliest, n.Earliest)
 		if head.Height > n.Height {
 			objection = fault.New(fault.Config, "the snapshot belongs to another chain with the ID %q: it ends at height %d, and this chain is at %d", c.ID, head.Height, n.Height).
 				Hint("check the URL")
@@ -79,8 +93,18 @@ func (c Chain) verify(ctx context.Context, dir string) error {
 			break
 		}
 	}
-	if objection == nil && Predates(head.Height, upgrade) {
+	switch {
+	case objection != nil:
+	case Predates(head.Height, upgrade):
 		return fault.New(fault.Config, "the snapshot ends at height %d, before the chain's upgrade at height %d", head.Height, upgrade).Hint("use a newer snapshot")
+	case len(earliest) == 0:
+		log.Warn("no node has confirmed the snapshot's last block", "height", head.Height)
+	case slices.Min(earliest) <= head.Height+1:
+	case c.OnlyPeers:
+		return fault.New(fault.Config, "the snapshot ends at height %d, and no peer has the blocks below height %d", head.Height, slices.Min(earliest)).
+			Hint("use a newer snapshot, or state sync")
+	default:
+		log.Warn("the known nodes have pruned the blocks that follow the snapshot", "height", head.Height, "earliest", slices.Min(earliest))
 	}
 	return objection
 }

@@ -91,6 +91,17 @@ func (v *Volume) stagedBesideData() (names []string, err error) {
 	return names, nil
 }
 
+// skipUnknown removes the extracted directories that would replace one which may be the user's.
+func (v *Volume) skipUnknown() (skipped []string, err error) {
+	names, err := v.stagedBesideData()
+	for _, name := range names {
+		if _, absent := os.Lstat(v.path(name)); absent == nil && !join.IsChainDirectory(name) {
+			skipped, err = append(skipped, name), errors.Join(err, os.RemoveAll(v.path(stagingDir, name)))
+		}
+	}
+	return skipped, err
+}
+
 // removePrevious makes way for a replacement. Only a request deletes data that was set aside.
 func (v *Volume) removePrevious(r replacement) (err error) {
 	var more []string
@@ -154,9 +165,14 @@ func move(from, to string) error {
 }
 
 // reclaimable returns the bytes that a request without KeepOld deletes.
-func (v *Volume) reclaimable() (size int64, err error) {
+func (v *Volume) reclaimable() (int64, error) {
 	paths, err := v.chainData(v.home)
-	for _, path := range append(paths, oldDataDir, chunksDir) {
+	return v.size(append(paths, oldDataDir, chunksDir)...), err
+}
+
+// size returns the bytes that paths in the node's home occupy.
+func (v *Volume) size(paths ...string) (size int64) {
+	for _, path := range paths {
 		_ = filepath.WalkDir(v.path(path), func(_ string, e fs.DirEntry, err error) error {
 			if err != nil {
 				return err
@@ -168,5 +184,5 @@ func (v *Volume) reclaimable() (size int64, err error) {
 			return err
 		}) // what cannot be read is not counted
 	}
-	return size, err
+	return size
 }

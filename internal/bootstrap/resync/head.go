@@ -3,10 +3,8 @@ package resync
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/opt"
@@ -28,18 +26,11 @@ var ErrBackend = errors.New("the database backend is not goleveldb")
 // ReadHead reads CometBFT's state database in a node's home. The node must be stopped.
 func ReadHead(home string) (h Head, err error) {
 	dir := filepath.Join(home, join.StateDB)
-	entries, err := fs.ReadDir(os.DirFS(home), join.StateDB)
-	if info, failed := os.Stat(dir); failed == nil && !info.IsDir() { // boltdb
-		return h, ErrBackend
-	}
-	if err != nil {
+	if _, err := os.Stat(dir); err != nil {
 		return h, err
 	}
-	for _, e := range entries {
-		// PebbleDB, RocksDB and BadgerDB.
-		if name := e.Name(); strings.HasPrefix(name, "OPTIONS-") || strings.HasPrefix(name, "marker.") || name == "KEYREGISTRY" {
-			return h, ErrBackend
-		}
+	if b := backendsIn(home).Comet; b != "" && b != join.GoLevelDB {
+		return h, ErrBackend
 	}
 	db, err := leveldb.OpenFile(dir, &opt.Options{ReadOnly: true, ErrorIfMissing: true})
 	if err != nil {

@@ -16,9 +16,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// Restore carries out a request on the volume of a stopped node that does not run rollcall-node.
-// It returns nil if the data has been replaced, and a fault.Refused if the request has failed for
-// good. After any other error it can be repeated.
+// Restore carries out a request on the volume of a stopped node that does not run rollcall-node. The
+// previous data stays set aside until the same request is repeated with a conclusion. Restore returns
+// nil if the volume has the new data, and a fault.Refused if the request has failed for good. After
+// any other error it can be repeated.
 func Restore(ctx context.Context, home string, r nodeapi.Resync, log *slog.Logger) error {
 	if r.Snapshot == "" || r.ChainID == "" {
 		return fault.New(fault.Config, "the resync request needs a snapshot and a chain ID")
@@ -31,19 +32,11 @@ func Restore(ctx context.Context, home string, r nodeapi.Resync, log *slog.Logge
 	if own := readOwnFiles(home); own.State != "" {
 		state = filepath.Join(home, own.State)
 	}
-	end, finished := v.Result(r.ID)
-	if finished {
-		v.Report(end)
-	} else {
-		if err := v.restore(ctx, r, state); ctx.Err() != nil && err != nil {
-			return fault.New(fault.Transient, "restore the snapshot: %w", context.Cause(ctx))
-		} else if err != nil {
-			if err := v.Refuse(r.ID, err); err != nil {
-				return fault.New(fault.Transient, "%w", err)
-			}
-		}
-		end, _ = v.Result(r.ID)
+	if err := v.carryOut(ctx, r, state); err != nil {
+		return fault.New(fault.Transient, "restore the snapshot: %w", err)
 	}
+	end, _ := v.Result(r.ID)
+	v.Report(end)
 	if end.Phase == nodeapi.Refused {
 		return fault.New(fault.Refused, "%s", end.Detail)
 	}
@@ -53,11 +46,35 @@ func Restore(ctx context.Context, home string, r nodeapi.Resync, log *slog.Logge
 	return RaiseState(state, r.MinSigningHeight)
 }
 
+// carryOut brings a request to its result.
+func (v *Volume) carryOut(ctx context.Context, r nodeapi.Resync, state string) error {
+	// No process follows the node, so the new data counts until a later Job reverts it.
+	if err := v.Accept(); err != nil {
+		return err
+	}
+	switch _, finished := v.Result(r.ID); {
+	case r.Conclude == nodeapi.Revert:
+		return v.undo(r.ID)
+	case r.Conclude == nodeapi.Discard:
+		return v.Discard()
+	case finished:
+		return nil
+	}
+	switch err := v.restore(ctx, r, state); {
+	case err == nil:
+		return v.Accept()
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	default:
+		return v.Refuse(r.ID, err)
+	}
+}
+
 func (v *Volume) restore(ctx context.Context, r nodeapi.Resync, state string) error {
 	if _, err := signedHeight(state); err != nil && state != "" && r.MinSigningHeight == 0 {
 		return NeedsMinimum(err)
 	}
-	of := Chain{ID: r.ChainID}
+	of := Chain{ID: r.ChainID, Backends: ConfiguredBackends(v.path("config"))}
 	for _, e := range r.RPC {
 		of.Nodes = append(of.Nodes, chain.Endpoint(e))
 	}

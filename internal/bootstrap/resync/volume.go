@@ -3,7 +3,9 @@
 // Guarantees:
 //   - The signing state is never moved, deleted or lowered, and none is taken from an archive.
 //   - A request is carried out once, however often the process is killed.
-//   - The previous data is removed only after the archive's checksums have matched.
+//   - The previous data is set aside until the caller has seen the new data work. It is deleted
+//     earlier only if the request allows that, and the volume cannot hold both.
+//   - Every report on a request states whether the previous data is deleted.
 //   - The chain binary never starts on a mix of old and new data, or on a partial state sync.
 //
 // The archive's chain is verified only for goleveldb, and before the previous data is deleted only
@@ -23,6 +25,7 @@ import (
 	"syscall"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 )
 
@@ -45,6 +48,9 @@ const (
 	installing stage = "installing" // the extracted archive is being moved into place
 	cleared    stage = "cleared"    // the volume has no chain data
 	syncing    stage = "syncing"    // the chain data is a partial state sync
+	verifying  stage = "verifying"  // the new data is complete, and not proven to work
+	discarding stage = "discarding" // the new data has failed, and is being deleted
+	reverting  stage = "reverting"  // the previous data is being moved back
 )
 
 // replacement is written before each stage, so that the next process can continue it.
@@ -55,11 +61,30 @@ type replacement struct {
 	KeepAs string `json:"keepAs,omitempty"`
 	// Staged is true when stagingDir holds a verified archive.
 	Staged bool `json:"staged,omitempty"`
+	// Temporary is true if all data in oldDataDir is deleted once the new data works.
+	Temporary bool `json:"temporary,omitempty"`
+	// Expendable is true if that data may be deleted earlier, when the volume is full.
+	Expendable bool `json:"expendable,omitempty"`
+	// Beside are the archive's directories outside of the data directory.
+	Beside []string `json:"beside,omitempty"`
+	// Failure is why the volume returns to the previous data.
+	Failure string `json:"failure,omitempty"`
 }
+
+// revertible reports whether a request has set the previous data aside. What a node sets aside by
+// itself has failed already.
+func (r *replacement) revertible() bool { return r != nil && r.ID != "" && r.KeepAs != "" }
+
+// lost reports whether a request has deleted the previous data.
+func (r *replacement) lost() bool { return r != nil && r.ID != "" && r.KeepAs == "" }
 
 type journal struct {
 	Current  *replacement   `json:"current,omitempty"`
 	Finished []nodeapi.Sync `json:"finished,omitempty"`
+	// Accepted is the last replacement, for as long as Revert can undo it.
+	Accepted *replacement `json:"accepted,omitempty"`
+	// Obsolete are the directories in oldDataDir that Discard deletes.
+	Obsolete []string `json:"obsolete,omitempty"`
 }
 
 // Volume is a node's home while the chain binary is stopped or restores a snapshot.
@@ -129,7 +154,13 @@ func (v *Volume) begin(r replacement) error {
 	if _, err := v.protected(); err != nil {
 		return err
 	}
-	r.Stage, v.journal.Current = clearing, &r
+	if r.Staged {
+		var err error
+		if r.Beside, err = v.stagedBesideData(); err != nil {
+			return err
+		}
+	}
+	r.Stage, v.journal.Current, v.journal.Accepted = clearing, &r, nil
 	// A full volume has room for the journal only after the deletion. Until then the request itself
 	// makes the next process continue.
 	if err := v.save(); err != nil && !(isFull(err) && r.KeepAs == "" && !r.Staged) {
@@ -142,6 +173,9 @@ func (v *Volume) begin(r replacement) error {
 // proceed carries out the stages that need nothing but the volume.
 func (v *Volume) proceed() error {
 	r := v.journal.Current
+	if v.at(discarding) || v.at(reverting) {
+		return v.moveBack()
+	}
 	if v.at(clearing) {
 		if err := v.removePrevious(*r); err != nil {
 			return err
@@ -154,20 +188,16 @@ func (v *Volume) proceed() error {
 			return err
 		}
 	}
+	if v.at(verifying) && !r.revertible() { // MakeRoom was interrupted
+		return v.complete()
+	}
 	if !v.at(installing) {
 		return nil
 	}
 	if err := errors.Join(v.install(), flush(v.home)); err != nil {
 		return err
 	}
-	return v.finish(nodeapi.Sync{ID: r.ID, Phase: nodeapi.Replaced, Detail: "restored from the archive" + r.kept()})
-}
-
-func (r replacement) kept() string {
-	if r.KeepAs == "" {
-		return ""
-	}
-	return "; the previous data is in " + oldDataDir + "/" + r.KeepAs + " on the volume"
+	return v.complete()
 }
 
 // finish records and reports the end of a replacement.
@@ -185,7 +215,19 @@ func (v *Volume) finish(end nodeapi.Sync) error {
 }
 
 // Report logs a report for the steps.
-func (v *Volume) Report(s nodeapi.Sync) { v.log.Info(nodeapi.SyncMessage, "sync", s) }
+func (v *Volume) Report(s nodeapi.Sync) {
+	if r := v.journal.Current; r != nil && r.ID == s.ID {
+		s.DataLost, s.Revertible = r.lost(), r.revertible()
+	}
+	v.log.Info(nodeapi.SyncMessage, "sync", s)
+}
+
+// ReportLast repeats the result of the last request, if there was one.
+func (v *Volume) ReportLast() {
+	if all := v.journal.Finished; len(all) > 0 {
+		v.Report(all[len(all)-1])
+	}
+}
 
 // Result returns how a request has ended; false if it has not.
 func (v *Volume) Result(id string) (nodeapi.Sync, bool) {
@@ -196,15 +238,22 @@ func (v *Volume) Result(id string) (nodeapi.Sync, bool) {
 	return v.journal.Finished[i], true
 }
 
-// Refuse ends a request that has failed. It returns an error if the volume holds partial data.
+// Refuse ends a request that has failed, and returns to the previous data if that is set aside. It
+// returns an error if the volume holds partial data.
 func (v *Volume) Refuse(id string, cause error) error {
-	if v.at(clearing) || v.at(installing) {
+	if v.at(clearing) || v.at(installing) || v.at(discarding) || v.at(reverting) {
 		return cause
 	}
 	if err := os.RemoveAll(v.path(stagingDir)); err != nil {
 		return errors.Join(cause, err)
 	}
-	lost := v.at(cleared) && v.journal.Current.ID == id && v.journal.Current.KeepAs == ""
+	r := v.journal.Current
+	if r.revertible() { // even that of another request, which nothing could undo later
+		if err := v.revert(cause); err != nil || r.ID == id {
+			return err
+		}
+	}
+	lost := r.lost() && r.ID == id
 	return v.finish(nodeapi.Sync{ID: id, Phase: nodeapi.Refused, Detail: cause.Error(), DataLost: lost})
 }
 
@@ -226,11 +275,11 @@ func (v *Volume) Empty() bool {
 	return err == nil && head.Height == 0
 }
 
-// BeginStateSync removes the previous data for a request, and marks what follows as partial until
-// Synced. keepAs names the directory for the previous data; empty deletes it. It returns a directory
-// for the snapshot's chunks.
-func (v *Volume) BeginStateSync(id, keepAs string) (chunks string, err error) {
-	if err := v.clear(id, keepAs); err != nil {
+// BeginStateSync sets the previous data aside for a request, and marks what follows as partial until
+// Synced. Without a request, keepAs names the directory for the previous data; empty deletes it. It
+// returns a directory for the snapshot's chunks.
+func (v *Volume) BeginStateSync(r nodeapi.Resync, keepAs string) (chunks string, err error) {
+	if err := v.clear(r, keepAs); err != nil {
 		return "", err
 	}
 	chunks = v.path(chunksDir)
@@ -241,11 +290,26 @@ func (v *Volume) BeginStateSync(id, keepAs string) (chunks string, err error) {
 }
 
 // clear removes the previous data, unless this request has done so already.
-func (v *Volume) clear(id, keepAs string) error {
-	if v.at(cleared) && v.journal.Current.ID == id {
+func (v *Volume) clear(r nodeapi.Resync, keepAs string) error {
+	if v.at(cleared) && v.journal.Current.ID == r.ID {
 		return nil
 	}
-	return v.begin(replacement{ID: id, KeepAs: keepAs})
+	if r.ID == "" {
+		return v.begin(replacement{KeepAs: keepAs})
+	}
+	free, err := v.free(v.home)
+	if err != nil {
+		return err
+	}
+	// A snapshot's size is unknown in advance. The application's database is an upper estimate.
+	switch estimate := v.size(join.AppDB); {
+	case r.DeleteFirst && !r.KeepOld && free < estimate+reserve:
+		v.log.Warn("the new data may not fit beside the previous data: deleting the previous data", "free", join.Size(free), "estimate", join.Size(estimate))
+		return v.begin(replacement{ID: r.ID})
+	case free < reserve:
+		return noRoom(r, fmt.Errorf("the new data needs up to %s, and %s is free beside the previous data", join.Size(estimate), join.Size(free)))
+	}
+	return v.begin(setAside(r))
 }
 
 // KeepData records that the node starts without a state sync, so that its data counts as complete.
@@ -257,11 +321,10 @@ func (v *Volume) KeepData() error {
 	return v.save()
 }
 
-// Synced records that the node has committed a block on top of its state sync.
+// Synced records that the node has stored a block on top of its state sync.
 func (v *Volume) Synced() error {
 	if !v.at(syncing) {
 		return nil
 	}
-	r := v.journal.Current
-	return v.finish(nodeapi.Sync{ID: r.ID, Phase: nodeapi.Replaced, Detail: "restored by state sync" + r.kept()})
+	return v.complete()
 }

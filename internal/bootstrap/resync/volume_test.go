@@ -100,6 +100,10 @@ func TestARequestIsCarriedOutOnce(t *testing.T) {
 
 	second := nodeapi.Resync{ID: "second", Snapshot: url, ChainID: "a-1", MinSigningHeight: 95}
 	require.NoError(t, Restore(t.Context(), home, second, quiet))
+	require.DirExists(t, home+"/old-data/second", "no block has proven the new data")
+	discard := second
+	discard.Conclude = nodeapi.Discard
+	require.NoError(t, Restore(t.Context(), home, discard, quiet))
 	require.NoDirExists(t, home+"/old-data")
 	require.JSONEq(t, `{"height":"95","round":0,"step":3}`, files(t, home)[statePath])
 
@@ -124,6 +128,17 @@ func TestARefusedRequestChangesNothing(t *testing.T) {
 			write(t, other, "data/state.db/CURRENT", "garbage")
 			r.Snapshot, _ = publish(t, other, 0)
 		},
+		"state.db has the database backend pebbledb, but the node uses goleveldb": func(r *nodeapi.Resync, _ string) {
+			other := fakeHome(t, "a-1", 90, "new")
+			write(t, other, "data/state.db/OPTIONS-000003", "")
+			r.Snapshot, _ = publish(t, other, 0)
+		},
+		"application.db has the database backend goleveldb, but the node uses rocksdb": func(r *nodeapi.Resync, home string) {
+			write(t, home, "config/app.toml", `app-db-backend = "rocksdb"`)
+			other := fakeHome(t, "a-1", 90, "new")
+			write(t, other, "data/application.db/CURRENT", "")
+			r.Snapshot, _ = publish(t, other, 0)
+		},
 		"the request has no minimum signing height": func(r *nodeapi.Resync, home string) {
 			r.MinSigningHeight = 0
 			write(t, home, statePath, `{"hei`)
@@ -145,28 +160,36 @@ func TestARefusedRequestChangesNothing(t *testing.T) {
 func TestAnArchiveThatFitsOnlyInPlaceOfTheOldData(t *testing.T) {
 	t.Parallel()
 	const capacity = reserve + 3<<19
+	consent := nodeapi.Resync{DeleteFirst: true}
 	old, fresh := strings.Repeat("old ", 1<<18), strings.Repeat("new ", 1<<18)
 	for name, scene := range map[string]struct {
 		chainID, content string
-		keepOld          bool
+		request          nodeapi.Resync
 		downloads        int64
 		want             string
 	}{
-		"it is verified first":   {"a-1", fresh, false, 2, ""},
-		"another chain":          {"b-1", fresh, false, 1, "belongs to chain"},
-		"larger than the volume": {"a-1", fresh + fresh, false, 1, "does not fit on the volume"},
-		"the old data must stay": {"a-1", fresh, true, 1, "omit --keep-old"},
+		"it is verified first":   {"a-1", fresh, consent, 2, ""},
+		"another chain":          {"b-1", fresh, consent, 1, "belongs to chain"},
+		"larger than the volume": {"a-1", fresh + fresh, consent, 1, "does not fit on the volume"},
+		"the old data must stay": {"a-1", fresh, nodeapi.Resync{KeepOld: true, DeleteFirst: true}, 1, "omit --keep-old"},
+		"without consent":        {"a-1", fresh, nodeapi.Resync{}, 1, "is free beside the previous data of 1.0 MiB; enlarge the volume, or add --delete-first"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			home := fakeHome(t, "a-1", 60, old)
-			v, err := Open(home, quiet)
+			var log strings.Builder
+			v, err := Open(home, slog.New(slog.NewJSONHandler(&log, nil)))
 			require.NoError(t, err)
 			v.free = func(string) (int64, error) { // a model of a small volume
 				return capacity - int64(len(files(t, home)["data/application.db/mark"])), nil
 			}
 			url, downloads := publish(t, fakeHome(t, scene.chainID, 90, scene.content), 0)
-			err = v.FromArchive(t.Context(), nodeapi.Resync{ID: "x", Snapshot: url, KeepOld: scene.keepOld}, Chain{ID: "a-1"})
+			scene.request.ID, scene.request.Snapshot = "x", url
+			err = v.FromArchive(t.Context(), scene.request, Chain{ID: "a-1"})
+			before, after, deleted := strings.Cut(log.String(), "deleting the data")
+			require.NotContains(t, before, "dataLost")
+			require.Equal(t, strings.Count(after, nodeapi.SyncMessage), strings.Count(after, `"dataLost":true`), "every report after the deletion states it")
+			require.Equal(t, scene.want == "", deleted && strings.Contains(after, string(nodeapi.Downloading)))
 			want := "new "
 			if scene.want == "" {
 				require.NoError(t, err)
@@ -198,8 +221,7 @@ func TestAnInterruptedReplacementIsFinished(t *testing.T) {
 		require.Equal(t, map[string]string{
 			statePath: signed, "data/a.db/1": "new", "data/b.db/1": "new", "old-data/x/data/a.db/1": "old", "old-data/x/data/b.db/1": "old",
 		}, files(t, home), stage)
-		end, _ := v.Result("x")
-		require.Equal(t, nodeapi.Replaced, end.Phase)
+		require.True(t, v.Verifying())
 	}
 }
 
@@ -212,7 +234,7 @@ func TestAnInterruptedStateSyncStartsCleanly(t *testing.T) {
 		v, err = Open(home, quiet)
 		require.NoError(t, err)
 		require.Equal(t, attempt > 0, v.Empty())
-		_, err = v.BeginStateSync("x", "x")
+		_, err = v.BeginStateSync(nodeapi.Resync{ID: "x"}, "")
 		require.NoError(t, err)
 		require.NoDirExists(t, home+"/data/application.db")
 		write(t, home, "data/application.db/mark", "partial")
@@ -221,7 +243,6 @@ func TestAnInterruptedStateSyncStartsCleanly(t *testing.T) {
 
 	v, err := Open(home, quiet)
 	require.NoError(t, err)
-	_, finished := v.Result("x")
-	require.True(t, finished)
+	require.True(t, v.Verifying())
 	require.Subset(t, files(t, home), map[string]string{statePath: signed, "data/application.db/mark": "partial", "old-data/x/data/application.db/mark": "old"})
 }

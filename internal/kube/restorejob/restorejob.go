@@ -27,7 +27,9 @@ import (
 const Command = "restore-volume"
 
 // Name returns the name of the Job for a request.
-func Name(id string) string { return "resync-data-" + id }
+func Name(r nodeapi.Resync) string {
+	return "resync-" + strings.ToLower(cmp.Or(string(r.Conclude), "data")) + "-" + r.ID
+}
 
 var homeFlag = regexp.MustCompile(`(?:^|\s)--home[=\s]+["']?([^\s"';]+)`)
 
@@ -114,7 +116,7 @@ func New(set *appsv1.StatefulSet, own *corev1.Pod, home string, r nodeapi.Resync
 	}
 	labels := map[string]string{"app.kubernetes.io/part-of": "rollcall", "app.kubernetes.io/component": "resync"}
 	noMesh := map[string]string{"sidecar.istio.io/inject": "false", "linkerd.io/inject": "disabled"} // a sidecar would outlive the Job
-	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: Name(r.ID), Labels: labels}, Spec: batchv1.JobSpec{
+	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: Name(r), Labels: labels}, Spec: batchv1.JobSpec{
 		BackoffLimit: new(int32(2)),
 		// With a failure policy, a replacement pod starts only after its predecessor has ended.
 		PodFailurePolicy: &batchv1.PodFailurePolicy{Rules: []batchv1.PodFailurePolicyRule{{

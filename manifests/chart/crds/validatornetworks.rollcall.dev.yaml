@@ -1217,6 +1217,24 @@ spec:
                         resync:
                           description: Resync is the request of a Resync transition.
                           properties:
+                            conclusion:
+                              description: Conclusion is Revert once the run returns
+                                to the previous data, and Discard while a Job deletes
+                                it.
+                              enum:
+                              - Revert
+                              - Discard
+                              type: string
+                            deleteFirst:
+                              description: |-
+                                DeleteFirst is true when the previous data may be deleted before the new data works, if the
+                                volume cannot hold both.
+                              type: boolean
+                            from:
+                              description: From is the validator whose data is copied
+                                on a halted chain. Snapshot then has its address.
+                              maxLength: 253
+                              type: string
                             home:
                               description: |-
                                 Home is the home directory of a node that does not run rollcall-node. A Job then replaces the
@@ -1230,11 +1248,16 @@ spec:
                               type: string
                             keepOld:
                               description: KeepOld is true when the previous data
-                                is set aside on the volume instead of being deleted.
+                                stays on the volume after the new data works.
                               type: boolean
                             replaced:
                               description: Replaced is true once the new data is in
                                 place.
+                              type: boolean
+                            revertible:
+                              description: Revertible is true while the new data is
+                                in place, and the node can return to the previous
+                                data.
                               type: boolean
                             sha256:
                               description: SHA256 is the digest of the archive, in

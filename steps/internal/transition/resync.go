@@ -4,14 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"math"
-	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -24,43 +21,47 @@ import (
 
 // replacer replaces the chain data of one validator.
 type replacer interface {
-	// replace returns when the new data is in place. It continues the work of an earlier run.
-	replace(context.Context) error
-	// withdraw ends the request, and leaves the validator with a pod. If interrupt is true, it also
-	// stops a replacement that is in progress.
-	withdraw(ctx context.Context, interrupt bool) error
+	// replace returns the volume's report when the new data is in place; nil if that is unreadable. It
+	// continues the work of an earlier run.
+	replace(context.Context) (*nodeapi.Sync, error)
+	// catchUp returns when the node has synced with the new data, and the previous data is dealt with.
+	catchUp(context.Context) error
+	// revert returns to the previous data, and returns the request's result; nil if the request has not
+	// touched the volume.
+	revert(context.Context) (*nodeapi.Sync, error)
+	// withdraw ends the request, and leaves the validator with a pod.
+	withdraw(context.Context) error
 }
 
-// intactError is the cause of a resync that has ended with the previous data still on the volume.
+// intactError is the cause of a resync that has ended with the previous data in place.
 type intactError struct{ error }
 
 func (e intactError) Unwrap() error { return e.error }
 
-// errTooSlow is in the error of a replacement that must make way for the previous data.
-var errTooSlow = errors.New("the new data did not arrive in time")
+// revertError is the cause of a resync that must make way for the previous data.
+type revertError struct{ error }
+
+func (e revertError) Unwrap() error { return e.error }
+
+// ends reports whether a resync ends with this result. Otherwise the next run continues it.
+func ends(ctx context.Context, cause error) bool {
+	final := fault.Is(cause, fault.TimedOut) || fault.Is(cause, fault.Refused) || fault.Is(cause, fault.Config)
+	return ctx.Err() == nil && !errors.Is(cause, errInconclusive) && (cause == nil || final)
+}
 
 // Resync continues a validator's Resync transition until the validator signs again, or is synced
 // if it is not in the consensus set.
 func (g *Gate) Resync(ctx context.Context, ordinal int) error {
-	r, one := g.replacerOf(ordinal), workload.Wanted{ordinal}
-	var cause error
-	if !g.pending(ordinal).Resync.Replaced {
-		if cause = r.replace(ctx); cause == nil {
-			cause = g.edit(ctx, one, func(t *v1alpha1.Transition) { t.Resync.Replaced = true })
-		}
+	r := g.replacerOf(ordinal)
+	cause := g.tryNewData(ctx, r, ordinal)
+	if revert := (revertError{}); ctx.Err() == nil && errors.As(cause, &revert) {
+		cause = g.revertData(ctx, r, ordinal, revert.error)
 	}
-	if cause == nil && g.pending(ordinal).Resync.Home != "" {
-		cause = r.withdraw(ctx, false) // the node can start only after the Job
-	}
-	if cause == nil {
-		cause = g.awaitSync(ctx, ordinal)
-	}
-	final := fault.Is(cause, fault.TimedOut) || fault.Is(cause, fault.Refused) || fault.Is(cause, fault.Config)
-	if ctx.Err() != nil || errors.Is(cause, errInconclusive) || cause != nil && !final {
-		return cause // the next run continues
+	if !ends(ctx, cause) {
+		return cause
 	}
 	// A request that stayed would reach a later, empty volume with an outdated minimum signing height.
-	if err := r.withdraw(ctx, errors.Is(cause, errTooSlow)); err != nil {
+	if err := r.withdraw(ctx); err != nil {
 		return errors.Join(err, cause)
 	}
 	title := g.s.Order.Title(ordinal)
@@ -69,7 +70,7 @@ func (g *Gate) Resync(ctx context.Context, ordinal int) error {
 		g.s.Event(ctx, network.Normal, "Resynced", title+" has synced with new chain data")
 		return g.proveAsRestart(ctx, ordinal, true)
 	case !errors.As(cause, new(intactError)):
-		return g.Stall(ctx, one, fault.New(fault.CodeOf(cause), "the resync of %s failed: %w", title, cause).
+		return g.Stall(ctx, workload.Wanted{ordinal}, fault.New(fault.CodeOf(cause), "the resync of %s failed: %w", title, cause).
 			Hint("fix the cause, then run: kubectl rollcall resync %s", g.s.Order.Name(ordinal)))
 	}
 	g.s.Event(ctx, network.Warning, "ResyncRefused", title+" keeps its chain data: "+step.Line(cause))
@@ -79,7 +80,67 @@ func (g *Gate) Resync(ctx context.Context, ordinal int) error {
 	} else {
 		err = g.drop(ctx, ordinal)
 	}
-	return errors.Join(err, fault.New(fault.CodeOf(cause), "the resync of %s %w, and its chain data and signing state are unchanged", title, ErrRolledBack).Because("%w", cause))
+	return errors.Join(err, fault.New(fault.CodeOf(cause), "the resync of %s %w, and the node has its previous chain data", title, ErrRolledBack).Because("%w", cause))
+}
+
+// tryNewData returns nil when the node has synced with the new data.
+func (g *Gate) tryNewData(ctx context.Context, r replacer, ordinal int) error {
+	request := g.pending(ordinal).Resync
+	if request.Conclusion == string(nodeapi.Revert) {
+		return revertError{fault.New(fault.TimedOut, "an earlier run found that the new data failed or was too slow").Hint("see the cause with: kubectl rollcall history")}
+	}
+	if !request.Replaced {
+		report, err := r.replace(ctx)
+		if err == nil {
+			err = g.noteReplaced(ctx, ordinal, report == nil || report.Revertible)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return r.catchUp(ctx)
+}
+
+func (g *Gate) noteReplaced(ctx context.Context, ordinal int, revertible bool) error {
+	return g.edit(ctx, workload.Wanted{ordinal}, func(t *v1alpha1.Transition) {
+		t.Resync.Replaced, t.Resync.Revertible, t.Resync.Conclusion = true, revertible, ""
+	})
+}
+
+// revertData returns to the previous data, and returns the resync's result. The volume may have
+// changed since the last poll, so only its own report decides that result.
+func (g *Gate) revertData(ctx context.Context, r replacer, ordinal int, cause error) error {
+	if g.pending(ordinal).Resync.Conclusion != string(nodeapi.Revert) {
+		g.s.Log.Warn("returning to the previous chain data of "+g.s.Order.Name(ordinal), "error", step.Line(cause))
+		if err := g.concludeData(ctx, ordinal, nodeapi.Revert); err != nil {
+			return err
+		}
+	}
+	switch end, err := r.revert(ctx); {
+	case err != nil:
+		return fault.New(fault.CodeOf(err), "the return to the previous chain data is not confirmed: %w; it was needed because: %w", err, cause)
+	case end == nil || end.Phase == nodeapi.Refused && !end.DataLost:
+		return intactError{cause}
+	case end.Phase == nodeapi.Refused:
+		return fault.New(fault.CodeOf(cause), "the previous chain data is already deleted: %w", cause)
+	}
+	if err := g.noteReplaced(ctx, ordinal, false); err != nil {
+		return err
+	}
+	return r.catchUp(ctx)
+}
+
+// concludeData records what happens to the previous data, and that the current pod must make way.
+func (g *Gate) concludeData(ctx context.Context, ordinal int, conclusion nodeapi.Conclusion) error {
+	u, err := g.Units(ctx)
+	if err != nil {
+		return err
+	}
+	return g.edit(ctx, workload.Wanted{ordinal}, func(t *v1alpha1.Transition) {
+		if t.Resync.Conclusion = string(conclusion); u.Each[ordinal].Pod != nil {
+			t.Pod = string(u.Each[ordinal].Pod.UID)
+		}
+	})
 }
 
 func (g *Gate) replacerOf(ordinal int) replacer {
@@ -92,10 +153,10 @@ func (g *Gate) replacerOf(ordinal int) replacer {
 // finishResync continues the resync of an earlier run. It leaves alone a ready pod that the run has
 // not deleted: the checks that the chain can spare it are out of date.
 func (g *Gate) finishResync(ctx context.Context, ordinal int, unit workload.Unit) error {
-	if !untouched(unit, g.pending(ordinal)) || !workload.Ready(unit.Pod) || !unit.Asked {
+	if t := g.pending(ordinal); t.Resync.Replaced || t.Resync.Conclusion != "" || !untouched(unit, t) || !workload.Ready(unit.Pod) || !unit.Asked {
 		return g.Resync(ctx, ordinal)
 	}
-	if err := g.replacerOf(ordinal).withdraw(ctx, false); err != nil {
+	if err := g.replacerOf(ordinal).withdraw(ctx); err != nil {
 		return err
 	}
 	g.s.Event(ctx, network.Warning, "ResyncAbandoned", "a run ended before it stopped "+g.s.Order.Title(ordinal)+", which keeps its chain data")
@@ -118,126 +179,35 @@ func (g *Gate) proveAsRestart(ctx context.Context, ordinal int, synced bool) err
 	if err != nil {
 		return err
 	}
+	if c, err := g.Census(ctx, ordinal); err == nil && synced && g.staysHalted(ctx, c) { // a wait would block the next remedy
+		return fault.New(fault.TimedOut, "the chain data of %s is replaced, but %w: the chain needs more validators to resume", c.Title(ordinal), errInconclusive).
+			Hint("find the next one with: kubectl rollcall doctor")
+	}
 	return g.conclude(ctx, workload.Wanted{ordinal}, nil)
+}
+
+// staysHalted reports whether the chain is halted, and too few nodes work to resume it.
+func (g *Gate) staysHalted(ctx context.Context, c *census.Census) bool {
+	if !c.Halted() {
+		return false
+	}
+	g.s.CompareAppHashes(ctx, c)
+	able := quorum.Power{Total: c.Power.Total, Live: c.Power.Total}
+	for _, v := range c.Validators {
+		if v.Divergence != "" || workload.Trouble(v.Pod) != "" {
+			able.Live -= v.Power()
+		}
+	}
+	return !able.OK()
 }
 
 // request returns what the node, or the Job, is asked to do.
 func (g *Gate) request(ordinal int) nodeapi.Resync {
 	t := g.pending(ordinal)
 	r := nodeapi.Resync{ID: t.Resync.ID, Snapshot: t.Resync.Snapshot, SHA256: t.Resync.SHA256, KeepOld: t.Resync.KeepOld, MinSigningHeight: t.MinSigningHeight}
+	r.DeleteFirst = t.Resync.DeleteFirst || t.MinSigningHeight > 0 // a key that is silent has nothing to lose
 	if upgrades := g.s.Network.Status.Upgrades; len(upgrades) > 0 {
 		r.UpgradeHeight = upgrades[0].Height
 	}
 	return r
-}
-
-// refusal is the error for a request that the node or the Job has refused.
-func refusal(report *nodeapi.Sync) error {
-	if report.DataLost {
-		return fault.New(fault.Refused, "the previous chain data is already deleted: %s", report.Detail)
-	}
-	return intactError{fault.New(fault.Refused, "%s", report.Detail)}
-}
-
-// progress is the result of one poll of a resync.
-type progress struct {
-	done    bool
-	failure error  // ends the wait
-	waiting string // for users
-	mark    string // changes whenever the work advances
-	// abortable is true while the previous data is on the volume.
-	abortable bool
-}
-
-// reported returns the progress that the last report on a request shows.
-func reported(id string, report *nodeapi.Sync) progress {
-	switch {
-	case report == nil || report.ID != id:
-		return progress{waiting: "the first report on the request"}
-	case report.Phase == nodeapi.Refused:
-		return progress{failure: refusal(report)}
-	}
-	return progress{
-		done: report.Phase == nodeapi.Replaced, waiting: report.Detail, mark: fmt.Sprint(report.Phase, report.Detail, report.Bytes),
-		abortable: !report.DataLost && (report.Phase == nodeapi.WaitingForSnapshot || report.Phase == nodeapi.Downloading),
-	}
-}
-
-// longestResync matches the deadline of a run. ReadyTimeout bounds only the time without progress.
-const longestResync = 24 * time.Hour
-
-// follow polls a validator's resync for as long as it advances. poll gets no census if none is possible.
-func (g *Gate) follow(ctx context.Context, ordinal int, what string, poll func(context.Context, workload.Unit, *census.Census) (progress, error)) error {
-	pods, advanced := NewProof(g.s, g.patience), time.Now()
-	var p progress
-	var mark string
-	err := g.s.WaitBlocks(ctx, what, step.Limit{Floor: longestResync}, g.patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
-		u, err := g.s.Workload.List(ctx)
-		if err != nil {
-			return false, "", err
-		}
-		c, _ := g.Census(ctx, ordinal) // the replacement needs no chain
-		t, unit := g.pending(ordinal), u.Each[ordinal]
-		if p, err = poll(ctx, unit, c); err != nil {
-			return false, "", err
-		}
-		stuck := pods.Watch(ctx, u, workload.Wanted{ordinal})
-		if trouble := pods.Trouble(ordinal); trouble != "" { // a node that starts over reports new progress each time
-			p.waiting = trouble
-		} else if p.mark != mark {
-			mark, advanced = p.mark, time.Now()
-		}
-		switch lost := unreachable(unit.Pod, g.s.Now()); {
-		case p.done || p.failure != nil:
-		case g.strayed(ordinal, unit):
-			p.failure = errStrayed
-		case lost != nil:
-			p.failure = fault.New(fault.TimedOut, "%w: %w", errInconclusive, lost)
-		case g.upgradeWaits(ctx, pulse):
-			p.failure = fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", errInconclusive)
-		case p.abortable && c != nil && g.jailIsNear(c, c.Get(ordinal), t) && !control.Disabled("resync-deadline"):
-			p.failure = intactError{fault.New(fault.TimedOut, "%w%s: %s", errTooSlow, remaining(t, c.Height), p.waiting).
-				Hint("use a faster source, or replace the validator: kubectl rollcall replace %s", g.s.Order.Name(ordinal))}
-		case stuck != nil:
-			p.failure = stuck
-		case time.Since(advanced) > g.patience.ReadyTimeout:
-			p.failure = fault.New(fault.TimedOut, "no progress for %s", g.patience.ReadyTimeout).Because("%s", p.waiting)
-		}
-		if c != nil {
-			p.waiting += remaining(t, c.Height)
-		}
-		return p.done || p.failure != nil, p.waiting, nil
-	})
-	switch {
-	case err != nil:
-		return err
-	case !errors.Is(p.failure, errStrayed):
-		return p.failure
-	}
-	if err := g.restoreRevision(ctx, ordinal); err != nil {
-		return err
-	}
-	return g.follow(ctx, ordinal, what, poll)
-}
-
-// awaitSync waits until a validator's node has caught up with its new data.
-func (g *Gate) awaitSync(ctx context.Context, ordinal int) error {
-	least := int64(math.MaxInt64)
-	return g.follow(ctx, ordinal, g.s.Order.Title(ordinal)+" to catch up", func(_ context.Context, unit workload.Unit, c *census.Census) (progress, error) {
-		if c == nil {
-			return progress{waiting: "a node that reports the chain's state", mark: fmt.Sprint(least)}, nil
-		}
-		v := c.Get(ordinal)
-		if v.Node != nil { // a node that is slower than the chain never catches up
-			least = min(least, c.Height-v.Node.Height)
-		}
-		p := progress{waiting: "its pod to be ready", mark: fmt.Sprint(least)}
-		// In a large network a census does not query every member's node.
-		if synced, why := c.Synced(v); !synced && (v.Member == nil || v.Node != nil || v.NodeErr != nil) {
-			p.waiting = "its node, which " + why
-		} else {
-			p.done = workload.Ready(unit.Pod) && string(unit.Pod.UID) != g.pending(ordinal).Pod
-		}
-		return p, nil
-	})
 }

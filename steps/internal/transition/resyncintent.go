@@ -23,7 +23,7 @@ import (
 func (g *Gate) ContinuesResync(ordinal int, unit workload.Unit, r v1alpha1.ResyncRequest) bool {
 	t := g.pending(ordinal)
 	return t != nil && t.Kind == v1alpha1.TransitionResync && t.Stalled == "" && (!untouched(unit, t) || !unit.Asked) &&
-		t.Resync.Snapshot == r.Snapshot && t.Resync.SHA256 == r.SHA256 && t.Resync.KeepOld == r.KeepOld
+		t.Resync.From == r.From && (t.Resync.Snapshot == r.Snapshot || r.From != "") && t.Resync.SHA256 == r.SHA256 && t.Resync.KeepOld == r.KeepOld
 }
 
 // PlanResync returns the transition that replaces a validator's chain data. It refuses a resync whose
@@ -35,6 +35,11 @@ func (g *Gate) PlanResync(ctx context.Context, c *census.Census, v census.Valida
 	t, err := g.planRevision(ctx, c, v)
 	if err != nil {
 		return nil, err
+	}
+	if r.From != "" {
+		if r.Snapshot, err = g.addressOfData(ctx, c, v, r.From); err != nil {
+			return nil, err
+		}
 	}
 	set, err := g.s.Order.Set(ctx, g.s.Clients, v.Ordinal)
 	if err != nil {
@@ -85,7 +90,7 @@ func (g *Gate) BeginResync(ctx context.Context, ordinal int, r v1alpha1.ResyncRe
 	var refused error
 	var first int64
 	err := g.s.WaitBlocks(ctx, "a safe moment to stop "+g.s.Order.Title(ordinal), turnLimit, g.patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
-		c, err := g.Census(ctx, ordinal)
+		c, err := g.Decide(ctx, ordinal)
 		if err != nil {
 			return false, "", err
 		}
@@ -107,6 +112,8 @@ func (g *Gate) BeginResync(ctx context.Context, ordinal int, r v1alpha1.ResyncRe
 		if t, err = g.PlanResync(ctx, c, *v, r); err != nil {
 			return false, "", err
 		}
+		g.permit(ordinal, c.Taken)
+		t.Resync.DeleteFirst = r.DeleteFirst || c.Halted()
 		if silent {
 			t.MinSigningHeight = c.Height
 		} else if c.Signs(*v) && mayMiss >= 0 {

@@ -1,6 +1,7 @@
 package transition
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -48,7 +49,14 @@ func (g *Gate) checkJobReplacer(ctx context.Context, c *census.Census, v census.
 	return home, (&jobReplacer{g, v.Ordinal}).create(ctx, home, nodeapi.Resync{ID: "check", Snapshot: r.Snapshot}, metav1.DryRunAll)
 }
 
-func (r *jobReplacer) name() string { return restorejob.Name(r.pending(r.ordinal).Resync.ID) }
+// job returns the request of the Job for the transition's current stage.
+func (r *jobReplacer) job() nodeapi.Resync {
+	request := r.request(r.ordinal)
+	request.Conclude = nodeapi.Conclusion(r.pending(r.ordinal).Resync.Conclusion)
+	return request
+}
+
+func (r *jobReplacer) name() string { return restorejob.Name(r.job()) }
 
 // create creates the Job unless it exists.
 func (r *jobReplacer) create(ctx context.Context, home string, request nodeapi.Resync, dryRun ...string) error {
@@ -89,22 +97,43 @@ func (r *jobReplacer) create(ctx context.Context, home string, request nodeapi.R
 	return kube.Explain(err, "create", "jobs.batch", ns, job.Name)
 }
 
-func (r *jobReplacer) replace(ctx context.Context) error {
-	title := r.s.Order.Title(r.ordinal)
-	r.s.Log.Info("stopping " + r.s.Order.Name(r.ordinal))
-	if err := r.s.Workload.SetRunning(ctx, r.ordinal, false, r.s.Change()); err != nil {
-		return err
+func (r *jobReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
+	if err := r.stop(ctx); fault.Is(err, fault.Refused) {
+		return nil, intactError{err}
+	} else if err != nil {
+		return nil, err
 	}
-	err := r.follow(ctx, r.ordinal, title+" to stop", func(_ context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
-		return progress{done: unit.Pod == nil, waiting: "its pod to be gone"}, nil
+	if err := r.create(ctx, r.pending(r.ordinal).Resync.Home, r.job()); err != nil {
+		return nil, intactError{err}
+	}
+	report, err := r.await(ctx, "the new chain data of ")
+	if err == nil && report != nil { // a Job keeps the previous data unless it reports the deletion
+		report.Revertible = !report.DataLost
+	}
+	return report, err
+}
+
+// stop removes the validator's pod once the chain can spare it.
+func (r *jobReplacer) stop(ctx context.Context) error {
+	err := r.whileSpare(ctx, workload.Wanted{r.ordinal}, r.notServing, func(deadline time.Time) error {
+		if !deadline.IsZero() && time.Now().After(deadline) {
+			return workload.ErrLate
+		}
+		r.s.Log.Info("stopping " + r.s.Order.Name(r.ordinal))
+		return r.s.Workload.SetRunning(ctx, r.ordinal, false, r.s.Change())
 	})
 	if err != nil {
 		return err
 	}
-	if err := r.create(ctx, r.pending(r.ordinal).Resync.Home, r.request(r.ordinal)); err != nil {
-		return intactError{err}
-	}
-	return r.follow(ctx, r.ordinal, "the new chain data of "+title, func(ctx context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
+	_, err = r.follow(ctx, r.ordinal, r.s.Order.Title(r.ordinal)+" to stop", func(_ context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
+		return progress{done: unit.Pod == nil, waiting: "its pod to be gone"}, nil
+	})
+	return err
+}
+
+// await follows the Job of the current stage, and returns its last report.
+func (r *jobReplacer) await(ctx context.Context, what string) (*nodeapi.Sync, error) {
+	return r.follow(ctx, r.ordinal, what+r.s.Order.Title(r.ordinal), func(ctx context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
 		if unit.Asked {
 			return progress{failure: fault.New(fault.Refused, "another writer has started the pod while Job %s used its volume", r.name()).
 				Hint("suspend the tool that manages StatefulSet %s during the resync", r.s.Order.StatefulSet(r.ordinal))}, nil
@@ -119,41 +148,59 @@ func (r *jobReplacer) poll(ctx context.Context) (progress, error) {
 	if err != nil {
 		return progress{}, kube.Explain(err, "get", "jobs.batch", ns, r.name())
 	}
-	if job.Status.Succeeded > 0 {
-		return progress{done: true}, nil
-	}
-	pods, err := r.pods(ctx)
+	pods, err := r.pods(ctx, job.Name)
 	if err != nil {
 		return progress{}, err
 	}
-	p := progress{waiting: "a pod of Job " + r.name(), abortable: len(pods) == 0}
+	var log nodeapi.Log
 	if len(pods) > 0 {
-		newest := slices.MaxFunc(pods, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
-		log, err := r.reports(ctx, &newest)
-		if err != nil {
+		if log, err = r.reports(ctx, newest(pods)); err != nil {
 			return progress{}, err
 		}
-		p = reported(r.pending(r.ordinal).Resync.ID, log.Sync)
-		p.done = false // until the Job has ended
-		if trouble := workload.Trouble(&newest); trouble != "" {
-			p.waiting, p.abortable = trouble, len(pods) == 1
-		}
-		if exit := workload.LastExit(&newest); exit != nil && exit.ExitCode != 0 {
-			p.waiting = fmt.Sprintf("pod %s exited with code %d: %s", newest.Name, exit.ExitCode, lastLine(exit.Message))
+	}
+	return jobProgress(job, pods, r.job(), log.Sync), nil
+}
+
+func newest(pods []corev1.Pod) *corev1.Pod {
+	return new(slices.MaxFunc(pods, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) }))
+}
+
+// jobProgress judges a Job by its pods, and by the last report of the newest pod.
+func jobProgress(job *batchv1.Job, pods []corev1.Pod, request nodeapi.Resync, report *nodeapi.Sync) progress {
+	p := reported(request.ID, report)
+	if p.done = job.Status.Succeeded > 0; p.done { // the node can start only after the Job
+		return p
+	}
+	if !slices.ContainsFunc(pods, hasStarted) && job.Status.Failed == 0 {
+		p.waiting, p.abortable, p.untouched = "a pod of Job "+job.Name+" to start", true, request.Conclude == ""
+	}
+	if len(pods) > 0 {
+		pod := newest(pods)
+		p.waiting = cmp.Or(workload.Trouble(pod), p.waiting)
+		if exit := workload.LastExit(pod); exit != nil && exit.ExitCode != 0 {
+			p.waiting = fmt.Sprintf("pod %s exited with code %d: %s", pod.Name, exit.ExitCode, lastLine(exit.Message))
 		}
 	}
+	// Only the return can help a validator whose new data has failed.
+	p.abortable = p.abortable && request.Conclude != nodeapi.Revert
 	failed := func(c batchv1.JobCondition) bool {
 		return c.Type == batchv1.JobFailed && c.Status == corev1.ConditionTrue
 	}
 	if p.failure == nil && slices.ContainsFunc(job.Status.Conditions, failed) {
-		p.failure = fault.New(fault.TimedOut, "Job %s has failed: %s", job.Name, p.waiting)
+		if p.failure = fault.New(fault.TimedOut, "Job %s has failed: %s", job.Name, p.waiting); request.Conclude == "" {
+			p.failure = revertError{p.failure} // it may have stopped halfway
+		}
 	}
-	return p, nil
+	return p
 }
 
-func (r *jobReplacer) pods(ctx context.Context) ([]corev1.Pod, error) {
+func hasStarted(p corev1.Pod) bool {
+	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Waiting == nil || c.RestartCount > 0 })
+}
+
+func (r *jobReplacer) pods(ctx context.Context, job string) ([]corev1.Pod, error) {
 	ns := r.s.Clients.Namespace
-	list, err := r.s.Clients.Kube.CoreV1().Pods(ns).List(ctx, metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + r.name()})
+	list, err := r.s.Clients.Kube.CoreV1().Pods(ns).List(ctx, metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + job})
 	if err != nil {
 		return nil, kube.Explain(err, "list", "pods", ns, "")
 	}
@@ -163,19 +210,30 @@ func (r *jobReplacer) pods(ctx context.Context) ([]corev1.Pod, error) {
 // jobStopLimit exceeds the grace period of the Job's pod.
 const jobStopLimit = 2 * time.Minute
 
-// withdraw always interrupts the Job: the node must never share the volume with it.
-func (r *jobReplacer) withdraw(ctx context.Context, _ bool) error {
-	ns := r.s.Clients.Namespace
-	err := r.s.Clients.Kube.BatchV1().Jobs(ns).Delete(ctx, r.name(), metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
-	if err != nil && !apierrors.IsNotFound(err) {
-		return kube.Explain(err, "delete", "jobs.batch", ns, r.name())
-	}
-	err = r.s.Wait(ctx, "Job "+r.name()+" to end", jobStopLimit, 500*time.Millisecond, func(ctx context.Context) (bool, string, error) {
-		pods, err := r.pods(ctx)
-		return err == nil && len(pods) == 0, "its pods to release the volume", err
-	})
-	if err != nil {
+// withdraw interrupts the Job: the node must never share the volume with it.
+func (r *jobReplacer) withdraw(ctx context.Context) error {
+	if err := r.deleteJobs(ctx, "", nodeapi.Revert, nodeapi.Discard); err != nil {
 		return err
 	}
 	return r.s.Workload.SetRunning(ctx, r.ordinal, true, r.s.Change())
+}
+
+// deleteJobs deletes the Jobs of these stages, and waits until their pods are gone.
+func (r *jobReplacer) deleteJobs(ctx context.Context, stages ...nodeapi.Conclusion) error {
+	ns, request := r.s.Clients.Namespace, r.job()
+	for _, request.Conclude = range stages {
+		name := restorejob.Name(request)
+		err := r.s.Clients.Kube.BatchV1().Jobs(ns).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
+		if err != nil && !apierrors.IsNotFound(err) {
+			return kube.Explain(err, "delete", "jobs.batch", ns, name)
+		}
+		err = r.s.Wait(ctx, "Job "+name+" to end", jobStopLimit, 500*time.Millisecond, func(ctx context.Context) (bool, string, error) {
+			pods, err := r.pods(ctx, name)
+			return err == nil && len(pods) == 0, "its pods to release the volume", err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

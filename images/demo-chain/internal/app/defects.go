@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -30,10 +31,10 @@ func addDefects(a *runtime.App) error {
 	return nil
 }
 
-// defectHeight reads HEIGHT or POD:HEIGHT. It returns 0 if this node does not have the defect.
+// defectHeight reads HEIGHT or POD[,POD]:HEIGHT. It returns 0 if this node does not have the defect.
 func defectHeight(variable string) (int64, error) {
 	text := os.Getenv(variable)
-	if pod, height, named := strings.Cut(text, ":"); text == "" || named && pod != os.Getenv("POD_NAME") {
+	if pods, height, named := strings.Cut(text, ":"); text == "" || named && !slices.Contains(strings.Split(pods, ","), os.Getenv("POD_NAME")) {
 		return 0, nil
 	} else if named {
 		text = height

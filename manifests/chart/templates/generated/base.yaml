@@ -5977,10 +5977,11 @@ kind: WorkflowTemplate
 metadata:
   annotations:
     workflows.argoproj.io/description: |
-      Stops the validator, replaces its chain data by state sync or from a snapshot archive, and
-      verifies that it signs again. The signing state is kept; a volume that has lost it gets a
-      minimum signing height. A jailed validator is unjailed if spec.safety.unjail is set. If the
-      node refuses the archive, the previous data stays.
+      Stops the validator, replaces its chain data by state sync, from a snapshot archive or
+      from another validator, and verifies that it signs again. The previous data is deleted once
+      the node has executed new blocks; if the new data fails, the node returns to it. The signing
+      state is kept; a volume that has lost it gets a minimum signing height. A jailed validator
+      is unjailed if spec.safety.unjail is set.
     workflows.argoproj.io/title: Replace a validator's chain data, and keep its signing state
   labels:
     app.kubernetes.io/name: rollcall
@@ -6002,6 +6003,15 @@ spec:
     - description: Expected SHA-256 of the archive.
       name: sha256
       value: ""
+    - description: 'On a halted chain: the validator whose chain data is copied.'
+      name: from
+      value: ""
+    - description: If the volume cannot hold both, delete the previous data of a signing validator before the new data works.
+      enum:
+      - "false"
+      - "true"
+      name: deleteFirst
+      value: "false"
     - description: Move the previous chain data to old-data on the volume instead of deleting it.
       enum:
       - "false"
@@ -6118,6 +6128,10 @@ spec:
           value: '{{"{{"}}workflow.parameters.snapshot}}'
         - name: ROLLCALL_SHA256
           value: '{{"{{"}}workflow.parameters.sha256}}'
+        - name: ROLLCALL_FROM
+          value: '{{"{{"}}workflow.parameters.from}}'
+        - name: ROLLCALL_DELETE_FIRST
+          value: '{{"{{"}}workflow.parameters.deleteFirst}}'
         - name: ROLLCALL_KEEP_OLD
           value: '{{"{{"}}workflow.parameters.keepOld}}'
         - name: ROLLCALL_HOME

@@ -1,0 +1,117 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
+	chains "github.com/rollcall-dev/rollcall/internal/chain"
+)
+
+const previousFile = "data/application.db/previous"
+
+// resynced gives a home new data for request "x", and returns its volume.
+func resynced(t *testing.T, home string) *resync.Volume {
+	t.Helper()
+	require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(home, previousFile)), 0o700))
+	write(t, filepath.Join(home, previousFile), "x")
+	v, err := resync.Open(home, quiet)
+	require.NoError(t, err)
+	_, err = v.BeginStateSync(nodeapi.Resync{ID: "x"}, "")
+	require.NoError(t, errors.Join(err, v.Synced()))
+	return v
+}
+
+func TestANodeThatFailsOnNewDataReturnsToThePreviousData(t *testing.T) {
+	t.Parallel()
+	c := site(t)
+	_, err := run(t, c)
+	require.NoError(t, err)
+	const signed = `{"height":"7","round":0,"step":3}`
+	write(t, stateFile(c.Home), signed)
+	resynced(t, c.Home)
+	request(t, c, nodeapi.Resync{ID: "x"})
+	write(t, c.Home+"/last-words", "Error: failed to initialize database")
+
+	_, err = runAndRead(t, c)
+	require.ErrorContains(t, err, "starts again on its previous chain data")
+	log, err := runAndRead(t, c)
+	require.NoError(t, err)
+	require.Equal(t, nodeapi.Refused, log.Sync.Phase)
+	require.Contains(t, log.Sync.Detail, "failed to initialize database")
+	require.FileExists(t, filepath.Join(c.Home, previousFile))
+	require.JSONEq(t, signed, string(read(t, stateFile(c.Home))))
+}
+
+func TestOnlyNewBlocksDeleteThePreviousData(t *testing.T) {
+	t.Parallel()
+	start := time.Unix(0, 0)
+	at := func(height int64, catchingUp bool) *chains.Node {
+		return &chains.Node{Height: height, CatchingUp: catchingUp, BlockTime: start}
+	}
+	advancing := func(second int64) int64 { return 1000 + second }
+	for name, scene := range map[string]struct {
+		own       func(second int64) *chains.Node
+		head      func(second int64) int64
+		log, want string // where the previous data ends up
+		result    nodeapi.Phase
+	}{
+		"it follows the chain": {own: func(s int64) *chains.Node { return at(999+s, false) }, head: advancing, result: nodeapi.Replaced},
+		"it catches up":        {own: func(s int64) *chains.Node { return at(10+s, true) }, head: advancing, want: "old-data/x"},
+		"it starts slowly":     {own: func(int64) *chains.Node { return nil }, head: advancing, want: "old-data/x"},
+		"the chain is halted":  {own: func(int64) *chains.Node { return at(1000, false) }, head: func(int64) int64 { return 1000 }, want: "old-data/x", result: nodeapi.Replaced},
+		"it gets no block":     {own: func(int64) *chains.Node { return at(10, true) }, head: advancing, want: ".", result: nodeapi.Refused},
+		"it has another app hash": {
+			own: func(int64) *chains.Node { return at(1000, false) }, head: advancing, log: `ERR CONSENSUS FAILURE!!! err="wrong Block.Header.AppHash"`, want: ".", result: nodeapi.Refused,
+		},
+	} {
+		home := t.TempDir()
+		v := resynced(t, home)
+		m := &monitor{trial: trial{c: Config{Home: home}}, log: quiet, verifying: &verification{volume: v, id: "x", patience: 2 * time.Minute}}
+		m.output.scan(scene.log)
+		for second := int64(0); second < 1800 && m.failure == nil; second++ {
+			m.failure = m.verifyData(sample{at: start.Add(time.Duration(second) * time.Second), own: scene.own(second), head: scene.head(second)}, m.output.symptoms())
+		}
+		require.Equal(t, scene.result == nodeapi.Refused, m.revert(t.Context(), exit{signaled: true}) != nil, name)
+		end, _ := v.Result("x")
+		require.Equal(t, scene.result, end.Phase, name)
+		for _, dir := range []string{".", "old-data/x"} {
+			_, err := os.Stat(filepath.Join(home, dir, previousFile))
+			require.Equal(t, dir == scene.want, err == nil, "%s: %s", name, dir)
+		}
+		if scene.result != nodeapi.Refused {
+			require.Equal(t, scene.result == "", m.unready() != "", name)
+		}
+	}
+}
+
+func TestAHealthyNodeSparesPublicNodes(t *testing.T) {
+	t.Parallel()
+	for _, failing := range []string{"", "http://b"} {
+		synctest.Test(t, func(t *testing.T) {
+			m := &monitor{trial: trial{c: Config{Join: Join{ChainID: "live-1"}}}, peers: subject{hosts: []string{"http://a", "http://b", "http://c"}}, proven: true}
+			m.progress.latest.own = &chains.Node{Height: 1000}
+			day, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
+			defer cancel()
+			var requests int
+			var last time.Time
+			m.followPeers(day, func(host string) (peer, error) {
+				require.GreaterOrEqual(t, time.Since(last), peerEvery, "no burst follows an error")
+				if requests, last = requests+1, time.Now(); host == failing {
+					return peer{}, errors.New("HTTP 429")
+				}
+				return peer{Node: chains.Node{Height: 1000}}, nil
+			})
+			require.LessOrEqual(t, requests, 3000)
+			require.Greater(t, requests, 2000, "the node must still notice that it falls behind")
+		})
+	}
+}

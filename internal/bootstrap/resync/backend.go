@@ -1,0 +1,64 @@
+package resync
+
+import (
+	"cmp"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// ConfiguredBackends returns the backends that config.toml and app.toml specify. The files of a later
+// directory override those of an earlier one.
+func ConfiguredBackends(dirs ...string) join.Backends {
+	var settings struct {
+		Comet join.Backend `toml:"db_backend"`
+		App   join.Backend `toml:"app-db-backend"`
+	}
+	for _, dir := range dirs {
+		for _, name := range []string{"config.toml", "app.toml"} {
+			if raw, err := os.ReadFile(filepath.Join(dir, name)); err == nil {
+				_ = toml.Unmarshal(raw, &settings) // the chain binary reports a damaged file
+			}
+		}
+	}
+	return join.Backends{Comet: settings.Comet, App: cmp.Or(settings.App, settings.Comet)}
+}
+
+// backendsIn returns the backends of the databases in a node's home.
+func backendsIn(home string) (b join.Backends) {
+	for _, database := range []string{join.StateDB, join.AppDB} {
+		_ = fs.WalkDir(os.DirFS(home), database, func(name string, e fs.DirEntry, err error) error {
+			if err == nil && !e.IsDir() {
+				b.Note(name)
+			}
+			return err
+		}) // a missing database has no backend
+	}
+	return b
+}
+
+// refuseBackends refuses an archive that the node cannot open. A flag or the binary itself may
+// override the files, so the backend of the previous data is accepted, too.
+func (c Chain) refuseBackends(archive join.Backends) error {
+	for _, db := range []struct {
+		name, setting                 string
+		archive, configured, existing join.Backend
+	}{
+		{"state.db", "db_backend in config.toml", archive.Comet, c.Backends.Comet, c.existing.Comet},
+		{"application.db", "app-db-backend in app.toml", archive.App, c.Backends.App, c.existing.App},
+	} {
+		if db.configured == "cleveldb" { // it has the files of goleveldb
+			db.configured = join.GoLevelDB
+		}
+		if own := cmp.Or(db.configured, db.existing); own != "" && db.archive != "" && db.archive != db.configured && db.archive != db.existing {
+			return fault.New(fault.Config, "the snapshot's %s has the database backend %s, but the node uses %s", db.name, db.archive, own).
+				Hint("use a snapshot for %s, or change %s", own, db.setting)
+		}
+	}
+	return nil
+}

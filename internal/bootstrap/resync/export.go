@@ -1,0 +1,95 @@
+package resync
+
+import (
+	"archive/tar"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
+)
+
+// version identifies the content of a file.
+type version struct{ size, modified int64 }
+
+// Export writes a tar archive of the chain data of a node that runs, but executes no blocks. It has
+// no key and no signing state. If a database changes meanwhile, the archive lacks its end, so that
+// its reader refuses it.
+func Export(w io.Writer, home string) error {
+	before, err := listExport(home)
+	if err != nil {
+		return err
+	}
+	archive := tar.NewWriter(w)
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		if err := exportFile(archive, home, name); err != nil {
+			return fmt.Errorf("export %s: %w", name, err)
+		}
+	}
+	after, err := listExport(home)
+	if err != nil {
+		return err
+	}
+	// Consensus writes its log in every round, and CometBFT repairs a log with a partial last entry.
+	// The text log of a database is not part of its content.
+	volatile := func(name string, _ version) bool {
+		return strings.HasPrefix(name, "data/cs.wal/") || filepath.Base(name) == "LOG"
+	}
+	maps.DeleteFunc(before, volatile)
+	maps.DeleteFunc(after, volatile)
+	if !maps.Equal(before, after) {
+		return errors.New("the chain data has changed during the export")
+	}
+	return archive.Close()
+}
+
+func listExport(home string) (map[string]version, error) {
+	roots, err := (&Volume{home: home}).chainData(home)
+	if err != nil {
+		return nil, err
+	}
+	beside, err := os.ReadDir(home)
+	for _, e := range beside {
+		if e.IsDir() && join.IsChainDirectory(e.Name()) {
+			roots = append(roots, e.Name())
+		}
+	}
+	files := map[string]version{}
+	for _, root := range roots {
+		err = errors.Join(err, fs.WalkDir(os.DirFS(home), root, func(name string, e fs.DirEntry, err error) error {
+			// Users may keep anything in the data directory, but the chain keeps few files at its top.
+			loose := name == root && !strings.HasSuffix(name, ".db") && name != "data/upgrade-info.json"
+			if err != nil || !e.Type().IsRegular() || loose || join.IsKeyFile(name) {
+				return err
+			}
+			info, err := e.Info()
+			if err == nil {
+				files[name] = version{info.Size(), info.ModTime().UnixNano()}
+			}
+			return err
+		}))
+	}
+	return files, err
+}
+
+func exportFile(archive *tar.Writer, home, name string) error {
+	f, err := os.Open(filepath.Join(home, name))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	info, err := f.Stat()
+	if err == nil {
+		err = archive.WriteHeader(&tar.Header{Name: name, Size: info.Size(), Mode: 0o600})
+	}
+	if err == nil {
+		_, err = io.CopyN(archive, f, info.Size())
+	}
+	return err
+}
