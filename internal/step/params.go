@@ -20,6 +20,7 @@ type Common struct {
 	Wanted    Validators `envconfig:"VALIDATORS" desc:"desired number of validators; if unset, the network's desired count"`
 	DryRun    bool       `split_words:"true" desc:"print the plan and change nothing"`
 	Resume    bool       `desc:"only finish an interrupted restart, upgrade, key change or resync; set by reconcile"`
+	Repair    bool       `desc:"the run repairs drift, and another repair may follow it; set by reconcile and the template repair"`
 	SignedTx  SignedTx   `split_words:"true" desc:"prepared transaction with its signatures, as NAME:BASE64; set by kubectl rollcall tx submit"`
 
 	RunUID        string `split_words:"true" desc:"UID of the run's Workflow, Job or Pod; the lock is re-entrant for this UID"`

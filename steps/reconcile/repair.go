@@ -131,7 +131,9 @@ func afterToken(token int64) string {
 func repairHere(ctx context.Context, s *step.Session, c Settings, token int64, what, reason string, o *Outcome) error {
 	s.Event(ctx, network.Normal, "Repairing", what+": running in the reconcile process")
 	r := o.Report.Repair
-	_, err := run.Operate(ctx, s, run.Decision{Operation: step.Operation(r.Operation), Wanted: r.Wanted, AfterToken: token, Reason: reason, Resume: r.Resume, ReadyTimeout: c.ReadyTimeout})
+	repairing := *s
+	repairing.Common.Repair = true
+	_, err := run.Operate(ctx, &repairing, run.Decision{Operation: step.Operation(r.Operation), Wanted: r.Wanted, AfterToken: token, Reason: reason, Resume: r.Resume, ReadyTimeout: c.ReadyTimeout})
 	switch {
 	case fault.Is(err, fault.LockBusy):
 		o.Ending, o.Message = Busy, "nothing done: another run acquired the lock first: "+step.Line(err)

@@ -77,6 +77,7 @@ spec:
 [[if not $.IsRepair]]              - {name: ROLLCALL_OPERATION, value: [[$.Name]]}
 [[end]][[range $.Parameters]]              - {name: [[.Variable]], value: "{{workflow.parameters.[[.Name]]}}"}
 [[end]][[if $.IsRepair]]              - {name: ROLLCALL_LOCK_WAIT, value: 0s}
+              - {name: ROLLCALL_REPAIR, value: "true"}
 [[end]][[include "identity" "Workflow" 14]]
 [[if $.SharesOutput]]              - {name: ROLLCALL_OUT, value: /out}
 [[end]][[if $.ContainerPerStep]]              # The containers start together, and each step waits for the previous step.
