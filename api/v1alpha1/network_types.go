@@ -408,6 +408,9 @@ type Operation struct {
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	Message string `json:"message,omitempty"`
+	// Retries is the number of earlier attempts of the same run.
+	// +optional
+	Retries int32 `json:"retries,omitempty"`
 	// PodsRestored is true if the chain halted after the operation had stopped the pods of unstaked
 	// validators, and the operation started those pods again. Reconcile then leaves them running.
 	// +optional

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // work says who is changing the network, and how far that has come.
@@ -119,7 +120,7 @@ const shown = 8
 // history is what was done, the newest first.
 func history(f *Facts) (all []Past) {
 	ops := slices.Clone(f.Network.Status.History)
-	if op := f.Network.Status.LastOperation; op != nil {
+	if op := f.Network.Status.LastOperation; op != nil && !network.Retrying(f.Network) {
 		ops = slices.Insert(ops, 0, *op)
 	}
 	for _, op := range ops {
@@ -128,7 +129,7 @@ func history(f *Facts) (all []Past) {
 		}
 		p := Past{What: plan.Title(&op), Who: plain(op.User), When: age(f.Now.Sub(op.FinishedAt.Time)) + " ago"}
 		if op.Phase == v1alpha1.OperationFailed {
-			p.Failed, p.Said = true, sentence("Failed in step "+cmp.Or(op.Step, "unknown")+": "+op.Message)
+			p.Failed, p.Said = true, failedIn(&op)+": "+sentence(op.Message)
 			all = append(all, p)
 			continue
 		}
@@ -139,6 +140,10 @@ func history(f *Facts) (all []Past) {
 		all = append(all, p)
 	}
 	return all
+}
+
+func failedIn(op *v1alpha1.Operation) string {
+	return "Failed in step " + plain(cmp.Or(op.Step, "unknown"))
 }
 
 // withoutTitle returns an operation's message without the leading type and count, which the

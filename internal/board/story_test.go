@@ -119,11 +119,11 @@ func TestWorkAndHistory(t *testing.T) {
 	meta.SetStatusCondition(&f.Network.Status.Conditions, metav1.Condition{Type: v1alpha1.ConditionStalled, Status: "True", Reason: "TimedOut", Message: "not after 10m"})
 	p := Say(f)
 	require.Equal(t, []Past{
-		{What: "scale-up to 5", Who: "ben", When: "2 min ago", Said: "Failed in step wait-ready: not after 10m.", Failed: true},
+		{What: "scale-up to 5", Who: "ben", When: "2 min ago", Said: "Failed in step wait-ready.", Failed: true},
 		{What: "scale-up to 4", Who: "ana", When: "2 min ago", Said: "Took 30 s. Done at height 98: 4 bonded, 4 signing."},
 	}, p.History)
 	require.Equal(t, []Advice{{"The scale-up to 5 failed", "not after 10m. Run it again to resume.", "kubectl rollcall -n ns scale 5"}}, p.Advice)
-	require.Equal(t, []Condition{{"Stalled", "not after 10m."}}, p.Conditions)
+	require.Equal(t, []Condition{{"Stalled", "The last operation failed."}}, p.Conditions)
 
 	w := Say(f.at("stake", "scale-up", 4, 5)).Work
 	require.Equal(t, "ana", w.Who)

@@ -7,21 +7,19 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// longest is how much of a foreign text is shown; the record has all of it.
-const longest = 400
+// longest is how much of a foreign text is shown. A message of the ValidatorNetwork's status fits.
+const longest = 1024
 
 // text is an error for the page.
 func text(err error) string { return sentence(step.Line(err)) }
 
 // sentence makes one of a foreign text.
 func sentence(s string) string {
-	s = plain(s)
-	if len(s) > longest {
-		return strings.ToValidUTF8(s[:longest], "") + " ..."
-	}
+	s = fault.Shorten(plain(s), longest)
 	if s == "" || strings.HasSuffix(s, ".") {
 		return s
 	}

@@ -24,6 +24,7 @@ func Say(f *Facts) Picture {
 		Severity: Unsure, Block: block(f, s),
 		Advice: advise(f, r, s), Work: work(f, r), Conditions: conditions(n), History: history(f),
 	}
+	p.showFailureOnce(n.Status.LastOperation)
 	switch s {
 	case beginning:
 		p.Headline, p.Detail = "Loading", "Querying the chain nodes for signatures."

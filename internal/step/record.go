@@ -56,6 +56,9 @@ func (s *Session) noteFailure(ctx context.Context, err error) {
 	line := Line(err)
 	n, uerr := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := network.Fail(n, s.Common.RunUID, s.Step, code.String(), line, s.Now())
+		if changed && !over && !s.Common.Repair { // reconcile repeats a repair, and reports that it fails
+			network.ExpectRetry(n)
+		}
 		if changed && found != nil {
 			network.Recheck(n, found)
 		}

@@ -22,13 +22,14 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 	drifted := len(r.Differences) > 0
 	facts := network.Facts{Runs: int32(found.Running()), Token: lock}
 	news := network.SetDrifted(s.Network.DeepCopy(), drifted, r.Reason(), r.Summary())
-	if !news && s.Network.Status.ObservedGeneration == s.Network.Generation && !network.Unsettled(s.Network, facts) && !network.Changes(s.Network, found) {
+	if !news && !network.GiveUpRetry(s.Network.DeepCopy(), s.Now()) && s.Network.Status.ObservedGeneration == s.Network.Generation && !network.Unsettled(s.Network, facts) && !network.Changes(s.Network, found) {
 		return nil
 	}
 	was := meta.IsStatusConditionTrue(s.Network.Status.Conditions, v1alpha1.ConditionOverridden)
 	token := max(s.Network.Status.Token, s.Network.Spec.Token)
 	n, err := s.Store.Settle(ctx, token, facts, func(n *v1alpha1.ValidatorNetwork) bool {
-		changed := network.SetDrifted(n, drifted, r.Reason(), r.Summary())
+		changed := network.GiveUpRetry(n, s.Now())
+		changed = network.SetDrifted(n, drifted, r.Reason(), r.Summary()) || changed
 		changed = changed || n.Status.ObservedGeneration != n.Generation || network.Changes(n, found)
 		network.Record(n, found)
 		return changed
@@ -60,8 +61,9 @@ func recordUnreachable(ctx context.Context, s *step.Session, cause error) error 
 	}
 	line, changed := step.Line(cause), false
 	n, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
+		gaveUp := network.GiveUpRetry(n, s.Now())
 		changed = network.RecordUnreachable(n, line)
-		return changed
+		return changed || gaveUp
 	})
 	switch {
 	case fault.Is(err, fault.LockLost):

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 func (o *options) history() *cobra.Command {
@@ -34,6 +35,8 @@ func (o *options) history() *cobra.Command {
 // historyResult is the output of history.
 type historyResult struct {
 	Operations []v1alpha1.Operation `json:"operations"` // newest first
+
+	newest string // the phase of the first operation, as lastPhase shows it
 }
 
 func historyOf(n *v1alpha1.ValidatorNetwork) historyResult {
@@ -41,7 +44,18 @@ func historyOf(n *v1alpha1.ValidatorNetwork) historyResult {
 	if last := n.Status.LastOperation; last != nil {
 		operations = append([]v1alpha1.Operation{*last}, operations...)
 	}
-	return historyResult{Operations: orEmpty(operations)}
+	return historyResult{Operations: orEmpty(operations), newest: lastPhase(n)}
+}
+
+// lastPhase is the phase of the last operation for a reader; empty if there is none.
+func lastPhase(n *v1alpha1.ValidatorNetwork) string {
+	switch {
+	case n.Status.LastOperation == nil:
+		return ""
+	case network.Retrying(n):
+		return network.ReasonRetrying
+	}
+	return string(n.Status.LastOperation.Phase)
 }
 
 func (r historyResult) writeText(w io.Writer) error {
@@ -51,7 +65,11 @@ func (r historyResult) writeText(w io.Writer) error {
 	}
 	t := newTable(w)
 	fmt.Fprintln(t, "TOKEN\tOPERATION\tTO\tPHASE\tSTEP\tUSER\tRUN\tSTARTED\tTOOK\tMESSAGE")
-	for _, op := range r.Operations {
+	for i, op := range r.Operations {
+		phase := string(op.Phase)
+		if i == 0 && r.newest != "" {
+			phase = r.newest
+		}
 		started, took := "-", "-"
 		if op.StartedAt != nil {
 			started = op.StartedAt.UTC().Format(time.RFC3339)
@@ -59,7 +77,7 @@ func (r historyResult) writeText(w io.Writer) error {
 				took = duration.HumanDuration(op.FinishedAt.Sub(op.StartedAt.Time))
 			}
 		}
-		fmt.Fprintf(t, "%d\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Token, op.Type, op.Validators, op.Phase, op.Step, op.User,
+		fmt.Fprintf(t, "%d\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Token, op.Type, op.Validators, phase, op.Step, op.User,
 			strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), started, took, op.Message)
 	}
 	return t.Flush()

@@ -25,6 +25,7 @@ const maxMessage = 1024
 // Begin records that op runs now. An operation that was left running by
 // another run is moved to the history as failed: its run can't end it any more.
 func Begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
+	op.Retries = earlierAttempts(n, op)
 	if last := n.Status.LastOperation; last != nil {
 		// A process that runs one operation after the other has one UID for all.
 		if last.Run.UID == op.Run.UID && (last.Token == op.Token || last.Phase != v1alpha1.OperationSucceeded) {
@@ -171,11 +172,8 @@ func stallForTransitions(n *v1alpha1.ValidatorNetwork) bool {
 	return why != ""
 }
 
-// clip shortens a message to the CRD's limit. A character that is cut in two would become a
-// longer replacement.
-func clip(message string) string {
-	return strings.ToValidUTF8(message[:min(len(message), maxMessage)], "")
-}
+// clip shortens a message to the CRD's limit.
+func clip(message string) string { return fault.Shorten(message, maxMessage) }
 
 func end(op *v1alpha1.Operation, p v1alpha1.OperationPhase, step, message string, now time.Time) {
 	t := metav1.NewTime(now)

@@ -124,7 +124,7 @@ func RecordUnreachable(n *v1alpha1.ValidatorNetwork, cause string) bool {
 		n.Status.Roster[i].Signing = false
 	}
 	count(n)
-	SetReady(n, false, ReasonUnreachable, strings.ToValidUTF8(cause[:min(len(cause), maxMessage)], ""))
+	SetReady(n, false, ReasonUnreachable, clip(cause))
 	return true
 }
 

@@ -1,0 +1,30 @@
+package board
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+)
+
+// showFailureOnce leaves the error of the last operation only in the most prominent place that has
+// it: the advice, or else a condition.
+func (p *Picture) showFailureOnce(op *v1alpha1.Operation) {
+	if op == nil || op.Phase != v1alpha1.OperationFailed || op.Message == "" {
+		return
+	}
+	failure := sentence(op.Message)
+	shown := slices.ContainsFunc(p.Advice, func(a Advice) bool { return strings.HasPrefix(a.Why, failure) })
+	for i := range p.Conditions {
+		switch c := &p.Conditions[i]; {
+		case c.Said != failure:
+		case shown:
+			c.Said = "The last operation failed."
+		default:
+			shown = true
+		}
+	}
+	if shown && len(p.History) > 0 && p.History[0].Failed {
+		p.History[0].Said = failedIn(op) + "."
+	}
+}

@@ -1,0 +1,70 @@
+package network
+
+import (
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// ReasonRetrying is the reason of Reconciling between two attempts of a run.
+const ReasonRetrying = "Retrying"
+
+// retryLimits are the retries after a transient failure that the templates and CronJobs allow.
+var retryLimits = map[string]int32{"Workflow": 2, "Job": 3}
+
+// retryWithin is longer than the back-off of a last retry, and the start of its pod.
+const retryWithin = 2 * time.Minute
+
+// earlierAttempts returns how often the run of an operation has already begun it without success.
+func earlierAttempts(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation) int32 {
+	if retryLimits[op.Run.Kind] == 0 {
+		return 0
+	}
+	for _, earlier := range Operations(n) {
+		switch {
+		case earlier.Run.UID != op.Run.UID:
+		case earlier.Type != op.Type || earlier.Phase == v1alpha1.OperationSucceeded:
+			return 0
+		default:
+			return earlier.Retries + 1
+		}
+	}
+	return 0
+}
+
+// ExpectRetry follows Fail for a transient failure. If the run has a retry left, the network is not
+// stalled: no user has to act.
+func ExpectRetry(n *v1alpha1.ValidatorNetwork) {
+	op := n.Status.LastOperation
+	if op.Retries >= retryLimits[op.Run.Kind] {
+		return
+	}
+	message := fmt.Sprintf("%s %s retries %s", op.Run.Kind, op.Run.Name, op.Type)
+	condition(n, v1alpha1.ConditionReconciling, true, ReasonRetrying, clip(message+" after a transient failure: "+op.Message))
+	if !stallForTransitions(n) {
+		condition(n, v1alpha1.ConditionStalled, false, ReasonRetrying, message)
+	}
+}
+
+// Retrying reports whether the last operation has failed in an attempt that is to be retried.
+func Retrying(n *v1alpha1.ValidatorNetwork) bool {
+	op, c := n.Status.LastOperation, meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReconciling)
+	return op != nil && op.Phase == v1alpha1.OperationFailed && c != nil && c.Status == metav1.ConditionTrue && c.Reason == ReasonRetrying
+}
+
+// GiveUpRetry makes a failure final if its retry has not begun in time, for example because the run
+// was deleted. It reports whether it has changed the status.
+func GiveUpRetry(n *v1alpha1.ValidatorNetwork, now time.Time) bool {
+	op := n.Status.LastOperation
+	if !Retrying(n) || op.FinishedAt != nil && now.Sub(op.FinishedAt.Time) < retryWithin {
+		return false
+	}
+	condition(n, v1alpha1.ConditionReconciling, false, fault.Transient.String(), op.Message)
+	condition(n, v1alpha1.ConditionStalled, true, fault.Transient.String(), op.Message)
+	return true
+}
