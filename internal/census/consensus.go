@@ -172,17 +172,17 @@ const RecordedLead = 10
 // reset under its old ID has other keys and stakes.
 func (t *Taker) sameChain(c *Census) error {
 	var height int64
+	syncing := false // a node that is catching up may know of later blocks
 	for _, v := range c.Validators {
-		if v.Node == nil {
-			continue
-		}
-		if !v.Node.CatchingUp {
+		switch {
+		case v.Node == nil:
+		case v.Node.CatchingUp:
+			syncing = len(c.Witnesses) == 0
+		default:
 			height = max(height, v.Node.Height)
-		} else if len(c.Witnesses) == 0 {
-			return nil // its height tells nothing, and others may follow it
 		}
 	}
-	complete := height > 0 // a validator's node and every witness have responded
+	complete := height > 0 && !syncing // a validator's node and every witness have responded
 	for _, w := range c.Witnesses {
 		if complete = complete && w.Node != nil; w.Node != nil {
 			height = max(height, w.Node.Height)

@@ -195,7 +195,7 @@ func (t *Taker) crossCheck(ctx context.Context, c *Census, reference Source) err
 }
 
 // compare returns a fault.Refused if a node's block differs from that of the first reference that has
-// it. Any other error is the node's own.
+// it. Any other error means that the node is unconfirmed.
 func (t *Taker) compare(ctx context.Context, node Source, references []Source) error {
 	h := min(references[0].Height, node.Height) - 1
 	if h < 1 {
@@ -205,13 +205,17 @@ func (t *Taker) compare(ctx context.Context, node Source, references []Source) e
 	if err != nil {
 		return err
 	}
+	var unanswered error
 	for _, reference := range references {
 		if reference.Height <= h {
 			continue
 		}
 		want, err := t.Adapter.Commits(ctx, reference.Endpoint, h, h)
 		if err != nil {
-			continue // it may have pruned a block that is far below its head
+			if !errors.Is(err, chain.ErrPruned) { // it may have pruned a block that is far below its head
+				unanswered = fault.New(fault.Transient, "its block %d cannot be compared with %s: %s", h, reference.Title, err.Error())
+			}
+			continue
 		}
 		// Two chains with the same validators have the same signers, but not the same block times.
 		if len(got) == 1 && len(want) == 1 && got[0].Time.Equal(want[0].Time) && maps.Equal(got[0].Votes, want[0].Votes) {
@@ -220,7 +224,7 @@ func (t *Taker) compare(ctx context.Context, node Source, references []Source) e
 		return fault.New(fault.Refused, "chain nodes disagree about block %d: %s differs from %s", h, node.Title, reference.Title).
 			Hint("compare that block's hash with a source that you trust, and remove a wrong witness from spec.chain.witnesses")
 	}
-	return nil
+	return unanswered
 }
 
 // mostAdvanced returns the validator whose node has the highest block; nil if none has responded.
@@ -236,7 +240,7 @@ func (c *Census) mostAdvanced() (best *Validator) {
 // steer keeps the adapter's queries, such as those for staking records, from nodes that are behind.
 func (t *Taker) steer(c *Census) {
 	a, ok := t.Adapter.(chain.Steerable)
-	if !ok || len(c.Witnesses) == 0 {
+	if !ok {
 		return
 	}
 	sources := t.Sources(c)

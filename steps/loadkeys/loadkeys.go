@@ -168,6 +168,9 @@ func result(ks map[int]keys.Validator) step.Result {
 func others(ctx context.Context, s *step.Session) (anew workload.Wanted, err error) {
 	for _, o := range census.Elsewhere(s.Network) {
 		ks, err := s.Keys(ctx, []int{o})
+		if err != nil && !fault.Is(err, fault.Config) { // the Secret may hold the key that has moved
+			return nil, err
+		}
 		if err != nil || arrives(s, o) {
 			continue
 		}

@@ -1,10 +1,14 @@
 package plan
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -50,15 +54,28 @@ func planHandover(ctx context.Context, s *step.Session, cfg Config) (step.Result
 	case v.Elsewhere() && m.Side != plan.Out:
 		return step.Result{}, fault.New(fault.Refused, "another network has the key of %s", c.Title(o)).
 			Hint("to move the key back, release it in that network, and run here: kubectl rollcall handover %s --in", s.Order.Name(o))
-	case v.Elsewhere() && !transition.Silent(ctx, s, c, v.Identity.Address, plan.Silence):
-		return nothingToDo(ctx, s, "another network signs with the key of "+c.Title(o))
 	case v.Elsewhere():
+		if signs, err := votedLately(ctx, s, c, v); err != nil {
+			return step.Result{}, err
+		} else if signs {
+			return nothingToDo(ctx, s, "another network signs with the key of "+c.Title(o))
+		}
 		m.Floor = c.Height // whoever lost the number gets a new one
 	case b != nil && b.Ordinal == o && b.Side == m.Side && b.Floor > 0 && goesOn(ctx, s, c, *b):
 		m = *b
 	}
-	known := network.Entry(s.Network, o)
-	old := plan.Old{Remote: known == nil || known.RemoteSigner, Stopped: cfg.OldIsStopped, MayMiss: transition.MayMiss(ctx, s, v)}
+	return acceptHandover(ctx, s, cfg, c, m)
+}
+
+// acceptHandover checks a move from this network's signer, and records its plan.
+func acceptHandover(ctx context.Context, s *step.Session, cfg Config, c *census.Census, m plan.Moving) (step.Result, error) {
+	o := m.Ordinal
+	known, pending := network.Entry(s.Network, o), network.Transition(s.Network, o)
+	mayMiss, err := transition.JailBudget(ctx, s, c, c.Get(o))
+	if err != nil {
+		return step.Result{}, err
+	}
+	old := plan.Old{Remote: known == nil || known.RemoteSigner, Stopped: cfg.OldIsStopped, MayMiss: mayMiss}
 	p, err := plan.MakeHandover(s.Network, c, m, old)
 	if err == nil && !old.Remote && (pending == nil || pending.Kind != v1alpha1.TransitionHandover) {
 		err = refuseKeyRestart(ctx, s, c, o)
@@ -84,6 +101,26 @@ func planHandover(ctx context.Context, s *step.Session, cfg Config) (step.Result
 	}
 	s.Event(ctx, network.Normal, "Planned", res.Message)
 	return res, nil
+}
+
+// votedLately reports whether a validator's key has voted within plan.Silence blocks. A vote counts
+// even if the nodes return only some of those blocks; without one, all are required.
+func votedLately(ctx context.Context, s *step.Session, c *census.Census, v *census.Validator) (bool, error) {
+	voted := func(k chain.Commit) bool { return k.Voted(v.Identity.Address) }
+	if slices.ContainsFunc(c.Commits, voted) {
+		return true, nil
+	}
+	var commits []chain.Commit
+	var err error
+	if n := len(c.Commits); n > 0 {
+		commits, err = s.Recent(ctx, c, c.Commits[n-1].Height, plan.Silence)
+	}
+	if found := slices.ContainsFunc(commits, voted); found || len(commits) == plan.Silence {
+		return found, nil
+	}
+	return false, fault.New(fault.Transient, "it is unknown whether another network signs with the key of %s", c.Title(v.Ordinal)).
+		Because("%w", cmp.Or(err, fmt.Errorf("the nodes have %d of the last %d blocks", len(commits), plan.Silence))).
+		Hint("check the nodes with kubectl rollcall doctor, and run again")
 }
 
 // freshBlocks is for how many blocks an unfinished handover can be gone on with.

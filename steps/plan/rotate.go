@@ -55,7 +55,11 @@ func planRotation(ctx context.Context, s *step.Session, _ Config) (step.Result, 
 	if err := rotator.PreflightRotate(ctx, chain.UnstakeRequest{Keys: ks[o]}); err != nil {
 		return step.Result{}, err
 	}
-	p, err := plan.MakeRotation(s.Network, c, plan.StartRoll(c, s.Wanted, workload.Wanted{o}, nil).Plain(), key, ks[o].Remote, transition.MayMiss(ctx, s, v))
+	mayMiss, err := transition.JailBudget(ctx, s, c, v)
+	if err != nil {
+		return step.Result{}, err
+	}
+	p, err := plan.MakeRotation(s.Network, c, plan.StartRoll(c, s.Wanted, workload.Wanted{o}, nil).Plain(), key, ks[o].Remote, mayMiss)
 	if err != nil {
 		return step.Result{}, err
 	}

@@ -80,7 +80,11 @@ func intend(ctx context.Context, s *step.Session, gate *transition.Gate, ordinal
 	v := c.Get(ordinal)
 	t := transition.Start(v1alpha1.TransitionRotate, c.Height, c.Units.Each[ordinal])
 	t.FromKey, t.ToKey, t.RemoteSigner = cmp.Or(v.Retired, v.Identity.Address), key, ks[ordinal].Remote
-	if blocks := transition.MayMiss(ctx, s, v); blocks >= 0 && !t.RemoteSigner && c.Alive(v.Identity.Address) {
+	blocks, err := transition.JailBudget(ctx, s, c, v)
+	if err != nil {
+		return nil, err
+	}
+	if blocks >= 0 && !t.RemoteSigner && c.Alive(v.Identity.Address) {
 		t.JailHeight = c.Height + blocks
 	}
 	return t, nil

@@ -93,16 +93,13 @@ func goneOn(ctx context.Context, s *step.Session, c Patience, p plan.Plan) (step
 	if err != nil {
 		return step.Result{}, err
 	}
-	var first int64
-	halted := false
+	seen, halted := firstHeights{}, false
 	limit := step.Limit{Blocks: 1, Floor: c.ReadyTimeout} // a chain that stands still ends the wait sooner
 	err = s.WaitBlocks(ctx, "the chain to produce a block", limit, c.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
-		height := highest(ctx, s)
-		if first == 0 {
-			first = height
-		}
+		nodes, _ := s.Nodes(ctx, s.Wanted)
+		first, grew := seen.see(nodes)
 		halted = pulse.Halted()
-		return height > first || halted || pulse.Idle(), fmt.Sprintf("a block after height %d", height), nil
+		return grew || halted || pulse.Idle(), fmt.Sprintf("a block after height %d", first), nil
 	})
 	switch {
 	case err != nil:

@@ -63,7 +63,7 @@ func (g Guard) Open(ctx context.Context, observe func(context.Context) Judge) (s
 		}
 	}
 	decide := g.opening(claim)
-	if claimed {
+	if claimed || r.unknown() {
 		if why := r.recheck(ctx, observe, open); why != "" {
 			decide = g.closing(why)
 		}
@@ -74,12 +74,17 @@ func (g Guard) Open(ctx context.Context, observe func(context.Context) Judge) (s
 	return r.since, errors.Join(r.errs...)
 }
 
+// unknown reports whether a budget that exists could not be read or closed, and so may be open.
+func (o *outcome) unknown() bool {
+	return slices.ContainsFunc(o.errs, func(err error) bool { return !errors.Is(err, errMissing) })
+}
+
 // recheck returns why the chosen budgets must stay closed after all, now that the others are
 // closed. An eviction that was granted before is still in its budget's status, or shows in its pod:
 // the disruption controller removes the entry only after it has seen the deletion.
 func (o *outcome) recheck(ctx context.Context, observe func(context.Context) Judge, open []*budget) string {
 	switch {
-	case slices.ContainsFunc(o.errs, func(err error) bool { return !errors.Is(err, errMissing) }):
+	case o.unknown():
 		return whyUnknown
 	case o.evicting || slices.ContainsFunc(open, func(b *budget) bool { return len(b.Status.DisruptedPods) > 0 }):
 		return whyEvicting

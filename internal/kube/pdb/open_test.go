@@ -8,9 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	policyv1 "k8s.io/api/policy/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/client-go/kubernetes/fake"
+	k8stesting "k8s.io/client-go/testing"
 
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -56,4 +59,27 @@ func TestTheNextTurnWaitsForAnEvictionThatWasGranted(t *testing.T) {
 	require.Equal(t, []string{"alice"}, nextTurn(nil))
 	require.Empty(t, nextTurn(map[string]metav1.Time{"alice-0": {Time: now}}))
 	require.Equal(t, []string{"bob"}, nextTurn(nil))
+}
+
+func TestABudgetDoesNotStayOpenBesideOneThatCannotBeRead(t *testing.T) {
+	t.Parallel()
+	client := fake.NewClientset(&policyv1.PodDisruptionBudget{
+		ObjectMeta: metav1.ObjectMeta{Name: "alice", Namespace: "ns"}, Spec: policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt32(1))},
+	})
+	g := Guard{Clients: &kube.Clients{Kube: client, Namespace: "ns"}, Budgets: []string{"alice", "bob"}, Log: slog.New(slog.DiscardHandler), Now: time.Now}
+	aliceAfterOpen := func() *budget {
+		_, err := g.Open(t.Context(), func(context.Context) Judge { return func(...plan.DisruptionBudget) string { return "" } })
+		require.Error(t, err)
+		alice, err := g.read(t.Context(), "alice")
+		require.NoError(t, err)
+		return alice
+	}
+	require.Nil(t, aliceAfterOpen().hold, "a budget that does not exist allows no eviction of its own")
+
+	client.PrependReactor("get", "poddisruptionbudgets", func(a k8stesting.Action) (bool, runtime.Object, error) {
+		return a.(k8stesting.GetAction).GetName() == "bob", nil, apierrors.NewServiceUnavailable("etcd has no leader")
+	})
+	alice := aliceAfterOpen()
+	require.NotNil(t, alice.hold)
+	require.Equal(t, whyUnknown, alice.hold.Why)
 }

@@ -167,7 +167,8 @@ func count(n *v1alpha1.ValidatorNetwork) {
 			st.Jailed++
 		}
 	}
-	if pending := DescribeTransitions(n); pending != "" && meta.IsStatusConditionTrue(st.Conditions, v1alpha1.ConditionReady) {
+	ready := meta.FindStatusCondition(st.Conditions, v1alpha1.ConditionReady)
+	if pending := DescribeTransitions(n); pending != "" && ready != nil && (ready.Status == metav1.ConditionTrue || ready.Reason == ReasonTransitionPending) {
 		SetReady(n, false, ReasonTransitionPending, "in progress: "+pending)
 	}
 }
