@@ -136,6 +136,7 @@ spec:
               - {name: ROLLCALL_USER, value: "{{workflow.parameters.user}}"}
               - {name: ROLLCALL_REASON, value: "{{workflow.parameters.reason}}"}
               - {name: ROLLCALL_LOCK_WAIT, value: 0s}
+              - {name: ROLLCALL_REPAIR, value: "true"}
               - {name: ROLLCALL_RUN_KIND, value: Workflow}
               - {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
               - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}

@@ -730,6 +730,11 @@ spec:
                         PodsRestored is true if the chain halted after the operation had stopped the pods of unstaked
                         validators, and the operation started those pods again. Reconcile then leaves them running.
                       type: boolean
+                    retries:
+                      description: Retries is the number of earlier attempts of the
+                        same run.
+                      format: int32
+                      type: integer
                     run:
                       description: Run identifies the Workflow, Job or Pod that performs
                         the operation.
@@ -836,6 +841,11 @@ spec:
                       PodsRestored is true if the chain halted after the operation had stopped the pods of unstaked
                       validators, and the operation started those pods again. Reconcile then leaves them running.
                     type: boolean
+                  retries:
+                    description: Retries is the number of earlier attempts of the
+                      same run.
+                    format: int32
+                    type: integer
                   run:
                     description: Run identifies the Workflow, Job or Pod that performs
                       the operation.

@@ -6748,6 +6748,8 @@ spec:
           value: '{{"{{"}}workflow.parameters.reason}}'
         - name: ROLLCALL_LOCK_WAIT
           value: 0s
+        - name: ROLLCALL_REPAIR
+          value: "true"
         - name: ROLLCALL_RUN_KIND
           value: Workflow
         - name: ROLLCALL_RUN_NAME
