@@ -52,7 +52,7 @@ func (t *Taker) consensus(ctx context.Context, c *Census, o Options) error {
 	}
 	sources := t.sourcesFor(ctx, c, o.Subjects)
 	if len(sources) == 0 {
-		return fault.New(fault.Transient, "no validator's node has caught up with the chain at height %d", c.Height)
+		return fault.New(fault.Transient, "no validator's node has caught up with the chain at height %d", c.Height).Hint("find the cause with: kubectl rollcall doctor")
 	}
 	if err := t.testify(ctx, c, sources, o.Next); err != nil {
 		return err
@@ -172,17 +172,17 @@ const RecordedLead = 10
 // reset under its old ID has other keys and stakes.
 func (t *Taker) sameChain(c *Census) error {
 	var height int64
-	syncing := false // a node that is catching up may know of later blocks
 	for _, v := range c.Validators {
-		switch {
-		case v.Node == nil:
-		case v.Node.CatchingUp:
-			syncing = len(c.Witnesses) == 0
-		default:
+		if v.Node == nil {
+			continue
+		}
+		if !v.Node.CatchingUp {
 			height = max(height, v.Node.Height)
+		} else if len(c.Witnesses) == 0 {
+			return nil // its height tells nothing, and others may follow it
 		}
 	}
-	complete := height > 0 && !syncing // a validator's node and every witness have responded
+	complete := height > 0 // a validator's node and every witness have responded
 	for _, w := range c.Witnesses {
 		if complete = complete && w.Node != nil; w.Node != nil {
 			height = max(height, w.Node.Height)

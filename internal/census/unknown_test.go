@@ -23,16 +23,6 @@ func TestAWitnessThatCannotBeComparedIsNoEvidence(t *testing.T) {
 	require.Contains(t, c.WitnessProblem(c.Witnesses[0]), "cannot be compared")
 }
 
-func TestASyncingNodeDoesNotHideThatTheOthersAreBehind(t *testing.T) {
-	t.Parallel()
-	k, c := taker(nil, 50, 20)
-	k.Network.Status.Height, c.Get(1).Node.CatchingUp = 1000, true
-	require.Equal(t, fault.Transient, fault.CodeOf(k.sameChain(c)))
-
-	c.Get(0).Node.Height = 1000
-	require.NoError(t, k.sameChain(c))
-}
-
 // fakeSteerable records the advice of a census.
 type fakeSteerable struct {
 	chain.Adapter

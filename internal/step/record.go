@@ -2,6 +2,7 @@ package step
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -50,10 +51,13 @@ func (s *Session) noteFailure(ctx context.Context, err error) {
 		return
 	}
 	over := ctx.Err() != nil || code != fault.Transient
+	line := Line(err)
+	if errors.Is(ctx.Err(), context.Canceled) && fault.Describe(err).Next == "" {
+		line = "stopped by a signal: " + line + "; run again to resume"
+	}
 	found := s.censusAfterFailure(ctx)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noteTimeout)
 	defer cancel()
-	line := Line(err)
 	n, uerr := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := network.Fail(n, s.Common.RunUID, s.Step, code.String(), line, s.Now())
 		if changed && !over && !s.Common.Repair { // reconcile repeats a repair, and reports that it fails

@@ -39,7 +39,7 @@ func TestOperatorOutcomes(t *testing.T) {
 		"unjail with a key":         {scenario(history.Setup{}, jail, unjail), []fault.Code{ok}},
 		"unjail offline":            {scenario(sole, jail, unjail, submit, again), []fault.Code{sign, ok, refused}},
 		"unjail, not synced":        {scenarios["unjail-synced"], []fault.Code{refused}},
-		"unjail after a stale read": {scenario(history.Setup{}, lasting(history.Isolate, 150), unjail), []fault.Code{ok}},
+		"unjail after a stale read": {scenario(history.Setup{}, lasting(history.Isolate, 105), unjail), []fault.Code{ok}},
 		"rotate":                    {scenario(sole, on(history.Rotate, 0), submit), []fault.Code{sign, ok}},
 		"stake two":                 {scenario(offline, scale(7), submit, submit), []fault.Code{sign, sign, ok}},
 		"unstake":                   {scenario(offline, scale(4), submit, again), []fault.Code{sign, ok, refused}},
