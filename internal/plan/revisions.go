@@ -87,8 +87,14 @@ func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 		return nil
 	}
 	if r := PodPredates(n, u); r != nil {
+		hint := "check its node's log, then run: kubectl rollcall upgrade"
+		if slices.ContainsFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool {
+			return int(e.Ordinal) == ordinal && chain.Status(e.State) == chain.Moved
+		}) {
+			hint = "its key has moved, so its node may never reach that height; run: kubectl rollcall remove " + units.Order.Name(ordinal)
+		}
 		return fault.New(fault.Refused, "%s still runs the binary from before upgrade %q, and gets the new one when its node halts at height %d", title, r.Name, r.Height).
-			Hint("check its node's log, then run: kubectl rollcall upgrade")
+			Hint("%s", hint)
 	}
 	if revision == u.Revision {
 		return nil

@@ -83,9 +83,9 @@ func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain
 		return reason, message, nil
 	}
 	// The roll for a halt height may also precede a plan of the chain.
-	switch next := plan.NextHaltHeight(s.Network, c.Height); {
-	case next == 0:
-	case next == planned.Height:
+	switch plan.NextHaltHeight(s.Network, c.Height) {
+	case 0:
+	case planned.Height:
 		u.HaltRefusal = message
 	default:
 		_, admitted := upgrade.AdmitHaltHeight(ctx, s, c)

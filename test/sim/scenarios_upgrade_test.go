@@ -181,6 +181,10 @@ func TestUpgradeOutcomes(t *testing.T) {
 			history: scenario(history.Setup{SlowStop: true, World: history.World{Window: 2000}}, action{Kind: selfHeal, N: 8}, on(history.Upgrade, 0)),
 			codes:   []fault.Code{fault.OK}, lacks: "created: chain:v1",
 		},
+		"a validator whose key has moved": {
+			history: scenario(history.Setup{Each: true}, on(history.HandoverOut, 4), on(history.Upgrade, 0), on(history.Remove, 4)),
+			codes:   []fault.Code{fault.OK, fault.OK, fault.OK},
+		},
 		"a cancelled upgrade": {
 			history: scenario(history.Setup{}, on(history.Upgrade, 0), on(history.CancelUpgrade, 0).during(1, 5*time.Second), on(reportEntries, 0)),
 			codes:   []fault.Code{fault.Config}, shows: "spec.upgrades has 0 entries",

@@ -315,7 +315,7 @@ func (w *waiter) prove(ctx context.Context, f *Facts, behind workload.Wanted) (d
 
 // countSignatures is the part of the proof that needs a running chain.
 func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind workload.Wanted) (done bool, waiting string) {
-	w.next.unproven, w.next.missed = behind, w.describe(f, slices.DeleteFunc(slices.Clone(behind), func(o int) bool { return w.late || !w.s.Wanted.Has(o) }))
+	w.next.unproven, w.next.missed = behind, w.describe(f, slices.DeleteFunc(slices.Clone(behind), func(o int) bool { return w.late || !w.owed(o) }))
 	all, hopeful := w.describe(f, behind), false
 	for _, o := range subjects {
 		v, t := c.Get(o), network.Transition(w.s.Network, o)
@@ -333,11 +333,11 @@ func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind wo
 			continue
 		}
 		all, w.next.unproven = append(all, c.Title(o)+" "+missing), w.next.unproven.And(workload.Wanted{o})
-		if w.s.Wanted.Has(o) {
+		if w.owed(o) {
 			w.next.missed = append(w.next.missed, all[len(all)-1])
 		}
 		// A migration may take long. A crash, or a signer that is away, needs a user.
-		hopeful = hopeful || w.proof.Trouble(o) == "" && w.s.Wanted.Has(o) && (t == nil || w.pending(o))
+		hopeful = hopeful || w.proof.Trouble(o) == "" && w.owed(o) && (t == nil || w.pending(o))
 	}
 	if hopeful {
 		w.rest = time.Time{}
@@ -347,4 +347,11 @@ func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind wo
 	overdue := !hopeful && time.Since(w.rest) >= w.stragglers.Floor && c.Height-w.restAt >= w.stragglers.Blocks
 	w.next.done = len(all) == 0 || overdue || w.late && len(all) == len(behind)
 	return w.next.done, fault.Several(all)
+}
+
+// owed reports whether the upgrade fails without a validator. One whose key has moved to another
+// network signs there.
+func (w *waiter) owed(ordinal int) bool {
+	e := network.Entry(w.s.Network, ordinal)
+	return w.s.Wanted.Has(ordinal) && (e == nil || chain.Status(e.State) != chain.Moved)
 }
