@@ -108,7 +108,7 @@ type Census struct {
 	Others []chain.Member
 	// Witnesses are those of spec.chain.witnesses, with their responses.
 	Witnesses []Witness
-	// Mesh has the connections between the validators' nodes; nil until ReadMesh.
+	// Mesh has the connections between the validators' nodes; nil until ReadMesh, unless a node has no peers.
 	Mesh mesh.Mesh
 
 	zones domains.Zones // nil until ReadZones
@@ -277,6 +277,7 @@ func (t *Taker) observe(ctx context.Context, c *Census, o Options) (err error) {
 		return err
 	}
 	t.steer(c)
+	t.explainIsolation(ctx, c)
 	c.Progress, err = t.progress(ctx, c)
 	return err
 }

@@ -92,7 +92,7 @@ func (c *Census) Health(v Validator) Verdict {
 	case c.Stuck(v):
 		return Verdict{Down, ReasonStuck, "the node is stuck, while witnesses show that the chain continues"}
 	case reason == ReasonPodNotReady && c.isolated(&v):
-		return Verdict{Down, reason, message + ", and its node has no peers"}
+		return Verdict{Down, reason, message + ", and its node has no peers" + c.whyIsolated(v)}
 	case reason != "":
 		return Verdict{Down, reason, message}
 	case c.Halted():
@@ -131,7 +131,7 @@ func (c *Census) silence(v Validator) (Reason, string) {
 	case !v.Node.Runs(v.Identity.Address):
 		return ReasonWrongKey, "the node " + why
 	case c.isolated(&v):
-		return ReasonNoPeers, "the pod is ready, but the node has no peers"
+		return ReasonNoPeers, "the pod is ready, but the node has no peers" + c.whyIsolated(v)
 	}
 	return ReasonNotSynced, "the pod is ready, but the node is not synced"
 }

@@ -3,10 +3,10 @@ package census
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/census/mesh"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -36,17 +36,29 @@ func (t *Taker) ReadMesh(ctx context.Context, c *Census) {
 	c.Mesh = t.Mesh(ctx, responsive)
 }
 
-// DuplicateID explains why other nodes reject a validator's node, and returns the remedy. Both are
-// empty if no node holds a connection to a previous pod of the validator.
-func DuplicateID(order workload.Order, m mesh.Mesh, ordinal int) (cause, remedy string) {
+// explainIsolation reads the mesh only if a node has no peers, so that a healthy network pays nothing.
+func (t *Taker) explainIsolation(ctx context.Context, c *Census) {
+	if slices.ContainsFunc(c.Validators, func(v Validator) bool { return c.isolated(&v) }) {
+		t.ReadMesh(ctx, c)
+	}
+}
+
+// DuplicateID explains why other nodes reject a validator's node, with the remedy. It is empty if no
+// node holds a connection to a previous pod of the validator.
+func DuplicateID(u *workload.Units, m mesh.Mesh, ordinal int) string {
 	stale := m.Stale(ordinal)
-	if len(stale) == 0 {
-		return "", ""
+	// A node whose own connections have just been cut is listed with its current address.
+	if len(stale) == 0 || stale[0].IP == "" || stale[0].IP == u.Each[ordinal].Pod.Status.PodIP {
+		return ""
 	}
-	var holders workload.Wanted
-	for _, s := range stale {
-		holders = append(holders, s.Holder)
+	return fmt.Sprintf("its peers reject it as a duplicate ID for up to 15 minutes, because they keep a dead connection to %s; "+
+		"to end that, restart one of them, which pauses a chain that cannot spare both: kubectl delete pod %s", stale[0].IP, u.Each[stale[0].Holder].Pod.Name)
+}
+
+// whyIsolated returns the known cause of a node's lack of peers, to be appended to a message.
+func (c *Census) whyIsolated(v Validator) string {
+	if cause := DuplicateID(c.Units, c.Mesh, v.Ordinal); cause != "" {
+		return ": " + cause
 	}
-	cause = fmt.Sprintf("%s is rejected as a duplicate ID, because its previous address %s is still a peer of %s", order.Name(ordinal), stale[0].IP, fault.Several(order.Names(holders)))
-	return cause, fmt.Sprintf("wait up to 15 minutes, or close that connection in each of their pods: kubectl debug POD --profile=netadmin --image=IMAGE_WITH_IPROUTE2 -- ss -K dst %s", stale[0].IP)
+	return ""
 }

@@ -60,7 +60,7 @@ func (r *reconnector) noteSigning(c *census.Census) {
 // The pods of except do not count.
 func FreshAddresses(u *workload.Units, now time.Time, except ...int) bool {
 	for o, pod := range u.Pods() {
-		if !slices.Contains(except, o) && now.Sub(pod.CreationTimestamp.Time) < dnsCacheTime && !control.Disabled("dns-cache") {
+		if !slices.Contains(except, o) && now.Sub(pod.CreationTimestamp.Time) < dnsCacheTime {
 			return true
 		}
 	}
@@ -162,8 +162,8 @@ func (g *Gate) chooseRedial(ctx context.Context, u *workload.Units, m mesh.Mesh,
 				if !concerned(o) || g.links.redials[o] != attempt {
 					continue
 				}
-				if cause, remedy := census.DuplicateID(g.s.Order, m, o); cause != "" && len(m.Stale(o)) >= len(m)-len(group) {
-					note = cause + "; " + remedy // every node that it could dial would reject it again
+				if cause := census.DuplicateID(u, m, o); cause != "" && len(m.Stale(o)) >= len(m)-len(group) {
+					note = g.s.Order.Name(o) + " is not restarted: " + cause // every node that it could dial would reject it again
 				} else if err := g.refuseRedial(ctx, u, o); err != nil {
 					note = fmt.Sprintf("%s has no connection to the other validators, and is not restarted: %s", g.s.Order.Name(o), step.Line(err))
 				} else {
