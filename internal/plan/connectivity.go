@@ -30,8 +30,8 @@ type reach struct {
 	ordinals workload.Wanted
 }
 
-// strongestGroup counts the external validators only under the assumption that the outside is
-// connected, because no report shows which peer is theirs.
+// strongestGroup counts the external validators for any group with a peer outside, because no report
+// shows which peer is theirs.
 func strongestGroup(c *census.Census, assume mesh.Assumption, stopped workload.Wanted) reach {
 	signing := map[int]int64{}
 	for _, v := range c.Validators {
@@ -41,7 +41,7 @@ func strongestGroup(c *census.Census, assume mesh.Assumption, stopped workload.W
 	}
 	var external int64
 	for _, m := range c.Others {
-		if assume == mesh.OutsideConnected && c.Alive(m.Address) {
+		if c.Alive(m.Address) {
 			external += m.Power
 		}
 	}
@@ -62,10 +62,11 @@ func strongestGroup(c *census.Census, assume mesh.Assumption, stopped workload.W
 }
 
 // connectedWithout returns the strongest group without some validators. The outside is assumed to be
-// connected only if the reported connections do not explain how the chain gets its quorum today.
+// connected, unless the reported connections carry the quorum and the stop would break them.
 func connectedWithout(c *census.Census, stopped workload.Wanted) reach {
-	if strongestGroup(c, mesh.Reported, nil).OK() {
-		return strongestGroup(c, mesh.Reported, stopped)
+	before, after := strongestGroup(c, mesh.Reported, nil), strongestGroup(c, mesh.Reported, stopped)
+	if separated := before.ordinals.Without(stopped).Without(after.ordinals); before.OK() && (after.OK() || len(separated) > 0) {
+		return after
 	}
 	return strongestGroup(c, mesh.OutsideConnected, stopped)
 }
@@ -114,6 +115,10 @@ func refuseDisconnect(c *census.Census, v census.Validator) error {
 	if len(unknown) > 0 {
 		return fault.New(fault.Refused, "%s is not restarted, because the peers of %s are unknown", c.Title(v.Ordinal), fault.Several(c.Units.Order.Names(unknown))).
 			Hint("make the RPC method net_info of those nodes reachable, then run the command again; to check them: kubectl rollcall doctor")
+	}
+	if len(dependents) == 0 {
+		return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected: it is the only connection to the external validators", c.Title(v.Ordinal), left.Live, left.Total).
+			Hint("list the external validators in p2p.persistent_peers of another node, then restart that node first: kubectl rollcall roll NAME")
 	}
 	names := c.Units.Order.Names(dependents)
 	cause := &DependentsError{dependents, "it is the only connection of " + fault.Several(names) + " to the other validators"}

@@ -5,6 +5,7 @@ package sim
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -23,7 +24,8 @@ var (
 var _ = addScenarios(map[string]history.History{
 	"restart-connectivity": scenario(in(history.World{Topology: history.Star}), on(history.RollOne, 0)),
 	"connected-handover":   scenario(in(history.World{Topology: history.Line}), on(history.Handover, 2)),
-	"reconnect":            scenario(plain, on(history.RollTemplate, 0), on(history.RollTemplate, 0)),
+	"reconnect":            scenario(plain, on(history.Upgrade, 0)),
+	"slow-start":           scenario(in(history.World{Stakes: fourEqual, StartSeconds: 400, Window: 1000}), on(history.EditTemplate, 0), on(history.RollOne, 1)),
 })
 
 // succeeds plays a history in which every command must succeed, and returns its trace.
@@ -42,6 +44,12 @@ func succeeds(t *testing.T, h history.History) string {
 func TestRestartsWithPeersByPodName(t *testing.T) {
 	roll := on(history.RollTemplate, 0)
 	succeeds(t, scenario(plain, roll, roll, on(history.RollOne, 1), on(history.RollOne, 2), on(history.RollOne, 3), on(history.RollOne, 0)))
+	ordered := plain
+	ordered.Ordered = true
+	for _, setup := range []history.Setup{plain, ordered} {
+		require.Contains(t, succeeds(t, scenario(setup, on(history.Upgrade, 0), roll)), "event Reconnecting")
+		require.Contains(t, succeeds(t, scenario(setup, on(history.PanicSoon, 0), on(history.RecoverImage, 0).after(time.Minute), roll)), "event Reconnecting")
+	}
 }
 
 func TestTheOnlyConnectionBetweenValidatorsIsNotRestarted(t *testing.T) {

@@ -136,7 +136,10 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 	if !signs && !starting && !recovering {
 		return nil // the restart is its only chance, however long it takes
 	}
-	blocks := MayMiss(ctx, g.s, &v)
+	blocks, err := JailBudget(ctx, g.s, c, &v)
+	if err != nil {
+		return err
+	}
 	budget := time.Duration(blocks) * c.Interval
 	grace := plan.Grace(g.s.Network, v.Pod, budget)
 	outage := max(g.restartTime(), grace)

@@ -284,6 +284,9 @@ func (g *Gate) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transi
 
 // checkPods verifies the new pods' revisions, and ends the wait for one that cannot start.
 func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
+	if _, err := p.StartHeldBack(ctx, u); err != nil {
+		return err
+	}
 	p.unscheduled = slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return !workload.Unscheduled(u.Each[o].Pod) })
 	for _, o := range p.left {
 		t, unit := p.pending(o), u.Each[o]

@@ -267,11 +267,6 @@ func (g *Gate) proveRecovery(ctx context.Context, batch workload.Wanted) error {
 // whileRecovering ends the wait of a recovery whose pods keep failing. That the chain is halted is
 // no reason: the nodes may need long to replay their last block.
 func (p *prover) whileRecovering(ctx context.Context, pulse *step.Pulse) error {
-	if u, err := p.s.Workload.List(ctx); err == nil { // the next poll repeats a failed request
-		if _, err := p.StartHeldBack(ctx, u); fault.Is(err, fault.LockLost) {
-			return err
-		}
-	}
 	trouble := p.troubles()
 	starting := slices.ContainsFunc(p.left, func(o int) bool { return p.Trouble(o) == "" })
 	switch {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/control"
@@ -44,7 +45,10 @@ func RefuseNoReturn(ctx context.Context, s *step.Session, u *workload.Units, ord
 		t, err := workload.RevisionTemplate(ctx, s.Clients, revision)
 		return &t.Spec, err
 	})
-	if err != nil {
+	if err != nil && !apierrors.IsForbidden(err) && !apierrors.IsNotFound(err) && !fault.Is(err, fault.Config) {
+		return fault.New(fault.Transient, "whether pod %s could be scheduled again is unknown: %w", unit.Pod.Name, err)
+	}
+	if err != nil { // the permission to read Nodes is optional
 		s.Log.Debug("whether the pod can be scheduled again is unknown", "pod", unit.Pod.Name, "error", err.Error())
 	}
 	if why == "" {

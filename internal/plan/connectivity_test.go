@@ -1,0 +1,107 @@
+package plan
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/mesh"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// connected returns the census of signing validators of equal power. Their nodes have their ordinals as
+// IDs, and list these peers; "-" is a node that does not respond.
+func connected(peers ...string) (*v1alpha1.ValidatorNetwork, *census.Census) {
+	n := &v1alpha1.ValidatorNetwork{}
+	n.Spec.Workload.StatefulSet = "validator"
+	votes, total := map[string]chain.Vote{}, int64(100*len(peers))
+	c := &census.Census{
+		Units: &workload.Units{Order: workload.OrderOf(n)}, Mesh: mesh.Mesh{}, Power: quorum.Power{Total: total, Live: total},
+		Commits: []chain.Commit{{Votes: votes}, {Votes: votes}, {Votes: votes}},
+	}
+	for o, list := range peers {
+		member := chain.Member{Address: fmt.Sprint(o), Power: 100}
+		votes[member.Address], c.Set.Members = chain.ForBlock, append(c.Set.Members, member)
+		c.Validators = append(c.Validators, census.Validator{Ordinal: o, Identity: chain.Identity{Address: member.Address}, Member: &member})
+		links := chain.Links{ID: member.Address}
+		for _, id := range strings.Fields(list) {
+			links.Peers = append(links.Peers, chain.Peer{ID: id})
+		}
+		if list != "-" {
+			c.Mesh[o] = mesh.Node{Links: links}
+		}
+	}
+	return n, c
+}
+
+func TestAQuorumStaysConnectedDuringARestart(t *testing.T) {
+	t.Parallel()
+	for name, k := range map[string]struct {
+		peers   []string
+		left    workload.Wanted
+		next    workload.Wanted
+		refusal string
+	}{
+		"a full mesh":                      {peers: []string{"1 2 3", "0 2 3", "0 1 3", "0 1 2"}, left: workload.Wanted{0, 1}, next: workload.Wanted{0}},
+		"the center of a star goes last":   {peers: []string{"1 2 3", "0", "0", "0"}, left: workload.Wanted{0, 1}, next: workload.Wanted{1}},
+		"only the center is left":          {peers: []string{"3", "3", "3", "0 1 2"}, left: workload.Wanted{3}, refusal: "kubectl rollcall roll validator-1 validator-2"},
+		"a sentry for each validator":      {peers: []string{"a", "b", "c", "d"}, left: workload.Wanted{0}, next: workload.Wanted{0}},
+		"full nodes connect no validators": {peers: []string{"3 a", "3 b", "3 c", "0 1 2"}, left: workload.Wanted{3}, refusal: "it is the only connection of"},
+		"a shared sentry":                  {peers: []string{"3 s", "3 s", "3 s", "0 1 2"}, left: workload.Wanted{3}, next: workload.Wanted{3}},
+		"a node that does not respond":     {peers: []string{"1 2 3", "0 2 3", "0 1 3", "-"}, left: workload.Wanted{0}, refusal: "the peers of validator-3 are unknown"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, c := connected(k.peers...)
+			var signing []census.Validator
+			for _, o := range k.left {
+				signing = append(signing, *c.Get(o))
+			}
+			batch, err := signingBatch(n, c, signing, 1)
+			require.Equal(t, k.next, ordinalsOf(batch))
+			if k.refusal == "" {
+				require.NoError(t, err)
+			} else {
+				require.ErrorContains(t, err, k.refusal)
+			}
+		})
+	}
+}
+
+func TestExternalValidatorsCountWhileANodeReachesTheOutside(t *testing.T) {
+	t.Parallel()
+	n, c := connected("1 2 3 4", "0 2 3", "0 1 3", "0 1 2", "-")
+	c.Validators, c.Others = c.Validators[:4], c.Set.Members[4:]
+	_, err := signingBatch(n, c, c.Validators[1:2], 1)
+	require.NoError(t, err)
+	_, err = signingBatch(n, c, c.Validators[:1], 1)
+	require.ErrorContains(t, err, "the only connection to the external validators")
+}
+
+func TestOnlyNodesThatCannotBeVotingAreCutOff(t *testing.T) {
+	t.Parallel()
+	power := map[int]int64{0: 100, 1: 100, 2: 100, 3: 100}
+	for want, peers := range map[string][]string{
+		"[[3]]":           {"1 2", "0", "0", ""},
+		"[[0] [1] [2 3]]": {"", "", "3", "2"},
+		"[[0 1]]":         {"1", "0", "sentry", "sentry"},
+		"[]":              {"1 2 3", "0", "0", "0"},
+	} {
+		_, c := connected(peers...)
+		require.Equal(t, want, fmt.Sprint(CutOff(c.Mesh, power, 400)), peers)
+	}
+}
+
+func TestARefusalNamesTheStakeOfAValidatorThatNoQuorumCanSpare(t *testing.T) {
+	t.Parallel()
+	n, c := connected("1 2", "0 2", "0 1")
+	_, err := signingBatch(n, c, c.Validators, 1)
+	require.ErrorContains(t, err, "validator-0 has a third of the voting power or more")
+	require.NotContains(t, err.Error(), "not signing")
+}
