@@ -88,6 +88,10 @@ test-adopt: test-chart ## adoption of other charts' validators, and Rollcall's o
 	$(call say,adoption on the embedded cluster)
 	@test/interactions/run.sh adopt '$(ONLY)'
 
+test-foreign: ## rolls, an upgrade and a recovery on plain StatefulSets without rollcall-node; ONLY=REGEXP selects tests
+	$(call say,networks that others built on the embedded cluster)
+	@test/interactions/run.sh foreign '$(ONLY)'
+
 test-recovery: ## damaged volumes, halted chains and growth after an upgrade, on the embedded cluster; ONLY selects tests
 	$(call say,recovery on the embedded cluster)
 	@test/interactions/run.sh recovery $(if $(ONLY),'$(ONLY)')
@@ -104,7 +108,7 @@ test-soak: ### the simulator's random histories on the embedded cluster, from SE
 test-long: ## the suites that take hours: all long tests, the simulator, interactions, soak and race detector
 	@$(MAKE) --no-print-directory test-race test-sim test-sim-controls test-chains test-lock
 	@$(MAKE) --no-print-directory test-steps TAGS=long
-	@$(MAKE) --no-print-directory test-e2e-all test-names test-interactions test-soak test-live test-recovery test-adopt test-nodes
+	@$(MAKE) --no-print-directory test-e2e-all test-names test-interactions test-soak test-live test-recovery test-adopt test-foreign test-nodes
 	@NODES=4 $(MAKE) --no-print-directory test-soak
 
 test-integration: test-lock-timing test-api test-steps ## the tests on real API servers
@@ -277,7 +281,7 @@ lint-actions: ### actionlint on the GitHub workflows
 	@"$$(test/tool.sh actionlint)"
 
 # Every build tag of a test suite in this module. test/sim is a module of its own.
-LINT_TAGS = adopt,bench,browser,chain,daemons,e2e,integration,live,long,nodes,record,recovery,soak
+LINT_TAGS = adopt,bench,browser,chain,daemons,e2e,foreign,integration,live,long,nodes,record,recovery,soak
 lint-static: ### gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lint
 	$(call say,lint)
 	@test -z "$$(gofmt -l api cmd internal steps test images tools workflows)" || { gofmt -l api cmd internal steps test images tools workflows; exit 1; }

@@ -1,15 +1,19 @@
 #!/usr/bin/env bash
-# tool.sh helm3|helm4|actionlint: prints the path of that tool, and installs it into the cache the
-# first time. With micromamba it comes from conda-forge. Otherwise it is built from its Go module,
-# which takes some minutes.
+# tool.sh helm3|helm4|actionlint|busybox: prints the path of that tool, and installs it into the cache
+# the first time. With micromamba it comes from conda-forge. Otherwise it is built from its Go module,
+# which takes some minutes. busybox is Debian's static build, for images.
 set -euo pipefail
 
 case ${1:-} in
 helm3) binary=helm version=3.19.0 conda=kubernetes-helm module=helm.sh/helm/v3/cmd/helm ;;
 helm4) binary=helm version=4.2.0 conda=kubernetes-helm module=helm.sh/helm/v4/cmd/helm ;;
 actionlint) binary=actionlint version=1.7.12 conda=actionlint module=github.com/rhysd/actionlint/cmd/actionlint ;;
-*) echo "usage: test/tool.sh helm3|helm4|actionlint" >&2; exit 2 ;;
+busybox) binary=busybox version=static conda='' module='' ;;
+*) echo "usage: test/tool.sh helm3|helm4|actionlint|busybox" >&2; exit 2 ;;
 esac
+
+# The cache belongs to the user, so apt's own user could not write to it.
+download() { apt-get download -qq -o APT::Sandbox::User="$(id -un)" busybox-static; }
 
 dir=${XDG_CACHE_HOME:-$HOME/.cache}/rollcall/tools/$binary-$version
 mkdir -p "$(dirname "$dir")"
@@ -18,7 +22,12 @@ flock 9
 if [ ! -e "$dir/complete" ]; then
 	echo "installing $binary $version into $dir" >&2
 	rm -rf "$dir"
-	if ! { command -v micromamba >/dev/null && micromamba create -q -y -p "$dir" --override-channels -c conda-forge "$conda=$version" >&2; }; then
+	if [ "$binary" = busybox ]; then
+		mkdir -p "$dir/bin"
+		(cd "$dir" && { download || { apt-get update -qq && download; }; }) >&2
+		dpkg-deb -x "$dir"/busybox-static_*.deb "$dir/files"
+		find "$dir/files" -type f -path '*/bin/busybox' -exec cp {} "$dir/bin" \;
+	elif ! { command -v micromamba >/dev/null && micromamba create -q -y -p "$dir" --override-channels -c conda-forge "$conda=$version" >&2; }; then
 		CGO_ENABLED=0 GOBIN=$dir/bin go install "$module@v$version"
 	fi
 	touch "$dir/complete"

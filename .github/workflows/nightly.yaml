@@ -15,6 +15,7 @@ jobs:
       matrix:
         target:
           - test-adopt
+          - test-foreign
           - test-chains
           - test-e2e-all
           - test-fuzz

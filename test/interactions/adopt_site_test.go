@@ -1,4 +1,4 @@
-//go:build e2e && adopt
+//go:build e2e && (adopt || foreign)
 
 package interactions
 
@@ -90,8 +90,8 @@ func adoptReleases(names ...string) (selectors []map[string]string) {
 	return selectors
 }
 
-// createChain creates a genesis and a Service for each peer, and returns the keys of all accounts.
-func (s *adoptSite) createChain(t *testing.T, c adoptChain) (all []adoptKeys) {
+// makeGenesis returns a genesis, and the keys of all accounts. The flags are those of localnet's command network.
+func makeGenesis(t *testing.T, flags ...string) (document string, all []adoptKeys) {
 	t.Helper()
 	var made struct {
 		Items []struct {
@@ -99,8 +99,8 @@ func (s *adoptSite) createChain(t *testing.T, c adoptChain) (all []adoptKeys) {
 			Data json.RawMessage
 		}
 	}
-	require.NoError(t, json.Unmarshal([]byte(execute(t, "", "go", "run", "../localnet/cmd/network", "-program", binary(t, "demo-chain"), "-denom=uadopt", "-chain-id", c.id,
-		"-validators", strconv.Itoa(len(c.peers)), "-accounts", strconv.Itoa(c.accounts), "-signed-blocks-window", strconv.Itoa(cmp.Or(c.window, 600)), "-unbonding-time=10m")), &made))
+	args := append([]string{"run", "../localnet/cmd/network", "-program", binary(t, "demo-chain"), "-unbonding-time=10m"}, flags...)
+	require.NoError(t, json.Unmarshal([]byte(execute(t, "", "go", args...)), &made))
 	var public map[string]string
 	for _, o := range made.Items {
 		if o.Kind == "ConfigMap" {
@@ -111,6 +111,14 @@ func (s *adoptSite) createChain(t *testing.T, c adoptChain) (all []adoptKeys) {
 		require.NoError(t, json.Unmarshal(o.Data, &k))
 		all = append(all, k)
 	}
+	return public["genesis.json"], all
+}
+
+// createChain creates a genesis and a Service for each peer, and returns the keys of all accounts.
+func (s *adoptSite) createChain(t *testing.T, c adoptChain) []adoptKeys {
+	t.Helper()
+	document, all := makeGenesis(t, "-denom=uadopt", "-chain-id", c.id, "-validators", strconv.Itoa(len(c.peers)), "-accounts", strconv.Itoa(c.accounts),
+		"-signed-blocks-window", strconv.Itoa(cmp.Or(c.window, 600)))
 	var peers []string
 	for i, selector := range c.peers {
 		service := &corev1.Service{
@@ -123,7 +131,7 @@ func (s *adoptSite) createChain(t *testing.T, c adoptChain) (all []adoptKeys) {
 		require.NoError(t, err)
 		peers = append(peers, id+"@"+service.Spec.ClusterIP+":26656")
 	}
-	s.createConfigMap(t, c.configMap, map[string][]byte{"genesis.json": []byte(public["genesis.json"]), "config.toml": fmt.Appendf(nil, adoptSettings, strings.Join(peers, ","))})
+	s.createConfigMap(t, c.configMap, map[string][]byte{"genesis.json": []byte(document), "config.toml": fmt.Appendf(nil, adoptSettings, strings.Join(peers, ","))})
 	return all
 }
 

@@ -91,7 +91,17 @@ func (n *network) broadcast(t *testing.T, address, messages string) {
 	})
 	file := filepath.Join(t.TempDir(), "tx.json")
 	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, `{"body": {"messages": [%s]}, "auth_info": {"fee": {"gas_limit": "1000000"}}}`, messages), 0o600))
-	n.broadcastSigned(t, n.chainCLI(t, "", "tx", "sign", file, "--from=operator", "--chain-id="+chainID, "--offline", "--account-number="+answer.Info.Number, "--sequence="+answer.Info.Sequence))
+	n.broadcastSigned(t, n.chainCLI(t, "", "tx", "sign", file, "--from=operator", "--chain-id="+n.chainID(t), "--offline", "--account-number="+answer.Info.Number, "--sequence="+answer.Info.Sequence))
+}
+
+// chainID returns the ID that the network's nodes report.
+func (n *network) chainID(t *testing.T) string {
+	t.Helper()
+	var status struct {
+		Node struct{ Network string } `json:"node_info"`
+	}
+	n.query(t, "the chain ID", func(ctx context.Context, node chainview.Node) error { return node.RPC(ctx, "status", nil, &status) })
+	return status.Node.Network
 }
 
 // broadcastSigned submits a signed transaction in JSON to a node.

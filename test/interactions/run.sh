@@ -4,8 +4,8 @@
 # selects two short scenarios. NETWORKS is the number of networks that run at the same time.
 #
 # run.sh soak: plays random histories instead, from seed SEED (default 1) for the time SOAK (20m).
-# run.sh live|recovery|adopt|nodes [REGEXP]: runs the tests behind that build tag, whose names start with
-# TestLive, TestRecovery, TestAdopt or TestNodes. REGEXP selects some, as for "go test -run".
+# run.sh live|recovery|adopt|foreign|nodes [REGEXP]: runs the tests behind that build tag, whose names
+# start with TestLive, TestRecovery and so on. REGEXP selects some, as for "go test -run".
 #
 # NODES is the number of Kubernetes nodes: 4 for the suite "nodes", otherwise 1 by default.
 set -euo pipefail
@@ -16,7 +16,7 @@ export ROLLCALL_CLUSTER=${ROLLCALL_CLUSTER:-rollcall-interactions}
 known=$(sed -n 's/^\t*scenario{"\([a-z-]*\)",.*/\1/p' test/interactions/suite_test.go)
 suite='' pattern=''
 case ${1:-} in
-soak | live | recovery | adopt | nodes)
+soak | live | recovery | adopt | foreign | nodes)
 	suite=$1 pattern=${2:-^Test${1^}} known=''
 	set --
 	;;
@@ -43,6 +43,10 @@ trap 'exit 130' INT TERM
 test/demo/demo.sh prepare
 test/demo/demo.sh build
 go test -tags "e2e${suite:+,$suite}" -c -o "$out/interactions.test" ./test/interactions
+if [ -n "$suite" ] && ! "$out/interactions.test" -test.list "${pattern%%/*}" | grep -q '^Test'; then
+	echo "run.sh: no test of the suite $suite matches $pattern" >&2
+	exit 2
+fi
 # This build takes minutes the first time, and would starve a running chain.
 [[ " $selected " != *" killed-rotation "* && $suite != live ]] || go run ./test/daemons/cmd/daemon-binary demo-chain
 

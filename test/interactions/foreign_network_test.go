@@ -1,0 +1,102 @@
+//go:build e2e && foreign
+
+package interactions
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"text/template"
+
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
+)
+
+// plainOptions are the values of testdata/plain.yaml.
+type plainOptions struct {
+	Policy appsv1.PodManagementPolicyType
+	Flags  string // of the daemon
+	// SlowPod waits for SlowSeconds before each start but its first.
+	SlowPod     string
+	SlowSeconds int
+
+	Image, Peers string // set by startPlain
+}
+
+// startPlain starts four validators in a StatefulSet that knows nothing of Rollcall, and installs Rollcall's chart.
+func startPlain(t *testing.T, s *adoptSite, o plainOptions) {
+	t.Helper()
+	cacheDNS(t)
+	document, keys := makeGenesis(t, "-chain-id", s.namespace, "-validators=4", "-accounts=4", "-signed-blocks-window=1200")
+	s.createConfigMap(t, "chain", map[string][]byte{"genesis.json": withQuickVotes(t, document)})
+	var peers []string
+	for i, k := range keys {
+		s.createSecret(t, validator(i)+"-keys", k.files())
+		id, err := genesis.NodeID(k[genesis.NodeEntry])
+		require.NoError(t, err)
+		peers = append(peers, fmt.Sprintf("%s@%s.nodes.%s.svc.cluster.local:26656", id, validator(i), s.namespace))
+	}
+	s.chainCLI(t, string(keys[0][genesis.OperatorEntry])+"\n", "keys", "add", "operator", "--recover")
+	s.operator = s.chainCLI(t, "", "keys", "show", "operator", "--address")
+
+	s.image = plainImage(t, s, "v1")
+	o.Policy, o.Image, o.Peers = cmp.Or(o.Policy, appsv1.ParallelPodManagement), s.image, strings.Join(peers, ",")
+	var manifest strings.Builder
+	require.NoError(t, template.Must(template.ParseFiles("testdata/plain.yaml")).Execute(&manifest, o))
+	execute(t, manifest.String(), "kubectl", "-n", s.namespace, "apply", "-f", "-")
+	s.installRollcall(t, adoptHelm4, true)
+	s.awaitNodes(t, 4)
+}
+
+func newPlainSite(t *testing.T, name string) *adoptSite {
+	t.Helper()
+	s := &adoptSite{network: newNetwork(t, options{name: name}, t.TempDir())}
+	execute(t, "", "kubectl", "create", "namespace", s.namespace)
+	return s
+}
+
+// plainImage returns an image with the demo chain, a shell and these variables.
+func plainImage(t *testing.T, s *adoptSite, tag string, env ...string) string {
+	t.Helper()
+	flags := []string{"--file", strings.TrimSpace(execute(t, "", "../tool.sh", "busybox")) + ":/usr/bin/busybox"}
+	for _, variable := range env {
+		flags = append(flags, "--env", variable)
+	}
+	return loadImage(t, s.namespace+"-"+tag, binary(t, "demo-chain"), flags...)
+}
+
+// withQuickVotes lets one validator pass a proposal within seconds.
+func withQuickVotes(t *testing.T, document string) []byte {
+	t.Helper()
+	var g map[string]any
+	require.NoError(t, json.Unmarshal([]byte(document), &g))
+	for name, value := range map[string]string{"voting_period": "2s", "expedited_voting_period": "1s", "quorum": "0.1"} {
+		require.NoError(t, unstructured.SetNestedField(g, value, "app_state", "gov", "params", name))
+	}
+	changed, err := json.Marshal(g)
+	require.NoError(t, err)
+	return changed
+}
+
+var dnsCached sync.Once
+
+// cacheDNS makes CoreDNS cache answers for 30 seconds, as kubeadm configures it.
+func cacheDNS(t *testing.T) {
+	t.Helper()
+	kubectl := func(input string, args ...string) string {
+		return execute(t, input, "kubectl", append([]string{"-n", "kube-system"}, args...)...)
+	}
+	dnsCached.Do(func() {
+		settings := strings.NewReplacer(`ttl 1\n`, `ttl 30\n`, `cache 1\n`, `cache 30\n`).Replace(kubectl("", "get", "configmap", "coredns", "-o", "json"))
+		require.Contains(t, settings, `cache 30\n`)
+		kubectl(settings, "replace", "-f", "-")
+		kubectl("", "rollout", "restart", "deployment/coredns")
+		kubectl("", "rollout", "status", "deployment/coredns")
+	})
+}
