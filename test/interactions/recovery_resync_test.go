@@ -88,7 +88,7 @@ func TestRecoveryOfATruncatedDatabaseAfterAKill(t *testing.T) {
 			return false
 		}
 		report := recoveryReports(t, n, broken).Sync
-		return report != nil && (report.Phase == nodeapi.StateSyncing || report.Phase == nodeapi.Replaced)
+		return report != nil && slices.Contains([]nodeapi.Phase{nodeapi.StateSyncing, nodeapi.Verifying, nodeapi.Replaced}, report.Phase)
 	})
 	signalAll(processesOf(t, syncing), syscall.SIGKILL)
 	n.killRun(t)

@@ -80,7 +80,11 @@ func (g *Gate) Resync(ctx context.Context, ordinal int) error {
 	} else {
 		err = g.drop(ctx, ordinal)
 	}
-	return errors.Join(err, fault.New(fault.CodeOf(cause), "the resync of %s %w, and the node has its previous chain data", title, ErrRolledBack).Because("%w", cause))
+	rolledBack := fault.New(fault.CodeOf(cause), "the resync of %s %w, and the node has its previous chain data", title, ErrRolledBack).Because("%w", cause)
+	if known := new(fault.Error); !errors.As(cause, &known) || known.Advice == "" {
+		rolledBack = rolledBack.Hint("fix the cause, or use another source: kubectl rollcall resync %s --snapshot URL", g.s.Order.Name(ordinal))
+	}
+	return errors.Join(err, rolledBack)
 }
 
 // tryNewData returns nil when the node has synced with the new data.
