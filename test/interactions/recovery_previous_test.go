@@ -72,7 +72,7 @@ func TestRecoveryOfAnEvenAppHashSplit(t *testing.T) {
 	recoveryKeepsState(t, n, 2)
 	// typeAdvice runs the resync that doctor prints. The flags only choose how the test runs it.
 	typeAdvice := func(text string, flags ...string) {
-		command := regexp.MustCompile(`kubectl rollcall (resync [a-z0-9 -]+)`).FindStringSubmatch(recoveryOutput(t, n, text, "doctor"))
+		command := regexp.MustCompile(`kubectl rollcall ([a-z0-9 -]*resync [a-z0-9 -]+)`).FindStringSubmatch(recoveryOutput(t, n, text, "doctor"))
 		require.NotNil(t, command)
 		n.rollcall(t, append(strings.Fields(command[1]), flags...)...)
 	}
