@@ -77,8 +77,11 @@ func TestAQuorumStaysConnectedDuringARestart(t *testing.T) {
 func TestExternalValidatorsCountWhileANodeReachesTheOutside(t *testing.T) {
 	t.Parallel()
 	n, c := connected("1 2 3 4", "0 2 3", "0 1 3", "0 1 2", "-")
-	c.Validators, c.Others = c.Validators[:4], c.Set.Members[4:]
+	c.Validators[4].Record.Status = chain.Moved
 	_, err := signingBatch(n, c, c.Validators[1:2], 1)
+	require.NoError(t, err, "with a key that has moved to another network")
+	c.Validators, c.Others = c.Validators[:4], c.Set.Members[4:]
+	_, err = signingBatch(n, c, c.Validators[1:2], 1)
 	require.NoError(t, err)
 	_, err = signingBatch(n, c, c.Validators[:1], 1)
 	require.ErrorContains(t, err, "the only connection to the external validators")
