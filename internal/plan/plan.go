@@ -325,7 +325,8 @@ func (p *Plan) up(joining []census.Validator, powers []int64, c *census.Census) 
 // down plans the batches in which validators leave; stay are the powers of the others.
 func (p *Plan) down(n *v1alpha1.ValidatorNetwork, leaving []census.Validator, now quorum.Power, stay []int64, c *census.Census) error {
 	if len(leaving) > 0 && len(stay) == 0 {
-		return fault.New(fault.Refused, "%s to %d would remove the last validator from consensus: the chain would halt permanently", p.Operation, p.Wanted)
+		return fault.New(fault.Refused, "%s to %d would remove the last validator from consensus: the chain would halt permanently", p.Operation, p.Wanted).
+			Hint("add another validator first: kubectl rollcall scale N")
 	}
 	for len(leaving) > 0 {
 		powers := Powers(c, leaving)

@@ -35,7 +35,7 @@ func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Vali
 	title := c.Title(v.Ordinal)
 	switch {
 	case v.Elsewhere():
-		return fault.New(fault.Refused, "another network has the key of %s", title)
+		return fault.New(fault.Refused, "another network has the key of %s", title).Hint("run kubectl rollcall resync in that network")
 	case v.Record.Status == chain.Tombstoned:
 		return fault.New(fault.Refused, "%s is tombstoned: its key can never sign again", title).Hint("run: kubectl rollcall replace %s", c.Units.Order.Name(v.Ordinal))
 	case control.Disabled("resync-quorum"):

@@ -101,7 +101,7 @@ func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 	}
 	if r := Predates(n, revision, u.Image); r != nil {
 		return fault.New(fault.Refused, "the pod template of %s, with image %s, predates upgrade %q and cannot run above height %d", title, u.Image, r.Name, r.Height).
-			Hint("put the upgraded image into the manifest of StatefulSet %s, and apply it", units.Order.StatefulSet(ordinal))
+			Hint("put the upgraded image into the manifest of StatefulSet %s, apply it, and run the command again", units.Order.StatefulSet(ordinal))
 	}
 	for _, entry := range FutureUpgrades(n) {
 		staged := entry.Image == "" && entry.Name == planned.Name && !u.Switches

@@ -54,7 +54,7 @@ func RefuseUnsynced(c *census.Census, v *census.Validator) error {
 		problem = "its node " + why
 	}
 	return fault.New(fault.Refused, "%s is not unjailed, because the chain would jail it again", c.Title(v.Ordinal)).Because("%s", problem).
-		Hint("fix the node, wait until kubectl rollcall status shows it as synced, and run the command again")
+		Hint("wait until kubectl rollcall status shows the node as synced, and run the command again; if the node makes no progress, restart it: kubectl rollcall roll %s", c.Units.Order.Name(v.Ordinal))
 }
 
 // Displacing returns the rule by which validators with the given total power may enter a full

@@ -108,7 +108,8 @@ func pick(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted workload.Wanted
 	}
 	stay, budget := plan.Remaining(c, leaving), plan.Budget(n.Spec.Safety)
 	if len(stay) == 0 {
-		return staking.Pick{}, fault.New(fault.Refused, "cannot unstake the last validator: the chain would halt permanently")
+		return staking.Pick{}, fault.New(fault.Refused, "cannot unstake the last validator: the chain would halt permanently").
+			Hint("add another validator first: kubectl rollcall scale N")
 	}
 	p := staking.Pick{Left: leaving, May: c.Power.UnstakeBatch(plan.Powers(c, leaving), stay, budget), WaitFor: fault.Several(staking.Moving(c))}
 	if p.May == 0 {

@@ -18,8 +18,9 @@ const (
 	HaltHeightVariable = "ROLLCALL_HALT_HEIGHT"
 	// ResyncVariable holds the encoded Resync for the Job that restores a volume.
 	ResyncVariable = "ROLLCALL_RESYNC"
-	// Port is rollcall-node's own. At DataPath it serves an archive of a halted node's chain data.
-	Port     = 26670
+	// Port is rollcall-node's own.
+	Port = 26670
+	// DataPath is where that port serves an archive of a halted node's chain data.
 	DataPath = "/data.tar"
 )
 

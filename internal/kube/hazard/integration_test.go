@@ -55,8 +55,9 @@ func TestTheFixesRemoveTheHazardsAndKeepThePods(t *testing.T) {
 	}
 	fixes := find()
 	run := func(kind hazard.Kind, start string) {
-		require.Contains(t, fixes[kind], start, kind)
-		sh := exec.CommandContext(ctx, "sh", "-ec", fixes[kind][strings.Index(fixes[kind], start):])
+		_, rest, found := strings.Cut(fixes[kind], start)
+		require.True(t, found, "%s: %s", kind, fixes[kind])
+		sh := exec.CommandContext(ctx, "sh", "-ec", start+rest)
 		sh.Env = append(os.Environ(), "KUBECONFIG="+s.Kubeconfig(), "PATH="+filepath.Join(filepath.Dir(s.Kubeconfig()), "bin")+":"+os.Getenv("PATH"))
 		out, err := sh.CombinedOutput()
 		require.NoError(t, err, "%s", out)

@@ -96,7 +96,8 @@ func (w sets) Recreate(ctx context.Context, all []Replacement, c Change) error {
 	for _, r := range all {
 		owner := metav1.GetControllerOf(r.Pod)
 		if owner == nil || !slices.Contains(w.order.StatefulSets(), owner.Name) {
-			return fault.New(fault.Refused, "pod %s belongs to none of the network's StatefulSets, so Rollcall does not restart it", r.Pod.Name)
+			return fault.New(fault.Refused, "pod %s belongs to none of the network's StatefulSets, so Rollcall does not restart it", r.Pod.Name).
+				Hint("restart it with the tool that manages its workload")
 		}
 		set := owner.Name
 		if pods[set] == nil {

@@ -61,7 +61,7 @@ const ReasonRunDied = "RunDied"
 const legacyDiedPrefix = "the run ended without a word in step "
 
 func diedMessage(step string) string {
-	return ReasonRunDied + ": the run ended unexpectedly in step " + step
+	return ReasonRunDied + ": the run ended unexpectedly in step " + step + "; run the command again"
 }
 
 // Abandon records that a run has ended although no step reported a result. It returns false when

@@ -73,7 +73,7 @@ func TestBeginArchivesTheOperationBefore(t *testing.T) {
 		phase   v1alpha1.OperationPhase
 		message string
 	}{
-		"one that was killed is failed":    {func(*v1alpha1.ValidatorNetwork) {}, v1alpha1.OperationFailed, "RunDied: the run ended unexpectedly in step acquire-lock"},
+		"one that was killed is failed":    {func(*v1alpha1.ValidatorNetwork) {}, v1alpha1.OperationFailed, "RunDied: the run ended unexpectedly in step acquire-lock; run the command again"},
 		"one that succeeded stays so":      {func(n *v1alpha1.ValidatorNetwork) { network.Succeed(n, "a", "save-state", "done", t0) }, v1alpha1.OperationSucceeded, "done"},
 		"one that failed keeps its reason": {func(n *v1alpha1.ValidatorNetwork) { network.Fail(n, "a", "stake", "Chain", "no funds", t0) }, v1alpha1.OperationFailed, "no funds"},
 	} {

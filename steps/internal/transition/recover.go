@@ -46,7 +46,8 @@ func PlanRecovery(ctx context.Context, s *step.Session, u *workload.Units, heigh
 func (g *Gate) Recover(ctx context.Context, batch map[int]*v1alpha1.Transition) error {
 	ordinals := workload.Wanted(slices.Sorted(maps.Keys(batch)))
 	if height := batch[ordinals[0]].Height; g.passed(ctx, ordinals, height) {
-		return fault.New(fault.Refused, "%w any more: it has passed height %d", ErrNotHalted, height)
+		return fault.New(fault.Refused, "%w any more: it has passed height %d", ErrNotHalted, height).
+			Hint("to restart the validators of a running chain, run: kubectl rollcall roll")
 	}
 	if err := g.Begin(ctx, batch); err != nil {
 		return err
