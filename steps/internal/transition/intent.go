@@ -130,9 +130,10 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 	signs := c.Alive(v.Identity.Address)
 	// A pod is ready some blocks before its validator signs.
 	starting := v.Pod != nil && workload.Trouble(v.Pod) == "" && (!workload.Ready(v.Pod) || time.Since(workload.Started(v.Pod)) < g.restartTime())
-	// A synced node may have just recovered, and a rollback would then save its validator.
+	// A synced node may have just recovered, and so may a ready pod that does not respond. A rollback
+	// would then save its validator.
 	synced, _ := c.Synced(&v)
-	recovering := synced && revertible(t) && !control.Disabled("recovering-deadline")
+	recovering := (synced || v.NodeErr != nil && workload.Ready(v.Pod)) && revertible(t) && !control.Disabled("recovering-deadline")
 	if !signs && !starting && !recovering {
 		return nil // the restart is its only chance, however long it takes
 	}
