@@ -129,6 +129,21 @@ func (c *Census) Running() (n int) {
 	return n
 }
 
+// External returns the members for which no node of this network signs: Others, and those whose key
+// has moved to another network.
+func (c *Census) External() []chain.Member {
+	external := slices.Clone(c.Others)
+	for _, v := range c.Validators {
+		if !v.Elsewhere() {
+			continue
+		}
+		if m, found := c.Set.Find(v.Identity.Address); found {
+			external = append(external, m)
+		}
+	}
+	return external
+}
+
 // Title names a validator in a sentence.
 func (c *Census) Title(ordinal int) string {
 	if c.Units == nil {

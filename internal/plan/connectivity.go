@@ -34,17 +34,13 @@ type reach struct {
 // shows which peer is theirs.
 func strongestGroup(c *census.Census, assume mesh.Assumption, stopped workload.Wanted) reach {
 	signing := map[int]int64{}
-	var external int64
 	for _, v := range c.Validators {
-		switch {
-		case !c.Alive(v.Identity.Address):
-		case v.Elsewhere(): // a node of another network signs for it
-			external += v.Power()
-		default:
+		if c.Alive(v.Identity.Address) {
 			signing[v.Ordinal] = v.Power()
 		}
 	}
-	for _, m := range c.Others {
+	var external int64
+	for _, m := range c.External() {
 		if c.Alive(m.Address) {
 			external += m.Power
 		}
@@ -109,7 +105,7 @@ func refuseDisconnect(c *census.Census, v census.Validator) error {
 	var dependents, unknown workload.Wanted
 	for _, other := range c.Validators {
 		switch _, reported := c.Mesh[other.Ordinal]; {
-		case other.Ordinal == v.Ordinal || other.Member == nil || other.Elsewhere() || !c.Alive(other.Identity.Address) || left.ordinals.Has(other.Ordinal):
+		case other.Ordinal == v.Ordinal || other.Member == nil || !c.Alive(other.Identity.Address) || left.ordinals.Has(other.Ordinal):
 		case reported:
 			dependents = append(dependents, other.Ordinal)
 		default:

@@ -77,7 +77,7 @@ func TestAQuorumStaysConnectedDuringARestart(t *testing.T) {
 func TestExternalValidatorsCountWhileANodeReachesTheOutside(t *testing.T) {
 	t.Parallel()
 	n, c := connected("1 2 3 4", "0 2 3", "0 1 3", "0 1 2", "-")
-	c.Validators[4].Record.Status = chain.Moved
+	c.Validators[4].Record.Status, c.Validators[4].Member = chain.Moved, nil
 	_, err := signingBatch(n, c, c.Validators[1:2], 1)
 	require.NoError(t, err, "with a key that has moved to another network")
 	c.Validators, c.Others = c.Validators[:4], c.Set.Members[4:]

@@ -33,7 +33,7 @@ func silent(c *census.Census) string {
 			names = append(names, c.Title(v.Ordinal))
 		}
 	}
-	for _, m := range c.Others {
+	for _, m := range c.External() {
 		if !c.Alive(m.Address) {
 			names = append(names, m.Address)
 		}

@@ -23,6 +23,7 @@ var (
 
 var _ = addScenarios(map[string]history.History{
 	"restart-connectivity": scenario(in(history.World{Topology: history.Star}), on(history.RollOne, 0)),
+	"trial-on-a-lost-node": history.Generate(593),
 	"connected-handover":   scenario(in(history.World{Topology: history.Line}), on(history.Handover, 2)),
 	"reconnect":            scenario(plain, on(history.Upgrade, 0)),
 	"slow-start":           scenario(in(history.World{Stakes: fourEqual, StartSeconds: 400, Window: 1000}), on(history.EditTemplate, 0), on(history.RollOne, 1)),
@@ -50,6 +51,10 @@ func TestRestartsWithPeersByPodName(t *testing.T) {
 		require.Contains(t, succeeds(t, scenario(setup, on(history.Upgrade, 0), roll)), "event Reconnecting")
 		require.Contains(t, succeeds(t, scenario(setup, on(history.PanicSoon, 0), on(history.RecoverImage, 0).after(time.Minute), roll)), "event Reconnecting")
 	}
+}
+
+func TestAMovedValidatorCountsAsConnected(t *testing.T) {
+	succeeds(t, scenario(history.Setup{}, on(history.HandoverOut, 4), on(history.RollOne, 0).after(time.Minute)))
 }
 
 func TestTheOnlyConnectionBetweenValidatorsIsNotRestarted(t *testing.T) {

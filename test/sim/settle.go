@@ -15,8 +15,11 @@ import (
 )
 
 const (
-	// settleLimit is the time that reconcile gets after the last fault.
-	settleLimit = 20 * time.Minute
+	// settleLimit is the time that reconcile gets after the last fault. A process that hangs counts as
+	// starting for five times ReadyTimeout, both in a restart and in its rollback.
+	settleLimit = 20*time.Minute + 2*5*readyTimeout
+	// readyTimeout is that of every run.
+	readyTimeout = 2 * time.Minute
 	// failedRepairs is the number of failed repairs in a row after which Stalled is the outcome.
 	failedRepairs = 2
 	// maxRepairs is more than any history needs.

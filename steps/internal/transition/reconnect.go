@@ -50,7 +50,7 @@ type reconnector struct {
 func (r *reconnector) noteSigning(c *census.Census) {
 	r.signing = nil
 	for _, v := range c.Validators {
-		if v.Member != nil && v.Pod != nil && !v.Elsewhere() && c.Streak(v.Identity.Address) > 0 {
+		if v.Member != nil && v.Pod != nil && c.Streak(v.Identity.Address) > 0 {
 			r.signing = append(r.signing, v.Ordinal)
 		}
 	}
@@ -135,12 +135,10 @@ func (g *Gate) cutOff(m mesh.Mesh, halted bool) []workload.Wanted {
 		power[int(e.Ordinal)] = e.Power
 	}
 	if c := g.last; c != nil {
-		external := chain.Set{Members: c.Others}.Power()
 		for _, v := range c.Validators {
-			if power[v.Ordinal] = v.Power(); v.Elsewhere() {
-				power[v.Ordinal], external = 0, external+v.Power()
-			}
+			power[v.Ordinal] = v.Power()
 		}
+		external := chain.Set{Members: c.External()}.Power()
 		reachable = quorum.Power{Total: external, Live: external}
 	}
 	for o, p := range power {
