@@ -143,7 +143,7 @@ func (g *Gate) notServing(ordinal int) skipCheck {
 			return false
 		}
 		t := g.pending(ordinal)
-		if !untouched(u.Each[ordinal], t) || !workload.Ready(u.Each[ordinal].Pod) {
+		if !untouched(u.Each[ordinal], t) || !workload.Ready(u.Each[ordinal].Pod) || t.Side == plan.In {
 			return true
 		}
 		return t.Kind == v1alpha1.TransitionRotate && !(t.RemoteSigner && network.Entry(g.s.Network, ordinal).RemoteSigner)
