@@ -82,6 +82,7 @@ func (s *suite) check(name string, h history.History) {
 		fmt.Printf("%s: %d histories so far\n", s.t.Name(), s.played)
 	}
 	r := play(s.t, h, false)
+	s.storeDigest(name, r.Trace)
 	r.Statistics.Add(s.statistics)
 	if s.statistics = r.Statistics; r.Violation == nil {
 		return
