@@ -24,6 +24,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Options are the user's choices. All may be omitted.
@@ -117,13 +118,13 @@ func Propose(ctx context.Context, c *kube.Clients, o Options) (*Proposal, error)
 }
 
 // order returns who the validators of the proposed network are.
-func (a *adoption) order() workload.Order { return a.orderOf(a.network) }
+func (a *adoption) order() roster.Order { return a.orderOf(a.network) }
 
-func (a *adoption) orderOf(n *v1alpha1.ValidatorNetwork) workload.Order {
+func (a *adoption) orderOf(n *v1alpha1.ValidatorNetwork) roster.Order {
 	if a.shared != nil {
-		return workload.UnitsOf(workload.OrderOf(n), a.shared).Order
+		return workload.UnitsOf(roster.OrderOf(n), a.shared).Order
 	}
-	return workload.OrderOf(n)
+	return roster.OrderOf(n)
 }
 
 // with returns the nodes that have one of the roles.

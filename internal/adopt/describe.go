@@ -9,7 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -74,7 +74,7 @@ func (a *adoption) list(before []string) {
 		}
 		return
 	}
-	spec.Workload.StatefulSet = cmp.Or(spec.Workload.StatefulSet, workload.NamePlaceholder)
+	spec.Workload.StatefulSet = cmp.Or(spec.Workload.StatefulSet, roster.NamePlaceholder)
 	position := 0
 	for _, name := range before {
 		position = max(position, slices.Index(spec.Workload.Names, name)+1)
@@ -131,7 +131,7 @@ func (a *adoption) outOfOrder(candidate string, staked []string) error {
 
 // sharedLimit raises safety.maxValidators to the last spare of a shared StatefulSet. Every further
 // ordinal is a candidate there, so only the limit keeps out the pods that were not named.
-func (a *adoption) sharedLimit(order workload.Order, limit int) (int, error) {
+func (a *adoption) sharedLimit(order roster.Order, limit int) (int, error) {
 	for _, v := range a.with(Spare) {
 		ordinal, _ := order.Ordinal(v.name)
 		for all, _ := order.First(limit); !all.Has(ordinal); limit++ {
@@ -183,9 +183,9 @@ func (a *adoption) deriveTemplates(entries []v1alpha1.NodeSpec) {
 		return commonTemplate(order, ordinals, values, constant)
 	}
 	if order.Named() {
-		spec.Workload.StatefulSet = cmp.Or(derive(false, func(e v1alpha1.NodeSpec) string { return e.StatefulSet }), workload.NamePlaceholder)
+		spec.Workload.StatefulSet = cmp.Or(derive(false, func(e v1alpha1.NodeSpec) string { return e.StatefulSet }), roster.NamePlaceholder)
 	}
-	spec.Chain.RPC = cmp.Or(derive(false, func(e v1alpha1.NodeSpec) string { return e.RPC }), address{workload.NamePlaceholder, defaultRPCPort}.url())
+	spec.Chain.RPC = cmp.Or(derive(false, func(e v1alpha1.NodeSpec) string { return e.RPC }), address{roster.NamePlaceholder, defaultRPCPort}.url())
 	spec.Keys.Secret = cmp.Or(derive(true, func(e v1alpha1.NodeSpec) string { return e.Secret }), spec.Keys.Secret)
 	if !slices.ContainsFunc(entries, func(e v1alpha1.NodeSpec) bool { return e.ConsensusEntry == spec.Keys.ConsensusEntry }) {
 		spec.Keys.ConsensusEntry = cmp.Or(derive(true, func(e v1alpha1.NodeSpec) string { return e.ConsensusEntry }), spec.Keys.ConsensusEntry)
@@ -193,7 +193,7 @@ func (a *adoption) deriveTemplates(entries []v1alpha1.NodeSpec) {
 }
 
 // deviations returns an entry without the fields that the name templates yield.
-func (a *adoption) deviations(order workload.Order, entry v1alpha1.NodeSpec) v1alpha1.NodeSpec {
+func (a *adoption) deviations(order roster.Order, entry v1alpha1.NodeSpec) v1alpha1.NodeSpec {
 	ordinal, _ := order.Ordinal(entry.Name)
 	if entry.StatefulSet == order.StatefulSet(ordinal) {
 		entry.StatefulSet = ""

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -136,7 +137,7 @@ func (a *adoption) assignRoles(context.Context) (err error) {
 
 func (a *adoption) makeSpare(v *node) error {
 	switch {
-	case a.existing != nil && v.role == Listed && slices.Contains(workload.Retired(a.existing), v.name):
+	case a.existing != nil && v.role == Listed && slices.Contains(roster.Retired(a.existing), v.name):
 		return fault.New(fault.Config, "%s is retired, so it cannot be a spare", v.name).Hint("to stake it: kubectl rollcall reinstate %s", v.name)
 	case v.role == Listed:
 		return nil
@@ -176,16 +177,16 @@ func (a *adoption) refuseConflicts() error {
 				Hint("adopt it as a separate network with --network NAME, or exclude it with --selector")
 		}
 		var listed []string
-		var roster []v1alpha1.RosterEntry
+		var entries []v1alpha1.RosterEntry
 		if a.existing != nil {
-			listed, roster = a.existing.Spec.Workload.Names, a.existing.Status.Roster
+			listed, entries = a.existing.Spec.Workload.Names, a.existing.Status.Roster
 		}
 		if slices.Contains(listed, v.name) || slices.Contains(namesOf(a.nodes[:i]), v.name) {
 			return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s: another workload has the name %s", v.workload(), a.Network, v.name).
 				Hint("if it is the same validator, correct spec.workload.nodes; otherwise exclude it with --selector, and list it under another name")
 		}
-		for _, e := range roster {
-			if name := workload.OrderOf(a.existing).Name(int(e.Ordinal)); e.Address == v.status.Address && e.Address != "" && name != v.name {
+		for _, e := range entries {
+			if name := roster.OrderOf(a.existing).Name(int(e.Ordinal)); e.Address == v.status.Address && e.Address != "" && name != v.name {
 				return fault.New(fault.Refused, "%s runs with the consensus key of validator %s, and would double-sign beside that validator's own pod", v.workload(), name).
 					Hint("if the validator has moved, correct its entry of spec.workload.nodes: kubectl -n %s edit vnet %s", a.namespace, a.Network)
 			}

@@ -4,15 +4,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // commonTemplate returns the name template that yields the most of the values, which are given by
 // ordinal; empty if there is none. With constant, a value that several validators share counts too.
-func commonTemplate(order workload.Order, ordinals []int, values map[int]string, constant bool) (best string) {
+func commonTemplate(order roster.Order, ordinals []int, values map[int]string, constant bool) (best string) {
 	placeholders := []string{"{pod}", "{ordinal}", "{id}"}
 	if order.Named() { // a position in the list may change
-		placeholders = []string{workload.NamePlaceholder}
+		placeholders = []string{roster.NamePlaceholder}
 	}
 	most, tried := 0, map[string]bool{}
 	try := func(template string, least int) {

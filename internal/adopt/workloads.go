@@ -15,6 +15,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 const (
@@ -117,7 +118,7 @@ func (v *node) persistent() bool {
 // ownsSet reports whether Rollcall can restart the node through a StatefulSet of its own. Without
 // a persistent volume, a restart would lose the signing state.
 func (v *node) ownsSet() bool {
-	return v.set != nil && workload.Replicas(v.set) == 1 && v.pod.Name == workload.PodName(v.set.Name, 0) && v.persistent()
+	return v.set != nil && workload.Replicas(v.set) == 1 && v.pod.Name == roster.PodName(v.set.Name, 0) && v.persistent()
 }
 
 // sharedSet returns the StatefulSet that runs all the given nodes and several pods; nil if there is
@@ -127,8 +128,8 @@ func (a *adoption) sharedSet(nodes []*node) (*appsv1.StatefulSet, error) {
 	if set == nil || workload.Replicas(set) < 2 || slices.ContainsFunc(nodes, func(v *node) bool { return v.set != set || !v.persistent() }) {
 		return nil, nil
 	}
-	for _, ordinal := range workload.UnitsOf(workload.Order{}, set).Asked() {
-		name := workload.PodName(set.Name, ordinal)
+	for _, ordinal := range workload.UnitsOf(roster.Order{}, set).Asked() {
+		name := roster.PodName(set.Name, ordinal)
 		switch {
 		case a.find(name) != nil:
 		case slices.ContainsFunc(a.pods, func(p corev1.Pod) bool { return p.Name == name }):
@@ -143,8 +144,8 @@ func (a *adoption) sharedSet(nodes []*node) (*appsv1.StatefulSet, error) {
 
 // futureNode returns a pod that a shared StatefulSet does not run yet; nil if the name is not one.
 func futureNode(set *appsv1.StatefulSet, name string, port int32) *node {
-	ordinal, ok := workload.Ordinal(set.Name, name)
-	if asked := workload.UnitsOf(workload.Order{}, set).Asked(); !ok || len(asked) == 0 || ordinal <= asked[len(asked)-1] {
+	ordinal, ok := roster.Ordinal(set.Name, name)
+	if asked := workload.UnitsOf(roster.Order{}, set).Asked(); !ok || len(asked) == 0 || ordinal <= asked[len(asked)-1] {
 		return nil
 	}
 	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: *set.Spec.Template.Spec.DeepCopy()}

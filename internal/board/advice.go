@@ -16,8 +16,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -211,10 +211,10 @@ func (f *Facts) trouble(ms []member) string {
 // inspect is the command that shows more about validators that do not sign.
 func (f *Facts) inspect(ms []member) string {
 	switch m, reason, _ := f.worst(ms); {
-	case reason == census.ReasonPodMissing && workload.OrderOf(f.Network).WatchOnly(m.ordinal):
+	case reason == census.ReasonPodMissing && roster.OrderOf(f.Network).WatchOnly(m.ordinal):
 		return f.Kubectl + " events --types=Warning"
 	case reason == census.ReasonPodMissing:
-		return f.Kubectl + " describe statefulset " + workload.OrderOf(f.Network).StatefulSet(m.ordinal)
+		return f.Kubectl + " describe statefulset " + roster.OrderOf(f.Network).StatefulSet(m.ordinal)
 	case reason == census.ReasonPodCrashing:
 		return f.Kubectl + " logs " + m.pod + " --previous"
 	case reason == "" && f.Pods != nil:
@@ -237,7 +237,7 @@ func (f *Facts) resume() []Advice {
 	// The condition's reason is the name of the exit code: after these, running again helps.
 	if slices.Contains([]string{fault.TimedOut.String(), fault.Transient.String(), fault.Unexpected.String()}, stalled.Reason) {
 		a.Why += " Run it again to resume."
-		if args := plan.RetryArgs(op, workload.OrderOf(f.Network)); args != "" {
+		if args := plan.RetryArgs(op, roster.OrderOf(f.Network)); args != "" {
 			a.Run = f.Plugin + " " + args
 		}
 	}

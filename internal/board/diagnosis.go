@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -52,7 +53,7 @@ func diagnoseInside(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorN
 	if err != nil {
 		return nil, err
 	}
-	t := census.Taker{Clients: s.Clients, Network: n, Workload: workload.New(s.Clients, n), Order: workload.OrderOf(n), Adapter: a, Witnesses: witnesses}
+	t := census.Taker{Clients: s.Clients, Network: n, Workload: workload.New(s.Clients, n), Order: roster.OrderOf(n), Adapter: a, Witnesses: witnesses}
 	return t.Diagnose(ctx)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // place is where one of our validators stands.
@@ -57,7 +58,7 @@ func call(f *Facts) *roll {
 	ready := map[string]bool{}
 	halted := f.Chain.Stands && !f.Chain.Idle && f.Pods != nil
 	ours := map[string]bool{}
-	order := workload.OrderOf(f.Network)
+	order := roster.OrderOf(f.Network)
 	for i := range f.Network.Status.Roster {
 		e := &f.Network.Status.Roster[i]
 		o := int(e.Ordinal)

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -95,7 +96,7 @@ func ThroughAPIServer(c *kube.Clients, n *v1alpha1.ValidatorNetwork, ordinals []
 		e, _ := throughPod(n, ordinal) // the template is the one that was just parsed
 		return e
 	}
-	return &census.Taker{Clients: c, Network: n, Workload: workload.New(c, n), Order: workload.OrderOf(n), Adapter: a, Route: route, Witnesses: witnesses}, nil
+	return &census.Taker{Clients: c, Network: n, Workload: workload.New(c, n), Order: roster.OrderOf(n), Adapter: a, Route: route, Witnesses: witnesses}, nil
 }
 
 // outsideWay separates the requests to witnesses from those to the validators' nodes.
@@ -122,7 +123,7 @@ func throughPod(n *v1alpha1.ValidatorNetwork, ordinal int) (chain.Endpoint, erro
 		return "", err
 	}
 	port := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
-	there := url.URL{Scheme: u.Scheme, Host: workload.OrderOf(n).Pod(ordinal) + ":" + port, Path: u.Path}
+	there := url.URL{Scheme: u.Scheme, Host: roster.OrderOf(n).Pod(ordinal) + ":" + port, Path: u.Path}
 	return chain.Endpoint(there.String()), nil
 }
 

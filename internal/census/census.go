@@ -27,6 +27,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 const (
@@ -82,7 +83,7 @@ func (v Validator) Staked() bool {
 func (v Validator) Elsewhere() bool { return v.Record.Status == chain.Moved }
 
 // Elsewhere are the validators of the roster whose key another network has.
-func Elsewhere(n *v1alpha1.ValidatorNetwork) (away workload.Wanted) {
+func Elsewhere(n *v1alpha1.ValidatorNetwork) (away roster.Ordinals) {
 	for _, e := range n.Status.Roster { // by ordinal
 		if chain.Status(e.State) == chain.Moved {
 			away = append(away, int(e.Ordinal))
@@ -147,7 +148,7 @@ func (c *Census) External() []chain.Member {
 // Title names a validator in a sentence.
 func (c *Census) Title(ordinal int) string {
 	if c.Units == nil {
-		return workload.Order{}.Title(ordinal)
+		return roster.Order{}.Title(ordinal)
 	}
 	return c.Units.Order.Title(ordinal)
 }
@@ -167,7 +168,7 @@ type Taker struct {
 	Clients  *kube.Clients
 	Network  *v1alpha1.ValidatorNetwork
 	Workload workload.Workloads
-	Order    workload.Order
+	Order    roster.Order
 	Adapter  chain.Adapter
 	// Witnesses are queried besides the validators' nodes. The Adapter must be able to reach them.
 	Witnesses []Witness
@@ -204,7 +205,7 @@ func askEach[T any](ordinals []int, ask func(ordinal int) (T, error)) (map[int]T
 // Options of a census.
 type Options struct {
 	// Wanted are counted too, besides those that run and those of the roster.
-	Wanted workload.Wanted
+	Wanted roster.Ordinals
 	// Subjects are ordinals whose own nodes should not testify about consensus.
 	Subjects []int
 	// Next: the set is that of the next block, which counts while the chain waits for a

@@ -12,17 +12,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // SecretName returns the name of a validator's Secret.
 func SecretName(n *v1alpha1.ValidatorNetwork, ordinal int) string {
-	return workload.OrderOf(n).Secret(ordinal)
+	return roster.OrderOf(n).Secret(ordinal)
 }
 
 // entries are the names of a validator's entries in its Secret.
 func entries(n *v1alpha1.ValidatorNetwork, ordinal int) keys.Entries {
-	order, k := workload.OrderOf(n), n.Spec.Keys
+	order, k := roster.OrderOf(n), n.Spec.Keys
 	return keys.Entries{
 		Consensus: order.ConsensusEntry(ordinal), Public: order.Expand(k.PublicEntry, ordinal),
 		Operator: operatorEntry(n, ordinal),
@@ -38,7 +38,7 @@ func LoadKeys(n *v1alpha1.ValidatorNetwork, data map[string][]byte, source strin
 	}
 	k, err := keys.Load(data, source, ordinal, e)
 	if err != nil {
-		return k, fault.New(fault.Config, "%s: %w", workload.OrderOf(n).Title(ordinal), err)
+		return k, fault.New(fault.Config, "%s: %w", roster.OrderOf(n).Title(ordinal), err)
 	}
 	return withOperatorAddress(n, k), nil
 }
@@ -54,7 +54,7 @@ func (t *Taker) Keys(ctx context.Context, ordinals []int) (map[int]keys.Validato
 }
 
 func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
-	if key := workload.OrderOf(t.Network).PublicKey(ordinal); key != nil {
+	if key := roster.OrderOf(t.Network).PublicKey(ordinal); key != nil {
 		return withOperatorAddress(t.Network, keys.Validator{Ordinal: ordinal, Consensus: key, Source: "spec.workload.nodes"}), nil
 	}
 	name, ns := SecretName(t.Network, ordinal), t.Clients.Namespace

@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // passwordVariable holds what {password} of the nodes' RPC stands for, so that it needs
@@ -23,7 +23,7 @@ const passwordVariable = "ROLLCALL_RPC_PASSWORD"
 // Endpoint returns the RPC of a validator. Without the variable, {password} stays, and
 // the endpoint is no URL.
 func Endpoint(n *v1alpha1.ValidatorNetwork, ordinal int) chain.Endpoint {
-	order := workload.OrderOf(n)
+	order := roster.OrderOf(n)
 	rpc := order.Expand(cmp.Or(order.Node(ordinal).RPC, n.Spec.Chain.RPC), ordinal)
 	if p := os.Getenv(passwordVariable); p != "" {
 		rpc = strings.ReplaceAll(rpc, ":"+chain.Password+"@", url.UserPassword("", p).String()+"@")

@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // ErrNoOperatorKey is in the error for a transaction whose operator key is not in the cluster.
@@ -25,7 +25,7 @@ func OperatorSecretName(n *v1alpha1.ValidatorNetwork, ordinal int) string {
 	if operatorEntry(n, ordinal) == "" {
 		return ""
 	}
-	return workload.OrderOf(n).Expand(n.Spec.Keys.OperatorSecret, ordinal)
+	return roster.OrderOf(n).Expand(n.Spec.Keys.OperatorSecret, ordinal)
 }
 
 // operatorEntry is the Secret entry with a validator's operator key; empty if none is read.
@@ -33,7 +33,7 @@ func operatorEntry(n *v1alpha1.ValidatorNetwork, ordinal int) string {
 	if n.Spec.Keys.Offline {
 		return ""
 	}
-	return workload.OrderOf(n).Expand(adapters.OperatorEntry(n.Spec), ordinal)
+	return roster.OrderOf(n).Expand(adapters.OperatorEntry(n.Spec), ordinal)
 }
 
 // WithOperatorKey adds the operator key to a validator's keys, for a transaction. It returns k
@@ -63,7 +63,7 @@ func (t *Taker) WithOperatorKey(ctx context.Context, k keys.Validator) (keys.Val
 // withOperatorAddress adds the operator address that the spec or the roster has. A key in the
 // validator's own Secret is compared with the spec only: load-keys compares it with the roster.
 func withOperatorAddress(n *v1alpha1.ValidatorNetwork, k keys.Validator) keys.Validator {
-	k.OperatorAddress = n.Spec.Stake.Profile(workload.OrderOf(n).Name(k.Ordinal)).Operator
+	k.OperatorAddress = n.Spec.Stake.Profile(roster.OrderOf(n).Name(k.Ordinal)).Operator
 	if k.OperatorAddress != "" || len(k.Operator) > 0 {
 		return k
 	}

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // admit replaces a command that would be refused in the network's state, or that could not help.
-func (d *Diagnosis) admit(n *v1alpha1.ValidatorNetwork, order workload.Order, ordinals []int, reports []nodeReport) {
+func (d *Diagnosis) admit(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int, reports []nodeReport) {
 	if d.Command != "" && len(ordinals) > 0 && !slices.ContainsFunc(ordinals, func(o int) bool { return !order.WatchOnly(o) }) {
 		d.Remedy, d.Command = d.Remedy+", with the tool that manages the validators' workloads", ""
 	}

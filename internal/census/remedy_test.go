@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // fakeWorkloads lists fixed units.
@@ -30,7 +31,7 @@ func (f fakeWorkloads) List(context.Context) (*workload.Units, error) { return f
 func downNetwork(count int, status corev1.PodStatus) (*Taker, fakeChain) {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Chain.RPC, n.Spec.Workload.StatefulSet = "http://{pod}", "v"
-	units := &workload.Units{Order: workload.OrderOf(n), Each: map[int]workload.Unit{}}
+	units := &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{}}
 	a := fakeChain{nodes: map[chain.Endpoint]fakeNode{}, headAt: time.Now()}
 	for o := range count {
 		name := fmt.Sprint("v-", o)
@@ -137,7 +138,7 @@ func TestNoCommandIsAdvisedForWorkloadsThatRollcallCannotRestart(t *testing.T) {
 	n.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"a"}, Nodes: []v1alpha1.NodeSpec{{Name: "a", Selector: "app=a"}}}
 	for _, command := range []string{"recover", "upgrade IMAGE"} {
 		d := &Diagnosis{Command: command}
-		d.admit(n, workload.OrderOf(n), []int{0}, nil)
+		d.admit(n, roster.OrderOf(n), []int{0}, nil)
 		require.Empty(t, d.Command)
 		require.Contains(t, d.Remedy, "the tool that manages")
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
@@ -65,7 +65,7 @@ func TestAKeyChangeIsRefusedWhereAKubeletMayServeAStaleSecret(t *testing.T) {
 			n := &v1alpha1.ValidatorNetwork{}
 			n.Spec.Workload.StatefulSet, n.Spec.Keys.Secret = "validator", "{pod}-keys"
 			n.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 0}, {Ordinal: 1}, {Ordinal: 2}}
-			taker := census.Taker{Clients: site.Clients(t, "test"), Network: n, Order: workload.OrderOf(n)}
+			taker := census.Taker{Clients: site.Clients(t, "test"), Network: n, Order: roster.OrderOf(n)}
 			err := taker.RefuseStaleKey(t.Context(), 0)
 			if scene.want == "" {
 				require.NoError(t, err)

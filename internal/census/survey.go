@@ -12,6 +12,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // nodeReport is what a diagnosis knows about one validator.
@@ -35,7 +36,7 @@ func (t *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
 		return nil, err
 	}
 	pods := units.Pods()
-	running := workload.Wanted(slices.Sorted(maps.Keys(pods))).Without(Elsewhere(t.Network))
+	running := roster.Ordinals(slices.Sorted(maps.Keys(pods))).Without(Elsewhere(t.Network))
 	nodes, _ := t.Nodes(ctx, running)   // a node that does not respond is a finding
 	witnesses, _ := t.AskWitnesses(ctx) // a census reports a witness of another chain
 	power, total := t.votingPower(ctx, nodes, witnesses)

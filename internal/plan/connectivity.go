@@ -12,13 +12,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // DependentsError is in the refusal of a restart that would disconnect validators which the quorum needs.
 type DependentsError struct {
 	// Dependents sign, and reach the other validators only through the one that was to be restarted.
-	Dependents workload.Wanted
+	Dependents roster.Ordinals
 	text       string
 }
 
@@ -27,12 +27,12 @@ func (e *DependentsError) Error() string { return e.text }
 // reach is the group of validators with the most signing power, once some nodes are stopped.
 type reach struct {
 	quorum.Power
-	ordinals workload.Wanted
+	ordinals roster.Ordinals
 }
 
 // strongestGroup counts the external validators for any group with a peer outside, because no report
 // shows which peer is theirs.
-func strongestGroup(c *census.Census, assume mesh.Assumption, stopped workload.Wanted) reach {
+func strongestGroup(c *census.Census, assume mesh.Assumption, stopped roster.Ordinals) reach {
 	signing := map[int]int64{}
 	for _, v := range c.Validators {
 		if c.Alive(v.Identity.Address) {
@@ -63,7 +63,7 @@ func strongestGroup(c *census.Census, assume mesh.Assumption, stopped workload.W
 
 // connectedWithout returns the strongest group without some validators. The outside is assumed to be
 // connected, unless the reported connections carry the quorum and the stop would break them.
-func connectedWithout(c *census.Census, stopped workload.Wanted) reach {
+func connectedWithout(c *census.Census, stopped roster.Ordinals) reach {
 	before, after := strongestGroup(c, mesh.Reported, nil), strongestGroup(c, mesh.Reported, stopped)
 	if separated := before.ordinals.Without(stopped).Without(after.ordinals); before.OK() && (after.OK() || len(separated) > 0) {
 		return after
@@ -83,7 +83,7 @@ func relaysNothing(c *census.Census, batch ...census.Validator) bool {
 	return staysConnected(c, batch...) || !staysConnected(c)
 }
 
-func ordinalsOf(batch []census.Validator) (ordinals workload.Wanted) {
+func ordinalsOf(batch []census.Validator) (ordinals roster.Ordinals) {
 	for _, v := range batch {
 		ordinals = append(ordinals, v.Ordinal)
 	}
@@ -101,8 +101,8 @@ func connectedPrefix(c *census.Census, batch []census.Validator, allowed func(*c
 
 // refuseDisconnect is the error for a validator without which no quorum is connected.
 func refuseDisconnect(c *census.Census, v census.Validator) error {
-	left := connectedWithout(c, workload.Wanted{v.Ordinal})
-	var dependents, unknown workload.Wanted
+	left := connectedWithout(c, roster.Ordinals{v.Ordinal})
+	var dependents, unknown roster.Ordinals
 	for _, other := range c.Validators {
 		switch _, reported := c.Mesh[other.Ordinal]; {
 		case other.Ordinal == v.Ordinal || other.Member == nil || !c.Alive(other.Identity.Address) || left.ordinals.Has(other.Ordinal):
@@ -146,7 +146,7 @@ func Redial(n *v1alpha1.ValidatorNetwork, c *census.Census, refusal error, tried
 
 // CutOff returns the groups that cannot be contributing to blocks: they have no peer outside the
 // group, and too little power to decide alone. power has the validators' voting power by ordinal.
-func CutOff(m mesh.Mesh, power map[int]int64, total int64) (groups []workload.Wanted) {
+func CutOff(m mesh.Mesh, power map[int]int64, total int64) (groups []roster.Ordinals) {
 	for _, g := range m.Groups(mesh.OutsideConnected) {
 		within := quorum.Power{Total: total}
 		for _, o := range g.Ordinals {
@@ -156,6 +156,6 @@ func CutOff(m mesh.Mesh, power map[int]int64, total int64) (groups []workload.Wa
 			groups = append(groups, g.Ordinals)
 		}
 	}
-	slices.SortStableFunc(groups, func(a, b workload.Wanted) int { return cmp.Compare(len(a), len(b)) })
+	slices.SortStableFunc(groups, func(a, b roster.Ordinals) int { return cmp.Compare(len(a), len(b)) })
 	return groups
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // connected returns the census of signing validators of equal power. Their nodes have their ordinals as
@@ -22,7 +23,7 @@ func connected(peers ...string) (*v1alpha1.ValidatorNetwork, *census.Census) {
 	n.Spec.Workload.StatefulSet = "validator"
 	votes, total := map[string]chain.Vote{}, int64(100*len(peers))
 	c := &census.Census{
-		Units: &workload.Units{Order: workload.OrderOf(n)}, Mesh: mesh.Mesh{}, Power: quorum.Power{Total: total, Live: total},
+		Units: &workload.Units{Order: roster.OrderOf(n)}, Mesh: mesh.Mesh{}, Power: quorum.Power{Total: total, Live: total},
 		Commits: []chain.Commit{{Votes: votes}, {Votes: votes}, {Votes: votes}},
 	}
 	for o, list := range peers {
@@ -44,17 +45,17 @@ func TestAQuorumStaysConnectedDuringARestart(t *testing.T) {
 	t.Parallel()
 	for name, k := range map[string]struct {
 		peers   []string
-		left    workload.Wanted
-		next    workload.Wanted
+		left    roster.Ordinals
+		next    roster.Ordinals
 		refusal string
 	}{
-		"a full mesh":                      {peers: []string{"1 2 3", "0 2 3", "0 1 3", "0 1 2"}, left: workload.Wanted{0, 1}, next: workload.Wanted{0}},
-		"the center of a star goes last":   {peers: []string{"1 2 3", "0", "0", "0"}, left: workload.Wanted{0, 1}, next: workload.Wanted{1}},
-		"only the center is left":          {peers: []string{"3", "3", "3", "0 1 2"}, left: workload.Wanted{3}, refusal: "kubectl rollcall roll validator-1 validator-2"},
-		"a sentry for each validator":      {peers: []string{"a", "b", "c", "d"}, left: workload.Wanted{0}, next: workload.Wanted{0}},
-		"full nodes connect no validators": {peers: []string{"3 a", "3 b", "3 c", "0 1 2"}, left: workload.Wanted{3}, refusal: "it is the only connection of"},
-		"a shared sentry":                  {peers: []string{"3 s", "3 s", "3 s", "0 1 2"}, left: workload.Wanted{3}, next: workload.Wanted{3}},
-		"a node that does not respond":     {peers: []string{"1 2 3", "0 2 3", "0 1 3", "-"}, left: workload.Wanted{0}, refusal: "the peers of validator-3 are unknown"},
+		"a full mesh":                      {peers: []string{"1 2 3", "0 2 3", "0 1 3", "0 1 2"}, left: roster.Ordinals{0, 1}, next: roster.Ordinals{0}},
+		"the center of a star goes last":   {peers: []string{"1 2 3", "0", "0", "0"}, left: roster.Ordinals{0, 1}, next: roster.Ordinals{1}},
+		"only the center is left":          {peers: []string{"3", "3", "3", "0 1 2"}, left: roster.Ordinals{3}, refusal: "kubectl rollcall roll validator-1 validator-2"},
+		"a sentry for each validator":      {peers: []string{"a", "b", "c", "d"}, left: roster.Ordinals{0}, next: roster.Ordinals{0}},
+		"full nodes connect no validators": {peers: []string{"3 a", "3 b", "3 c", "0 1 2"}, left: roster.Ordinals{3}, refusal: "it is the only connection of"},
+		"a shared sentry":                  {peers: []string{"3 s", "3 s", "3 s", "0 1 2"}, left: roster.Ordinals{3}, next: roster.Ordinals{3}},
+		"a node that does not respond":     {peers: []string{"1 2 3", "0 2 3", "0 1 3", "-"}, left: roster.Ordinals{0}, refusal: "the peers of validator-3 are unknown"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -5,11 +5,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // RefuseCopy returns why a validator's own StatefulSet must not be started or copied from
 // spec.workload.template now: its image is staged for an upgrade, so the node could not start.
-func RefuseCopy(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals workload.Wanted) error {
+func RefuseCopy(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster.Ordinals) error {
 	if u.CopyImage == "" || control.Disabled("staged-copy") {
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Delegation is the stake of other accounts with a validator that leaves.
@@ -19,13 +19,13 @@ type Delegation struct {
 
 // Removed returns the validators whose removal affects delegators. Those of a tombstoned
 // validator have already stopped earning rewards.
-func Removed(c *census.Census, wanted workload.Wanted) []census.Validator {
+func Removed(c *census.Census, wanted roster.Ordinals) []census.Validator {
 	return slices.DeleteFunc(Leaving(c, wanted), func(v census.Validator) bool { return v.Record.Status == chain.Tombstoned })
 }
 
 // ProtectDelegations returns an error if the network protects delegations, and a run that the user
 // has not confirmed would remove a validator.
-func ProtectDelegations(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted workload.Wanted, confirmed bool) error {
+func ProtectDelegations(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals, confirmed bool) error {
 	if !n.Spec.Safety.ProtectDelegations || confirmed || control.Disabled("protect-delegations") {
 		return nil
 	}

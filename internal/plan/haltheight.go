@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // HaltUpgrade returns the entry of spec.upgrades for an upgrade at a halt height.
@@ -34,7 +35,7 @@ type HaltHeightChange struct {
 	// removes it, because the nodes without it would execute that block with the previous binary.
 	Abandoned int64
 	// Templates and Pods are the validators whose pod template, or pod, has another value.
-	Templates, Pods workload.Wanted
+	Templates, Pods roster.Ordinals
 }
 
 // Empty reports whether all nodes have the right halt height.
@@ -42,7 +43,7 @@ func (h HaltHeightChange) Empty() bool { return len(h.Templates)+len(h.Pods) == 
 
 // PendingHaltHeight compares the nodes' halt height with spec.upgrades. It is empty on a halted
 // chain, where no roll is possible. The setting of a started upgrade leaves with that upgrade.
-func PendingHaltHeight(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted workload.Wanted) HaltHeightChange {
+func PendingHaltHeight(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals) HaltHeightChange {
 	height := NextHaltHeight(n, c.Height)
 	if c.Halted() {
 		return HaltHeightChange{Height: height}
@@ -70,7 +71,7 @@ func restartBlocks(n *v1alpha1.ValidatorNetwork, c *census.Census, pods int) int
 	return int64(time.Duration(pods) * each / c.Interval)
 }
 
-func changeTo(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted workload.Wanted, height int64) HaltHeightChange {
+func changeTo(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals, height int64) HaltHeightChange {
 	h := HaltHeightChange{Height: height}
 	// The record of an upgrade is one block higher if its nodes halted late.
 	wrong := func(height int64) bool {

@@ -13,17 +13,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func TestTheDirectionOfAnUnfinishedHaltHeight(t *testing.T) {
 	t.Parallel()
 	const height = 1000 // a restart takes 15 blocks
-	all := workload.Wanted{0, 1, 2, 3, 4}
+	all := roster.Ordinals{0, 1, 2, 3, 4}
 	for name, c := range map[string]struct {
 		having    int
 		left      int64
 		abandoned bool
-		restarts  workload.Wanted
+		restarts  roster.Ordinals
 	}{
 		"time for every restart":            {having: 2, left: 75, restarts: all[2:]},
 		"time only for the way back":        {having: 2, left: 74, abandoned: true, restarts: all[:2]},

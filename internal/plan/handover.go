@@ -9,8 +9,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Silence is for how many blocks a key signs nothing before another process may start with it.
@@ -81,7 +81,7 @@ func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old 
 
 // MakeArrival plans what the new one of two networks does: to run a node without the key or,
 // once the old one has let go, with it.
-func MakeArrival(order workload.Order, m Moving, id chain.Identity, wanted, running int) *Plan {
+func MakeArrival(order roster.Order, m Moving, id chain.Identity, wanted, running int) *Plan {
 	what := "none: runs without the key"
 	if m.Floor > 0 {
 		what = "new signer"
@@ -95,7 +95,7 @@ func MakeArrival(order workload.Order, m Moving, id chain.Identity, wanted, runn
 // mayBeSilent refuses the silence of a validator that signs, for as many blocks as something
 // needs, if the chain or the validator can't bear that.
 func mayBeSilent(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Validator, mayMiss, need int64, what string) error {
-	_, waitFor, err := NextRestart(n, c, workload.Wanted{v.Ordinal}, 1)
+	_, waitFor, err := NextRestart(n, c, roster.Ordinals{v.Ordinal}, 1)
 	if err != nil {
 		return err
 	}

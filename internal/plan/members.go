@@ -8,12 +8,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Holders returns the validators that have a stake or are in the consensus set, and are not
 // retired. A tombstoned validator is left out, because its record remains after it has left.
-func Holders(c *census.Census) (holders workload.Wanted) {
+func Holders(c *census.Census) (holders roster.Ordinals) {
 	for _, v := range c.Validators {
 		staked := v.Staked() && v.Record.Status != chain.Tombstoned
 		if (staked || v.Member != nil || v.Elsewhere()) && !c.Units.Order.IsRetired(v.Ordinal) {
@@ -50,7 +50,7 @@ func Contradiction(c *census.Census) *fault.Error {
 // CheckFirstPlan refuses a plan for a network without accepted members that would move the stake
 // of a validator by accident. explicit is true when the run was given its count as a parameter.
 // order is the run's order, in which the validators that it names are retired.
-func CheckFirstPlan(c *census.Census, order workload.Order, wanted workload.Wanted, explicit bool) error {
+func CheckFirstPlan(c *census.Census, order roster.Order, wanted roster.Ordinals, explicit bool) error {
 	if order.HasMembers() {
 		return nil
 	}

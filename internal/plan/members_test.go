@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func TestTheFirstPlanMustMatchTheChain(t *testing.T) {
@@ -40,7 +41,7 @@ func TestTheFirstPlanMustMatchTheChain(t *testing.T) {
 			t.Parallel()
 			n := &v1alpha1.ValidatorNetwork{}
 			n.Spec.Workload, n.Spec.Retired = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"a", "b", "c", "d"}}, c.retired
-			found := &census.Census{Units: &workload.Units{Order: workload.OrderOf(n)}}
+			found := &census.Census{Units: &workload.Units{Order: roster.OrderOf(n)}}
 			for o, state := range c.states {
 				found.Validators = append(found.Validators, census.Validator{Ordinal: o, Record: chain.Record{Status: state}})
 			}

@@ -16,8 +16,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Change is what happens to one validator.
@@ -87,7 +87,7 @@ func (p *Plan) Empty() bool {
 
 // Joining returns the wanted validators that aren't in consensus yet. Those that are bonded
 // already and only wait for the set to change are left out, and those whose key another network has.
-func Joining(c *census.Census, wanted workload.Wanted) (out []census.Validator) {
+func Joining(c *census.Census, wanted roster.Ordinals) (out []census.Validator) {
 	for _, v := range c.Validators {
 		if wanted.Has(v.Ordinal) && v.Member == nil && v.Record.Status != chain.Bonded && !v.Elsewhere() {
 			out = append(out, v)
@@ -109,7 +109,7 @@ func JoinPower(v census.Validator, stake int64) int64 {
 }
 
 // Leaving returns the validators that aren't wanted and still have a stake.
-func Leaving(c *census.Census, wanted workload.Wanted) (out []census.Validator) {
+func Leaving(c *census.Census, wanted roster.Ordinals) (out []census.Validator) {
 	for _, v := range c.Validators {
 		if !wanted.Has(v.Ordinal) && v.Staked() {
 			out = append(out, v)
@@ -167,7 +167,7 @@ func Budget(s v1alpha1.SafetySpec) int {
 }
 
 // Replacing reports whether a former member still has its stake while its replacement has none.
-func Replacing(c *census.Census, wanted workload.Wanted) bool {
+func Replacing(c *census.Census, wanted roster.Ordinals) bool {
 	order, members := c.Units.Order, c.Units.Order.Members()
 	former := func(v census.Validator) bool {
 		return v.Member != nil && (order.IsRetired(v.Ordinal) || order.HasMembers() && !members.Has(v.Ordinal))
@@ -181,7 +181,7 @@ func Replacing(c *census.Census, wanted workload.Wanted) bool {
 
 // Direction checks that a scale-up or a scale-down moves towards wanted. A scale-up stops no pod,
 // so it may stake a replacement although surplus pods are running.
-func Direction(op string, c *census.Census, wanted workload.Wanted) error {
+func Direction(op string, c *census.Census, wanted roster.Ordinals) error {
 	switch count, running := len(wanted), c.Running(); {
 	case op == operation.ScaleUp && count < running && !Replacing(c, wanted):
 		return fault.New(fault.Config, "scale-up to %d: %d validators are already running", count, running).
@@ -194,7 +194,7 @@ func Direction(op string, c *census.Census, wanted workload.Wanted) error {
 }
 
 // Make plans an operation. power is the voting power of one new stake.
-func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted workload.Wanted, power int64) (*Plan, error) {
+func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted roster.Ordinals, power int64) (*Plan, error) {
 	p := &Plan{Operation: op, Wanted: len(wanted), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String()}
 	if err := Direction(op, c, wanted); err != nil {
 		return nil, err
@@ -248,7 +248,7 @@ func listed(c *census.Census) error {
 }
 
 // pods says which pods start and stop, and which ones run on without a stake.
-func (p *Plan) pods(c *census.Census, wanted workload.Wanted) {
+func (p *Plan) pods(c *census.Census, wanted roster.Ordinals) {
 	order, asked, after := c.Units.Order, c.Units.Asked(), c.Units.After(wanted)
 	for _, o := range after.Without(asked) {
 		p.Added = append(p.Added, order.Name(o))
@@ -289,14 +289,14 @@ func (p *Plan) estimate(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 
 // Admit says which transaction brings a validator in, or why none may.
 func Admit(n *v1alpha1.ValidatorNetwork, v census.Validator) (string, error) {
-	title := workload.OrderOf(n).Title(v.Ordinal)
+	title := roster.OrderOf(n).Title(v.Ordinal)
 	switch v.Record.Status {
 	case chain.Tombstoned:
-		return "", refuseTombstoned(workload.OrderOf(n), v.Ordinal)
+		return "", refuseTombstoned(roster.OrderOf(n), v.Ordinal)
 	case chain.Jailed:
 		if !n.Spec.Safety.Unjail {
 			return "", fault.New(fault.Refused, "%s is jailed", title).
-				Hint("fix the cause, then run kubectl rollcall unjail %s, or set spec.safety.unjail: true", workload.OrderOf(n).Name(v.Ordinal))
+				Hint("fix the cause, then run kubectl rollcall unjail %s, or set spec.safety.unjail: true", roster.OrderOf(n).Name(v.Ordinal))
 		}
 		return "unjail", nil
 	case chain.Waiting:

@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // power of every validator of the tests unless they say otherwise.
@@ -44,13 +45,13 @@ func running(n int) facts {
 }
 
 func unitsOf(s *appsv1.StatefulSet) *workload.Units {
-	return workload.UnitsOf(workload.OrderOf(network()), s)
+	return workload.UnitsOf(roster.OrderOf(network()), s)
 }
 
 // first is so many validators from ordinal 0 on.
-func first(t *testing.T, count int) workload.Wanted {
+func first(t *testing.T, count int) roster.Ordinals {
 	t.Helper()
-	w, err := workload.Order{}.First(count)
+	w, err := roster.Order{}.First(count)
 	require.NoError(t, err)
 	return w
 }
@@ -256,20 +257,20 @@ func TestParticularValidatorsLeave(t *testing.T) {
 	for name, c := range map[string]struct {
 		facts        facts
 		op           string
-		wanted       workload.Wanted
+		wanted       roster.Ordinals
 		txs, batches string
 		added, idle  []string
 	}{
 		"the third of five": {
-			facts: running(5), op: "remove", wanted: workload.Wanted{0, 1, 3, 4},
+			facts: running(5), op: "remove", wanted: roster.Ordinals{0, 1, 3, 4},
 			txs: "unstake validator-2", batches: "2", idle: []string{"validator-2"},
 		},
 		"another one comes first": {
-			facts: running(5).add(5, chain.Unstaked), op: "replace", wanted: workload.Wanted{0, 1, 3, 4, 5},
+			facts: running(5).add(5, chain.Unstaked), op: "replace", wanted: roster.Ordinals{0, 1, 3, 4, 5},
 			txs: "stake validator-5, unstake validator-2", batches: "5|2", added: []string{"validator-5"}, idle: []string{"validator-2"},
 		},
 		"four are enough when a fifth comes first": {
-			facts: running(4).add(4, chain.Unstaked), op: "replace", wanted: workload.Wanted{1, 2, 3, 4},
+			facts: running(4).add(4, chain.Unstaked), op: "replace", wanted: roster.Ordinals{1, 2, 3, 4},
 			txs: "stake validator-4, unstake validator-0", batches: "4|0", added: []string{"validator-4"}, idle: []string{"validator-0"},
 		},
 	} {

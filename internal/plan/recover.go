@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Recovering is the restart of a halted chain.
@@ -31,8 +32,8 @@ func InSet(e v1alpha1.RosterEntry) bool {
 
 // MissingPods returns the validators whose pods must be started so that every member of the
 // consensus set has one. It is empty where another tool starts the pods.
-func MissingPods(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted workload.Wanted) workload.Wanted {
-	var members workload.Wanted
+func MissingPods(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted roster.Ordinals) roster.Ordinals {
+	var members roster.Ordinals
 	for _, e := range n.Status.Roster {
 		if o := int(e.Ordinal); InSet(e) && (wanted.Has(o) || chain.Status(e.State) == chain.Bonded) {
 			members = append(members, o)
@@ -43,7 +44,7 @@ func MissingPods(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted workloa
 
 // Recovered returns the validators that a recovery restarts or starts. A validator keeps its pod
 // while its key or its data is being replaced, and while it needs the binary from before an upgrade.
-func Recovered(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted workload.Wanted) (all workload.Wanted) {
+func Recovered(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted roster.Ordinals) (all roster.Ordinals) {
 	pods := u.Asked().And(MissingPods(n, u, wanted))
 	for _, e := range n.Status.Roster {
 		o, t := int(e.Ordinal), e.Transition
@@ -56,7 +57,7 @@ func Recovered(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted workload.
 }
 
 // RefuseRecovery returns why the validators must not get their pod template with an image.
-func RefuseRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals workload.Wanted, image string) error {
+func RefuseRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster.Ordinals, image string) error {
 	if len(n.Status.Upgrades) > 0 && !n.Status.Upgrades[0].Applied {
 		return fault.New(fault.Refused, "upgrade %q has started and is not applied", n.Status.Upgrades[0].Name).
 			Hint("finish it, with another image if necessary: kubectl rollcall upgrade IMAGE")
@@ -85,7 +86,7 @@ func RefuseRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals wo
 }
 
 // MakeRecovery plans the restart of a chain that is halted at a height; 0 if no node responds.
-func MakeRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals workload.Wanted, height int64, r Recovering) *Plan {
+func MakeRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster.Ordinals, height int64, r Recovering) *Plan {
 	p := &Plan{Operation: operation.Recover, Wanted: len(ordinals), Replicas: len(u.Asked()), Height: height, Recovering: &r}
 	for _, e := range n.Status.Roster {
 		o, what := int(e.Ordinal), "restart"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func rostered(count int) *v1alpha1.ValidatorNetwork {
@@ -23,12 +23,12 @@ func TestWhomARecoveryRestarts(t *testing.T) {
 	t.Parallel()
 	n, u := rostered(5), running(5).replicas(1).Units
 	n.Status.Roster[4] = v1alpha1.RosterEntry{Ordinal: 4, State: "Unbonding", JoinedHeight: 1, LeftHeight: 90}
-	require.Equal(t, workload.Wanted{1, 2, 3}, plan.MissingPods(n, u, first(t, 4)))
-	require.Equal(t, workload.Wanted{0, 1, 2, 3}, plan.Recovered(n, u, first(t, 4)))
+	require.Equal(t, roster.Ordinals{1, 2, 3}, plan.MissingPods(n, u, first(t, 4)))
+	require.Equal(t, roster.Ordinals{0, 1, 2, 3}, plan.Recovered(n, u, first(t, 4)))
 
 	n.Status.Roster[1].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionHandover}
 	n.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart}
-	require.Equal(t, workload.Wanted{0, 2, 3}, plan.Recovered(n, u, first(t, 4)), "only a handover may restart a validator whose key moves")
+	require.Equal(t, roster.Ordinals{0, 2, 3}, plan.Recovered(n, u, first(t, 4)), "only a handover may restart a validator whose key moves")
 }
 
 func TestARecoveryDoesNotInterruptAnUpgrade(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Request is what a run was told to restart, or to upgrade to.
@@ -39,7 +39,7 @@ const MaxRecord = 8192
 
 // Subject returns the validator of a rotation, a handover or a resync. The plan's name counts, because an
 // edit of spec.workload.names changes ordinals.
-func (p *Plan) Subject(order workload.Order) int {
+func (p *Plan) Subject(order roster.Order) int {
 	if o, ok := order.Ordinal(p.Changes[0].Pod); ok {
 		return o
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // UpgradeEntry returns the entry of spec.upgrades with a name, or nil.
@@ -66,7 +67,7 @@ func NextPredates(n *v1alpha1.ValidatorNetwork, u workload.Unit) *v1alpha1.Upgra
 }
 
 // FailedBefore reports whether a validator lacks a template that has failed before.
-func FailedBefore(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinals workload.Wanted) bool {
+func FailedBefore(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinals roster.Ordinals) bool {
 	return slices.ContainsFunc(ordinals, func(o int) bool {
 		return units.Each[o].Old && slices.Contains(n.Status.FailedRevisions, units.Each[o].Template)
 	})

@@ -15,12 +15,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Rolling is what a roll is to restart. It is recorded, so that a run that follows a killed
 // one leaves out who has been restarted already.
 type Rolling struct {
-	Ordinals workload.Wanted `json:"ordinals"`
+	Ordinals roster.Ordinals `json:"ordinals"`
 	// Fresh: the pods are to get the present template. Otherwise they are only restarted.
 	Fresh bool `json:"fresh"`
 	// NoRollback keeps the template on a validator that does not sign with it.
@@ -36,7 +37,7 @@ type Rolling struct {
 }
 
 // Left are the validators that are still to be restarted.
-func (r Rolling) Left(c *census.Census) (left workload.Wanted) {
+func (r Rolling) Left(c *census.Census) (left roster.Ordinals) {
 	for _, o := range r.Ordinals {
 		unit := c.Units.Each[o]
 		done := unit.Pod != nil && unit.Pod.DeletionTimestamp == nil && unit.Pod.CreationTimestamp.After(r.Since)
@@ -68,8 +69,8 @@ func (r Rolling) Rest(c *census.Census) Rolling {
 // Covered returns the validators that a new template must reach: the desired ones, and every
 // other pod of a shared StatefulSet or with a stake. Kubernetes advances a StatefulSet's current
 // revision only when all of its pods are updated.
-func Covered(c *census.Census, wanted workload.Wanted) workload.Wanted {
-	var others workload.Wanted
+func Covered(c *census.Census, wanted roster.Ordinals) roster.Ordinals {
+	var others roster.Ordinals
 	for _, v := range c.Validators {
 		if c.Units.Each[v.Ordinal].Asked && (c.Units.Set != nil || v.Staked()) && !control.Disabled("roll-idle-pods") {
 			others = append(others, v.Ordinal)
@@ -80,9 +81,9 @@ func Covered(c *census.Census, wanted workload.Wanted) workload.Wanted {
 
 // StartRoll decides which validators are restarted: the named ones; else those that lack the
 // template; else all desired ones. before is what an unfinished roll has recorded.
-func StartRoll(c *census.Census, wanted, named workload.Wanted, before *Rolling) Rolling {
+func StartRoll(c *census.Census, wanted, named roster.Ordinals, before *Rolling) Rolling {
 	r := Rolling{Ordinals: named}
-	var old workload.Wanted
+	var old roster.Ordinals
 	for _, o := range Covered(c, wanted) {
 		if c.Units.Each[o].Old {
 			old = append(old, o)
@@ -114,7 +115,7 @@ func StartRoll(c *census.Census, wanted, named workload.Wanted, before *Rolling)
 // away; then those outside of the set; then the others, the weakest first, and of equal ones
 // those that joined first: later ones often know the network through them. No validator that
 // signs is restarted while another member of this deployment is not Available.
-func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left workload.Wanted, atOnce operation.AtOnce) (batch []census.Validator, waitFor string, refusal error) {
+func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals, atOnce operation.AtOnce) (batch []census.Validator, waitFor string, refusal error) {
 	var silent, outside, signing, unavailable []census.Validator
 	for _, v := range c.Validators {
 		switch {
@@ -196,7 +197,7 @@ func dependable(c *census.Census, v census.Validator) bool {
 
 // RefuseRestart returns why the chain cannot spare one validator now.
 func RefuseRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, ordinal int) error {
-	_, waitFor, err := NextRestart(n, c, workload.Wanted{ordinal}, 1)
+	_, waitFor, err := NextRestart(n, c, roster.Ordinals{ordinal}, 1)
 	if waitFor != "" {
 		return fault.New(fault.Refused, "%s cannot be restarted safely: waited for %s", c.Title(ordinal), waitFor).Hint("kubectl rollcall status")
 	}
@@ -206,7 +207,7 @@ func RefuseRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, ordinal int) 
 // RestartsWhileHalted returns the validators that may be restarted on a halted chain: those whose
 // pods are not ready. They go together, since no block can prove one of them alone. A ready node
 // may be one that the chain needs to continue.
-func RestartsWhileHalted(c *census.Census, left workload.Wanted) (batch []census.Validator, refusal error) {
+func RestartsWhileHalted(c *census.Census, left roster.Ordinals) (batch []census.Validator, refusal error) {
 	for _, v := range c.Validators {
 		if left.Has(v.Ordinal) && v.Pod != nil && !workload.Ready(v.Pod) {
 			batch = append(batch, v)
@@ -282,7 +283,7 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce 
 		}
 		var down int64
 		for _, v := range batch {
-			left = left.Without(workload.Wanted{v.Ordinal})
+			left = left.Without(roster.Ordinals{v.Ordinal})
 			if v.Member != nil && c.Alive(v.Identity.Address) {
 				down += v.Power()
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // born gives each validator a pod that was made so many minutes after midnight; a negative
@@ -44,24 +45,24 @@ func (f facts) deleted(o int) facts {
 
 func TestWhoIsRestarted(t *testing.T) {
 	t.Parallel()
-	done := &plan.Rolling{Ordinals: workload.Wanted{0, 1, 2, 3}, Since: time.Date(2026, 1, 1, 0, 5, 0, 0, time.UTC)}
+	done := &plan.Rolling{Ordinals: roster.Ordinals{0, 1, 2, 3}, Since: time.Date(2026, 1, 1, 0, 5, 0, 0, time.UTC)}
 	for name, c := range map[string]struct {
 		facts  facts
-		named  workload.Wanted
+		named  roster.Ordinals
 		before *plan.Rolling
-		left   workload.Wanted
+		left   roster.Ordinals
 		fresh  bool
 	}{
-		"all":                             {facts: running(4).born(1, 2, 3, 4), left: workload.Wanted{0, 1, 2, 3}},
-		"those without the new template":  {facts: running(4).born(1, -2, 3, -4), left: workload.Wanted{1, 3}, fresh: true},
-		"an idle pod, too":                {facts: running(4).add(4, chain.Unstaked).born(1, 2, 3, -4, -5), left: workload.Wanted{3, 4}, fresh: true},
-		"one that is named":               {facts: running(4).born(1, 2, 3, 4), named: workload.Wanted{2}, left: workload.Wanted{2}},
-		"those that a killed run left":    {facts: running(4).born(1, 2, 6, 7), before: done, left: workload.Wanted{0, 1}},
-		"all again when nothing was left": {facts: running(4).born(6, 7, 8, 9), before: done, left: workload.Wanted{0, 1, 2, 3}},
+		"all":                             {facts: running(4).born(1, 2, 3, 4), left: roster.Ordinals{0, 1, 2, 3}},
+		"those without the new template":  {facts: running(4).born(1, -2, 3, -4), left: roster.Ordinals{1, 3}, fresh: true},
+		"an idle pod, too":                {facts: running(4).add(4, chain.Unstaked).born(1, 2, 3, -4, -5), left: roster.Ordinals{3, 4}, fresh: true},
+		"one that is named":               {facts: running(4).born(1, 2, 3, 4), named: roster.Ordinals{2}, left: roster.Ordinals{2}},
+		"those that a killed run left":    {facts: running(4).born(1, 2, 6, 7), before: done, left: roster.Ordinals{0, 1}},
+		"all again when nothing was left": {facts: running(4).born(6, 7, 8, 9), before: done, left: roster.Ordinals{0, 1, 2, 3}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := plan.StartRoll(c.facts.Census, workload.Wanted{0, 1, 2, 3}, c.named, c.before)
+			r := plan.StartRoll(c.facts.Census, roster.Ordinals{0, 1, 2, 3}, c.named, c.before)
 			require.Equal(t, c.left, r.Left(c.facts.Census))
 			require.Equal(t, c.fresh, r.Fresh)
 		})
@@ -70,16 +71,16 @@ func TestWhoIsRestarted(t *testing.T) {
 
 func TestWhatAKilledRollLeft(t *testing.T) {
 	t.Parallel()
-	plain := plan.Rolling{Ordinals: workload.Wanted{0, 1, 2}, Since: time.Date(2026, 1, 1, 0, 5, 0, 0, time.UTC)}
-	fresh := plan.Rolling{Ordinals: workload.Wanted{0, 1, 2}, Fresh: true}
+	plain := plan.Rolling{Ordinals: roster.Ordinals{0, 1, 2}, Since: time.Date(2026, 1, 1, 0, 5, 0, 0, time.UTC)}
+	fresh := plan.Rolling{Ordinals: roster.Ordinals{0, 1, 2}, Fresh: true}
 	for name, c := range map[string]struct {
 		before plan.Rolling
 		facts  facts
-		left   workload.Wanted
+		left   roster.Ordinals
 	}{
-		"of a restart":                         {plain, running(4).born(1, 6, 3, 4), workload.Wanted{0, 2}},
+		"of a restart":                         {plain, running(4).born(1, 6, 3, 4), roster.Ordinals{0, 2}},
 		"of a restart, and nobody else":        {plain, running(4).born(6, 7, 8, 4), nil},
-		"of a template":                        {fresh, running(4).born(-1, 6, -3, -4), workload.Wanted{0, 2}},
+		"of a template":                        {fresh, running(4).born(-1, 6, -3, -4), roster.Ordinals{0, 2}},
 		"of a template, and nobody else":       {fresh, running(4).born(6, 7, 8, -4), nil},
 		"a template that came meanwhile waits": {plain, running(4).born(6, -7, -8, -4), nil},
 	} {
@@ -94,10 +95,10 @@ func TestWhatAKilledRollLeft(t *testing.T) {
 
 func TestTheNextRestart(t *testing.T) {
 	t.Parallel()
-	all := workload.Wanted{0, 1, 2, 3, 4, 5, 6}
+	all := roster.Ordinals{0, 1, 2, 3, 4, 5, 6}
 	for name, c := range map[string]struct {
 		facts   facts
-		left    workload.Wanted
+		left    roster.Ordinals
 		atOnce  operation.AtOnce
 		want    string // ordinals
 		waits   string
@@ -106,7 +107,7 @@ func TestTheNextRestart(t *testing.T) {
 		"the first of equal ones":                {facts: running(4), left: all, want: "0"},
 		"the weakest":                            {facts: running(4).add(4, chain.Bonded).in(4, 20), left: all, want: "4"},
 		"a silent one goes first":                {facts: running(5).silent(1), left: all, want: "1"},
-		"nobody while another one is silent":     {facts: running(5).silent(1), left: workload.Wanted{0}, waits: "validator-1 to sign"},
+		"nobody while another one is silent":     {facts: running(5).silent(1), left: roster.Ordinals{0}, waits: "validator-1 to sign"},
 		"those outside of the set, all together": {facts: running(4).add(4, chain.Unstaked).add(5, chain.Unstaked), left: all, want: "4 5"},
 		"several, if the others can spare them":  {facts: running(10), left: all, atOnce: 9, want: "0 1"},
 		"one, if they can't":                     {facts: running(7), left: all, atOnce: 9, want: "0"},
@@ -136,7 +137,7 @@ func TestTheNextRestart(t *testing.T) {
 func TestThePlanOfARollBeginsWithOneAlone(t *testing.T) {
 	t.Parallel()
 	c := running(7).born(1, 2, 3, 4, 5, 6, 7).serving().Census
-	p, err := plan.MakeRoll(network(budget(0)), c, plan.StartRoll(c, workload.Wanted{0, 1, 2, 3, 4, 5, 6}, nil, nil), 2)
+	p, err := plan.MakeRoll(network(budget(0)), c, plan.StartRoll(c, roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, nil, nil), 2)
 	require.NoError(t, err)
 	var batches []string
 	for _, b := range p.Batches {
@@ -147,7 +148,7 @@ func TestThePlanOfARollBeginsWithOneAlone(t *testing.T) {
 
 func TestOnAHaltedChainOnlyPodsThatAreNotReadyAreRestarted(t *testing.T) {
 	t.Parallel()
-	f, all := running(4).born(-1, -2, -3, -4).serving(), workload.Wanted{0, 1, 2, 3}
+	f, all := running(4).born(-1, -2, -3, -4).serving(), roster.Ordinals{0, 1, 2, 3}
 	f.Progress = census.Stopped
 	_, err := plan.MakeRoll(network(), f.Census, plan.StartRoll(f.Census, all, nil, nil), 1)
 	require.True(t, fault.Is(err, fault.Refused), "%v", err)

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func TestForHowLongAValidatorIsSilentWithANewKey(t *testing.T) {
@@ -22,7 +22,7 @@ func TestForHowLongAValidatorIsSilentWithANewKey(t *testing.T) {
 		"while people swap its signer": {true, 40},
 	} {
 		f := running(4).serving()
-		r := plan.StartRoll(f.Census, first(t, 4), workload.Wanted{1}, nil)
+		r := plan.StartRoll(f.Census, first(t, 4), roster.Ordinals{1}, nil)
 		p, err := plan.MakeRotation(n, f.Census, r, "NEW", c.remote, c.needs)
 		require.NoError(t, err, name)
 		require.Equal(t, "new key", p.Changes[0].Transaction)

@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Membership is a change of the members, which spec.safety.survive judges by its end state. The
@@ -20,7 +20,7 @@ type Membership struct {
 	Network   *v1alpha1.ValidatorNetwork
 	Census    *census.Census
 	Operation string
-	Wanted    workload.Wanted
+	Wanted    roster.Ordinals
 	// Stake is the voting power of one new stake.
 	Stake int64
 }
@@ -74,7 +74,7 @@ func (m Membership) Judged() bool {
 	if m.Network.Spec.Safety.Survive == "" || m.Census.Halted() {
 		return false
 	}
-	c, members := m.Census, workload.Members(m.Network)
+	c, members := m.Census, roster.Members(m.Network)
 	failed := 0 // leaving validators, whose replacement is a repair
 	for _, v := range Leaving(c, m.Wanted) {
 		switch {

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // placed gives each validator a Kubernetes node of its own, in the zone that its letter names.
@@ -50,7 +51,7 @@ func TestTheRuleToSurviveAZone(t *testing.T) {
 	for name, c := range map[string]struct {
 		facts       facts
 		operation   string
-		wanted      workload.Wanted
+		wanted      roster.Ordinals
 		status      func(*v1alpha1.ValidatorNetwork)
 		plan, stake string // parts of the refusals
 	}{
@@ -62,15 +63,15 @@ func TestTheRuleToSurviveAZone(t *testing.T) {
 		"a removal that leaves a third in a zone":             {facts: running(7).placed("abcdabc"), operation: down, wanted: first(t, 6), plan: breaks},
 		"a removal that was accepted":                         {facts: running(7).placed("abcdabc"), operation: down, wanted: first(t, 6), status: accepted},
 		"a removal while another validator is down":           {facts: running(7).silent(0).placed("abcdefg"), operation: down, wanted: first(t, 6), plan: breaks},
-		"a removal does not count on a jailed validator":      {facts: running(7).holds(7, chain.Jailed, 100).placed("abcdabce"), operation: remove, wanted: workload.Wanted{0, 1, 2, 3, 4, 5, 7}, plan: breaks},
+		"a removal does not count on a jailed validator":      {facts: running(7).holds(7, chain.Jailed, 100).placed("abcdabce"), operation: remove, wanted: roster.Ordinals{0, 1, 2, 3, 4, 5, 7}, plan: breaks},
 		"an improvement that is not enough":                   {facts: running(4).spares(1).placed("aabcd"), operation: up, wanted: first(t, 5)},
-		"a replacement that changes nothing":                  {facts: running(4).spares(1).placed("aabbb"), operation: replace, wanted: workload.Wanted{0, 1, 2, 4}},
+		"a replacement that changes nothing":                  {facts: running(4).spares(1).placed("aabbb"), operation: replace, wanted: roster.Ordinals{0, 1, 2, 4}},
 		"a change for the worse":                              {facts: running(5).placed("aabcd"), operation: down, wanted: first(t, 4), plan: "is required; now 300 of 500 would sign"},
 		"unjailing is a repair":                               {facts: running(4).holds(4, chain.Jailed, 100).placed("abcda"), operation: up, wanted: first(t, 5)},
 		"so is the return of a lost stake":                    {facts: running(4).spares(1).placed("abcda"), operation: up, wanted: first(t, 5), status: joined},
 		"so is the removal of a silent validator":             {facts: running(5).silent(4).placed("?????"), operation: down, wanted: first(t, 4)},
-		"so is the replacement of a tombstoned validator":     {facts: running(3).add(3, chain.Tombstoned).add(4, chain.Unstaked).placed("abcda"), operation: replace, wanted: workload.Wanted{0, 1, 2, 4}},
-		"which excuses no later scale-up":                     {facts: running(4).add(4, chain.Tombstoned).add(5, chain.Unstaked).placed("abcdea"), operation: up, wanted: workload.Wanted{0, 1, 2, 3, 5}, plan: breaks, stake: breaks},
+		"so is the replacement of a tombstoned validator":     {facts: running(3).add(3, chain.Tombstoned).add(4, chain.Unstaked).placed("abcda"), operation: replace, wanted: roster.Ordinals{0, 1, 2, 4}},
+		"which excuses no later scale-up":                     {facts: running(4).add(4, chain.Tombstoned).add(5, chain.Unstaked).placed("abcdea"), operation: up, wanted: roster.Ordinals{0, 1, 2, 3, 5}, plan: breaks, stake: breaks},
 		"a missing pod returns before a stake is refused":     {facts: running(5).spares(1).placed("abcd.a"), operation: up, wanted: first(t, 6), stake: "would further violate"},
 		"unknown zones are not guessed":                       {facts: running(5).placed("abc?e"), operation: down, wanted: first(t, 4), plan: "the zone of validator-3 is unknown"},
 	} {

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Title names a recorded operation, such as "scale-up to 5" or "roll".
@@ -15,7 +15,7 @@ func Title(op *v1alpha1.Operation) string { return operation.Of(op.Type).Headlin
 // RetryArgs returns the arguments of kubectl rollcall that continue a failed operation, such as
 // "rotate validator-2". It is empty when the recorded plan does not show what was requested: a
 // guess could restart or remove other validators.
-func RetryArgs(op *v1alpha1.Operation, order workload.Order) string {
+func RetryArgs(op *v1alpha1.Operation, order roster.Order) string {
 	definition := operation.Of(op.Type)
 	values := retryValues(definition.Retry, op, order)
 	if values == nil {
@@ -25,7 +25,7 @@ func RetryArgs(op *v1alpha1.Operation, order workload.Order) string {
 }
 
 // retryValues recovers a run's parameters from its record; nil if the record lacks them.
-func retryValues(source operation.RetrySource, op *v1alpha1.Operation, order workload.Order) operation.Values {
+func retryValues(source operation.RetrySource, op *v1alpha1.Operation, order roster.Order) operation.Values {
 	if source == operation.RetryCount {
 		return operation.Values{operation.ParamValidators: strconv.Itoa(int(op.Validators))}
 	}
@@ -59,7 +59,7 @@ func retryValues(source operation.RetrySource, op *v1alpha1.Operation, order wor
 }
 
 // rollValues has no names for a roll of all validators, and is nil if the plan has no roll.
-func (p *Plan) rollValues(order workload.Order) operation.Values {
+func (p *Plan) rollValues(order roster.Order) operation.Values {
 	var names []string
 	switch {
 	case p.Asked != nil:
@@ -86,7 +86,7 @@ func (p *Plan) image() string {
 }
 
 // values omits oldIsStopped: only a user can confirm that.
-func (m *Moving) values(order workload.Order) operation.Values {
+func (m *Moving) values(order roster.Order) operation.Values {
 	if m == nil {
 		return nil
 	}

@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func TestEachOperationHasItsTitleAndItsRetryCommand(t *testing.T) {
@@ -25,8 +25,8 @@ func TestEachOperationHasItsTitleAndItsRetryCommand(t *testing.T) {
 		"a removal":                  {operation.Remove, &plan.Plan{Changes: swap[1:]}, "remove", "remove validator-2"},
 		"a removal without a plan":   {operation.Remove, nil, "remove", ""},
 		"a replacement":              {operation.Replace, &plan.Plan{Changes: swap}, "replace", "replace validator-2"},
-		"a roll of all":              {operation.Roll, &plan.Plan{Wanted: 2, Rolling: &plan.Rolling{Ordinals: workload.Wanted{0, 1}}}, "roll", "roll"},
-		"a roll of one":              {operation.Roll, &plan.Plan{Wanted: 4, Rolling: &plan.Rolling{Ordinals: workload.Wanted{1}}}, "roll", "roll validator-1"},
+		"a roll of all":              {operation.Roll, &plan.Plan{Wanted: 2, Rolling: &plan.Rolling{Ordinals: roster.Ordinals{0, 1}}}, "roll", "roll"},
+		"a roll of one":              {operation.Roll, &plan.Plan{Wanted: 4, Rolling: &plan.Rolling{Ordinals: roster.Ordinals{1}}}, "roll", "roll validator-1"},
 		"a roll before its plan":     {operation.Roll, &plan.Plan{Asked: &plan.Request{Names: []string{"validator-3"}}}, "roll", "roll validator-3"},
 		"a roll without any record":  {operation.Roll, nil, "roll", ""},
 		"an upgrade":                 {operation.Upgrade, &plan.Plan{Rolling: &plan.Rolling{Upgrade: &plan.Upgrading{Image: "chain:v2"}}}, "upgrade", "upgrade chain:v2"},
@@ -46,7 +46,7 @@ func TestEachOperationHasItsTitleAndItsRetryCommand(t *testing.T) {
 			n := &v1alpha1.ValidatorNetwork{}
 			n.Spec.Workload.StatefulSet = "validator"
 			require.Equal(t, c.title, plan.Title(op))
-			require.Equal(t, c.retry, plan.RetryArgs(op, workload.OrderOf(n)))
+			require.Equal(t, c.retry, plan.RetryArgs(op, roster.OrderOf(n)))
 		})
 	}
 }

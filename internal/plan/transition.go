@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Finisher is the operation whose steps finish a transition of a kind.
@@ -40,7 +41,7 @@ func Noun(kind v1alpha1.TransitionKind) string {
 
 // Unpinned returns the validators whose StatefulSet has its template in every pod, and would
 // still create a lost pod from an earlier revision: one of its pods is not ready.
-func Unpinned(n *v1alpha1.ValidatorNetwork, u *workload.Units) (ordinals workload.Wanted) {
+func Unpinned(n *v1alpha1.ValidatorNetwork, u *workload.Units) (ordinals roster.Ordinals) {
 	unproven := map[int]bool{}
 	for _, e := range n.Status.Roster {
 		unproven[int(e.Ordinal)] = e.Transition != nil

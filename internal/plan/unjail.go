@@ -9,13 +9,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // MakeUnjail plans the return of one member to the consensus set. The plan of a validator that is
 // not jailed has no transaction, and only its signatures are verified.
-func MakeUnjail(c *census.Census, wanted workload.Wanted, ordinal int) (*Plan, error) {
+func MakeUnjail(c *census.Census, wanted roster.Ordinals, ordinal int) (*Plan, error) {
 	v, title := c.Get(ordinal), c.Title(ordinal)
 	switch {
 	case v == nil || !wanted.Has(ordinal):
@@ -37,7 +37,7 @@ func MakeUnjail(c *census.Census, wanted workload.Wanted, ordinal int) (*Plan, e
 	return p, err
 }
 
-func refuseTombstoned(order workload.Order, ordinal int) error {
+func refuseTombstoned(order roster.Order, ordinal int) error {
 	return fault.New(fault.Refused, "%s is tombstoned: its key double-signed and can never be used again", order.Title(ordinal)).
 		Hint("run: kubectl rollcall replace %s", order.Name(ordinal))
 }

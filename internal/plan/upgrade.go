@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Upgrading is what an upgrade is about. It is recorded: after its height the chain doesn't
@@ -64,7 +64,7 @@ func (a Asked) Next() (chain.Upgrade, error) {
 
 // MakeUpgrade plans an upgrade of the pods in scope that lack the image or, without an image, the
 // template. begun is true when an earlier run has started it.
-func MakeUpgrade(c *census.Census, scope workload.Wanted, u chain.Upgrade, begun bool, image string) (*Plan, error) {
+func MakeUpgrade(c *census.Census, scope roster.Ordinals, u chain.Upgrade, begun bool, image string) (*Plan, error) {
 	up := &Upgrading{Upgrade: u, Requested: image, Entered: true, Total: c.Power.Total}
 	p := &Plan{
 		Operation: operation.Upgrade, Wanted: len(scope), Replicas: len(scope), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(),

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -61,7 +61,7 @@ func (s *Session) arrive(count int) (err error) {
 
 // count returns the run's validator count: its parameter, or else the network's desired count when
 // the run began. before is the order in which the run has not retired any validator yet.
-func (s *Session) count(f network.Facts, before workload.Order) int {
+func (s *Session) count(f network.Facts, before roster.Order) int {
 	if s.Common.Wanted > 0 {
 		return int(s.Common.Wanted)
 	}

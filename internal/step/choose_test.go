@@ -7,7 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -31,7 +31,7 @@ func TestWantedKeepsToTheNetworksLimits(t *testing.T) {
 			t.Parallel()
 			s := &Session{Common: Common{Wanted: c.asked}}
 			s.Network = n
-			got := s.count(network.Facts{}, workload.Order{})
+			got := s.count(network.Facts{}, roster.Order{})
 			err := network.CheckCount(n, got)
 			if c.err != "" {
 				require.Equal(t, fault.Config, fault.CodeOf(err))

@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Take takes a census. Until a network has accepted members, it also compares every other
@@ -21,7 +21,7 @@ func (s *Session) Take(ctx context.Context, o census.Options) (*census.Census, e
 	if err != nil || c.Units.Order.HasMembers() {
 		return c, err
 	}
-	var staked workload.Wanted
+	var staked roster.Ordinals
 	for _, ordinal := range c.Units.Order.Listed() {
 		if c.Get(ordinal) != nil {
 			continue

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // refuseRestarts refuses an operation that would restart a pod or change a key that Rollcall does
@@ -15,7 +15,7 @@ func (s *Session) refuseRestarts() (err error) {
 	if !operation.Of(op).Restarts || s.Common.Resume {
 		return nil
 	}
-	var subjects workload.Wanted
+	var subjects roster.Ordinals
 	for _, name := range s.Common.Names {
 		o, _ := s.Order.Ordinal(name) // Choose has checked the names
 		subjects = append(subjects, o)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func TestRestartsOfWorkloadsThatOthersManageAreRefused(t *testing.T) {
@@ -18,14 +18,14 @@ func TestRestartsOfWorkloadsThatOthersManageAreRefused(t *testing.T) {
 	n.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"selected", "keyless", "usual"}, Nodes: []v1alpha1.NodeSpec{
 		{Name: "selected", Selector: "app=selected"}, {Name: "keyless", PublicKey: strings.Repeat("A", 43) + "="},
 	}}
-	all := workload.Wanted{0, 1, 2}
+	all := roster.Ordinals{0, 1, 2}
 	for name, c := range map[string]struct {
 		run     Common
-		wanted  workload.Wanted
+		wanted  roster.Ordinals
 		refused bool
 	}{
 		"a roll of a selected pod":              {Common{Operation: operation.Roll, Names: Names{"selected"}}, all, true},
-		"a roll of only selected pods":          {Common{Operation: operation.Roll}, workload.Wanted{0}, true},
+		"a roll of only selected pods":          {Common{Operation: operation.Roll}, roster.Ordinals{0}, true},
 		"a roll of a StatefulSet beside them":   {Common{Operation: operation.Roll, Names: Names{"keyless"}}, all, false},
 		"a roll whose plan selects the pods":    {Common{Operation: operation.Roll}, all, false},
 		"an upgrade, which needs every pod":     {Common{Operation: operation.Upgrade}, all, true},
@@ -37,7 +37,7 @@ func TestRestartsOfWorkloadsThatOthersManageAreRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := &Session{Common: c.run, Wanted: c.wanted}
-			s.Order = workload.OrderOf(n)
+			s.Order = roster.OrderOf(n)
 			err := s.refuseRestarts()
 			require.Equal(t, c.refused, fault.Is(err, fault.Refused), "%v", err)
 		})

@@ -25,6 +25,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -51,7 +52,7 @@ type Session struct {
 	// Taker has the cluster's clients from the beginning, the rest once the network is read.
 	census.Taker
 	// Wanted are the validators that there are to be, for a step that looks or changes.
-	Wanted workload.Wanted
+	Wanted roster.Ordinals
 	Held   *lock.Held // nil while this run doesn't hold the lock
 
 	log     *slog.Logger                             // without what this step adds
@@ -171,7 +172,7 @@ func (s *Session) Use(n *v1alpha1.ValidatorNetwork) error {
 	if err != nil {
 		return err
 	}
-	s.Network, s.Adapter, s.Workload, s.Order = n, a, workload.New(s.Clients, n), workload.OrderOf(n)
+	s.Network, s.Adapter, s.Workload, s.Order = n, a, workload.New(s.Clients, n), roster.OrderOf(n)
 	s.Witnesses = witnesses
 	if s.Store != nil {
 		s.Store.KeepOrder(n)
@@ -350,7 +351,7 @@ func (s *Session) floor(ctx context.Context, n *v1alpha1.ValidatorNetwork) (int6
 	if err != nil && !errors.Is(err, network.ErrNotFound) {
 		return 0, err
 	}
-	claims, err := workload.OrderOf(n).Claims(ctx, s.Clients)
+	claims, err := workload.Claims(ctx, s.Clients, roster.OrderOf(n))
 	// A run that may not read the StatefulSets, such as a restore, cannot change them either.
 	if err != nil && !apierrors.IsForbidden(err) {
 		return 0, err

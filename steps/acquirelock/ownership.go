@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -18,7 +19,7 @@ func checkOwnership(ctx context.Context, s *step.Session) error {
 	if err != nil || len(others) == 0 {
 		return err
 	}
-	claims, err := s.Order.Claims(ctx, s.Clients)
+	claims, err := workload.Claims(ctx, s.Clients, s.Order)
 	if err != nil {
 		return err
 	}
@@ -36,13 +37,13 @@ func checkOwnership(ctx context.Context, s *step.Session) error {
 // belongsTo reports whether a StatefulSet of the run's network belongs to the other network. A
 // StatefulSet that no run of either has changed belongs to the only one with a member in it.
 func belongsTo(other, own *v1alpha1.ValidatorNetwork, set string, claim workload.Claim) bool {
-	if claim.Network == own.Name || !slices.Contains(workload.OrderOf(other).StatefulSets(), set) {
+	if claim.Network == own.Name || !slices.Contains(roster.OrderOf(other).StatefulSets(), set) {
 		return false
 	}
 	return claim.Network == other.Name || hasMemberIn(other, set) && !hasMemberIn(own, set)
 }
 
 func hasMemberIn(n *v1alpha1.ValidatorNetwork, set string) bool {
-	order := workload.OrderOf(n)
+	order := roster.OrderOf(n)
 	return slices.ContainsFunc(order.Members(), func(o int) bool { return order.StatefulSet(o) == set })
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
@@ -204,7 +205,7 @@ func warnings(ctx context.Context, s *step.Session, u *workload.Units, up *plan.
 
 // lockSeconds returns the lock TTL for the run. If it is lost between two deletions, the chain may
 // resume, and the remaining validators miss blocks until another run has the lock.
-func lockSeconds(ctx context.Context, s *step.Session, c *census.Census, scope workload.Wanted) (seconds int32) {
+func lockSeconds(ctx context.Context, s *step.Session, c *census.Census, scope roster.Ordinals) (seconds int32) {
 	if s.Held == nil || c.Interval <= 0 {
 		return 0
 	}

@@ -29,8 +29,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
@@ -94,7 +94,7 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 // remote returns, for the validators whose roster entry follows their Secret, whether a remote
 // signer has the key. Only a handover changes that for a staked validator: its Secret may be
 // prepared while its pod still holds the private key.
-func remote(s *step.Session, ks map[int]keys.Validator, anew workload.Wanted) map[int]bool {
+func remote(s *step.Session, ks map[int]keys.Validator, anew roster.Ordinals) map[int]bool {
 	all, first := map[int]bool{}, firstRun(s.Network)
 	for o, k := range ks {
 		e := network.Entry(s.Network, o)
@@ -114,7 +114,7 @@ func remote(s *step.Session, ks map[int]keys.Validator, anew workload.Wanted) ma
 // firstRun reports whether no run has completed on the network. Its roster was then written by
 // reconcile, which does not record the signers.
 func firstRun(n *v1alpha1.ValidatorNetwork) bool {
-	return !workload.HasAcceptedPlan(n) &&
+	return !roster.HasAcceptedPlan(n) &&
 		!slices.ContainsFunc(network.Operations(n), func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationSucceeded })
 }
 
@@ -165,7 +165,7 @@ func result(ks map[int]keys.Validator) step.Result {
 
 // others looks at the Secrets of validators whose key another network has. There may be any
 // other key, or none. It returns who has another operator, too: that is a new validator.
-func others(ctx context.Context, s *step.Session) (anew workload.Wanted, err error) {
+func others(ctx context.Context, s *step.Session) (anew roster.Ordinals, err error) {
 	for _, o := range census.Elsewhere(s.Network) {
 		ks, err := s.Keys(ctx, []int{o})
 		if err != nil && !fault.Is(err, fault.Config) { // the Secret may hold the key that has moved
@@ -212,7 +212,7 @@ func arrives(s *step.Session, ordinal int) bool {
 
 // load reads the keys of every validator that runs, is a member or has a stake. A validator
 // that has left needs no Secret, nor does one whose key another network has.
-func load(ctx context.Context, s *step.Session, anew workload.Wanted) (map[int]keys.Validator, error) {
+func load(ctx context.Context, s *step.Session, anew roster.Ordinals) (map[int]keys.Validator, error) {
 	units, err := s.Workload.List(ctx)
 	if err != nil {
 		return nil, err
@@ -224,12 +224,12 @@ func load(ctx context.Context, s *step.Session, anew workload.Wanted) (map[int]k
 	for _, e := range s.Network.Status.Roster {
 		// Power without a stake record results from a wrong operator key, which must be read again.
 		if state := chain.Status(e.State); state != chain.Unstaking && (state != chain.Unstaked || e.Power > 0) {
-			concerned = concerned.And(workload.Wanted{int(e.Ordinal)})
+			concerned = concerned.And(roster.Ordinals{int(e.Ordinal)})
 		}
 	}
 	for _, o := range census.Elsewhere(s.Network) {
 		if !anew.Has(o) && !arrives(s, o) {
-			concerned = concerned.Without(workload.Wanted{o})
+			concerned = concerned.Without(roster.Ordinals{o})
 		}
 	}
 	required := slices.DeleteFunc(slices.Clone(concerned), func(o int) bool { return hasLeft(s, units.Order, o) })
@@ -252,7 +252,7 @@ func load(ctx context.Context, s *step.Session, anew workload.Wanted) (map[int]k
 }
 
 // hasLeft reports whether an idle validator needs no transaction from this run.
-func hasLeft(s *step.Session, order workload.Order, ordinal int) bool {
+func hasLeft(s *step.Session, order roster.Order, ordinal int) bool {
 	e := network.Entry(s.Network, ordinal)
 	if e == nil || s.Wanted.Has(ordinal) || !order.IsIdle(ordinal) {
 		return false
@@ -299,7 +299,7 @@ func compare(ctx context.Context, s *step.Session, ids map[int]chain.Identity) (
 }
 
 // identify returns the public identities of keys, no two of which may be the same.
-func identify(a chain.Adapter, order workload.Order, ks map[int]keys.Validator) (map[int]chain.Identity, error) {
+func identify(a chain.Adapter, order roster.Order, ks map[int]keys.Validator) (map[int]chain.Identity, error) {
 	ids, signers, operators := map[int]chain.Identity{}, map[string]int{}, map[string]int{}
 	for _, o := range slices.Sorted(maps.Keys(ks)) {
 		id, err := a.Identity(ks[o])

@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -38,10 +38,10 @@ func TestNoTwoValidatorsShareAKey(t *testing.T) {
 	of := func(consensus, operator string) keys.Validator {
 		return keys.Validator{Consensus: ed25519.PublicKey(consensus), Operator: keys.Secret(operator)}
 	}
-	_, err := identify(registry{}, workload.Order{}, map[int]keys.Validator{0: of("A", "a"), 1: of("B", "b")})
+	_, err := identify(registry{}, roster.Order{}, map[int]keys.Validator{0: of("A", "a"), 1: of("B", "b")})
 	require.NoError(t, err)
 	for name, second := range map[string]keys.Validator{"the same consensus key": of("A", "b"), "the same operator key": of("B", "a")} {
-		_, err := identify(registry{}, workload.Order{}, map[int]keys.Validator{2: of("A", "a"), 5: second})
+		_, err := identify(registry{}, roster.Order{}, map[int]keys.Validator{2: of("A", "a"), 5: second})
 		require.True(t, fault.Is(err, fault.Refused), "%v", err)
 		require.ErrorContains(t, err, "validator-2 and validator-5 have "+name)
 	}

@@ -11,17 +11,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // rollOf returns the session of a roll on a network that has completed a run.
-func rollOf(a chain.Adapter, roster ...v1alpha1.RosterEntry) *step.Session {
+func rollOf(a chain.Adapter, entries ...v1alpha1.RosterEntry) *step.Session {
 	n := &v1alpha1.ValidatorNetwork{}
-	n.Spec.Workload.StatefulSet, n.Status.Roster = "validator", roster
+	n.Spec.Workload.StatefulSet, n.Status.Roster = "validator", entries
 	n.Status.History = []v1alpha1.Operation{{Type: "scale-up", Phase: v1alpha1.OperationSucceeded}}
-	return &step.Session{Common: step.Common{Operation: operation.Roll}, Taker: census.Taker{Adapter: a, Network: n, Order: workload.OrderOf(n)}}
+	return &step.Session{Common: step.Common{Operation: operation.Roll}, Taker: census.Taker{Adapter: a, Network: n, Order: roster.OrderOf(n)}}
 }
 
 func TestOnlyAHandoverChangesTheSignerOfAStakedValidator(t *testing.T) {

@@ -29,6 +29,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/makegenesis"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
@@ -235,7 +236,7 @@ func TestEachWithAStatefulSetIsStarted(t *testing.T) {
 	require.NoError(t, s.Find(t.Context()))
 	n, err := s.Store.Get(t.Context())
 	require.NoError(t, err)
-	_, err = workload.New(s.Clients, n).Run(t.Context(), workload.Wanted{0, 1, 2, 4}, workload.Change{Token: 1, Check: func(context.Context) error { return nil }})
+	_, err = workload.New(s.Clients, n).Run(t.Context(), roster.Ordinals{0, 1, 2, 4}, workload.Change{Token: 1, Check: func(context.Context) error { return nil }})
 	require.NoError(t, err)
 	require.Equal(t, "validator-4-keys", p.StatefulSet(t, "validator-4-node").Spec.Template.Spec.Volumes[4].Secret.SecretName)
 	said, err = p.run(t.Context(), nil)

@@ -30,9 +30,10 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -63,14 +64,14 @@ func work(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 		return step.Result{}, err
 	}
 	var set *appsv1.StatefulSet
-	var order workload.Order
+	var order roster.Order
 	err := await(ctx, appearTimeout, func(ctx context.Context) (err error) {
 		if err = s.Find(ctx); err == nil {
 			s.Network, err = s.Store.Get(ctx)
 		}
 		if err == nil {
-			order = workload.OrderOf(s.Network)
-			set, err = order.Set(ctx, s.Clients, 0)
+			order = roster.OrderOf(s.Network)
+			set, err = workload.StatefulSetOf(ctx, s.Clients, order, 0)
 		}
 		if fault.Is(err, fault.Config) { // it isn't there, or its definition isn't
 			s.Log.Info("waiting for the rest of the manifest", "for", step.Line(err))
@@ -117,7 +118,7 @@ func work(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 
 // startAll has the wanted validators run, unless they were started before. Of those with a
 // StatefulSet of their own it starts the genesis' only: Rollcall makes those of the others.
-func (m maker) startAll(ctx context.Context, order workload.Order, made *genesis.Summary, wanted int) (started int, err error) {
+func (m maker) startAll(ctx context.Context, order roster.Order, made *genesis.Summary, wanted int) (started int, err error) {
 	if !order.Named() {
 		return m.start(ctx, order, 0, wanted)
 	}
@@ -136,11 +137,11 @@ func (m maker) startAll(ctx context.Context, order workload.Order, made *genesis
 // start has a validator's StatefulSet run some pods, unless it was started before. The one
 // pod that waits for the genesis goes first: only without any does Kubernetes forget a
 // template that never ran, such as one with a wrong image.
-func (m maker) start(ctx context.Context, order workload.Order, ordinal, replicas int) (started int, err error) {
+func (m maker) start(ctx context.Context, order roster.Order, ordinal, replicas int) (started int, err error) {
 	const limit = time.Minute
 	c := m.s.Clients
 	err = await(ctx, limit, func(ctx context.Context) error {
-		set, err := order.Set(ctx, c, ordinal)
+		set, err := workload.StatefulSetOf(ctx, c, order, ordinal)
 		if err != nil {
 			return err
 		}

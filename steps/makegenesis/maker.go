@@ -20,7 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -118,7 +118,7 @@ func (m maker) create(ctx context.Context) (*genesis.Summary, error) {
 		return nil, err
 	}
 	made := of.Summary()
-	order := workload.OrderOf(n)
+	order := roster.OrderOf(n)
 	object, err := ConfigMap(n.Name, func(v genesis.Node) string { return order.Pod(v.Ordinal) + "." + m.service }, made, text)
 	if err != nil {
 		return nil, err
@@ -164,7 +164,7 @@ func (m maker) secret(ctx context.Context, adapter *cosmos.Adapter, ordinal int)
 		return nil, err
 	}
 	secret := Secret(name, m.s.Network.Name, v.Node, content)
-	if workload.OrderOf(m.s.Network).Named() { // only one pod mounts it, so no kubelet keeps a stale copy
+	if roster.OrderOf(m.s.Network).Named() { // only one pod mounts it, so no kubelet keeps a stale copy
 		secret.Immutable = ptr.To(true)
 	}
 	created, err := all.Create(ctx, secret, metav1.CreateOptions{})
@@ -183,7 +183,7 @@ func (m maker) read(ctx context.Context, adapter *cosmos.Adapter, name string, c
 	if err != nil {
 		return genesis.Validator{}, err
 	}
-	return genesis.Describe(adapter, workload.OrderOf(m.s.Network).Name(ordinal), k, content[genesis.NodeEntry])
+	return genesis.Describe(adapter, roster.OrderOf(m.s.Network).Name(ordinal), k, content[genesis.NodeEntry])
 }
 
 // settings are what people want otherwise in the application's state.

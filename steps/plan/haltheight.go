@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
@@ -65,7 +66,7 @@ func revertPending(ctx context.Context, s *step.Session, u *workload.Units, h *p
 			return err
 		}
 		if pending {
-			h.Templates = h.Templates.And(workload.Wanted{o})
+			h.Templates = h.Templates.And(roster.Ordinals{o})
 			s.Event(ctx, network.Warning, "TemplateReverted", fmt.Sprintf("the pending change of StatefulSet %s (revision %s) is reverted to remove the halt height; apply it again afterwards", u.Order.StatefulSet(o), unit.Template))
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
@@ -71,7 +72,7 @@ func planRecovery(ctx context.Context, s *step.Session, cfg Config) (step.Result
 }
 
 // admitRecovery refuses a recovery whose pods could not start, and returns the warnings of its plan.
-func admitRecovery(ctx context.Context, s *step.Session, u *workload.Units, ordinals workload.Wanted, image string) (warnings []string, err error) {
+func admitRecovery(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string) (warnings []string, err error) {
 	unasked, err := transition.UnaskedTemplates(ctx, s, u, ordinals, image, true)
 	if err != nil {
 		return nil, err

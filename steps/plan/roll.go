@@ -8,8 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 )
@@ -98,10 +98,10 @@ func rolling(s *step.Session, c *census.Census, cfg Config, before plan.Plan) (r
 		if resume {
 			names, cfg.NoRollback = before.Asked.Names, before.Asked.NoRollback
 		}
-		var named workload.Wanted
+		var named roster.Ordinals
 		for _, name := range names {
 			o, _ := s.Order.Ordinal(name) // it is there: see Session.Choose
-			named = named.And(workload.Wanted{o})
+			named = named.And(roster.Ordinals{o})
 		}
 		r = plan.StartRoll(c, s.Wanted, named, b)
 		r.NoRollback = cfg.NoRollback

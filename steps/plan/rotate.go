@@ -8,9 +8,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
@@ -59,7 +59,7 @@ func planRotation(ctx context.Context, s *step.Session, _ Config) (step.Result, 
 	if err != nil {
 		return step.Result{}, err
 	}
-	p, err := plan.MakeRotation(s.Network, c, plan.StartRoll(c, s.Wanted, workload.Wanted{o}, nil).Plain(), key, ks[o].Remote, mayMiss)
+	p, err := plan.MakeRotation(s.Network, c, plan.StartRoll(c, s.Wanted, roster.Ordinals{o}, nil).Plain(), key, ks[o].Remote, mayMiss)
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -74,7 +74,7 @@ func continueRotation(ctx context.Context, s *step.Session, ordinal int, key str
 			Hint("put that key into the Secret, and run again")
 	}
 	return accept(ctx, s, &plan.Plan{
-		Operation: operation.Rotate, Wanted: len(s.Wanted), Replicas: len(s.Wanted), Height: t.Height, Key: key, Rolling: &plan.Rolling{Ordinals: workload.Wanted{ordinal}},
+		Operation: operation.Rotate, Wanted: len(s.Wanted), Replicas: len(s.Wanted), Height: t.Height, Key: key, Rolling: &plan.Rolling{Ordinals: roster.Ordinals{ordinal}},
 		Changes: []plan.Change{{Ordinal: ordinal, Pod: s.Order.Name(ordinal), Address: t.FromKey, State: string(network.Entry(s.Network, ordinal).State), Transaction: "new key"}},
 	})
 }

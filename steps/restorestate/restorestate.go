@@ -23,7 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/backup"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -151,7 +151,7 @@ func replacedKeys(ctx context.Context, s *step.Session, target *v1alpha1.Validat
 func leaving(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNetwork) string {
 	order, err := s.Workload.Order(ctx)
 	if err != nil { // the StatefulSet may not exist yet
-		order = workload.OrderOf(target)
+		order = roster.OrderOf(target)
 	}
 	names := backup.Leaving(target, order)
 	if len(names) == 0 {

@@ -27,9 +27,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
@@ -86,7 +86,7 @@ type roller struct {
 	plan.Rolling
 	times    map[int]int     // how often this run has restarted a validator
 	redialed map[int]int     // how often it has restarted a validator only so that its node dials its peers again
-	signed   workload.Wanted // those that this run has seen sign
+	signed   roster.Ordinals // those that this run has seen sign
 	jailed   []string        // restarted validators that cannot sign until they are unjailed
 	tried    bool            // a restarted member has signed
 	halted   bool            // the last batch was chosen on a halted chain
@@ -250,7 +250,7 @@ func lineOf(err error) string {
 }
 
 // choose returns the next batch on a running chain. The first member goes alone, as a trial.
-func (r *roller) choose(ctx context.Context, c *census.Census, left workload.Wanted) ([]census.Validator, error) {
+func (r *roller) choose(ctx context.Context, c *census.Census, left roster.Ordinals) ([]census.Validator, error) {
 	atOnce := operation.AtOnce(1)
 	if r.tried {
 		atOnce = r.c.AtOnce

@@ -6,11 +6,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // fellSilent returns the validators that this run has restarted, and that have stopped signing since.
-func (r *roller) fellSilent(c *census.Census) (again workload.Wanted) {
+func (r *roller) fellSilent(c *census.Census) (again roster.Ordinals) {
 	const lately = 3
 	for _, v := range c.Validators {
 		n := len(c.Commits)
@@ -28,7 +28,7 @@ func (r *roller) fellSilent(c *census.Census) (again workload.Wanted) {
 func (r *roller) noteSigning(c *census.Census) {
 	for _, v := range c.Validators {
 		if !r.signed.Has(v.Ordinal) && r.s.Wanted.Has(v.Ordinal) && v.Member != nil && c.Alive(v.Identity.Address) {
-			r.signed = r.signed.And(workload.Wanted{v.Ordinal})
+			r.signed = r.signed.And(roster.Ordinals{v.Ordinal})
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -21,7 +22,7 @@ func bystander() (*roller, *census.Census) {
 		Commits:    []chain.Commit{{Votes: votes}, {Votes: votes}, {Votes: votes}},
 		Validators: []census.Validator{{Ordinal: 4, Identity: chain.Identity{Address: "E"}, Member: &chain.Member{}, Node: &chain.Node{}}},
 	}
-	r := &roller{s: &step.Session{Wanted: workload.Wanted{0, 4}}, Rolling: plan.Rolling{Fresh: true}, times: map[int]int{0: 1}}
+	r := &roller{s: &step.Session{Wanted: roster.Ordinals{0, 4}}, Rolling: plan.Rolling{Fresh: true}, times: map[int]int{0: 1}}
 	r.noteSigning(c)
 	votes["E"] = chain.Absent
 	return r, c
@@ -32,7 +33,7 @@ func TestARestartedValidatorThatStopsSigningIsRestartedAgain(t *testing.T) {
 	r, c := bystander()
 	require.Empty(t, r.fellSilent(c), "this run has not restarted it")
 	r.times[4] = 1
-	require.Equal(t, workload.Wanted{4}, r.fellSilent(c))
+	require.Equal(t, roster.Ordinals{4}, r.fellSilent(c))
 	r.times[4] = attempts
 	require.Empty(t, r.fellSilent(c), "no attempt is left")
 }

@@ -8,7 +8,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
 // templateChanged reports whether the validators' template differs from the one that the roll was
@@ -28,7 +29,7 @@ func (r *roller) refuseTemplate(ctx context.Context) error {
 	}
 	var fields []metav1.ManagedFieldsEntry
 	for _, o := range sets {
-		if set, err := r.s.Order.Set(ctx, r.s.Clients, o); err == nil { // only the name is lost
+		if set, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, o); err == nil { // only the name is lost
 			fields = append(fields, set.ManagedFields...)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -17,7 +17,7 @@ func TestOnlyARepairMayLeaveASurplus(t *testing.T) {
 	t.Parallel()
 	bonded := chain.Record{Status: chain.Bonded}
 	c := &census.Census{Validators: []census.Validator{{Ordinal: 0, Record: bonded}, {Ordinal: 1, Record: bonded}}}
-	s := &step.Session{Wanted: workload.Wanted{0}, Common: step.Common{Operation: operation.ScaleUp, Reason: "drift: NotStaked"}}
+	s := &step.Session{Wanted: roster.Ordinals{0}, Common: step.Common{Operation: operation.ScaleUp, Reason: "drift: NotStaked"}}
 	require.Equal(t, fault.Refused, fault.CodeOf(refuseSurplus(s, c)), "the reason is only a text")
 
 	s.Common.Repair, s.Common.Reason = true, ""

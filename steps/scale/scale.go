@@ -19,9 +19,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
@@ -115,7 +115,7 @@ func Start(ctx context.Context, s *step.Session, limit step.Limit) error {
 }
 
 // run starts and stops pods. An upgrade may have been staged since the plan, so it checks that again.
-func run(ctx context.Context, s *step.Session, c *census.Census, pods workload.Wanted) (changed bool, err error) {
+func run(ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals) (changed bool, err error) {
 	n, err := s.Store.Get(ctx)
 	if err != nil {
 		return false, err
@@ -127,7 +127,7 @@ func run(ctx context.Context, s *step.Session, c *census.Census, pods workload.W
 }
 
 // mayStop refuses to take away a pod that consensus still counts on.
-func mayStop(c *census.Census, pods workload.Wanted) error {
+func mayStop(c *census.Census, pods roster.Ordinals) error {
 	var in, staked []string
 	for _, v := range c.Validators {
 		if pods.Has(v.Ordinal) || !c.Units.Each[v.Ordinal].Asked {
@@ -153,7 +153,7 @@ func mayStop(c *census.Census, pods workload.Wanted) error {
 
 // untilMayStart waits until the new pods may start and returns the census that
 // shows it. A validator that has just left needs 20 blocks for that.
-func untilMayStart(ctx context.Context, s *step.Session, c *census.Census, pods workload.Wanted, limit step.Limit) (*census.Census, error) {
+func untilMayStart(ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals, limit step.Limit) (*census.Census, error) {
 	seen, first := sightings{gone: map[int]int64{}}, c.Height
 	err := s.WaitBlocks(ctx, "the double-sign check of new pods", limit, time.Second, func(ctx context.Context, pulse *step.Pulse) (_ bool, waiting string, err error) {
 		if c == nil {
@@ -186,7 +186,7 @@ func toSilence(signed, now int64) int { return int(signed + plan.Silence - now) 
 // mayStart refuses to start a second process for a key that signs elsewhere, and
 // says what a validator whose own pod has gone must wait for; empty when nothing.
 // On a halted chain no key signs: its validators must come back for it to go on.
-func mayStart(ctx context.Context, s *step.Session, c *census.Census, pods workload.Wanted, seen sightings) (waiting string, err error) {
+func mayStart(ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals, seen sightings) (waiting string, err error) {
 	var fresh []census.Validator
 	for _, v := range c.Validators {
 		if v.Elsewhere() && network.Entry(s.Network, v.Ordinal).RemoteSigner {

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -33,13 +34,13 @@ func five(last census.Validator) *census.Census {
 
 // asked are units of which so many pods are asked for.
 func asked(replicas int32) *workload.Units {
-	return workload.UnitsOf(workload.Order{}, &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &replicas}})
+	return workload.UnitsOf(roster.Order{}, &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &replicas}})
 }
 
 // first is so many validators from ordinal 0 on.
-func first(t *testing.T, count int) workload.Wanted {
+func first(t *testing.T, count int) roster.Ordinals {
 	t.Helper()
-	w, err := workload.Order{}.First(count)
+	w, err := roster.Order{}.First(count)
 	require.NoError(t, err)
 	return w
 }

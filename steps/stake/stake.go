@@ -25,8 +25,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 	"github.com/rollcall-dev/rollcall/steps/waitready"
@@ -93,7 +93,7 @@ const joinBlocks = 4
 // queue is the validators to be staked, in the order in which their nodes arrive.
 type queue struct {
 	network *v1alpha1.ValidatorNetwork
-	wanted  workload.Wanted
+	wanted  roster.Ordinals
 	power   int64 // of one stake
 	rule    rule
 

@@ -12,7 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // look is a census of four validators that sign, and of new ones of which those
@@ -49,7 +49,7 @@ func picked(t *testing.T, q *queue, c *census.Census) (now []int, waitFor string
 
 func TestNodesThatStartDontKeepTheOthersWaiting(t *testing.T) {
 	t.Parallel()
-	q := &queue{network: &v1alpha1.ValidatorNetwork{}, wanted: workload.Wanted{0, 1, 2, 3, 4, 5, 6}, power: 100}
+	q := &queue{network: &v1alpha1.ValidatorNetwork{}, wanted: roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, power: 100}
 	now, _ := picked(t, q, look(50, false, true, false))
 	require.Equal(t, []int{5}, now, "the one that may go goes, whatever its ordinal")
 	require.Equal(t, []int{4, 6}, q.starting)
@@ -67,7 +67,7 @@ func TestNodesThatStartDontKeepTheOthersWaiting(t *testing.T) {
 
 func TestABatchWaitsForNodesNoLongerThanAnotherBatchTakes(t *testing.T) {
 	t.Parallel()
-	q := &queue{network: &v1alpha1.ValidatorNetwork{}, wanted: workload.Wanted{0, 1, 2, 3, 4, 5, 6}, power: 10}
+	q := &queue{network: &v1alpha1.ValidatorNetwork{}, wanted: roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, power: 10}
 	for _, height := range []int64{50, 51, 53} {
 		now, waits := picked(t, q, look(height, true, true, false))
 		require.Empty(t, now)
@@ -76,7 +76,7 @@ func TestABatchWaitsForNodesNoLongerThanAnotherBatchTakes(t *testing.T) {
 	now, _ := picked(t, q, look(54, true, true, false))
 	require.Equal(t, []int{4, 5}, now)
 
-	q = &queue{network: &v1alpha1.ValidatorNetwork{}, wanted: workload.Wanted{0, 1, 2, 3, 4, 5, 6}, power: 10}
+	q = &queue{network: &v1alpha1.ValidatorNetwork{}, wanted: roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, power: 10}
 	_, waits := picked(t, q, look(50, true, true, false))
 	require.NotEmpty(t, waits)
 	now, _ = picked(t, q, look(51, true, true, true))
@@ -92,7 +92,7 @@ func TestABatchWaitsForNodesNoLongerThanAnotherBatchTakes(t *testing.T) {
 
 func TestWhoCantBeStakedDoesntKeepTheOthers(t *testing.T) {
 	t.Parallel()
-	q := &queue{network: &v1alpha1.ValidatorNetwork{}, wanted: workload.Wanted{0, 1, 2, 3, 4, 5, 6}, power: 100, failed: map[int]error{}}
+	q := &queue{network: &v1alpha1.ValidatorNetwork{}, wanted: roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, power: 100, failed: map[int]error{}}
 	now, _ := picked(t, q, look(50, true, true, true))
 	require.Equal(t, []int{4}, now)
 	poor := fmt.Errorf("validator-4: %w", unsent{fault.New(fault.Chain, "insufficient funds")})

@@ -2,8 +2,8 @@ package stake
 
 import (
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // rule is the state of the check of spec.safety.survive. The plan cannot make it, because only the
@@ -12,7 +12,7 @@ type rule struct {
 	operation string
 	checked   bool
 	refusal   error
-	barred    workload.Wanted // by the refusal; repairs continue
+	barred    roster.Ordinals // by the refusal; repairs continue
 }
 
 // checkRule judges all new validators together, once and before the first of them is staked. It
@@ -22,7 +22,7 @@ func (q *queue) checkRule(c *census.Census) (waits []string) {
 	if q.rule.checked || !change.Judged() {
 		return nil
 	}
-	var newcomers workload.Wanted
+	var newcomers roster.Ordinals
 	for _, v := range change.Newcomers() {
 		if newcomers = append(newcomers, v.Ordinal); v.Pod == nil || v.Pod.Spec.NodeName == "" {
 			waits = append(waits, "the pod of "+c.Title(v.Ordinal)+" to be scheduled, for spec.safety.survive")

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func TestAStakeThatBreaksTheRuleIsLeftOutAndARepairIsNot(t *testing.T) {
@@ -17,13 +18,13 @@ func TestAStakeThatBreaksTheRuleIsLeftOutAndARepairIsNot(t *testing.T) {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet, n.Spec.Safety = "validator", v1alpha1.SafetySpec{Survive: v1alpha1.DomainNode, Unjail: true}
 	c := look(50, true, true)
-	c.Units = &workload.Units{Order: workload.OrderOf(n)}
+	c.Units = &workload.Units{Order: roster.OrderOf(n)}
 	c.Commits = []chain.Commit{{Votes: map[string]chain.Vote{"0": chain.ForBlock, "1": chain.ForBlock, "2": chain.ForBlock, "3": chain.ForBlock}}}
 	for o := range 5 {
 		c.Get(o).Pod.Spec.NodeName = fmt.Sprint("node-", o)
 	}
 	c.Get(4).Record.Status = chain.Jailed
-	q := &queue{network: n, wanted: workload.Wanted{0, 1, 2, 3, 4, 5}, power: 100}
+	q := &queue{network: n, wanted: roster.Ordinals{0, 1, 2, 3, 4, 5}, power: 100}
 
 	_, waits := picked(t, q, c)
 	require.Equal(t, "the pod of validator-5 to be scheduled, for spec.safety.survive", waits)

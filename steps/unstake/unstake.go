@@ -22,8 +22,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
@@ -89,7 +89,7 @@ const told = 3
 // pick returns who is to be unstaked, and how many of them may be at once. withdrawn has
 // the heights at which this step did that: a tombstoned validator stays one for ever, and
 // one that others' stake keeps in the set would be withdrawn again and again.
-func pick(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted workload.Wanted, withdrawn map[int]int64) (staking.Pick, error) {
+func pick(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals, withdrawn map[int]int64) (staking.Pick, error) {
 	leaving := slices.DeleteFunc(plan.Leaving(c, wanted), func(v census.Validator) bool {
 		return v.Record.Status == chain.Tombstoned && withdrawn[v.Ordinal] > 0
 	})

@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // bonded is a set of n equal validators at height 50.
@@ -34,13 +34,13 @@ func TestATombstonedValidatorIsUnstakedOnce(t *testing.T) {
 	c.Validators = append(c.Validators, census.Validator{Ordinal: 4, Identity: chain.Identity{Address: "4"}, Record: chain.Record{Status: chain.Tombstoned}})
 
 	withdrawn := map[int]int64{}
-	p, err := pick(&v1alpha1.ValidatorNetwork{}, c, workload.Wanted{0, 1, 2, 3}, withdrawn)
+	p, err := pick(&v1alpha1.ValidatorNetwork{}, c, roster.Ordinals{0, 1, 2, 3}, withdrawn)
 	require.NoError(t, err)
 	require.Len(t, p.Left, 1)
 	require.Equal(t, 1, p.May)
 
 	withdrawn[4] = 50
-	p, err = pick(&v1alpha1.ValidatorNetwork{}, c, workload.Wanted{0, 1, 2, 3}, withdrawn)
+	p, err = pick(&v1alpha1.ValidatorNetwork{}, c, roster.Ordinals{0, 1, 2, 3}, withdrawn)
 	require.NoError(t, err)
 	require.Empty(t, p.Left)
 }
@@ -49,11 +49,11 @@ func TestAWithdrawalThatPutsNobodyOutIsNoLoop(t *testing.T) {
 	t.Parallel()
 	c := bonded(5)
 	withdrawn := map[int]int64{4: 50}
-	p, err := pick(&v1alpha1.ValidatorNetwork{}, c, workload.Wanted{0, 1, 2, 3}, withdrawn)
+	p, err := pick(&v1alpha1.ValidatorNetwork{}, c, roster.Ordinals{0, 1, 2, 3}, withdrawn)
 	require.NoError(t, err, "a node may tell of the block before")
 	require.Contains(t, p.WaitFor, "validator-4")
 	c.Height = 53
-	_, err = pick(&v1alpha1.ValidatorNetwork{}, c, workload.Wanted{0, 1, 2, 3}, withdrawn)
+	_, err = pick(&v1alpha1.ValidatorNetwork{}, c, roster.Ordinals{0, 1, 2, 3}, withdrawn)
 	require.True(t, fault.Is(err, fault.Refused), "%v", err)
 	require.ErrorContains(t, err, "validator-4 is still Bonded, with voting power 100, 3 blocks after its self-delegation was withdrawn")
 }

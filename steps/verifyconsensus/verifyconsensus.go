@@ -23,8 +23,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -126,7 +126,7 @@ func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 
 // ready reports whether the set of the census is as wanted, and the validators' nodes can
 // sign the next block.
-func ready(c *census.Census, wanted workload.Wanted) bool {
+func ready(c *census.Census, wanted roster.Ordinals) bool {
 	for _, v := range c.Validators {
 		if synced, _ := c.Synced(&v); !v.Elsewhere() && ((v.Member != nil) != wanted.Has(v.Ordinal) || v.Member != nil && !synced) {
 			return false
@@ -137,7 +137,7 @@ func ready(c *census.Census, wanted workload.Wanted) bool {
 
 // newcomers are the validators that weren't proven in consensus before: their
 // own nodes are no witnesses.
-func newcomers(s *step.Session, wanted workload.Wanted) (out []int) {
+func newcomers(s *step.Session, wanted roster.Ordinals) (out []int) {
 	for _, o := range wanted {
 		if e := network.Entry(s.Network, o); e == nil || !e.Signing {
 			out = append(out, o)
@@ -154,7 +154,7 @@ const (
 
 // cantJoin returns an error once a wanted validator has been without what it
 // takes to join for longer than a transaction of this run needs to be effective.
-func cantJoin(since map[int]int64, c *census.Census, v *census.Validator, wanted workload.Wanted) error {
+func cantJoin(since map[int]int64, c *census.Census, v *census.Validator, wanted roster.Ordinals) error {
 	stakeless := []chain.Status{chain.Unstaked, chain.Unstaking, chain.Jailed, chain.Tombstoned}
 	if !wanted.Has(v.Ordinal) || v.Member != nil || !slices.Contains(stakeless, v.Record.Status) {
 		delete(since, v.Ordinal)
@@ -175,7 +175,7 @@ func cantJoin(since map[int]int64, c *census.Census, v *census.Validator, wanted
 
 // missing says what a validator's proof lacks, and how many blocks that takes at best;
 // empty when it is complete.
-func missing(c *census.Census, v *census.Validator, wanted workload.Wanted, n int) (what string, blocks int) {
+func missing(c *census.Census, v *census.Validator, wanted roster.Ordinals, n int) (what string, blocks int) {
 	a, in := v.Identity.Address, wanted.Has(v.Ordinal)
 	switch {
 	case in && v.Member == nil:

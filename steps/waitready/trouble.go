@@ -11,6 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -45,7 +46,7 @@ const crashMemory = time.Minute
 // troubles remembers what keeps pods from starting.
 type troubles struct {
 	after time.Duration // how long a trouble that lasts is watched
-	order workload.Order
+	order roster.Order
 	// prepare tells why a pod's containers aren't created yet.
 	prepare func(context.Context, *corev1.Pod) workload.Diagnosis
 	pods    map[int]*trouble
@@ -59,12 +60,12 @@ type trouble struct {
 	asked   time.Time // for events, last
 }
 
-func newTroubles(after time.Duration, order workload.Order, prepare func(context.Context, *corev1.Pod) workload.Diagnosis) *troubles {
+func newTroubles(after time.Duration, order roster.Order, prepare func(context.Context, *corev1.Pod) workload.Diagnosis) *troubles {
 	return &troubles{after, order, prepare, map[int]*trouble{}}
 }
 
 // see looks at the pods of the wanted validators.
-func (t *troubles) see(ctx context.Context, pods map[int]*corev1.Pod, wanted workload.Wanted, now time.Time) {
+func (t *troubles) see(ctx context.Context, pods map[int]*corev1.Pod, wanted roster.Ordinals, now time.Time) {
 	for _, o := range wanted {
 		p := pods[o]
 		if p == nil || workload.Ready(p) {
@@ -113,7 +114,7 @@ func NewWatcher(s *step.Session, p Patience) *Watcher {
 }
 
 // Look looks at validators' pods, and returns an error for one that waiting can't help.
-func (w *Watcher) Look(ctx context.Context, u *workload.Units, of workload.Wanted) error {
+func (w *Watcher) Look(ctx context.Context, u *workload.Units, of roster.Ordinals) error {
 	w.troubles.see(ctx, u.Pods(), of, time.Now())
 	if gone := w.troubles.hopeless(time.Now()); gone != nil {
 		return gone

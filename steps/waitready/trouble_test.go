@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // What a pod's status says, as the scheduler and the kubelet write it.
@@ -61,11 +62,11 @@ func TestOnlyWhatWaitingCantEndIsTakenBackSoon(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newTroubles(after, workload.Order{}, func(context.Context, *corev1.Pod) workload.Diagnosis { return c.event })
+			k := newTroubles(after, roster.Order{}, func(context.Context, *corev1.Pod) workload.Diagnosis { return c.event })
 			now := time.Unix(0, 0)
 			for _, look := range c.looks {
 				now = now.Add(30 * time.Second)
-				k.see(t.Context(), map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{Name: "validator-4", UID: "a"}, Status: look}}, workload.Wanted{4}, now)
+				k.see(t.Context(), map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{Name: "validator-4", UID: "a"}, Status: look}}, roster.Ordinals{4}, now)
 			}
 			for want, got := range map[string]*stuckError{c.hopeless: k.hopeless(now), c.overdue: k.overdue(limit)} {
 				if want == "" {
@@ -88,19 +89,19 @@ func TestTheHintIsTheCommandThatShowsTheCause(t *testing.T) {
 		"kubectl -n net describe pod validator-4":            unscheduled(),
 		"kubectl -n net logs validator-4 -c node --previous": waits("CrashLoopBackOff", "back-off 10s", 1),
 	} {
-		k := newTroubles(time.Minute, workload.Order{}, nil)
+		k := newTroubles(time.Minute, roster.Order{}, nil)
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "net", Name: "validator-4"}, Status: status}
-		k.see(t.Context(), map[int]*corev1.Pod{4: pod}, workload.Wanted{4}, time.Unix(0, 0))
+		k.see(t.Context(), map[int]*corev1.Pod{4: pod}, roster.Ordinals{4}, time.Unix(0, 0))
 		require.ErrorContains(t, k.overdue(time.Minute), command)
 	}
 }
 
 func TestAPodThatWasReplacedBeginsAnew(t *testing.T) {
 	t.Parallel()
-	k := newTroubles(45*time.Second, workload.Order{}, nil)
+	k := newTroubles(45*time.Second, roster.Order{}, nil)
 	now := time.Unix(0, 0)
 	for _, uid := range []types.UID{"a", "b"} {
-		k.see(t.Context(), map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{UID: uid}, Status: waits("InvalidImageName", "bad", 0)}}, workload.Wanted{4}, now)
+		k.see(t.Context(), map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{UID: uid}, Status: waits("InvalidImageName", "bad", 0)}}, roster.Ordinals{4}, now)
 		require.Nil(t, k.hopeless(now), uid)
 		now = now.Add(time.Minute)
 	}
@@ -109,10 +110,10 @@ func TestAPodThatWasReplacedBeginsAnew(t *testing.T) {
 
 func TestANewPodIsNotReportedWhileItsClaimBinds(t *testing.T) {
 	t.Parallel()
-	k, created := newTroubles(time.Minute, workload.Order{}, nil), time.Unix(100, 0)
+	k, created := newTroubles(time.Minute, roster.Order{}, nil), time.Unix(100, 0)
 	pods := map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{Name: "validator-4", CreationTimestamp: metav1.NewTime(created)}, Status: unscheduled()}}
-	k.see(t.Context(), pods, workload.Wanted{4}, created.Add(time.Second))
+	k.see(t.Context(), pods, roster.Ordinals{4}, created.Add(time.Second))
 	require.Empty(t, k.text(4))
-	k.see(t.Context(), pods, workload.Wanted{4}, created.Add(preparing))
+	k.see(t.Context(), pods, roster.Ordinals{4}, created.Add(preparing))
 	require.Contains(t, k.text(4), "cannot be scheduled")
 }

@@ -33,6 +33,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -159,7 +160,7 @@ func Await(ctx context.Context, s *step.Session, p Patience, joining []int) (lat
 
 // here are the wanted validators without those whose key another network has: their nodes may
 // have none, and never get ready.
-func here(s *step.Session) workload.Wanted { return s.Wanted.Without(census.Elsewhere(s.Network)) }
+func here(s *step.Session) roster.Ordinals { return s.Wanted.Without(census.Elsewhere(s.Network)) }
 
 // enough reports whether only joining validators are missing, and not all of them.
 func enough(missing map[int]string, joining []int) bool {
@@ -211,7 +212,7 @@ func list(ctx context.Context, s *step.Session) (*workload.Units, error) {
 }
 
 // podsMissing says, by ordinal, which pods aren't as wanted yet.
-func podsMissing(u *workload.Units, wanted workload.Wanted, known *troubles) map[int]string {
+func podsMissing(u *workload.Units, wanted roster.Ordinals, known *troubles) map[int]string {
 	missing := toGo(u)
 	for _, o := range wanted {
 		switch unit := u.Each[o]; {

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func TestAFrozenValidatorIsInTheMetricsWhileARunHoldsTheLock(t *testing.T) {
@@ -22,7 +23,7 @@ func TestAFrozenValidatorIsInTheMetricsWhileARunHoldsTheLock(t *testing.T) {
 	n.Spec.Workload.StatefulSet = "validator"
 	now := time.Now()
 	c := &census.Census{
-		Units: &workload.Units{Order: workload.OrderOf(n)}, Height: 200, Taken: now, BlockTime: now.Add(-2 * time.Second), Interval: time.Second,
+		Units: &workload.Units{Order: roster.OrderOf(n)}, Height: 200, Taken: now, BlockTime: now.Add(-2 * time.Second), Interval: time.Second,
 		Commits:   []chain.Commit{{Height: 199, Votes: map[string]chain.Vote{"A": chain.Absent}}},
 		Witnesses: []census.Witness{{Number: 1, Node: &chain.Node{Height: 200}}, {Number: 2, Err: errors.New("down")}},
 		Validators: []census.Validator{

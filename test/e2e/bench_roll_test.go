@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/test/bench"
 	"github.com/rollcall-dev/rollcall/test/chainview"
 )
@@ -110,7 +111,7 @@ func (d *demo) rollByHand(t *testing.T, n int) time.Duration {
 
 func (d *demo) podNow(t *testing.T, ordinal int) types.UID {
 	t.Helper()
-	p, err := d.kube.CoreV1().Pods(namespace).Get(request(t), workload.PodName(statefulSet, ordinal), metav1.GetOptions{})
+	p, err := d.kube.CoreV1().Pods(namespace).Get(request(t), roster.PodName(statefulSet, ordinal), metav1.GetOptions{})
 	require.NoError(t, err)
 	return p.UID
 }
@@ -119,11 +120,11 @@ func (d *demo) podNow(t *testing.T, ordinal int) types.UID {
 // many blocks in a row since.
 func (d *demo) signsAgain(t *testing.T, ordinal, n int, before types.UID, proof int) {
 	t.Helper()
-	address, witness := d.address(t, ordinal), d.chainAt(workload.PodName(statefulSet, (ordinal+1)%n))
+	address, witness := d.address(t, ordinal), d.chainAt(roster.PodName(statefulSet, (ordinal+1)%n))
 	var next int64 // height to look at
 	signed := 0
-	eventuallyEvery(t, 100*time.Millisecond, runLimit, "signatures of "+workload.PodName(statefulSet, ordinal), func(ctx context.Context) (bool, string) {
-		p, err := d.kube.CoreV1().Pods(namespace).Get(ctx, workload.PodName(statefulSet, ordinal), metav1.GetOptions{})
+	eventuallyEvery(t, 100*time.Millisecond, runLimit, "signatures of "+roster.PodName(statefulSet, ordinal), func(ctx context.Context) (bool, string) {
+		p, err := d.kube.CoreV1().Pods(namespace).Get(ctx, roster.PodName(statefulSet, ordinal), metav1.GetOptions{})
 		if err != nil || p.UID == before || !workload.Ready(p) {
 			return false, fmt.Sprint("no new pod that is ready: ", err)
 		}

@@ -16,7 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/runs"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/test/bench"
 	"github.com/rollcall-dev/rollcall/test/chainview"
 	"github.com/rollcall-dev/rollcall/test/observe"
@@ -158,7 +158,7 @@ func (d *demo) byHand(t *testing.T, to int) (careful, hasty time.Duration) {
 func (d *demo) untilGone(t *testing.T, ordinal int) {
 	t.Helper()
 	eventuallyEvery(t, 100*time.Millisecond, runLimit, "the pod's end", func(ctx context.Context) (bool, string) {
-		_, err := d.kube.CoreV1().Pods(namespace).Get(ctx, workload.PodName(statefulSet, ordinal), metav1.GetOptions{})
+		_, err := d.kube.CoreV1().Pods(namespace).Get(ctx, roster.PodName(statefulSet, ordinal), metav1.GetOptions{})
 		return statusOf(err).Code == 404, fmt.Sprint(err)
 	})
 }

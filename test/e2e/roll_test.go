@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // TestRoll restarts validators on a real kubelet.
@@ -82,7 +82,7 @@ func (d *demo) silence(t *testing.T, ordinal int) int64 {
 	t.Helper()
 	const blocks = 40 // of silence; the chain jails after 60
 	from := d.chain().heightNow(t)
-	node := nodesOf(workload.PodName(statefulSet, ordinal))
+	node := nodesOf(roster.PodName(statefulSet, ordinal))
 	require.NotEmpty(t, node, "processes of validator %d", ordinal)
 	for _, pid := range node {
 		require.NoError(t, syscall.Kill(pid, syscall.SIGSTOP)) // or it would write its own state

@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/test/history"
 )
 
@@ -178,7 +178,7 @@ func (s *soak) scaleStatefulSet(t *testing.T, replicas int) {
 	if s.each {
 		return
 	}
-	s.RequestCount(workload.OrderOf(s.resource(t)).Count(replicas))
+	s.RequestCount(roster.OrderOf(s.resource(t)).Count(replicas))
 	for ordinal := replicas; ordinal < soakCandidates; ordinal++ {
 		if pod := s.findPod(t, ordinal); pod != nil {
 			s.hit(ordinal, pod)

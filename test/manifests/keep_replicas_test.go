@@ -15,8 +15,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
@@ -67,7 +68,7 @@ func TestTheNumberOfPodsStaysWhateverIsApplied(t *testing.T) {
 
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet = "validator"
-	w := workload.NewSingle(s.Clients(t, "rollcall"), workload.OrderOf(n))
+	w := workload.NewSingle(s.Clients(t, "rollcall"), roster.OrderOf(n))
 	order := func(replicas int, token int64) {
 		t.Helper()
 		_, err := w.Scale(t.Context(), replicas, token, func(context.Context) error { return nil })

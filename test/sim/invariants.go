@@ -12,8 +12,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
@@ -275,7 +275,7 @@ func (w *world) checkNextImages(settled bool) {
 			continue
 		}
 		for ordinal := range int(*set.Spec.Replicas) {
-			v := w.owner(workload.PodName(set.Name, ordinal))
+			v := w.owner(roster.PodName(set.Name, ordinal))
 			if t := w.cluster.NextTemplate(set, ordinal); t != nil && !w.fits(v, version(&t.Spec)) {
 				w.violate(Restartable, "pod %s would come back with %s at height %d", v.pod, cluster.Main(&t.Spec).Image, w.chain.Height())
 			}

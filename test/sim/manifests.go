@@ -21,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/test/history"
 )
 
@@ -63,7 +64,7 @@ func (w *world) maxValidators() int {
 // genesis returns the number of validators with which the chain starts.
 func (w *world) genesis() int { return len(w.Powers()) }
 
-func validatorName(i int) string { return workload.PodName(sharedSet, i) }
+func validatorName(i int) string { return roster.PodName(sharedSet, i) }
 
 func secretName(i int) string { return validatorName(i) + "-keys" }
 
@@ -116,7 +117,7 @@ func (w *world) setName(i int) string {
 
 func (w *world) podName(i int) string {
 	if w.Each {
-		return workload.PodName(w.setName(i), 0)
+		return roster.PodName(w.setName(i), 0)
 	}
 	return validatorName(i)
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/test/history"
@@ -58,7 +58,7 @@ func (w *world) sign() bool {
 	n := w.network()
 	for _, e := range n.Status.Roster {
 		if network.RefuseSubmission(n, int(e.Ordinal)) == nil {
-			w.signed = &signedFile{*e.Prepared, w.named(workload.OrderOf(n).Name(int(e.Ordinal)))}
+			w.signed = &signedFile{*e.Prepared, w.named(roster.OrderOf(n).Name(int(e.Ordinal)))}
 			w.tracef("the user signs %s for %s", w.signed.Kind, w.signed.validator.name)
 			return true
 		}
@@ -96,7 +96,7 @@ func (w *world) prepareSubmission(kind history.Kind) bool {
 
 func (w *world) isPending(f *signedFile) bool {
 	n := w.network()
-	ordinal, _ := workload.OrderOf(n).Ordinal(f.validator.name)
+	ordinal, _ := roster.OrderOf(n).Ordinal(f.validator.name)
 	return network.RefuseSubmission(n, ordinal) == nil && network.Prepared(n, ordinal).JSON == f.JSON
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/run"
@@ -129,7 +130,7 @@ func (w *world) edit(a history.Action, v *validator) {
 		w.patch(cluster.Networks, networkName, scaling, `{"spec":{"wanted":%d}}`, a.N)
 	case history.ScaleSet:
 		if !w.Each {
-			w.RequestCount(workload.OrderOf(w.network()).Count(a.N))
+			w.RequestCount(roster.OrderOf(w.network()).Count(a.N))
 			w.scaledAway(a.N)
 			w.patch(cluster.StatefulSets, sharedSet, scaling, `{"spec":{"replicas":%d}}`, a.N)
 		}
@@ -200,7 +201,7 @@ func (w *world) setTemplate(t template) {
 		w.must(err)
 		w.editedOnDelete[set.Name] = onDelete(set)
 		if set.Status.CurrentRevision == "" {
-			w.owner(workload.PodName(set.Name, 0)).editedUnborn = true
+			w.owner(roster.PodName(set.Name, 0)).editedUnborn = true
 		}
 		w.patch(cluster.StatefulSets, set.Name, cluster.Options{Manager: "kubectl-edit"}, `{"spec":{"template":{"spec":{"containers":%s}}}}`, containers)
 	}
@@ -288,9 +289,9 @@ func (w *world) command(a history.Action, v *validator) *job {
 func (w *world) scalesDown(wanted int) bool {
 	n := w.network()
 	if w.Each {
-		return network.ScalesDown(n, workload.OrderOf(n), nil, wanted)
+		return network.ScalesDown(n, roster.OrderOf(n), nil, wanted)
 	}
-	return network.ScalesDown(n, workload.OrderOf(n), w.cluster.StatefulSet(sharedSet), wanted)
+	return network.ScalesDown(n, roster.OrderOf(n), w.cluster.StatefulSet(sharedSet), wanted)
 }
 
 // reinstate makes the plugin's edit, and runs its scale-up.

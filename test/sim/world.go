@@ -16,8 +16,9 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/clock"
@@ -239,7 +240,7 @@ func (w *world) changed(c cluster.Change) {
 		if old, ok := c.Old.(*appsv1.StatefulSet); ok && *old.Spec.Replicas != *o.Spec.Replicas {
 			w.scaledSet = w.writer == nil
 			if w.Each && *o.Spec.Replicas == 0 {
-				w.owner(workload.PodName(o.Name, 0)).shelved = true
+				w.owner(roster.PodName(o.Name, 0)).shelved = true
 			}
 		}
 		w.editedOnDelete[o.Name] = w.editedOnDelete[o.Name] && onDelete(o)

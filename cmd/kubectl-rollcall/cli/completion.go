@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -106,7 +107,7 @@ func (o *options) desiredValidators(cmd *cobra.Command) ([]string, error) {
 	}
 	order, err := workload.New(s.Clients, n).Order(cmd.Context())
 	if err != nil {
-		order = workload.OrderOf(n) // differs only if the StatefulSet's ordinals start above 0
+		order = roster.OrderOf(n) // differs only if the StatefulSet's ordinals start above 0
 	}
 	ordinals, _ := order.First(int(network.Target(n, network.Facts{Runs: n.Status.Validators}))) // too few names are still names
 	var names []string
@@ -121,7 +122,7 @@ func (o *options) retiredValidators(cmd *cobra.Command) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return workload.Retired(n), nil
+	return roster.Retired(n), nil
 }
 
 func profileNames(*cobra.Command) ([]string, error) {

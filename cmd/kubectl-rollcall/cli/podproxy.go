@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // podProxy carries requests for the validators' nodes through the API server's
@@ -22,7 +23,7 @@ type podProxy struct {
 
 func newPodProxy(c *kube.Clients, n *v1alpha1.ValidatorNetwork) *podProxy {
 	p := &podProxy{others: kube.FromOutside{Clients: c}, nodes: workload.ToNodes(c, n), pods: map[string]string{}}
-	order := workload.OrderOf(n)
+	order := roster.OrderOf(n)
 	for o := range mostPods(n) {
 		if u, err := url.Parse(string(census.Endpoint(n, o))); err == nil {
 			p.pods[u.Host] = order.Pod(o)
@@ -34,7 +35,7 @@ func newPodProxy(c *kube.Clients, n *v1alpha1.ValidatorNetwork) *podProxy {
 // mostPods is above the ordinal of each validator. A StatefulSet may begin above 0, and some
 // that are retired run on.
 func mostPods(n *v1alpha1.ValidatorNetwork) int {
-	most := int(n.Spec.Safety.MaxValidators) + len(workload.Retired(n))
+	most := int(n.Spec.Safety.MaxValidators) + len(roster.Retired(n))
 	for _, e := range n.Status.Roster {
 		most = max(most, int(e.Ordinal)+1+int(n.Spec.Safety.MaxValidators))
 	}

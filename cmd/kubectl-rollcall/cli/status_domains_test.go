@@ -13,13 +13,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // inZones returns a census with one signing validator for each entry, each on its own Kubernetes node.
 func inZones(n *v1alpha1.ValidatorNetwork, zones ...string) *census.Census {
 	power := 100 * int64(len(zones))
 	c := &census.Census{
-		Units: &workload.Units{Order: workload.OrderOf(n), Each: map[int]workload.Unit{}}, Power: quorum.Power{Total: power, Live: power},
+		Units: &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{}}, Power: quorum.Power{Total: power, Live: power},
 		Commits: []chain.Commit{{Votes: map[string]chain.Vote{}}},
 	}
 	for o, zone := range zones {

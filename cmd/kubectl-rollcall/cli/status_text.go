@@ -17,8 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -107,7 +107,7 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 		counts += fmt.Sprintf(", %d running, %d in consensus, %d signing, %d jailed", s.Validators, s.Bonded, s.Signing, s.Jailed)
 	}
 	row("Validators", counts)
-	retired := workload.Retired(n)
+	retired := roster.Retired(n)
 	if len(retired) > 0 {
 		row("Retired", strings.Join(retired, ", "))
 	}
@@ -118,7 +118,7 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 		return
 	}
 	for _, v := range p.census.Validators {
-		name := workload.OrderOf(n).Name(v.Ordinal)
+		name := roster.OrderOf(n).Name(v.Ordinal)
 		if h := p.census.Health(v); live.NeedsAttention(h) && !slices.Contains(retired, name) {
 			row("Not signing", paint(w, yellow, name+": "+h.Message))
 			if advice := census.PodAdvice(v.Pod, p.census.Taken); advice != "" {
@@ -158,7 +158,7 @@ func pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text
 		if t == nil {
 			continue
 		}
-		text := fmt.Sprintf("%s of %s since height %d", strings.ToLower(string(t.Kind)), workload.OrderOf(n).Name(int(e.Ordinal)), t.Height)
+		text := fmt.Sprintf("%s of %s since height %d", strings.ToLower(string(t.Kind)), roster.OrderOf(n).Name(int(e.Ordinal)), t.Height)
 		if t.JailHeight > 0 {
 			text += fmt.Sprintf("; jailed at height %d unless it signs", t.JailHeight)
 		}
@@ -194,7 +194,7 @@ func (p picture) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork) error {
 		head += "\tOPERATOR\tTX"
 	}
 	fmt.Fprintln(t, head)
-	order := workload.OrderOf(n)
+	order := roster.OrderOf(n)
 	for _, r := range n.Status.Roster {
 		signing := "no"
 		if r.Signing {

@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -63,7 +63,7 @@ func (o *options) unsignedValidators(cmd *cobra.Command) ([]string, error) {
 func awaitingSignature(n *v1alpha1.ValidatorNetwork) (names []string) {
 	for _, e := range n.Status.Roster {
 		if network.RefuseSubmission(n, int(e.Ordinal)) == nil {
-			names = append(names, workload.OrderOf(n).Name(int(e.Ordinal)))
+			names = append(names, roster.OrderOf(n).Name(int(e.Ordinal)))
 		}
 	}
 	return names
@@ -82,7 +82,7 @@ func showPrepared(out, errOut io.Writer, n *v1alpha1.ValidatorNetwork, names []s
 		return fault.New(fault.Config, "%d transactions wait for a signature", len(names)).Hint("name one validator: %s", strings.Join(names, ", "))
 	}
 	name := strings.ToLower(strings.TrimSpace(names[0]))
-	ordinal, known := workload.OrderOf(n).Ordinal(name)
+	ordinal, known := roster.OrderOf(n).Ordinal(name)
 	if !known {
 		return fault.New(fault.Config, "the network has no validator %.63q", name).Hint("list the validators: kubectl rollcall status")
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -45,7 +45,7 @@ command reads standard input.
 		if err != nil {
 			return err
 		}
-		p, name := e.Prepared, workload.OrderOf(n).Name(int(e.Ordinal))
+		p, name := e.Prepared, roster.OrderOf(n).Name(int(e.Ordinal))
 		op := operation.Of(p.Operation)
 		s.Common.Operation = op.Name
 		t := &target{session: s, network: n, parameter: op.Command.Argument, value: network.SenderValues(p)[op.Command.Argument]}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Operators describes the validators that a network creates on an existing chain.
@@ -62,5 +62,5 @@ func (o *Options) operatorValues() map[string]any {
 	for _, p := range o.Operators.Profiles(o.Validators) {
 		profiles = append(profiles, profileYAML{p.Name, p.Operator, p.Moniker, p.CommissionRate, p.CommissionMaxRate, p.CommissionMaxChangeRate})
 	}
-	return map[string]any{"operatorSecret": workload.NamePlaceholder + "-operator", "offline": len(o.Operators.Addresses) > 0, "profiles": profiles}
+	return map[string]any{"operatorSecret": roster.NamePlaceholder + "-operator", "offline": len(o.Operators.Addresses) > 0, "profiles": profiles}
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/rbac"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // role returns the Role and the RoleBinding of the network.
@@ -20,7 +20,7 @@ func (o *Options) role() ([]*yamlnode.Node, error) {
 		return nil, err
 	}
 	n.Namespace = o.Name
-	objects, err := rbac.ForNetwork(n, workload.OrderOf(n)).YAML()
+	objects, err := rbac.ForNetwork(n, roster.OrderOf(n)).YAML()
 	if err != nil {
 		return nil, err
 	}

@@ -7,16 +7,16 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // ownSet is the name of a validator's own StatefulSet, as the network's description has it.
-const ownSet = workload.NamePlaceholder + "-node"
+const ownSet = roster.NamePlaceholder + "-node"
 
 func validatorName(ordinal int) string { return "validator-" + strconv.Itoa(ordinal) }
 
 func setOf(ordinal int) string {
-	return strings.ReplaceAll(ownSet, workload.NamePlaceholder, validatorName(ordinal))
+	return strings.ReplaceAll(ownSet, roster.NamePlaceholder, validatorName(ordinal))
 }
 
 // workloads are the values that tell what runs the validators. Where each has a StatefulSet,
@@ -33,7 +33,7 @@ func (o *Options) workloads() map[string]any {
 	for v := range o.Validators {
 		sets = append(sets, setOf(v))
 	}
-	return map[string]any{"statefulSet": ownSet, "secret": workload.NamePlaceholder + "-keys", "workload": sets[0], "workloads": sets, "names": names}
+	return map[string]any{"statefulSet": ownSet, "secret": roster.NamePlaceholder + "-keys", "workload": sets[0], "workloads": sets, "names": names}
 }
 
 // workload has the values of one validator's own StatefulSet.

@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // fakeCluster has the objects, and denies the requests named as "VERB RESOURCE".
@@ -102,7 +103,7 @@ func TestASettingOfAnOlderRevisionBlocksOnlyThatRevision(t *testing.T) {
 	pod := parse[corev1.Pod](t, "{metadata: {name: val-0, namespace: ns, labels: {controller-revision-hash: old}}, "+
 		"spec: {containers: [{name: node, args: [--consensus.double_sign_check_height=10]}]}}")
 	n := &v1alpha1.ValidatorNetwork{Spec: v1alpha1.ValidatorNetworkSpec{Workload: v1alpha1.WorkloadSpec{StatefulSet: "val"}}}
-	units := &workload.Units{Order: workload.OrderOf(n), Set: set, Each: map[int]workload.Unit{
+	units := &workload.Units{Order: roster.OrderOf(n), Set: set, Each: map[int]workload.Unit{
 		0: {Asked: true, Old: true, Pod: &corev1.Pod{ObjectMeta: pod.ObjectMeta}}, 1: {Asked: true},
 	}}
 	r, err := OfNetwork(t.Context(), fakeCluster([]runtime.Object{pod}), n, units)

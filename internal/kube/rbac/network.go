@@ -24,7 +24,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/pullpod"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Accounts are the ServiceAccounts whose pods run steps. The first one runs the operations.
@@ -46,7 +46,7 @@ type Grant struct {
 }
 
 // ForNetwork returns the grant for all current, retired and future validators of a network.
-func ForNetwork(n *v1alpha1.ValidatorNetwork, order workload.Order) Grant {
+func ForNetwork(n *v1alpha1.ValidatorNetwork, order roster.Order) Grant {
 	n = n.DeepCopy()
 	n.Spec.Keys.OperatorEntry = cmp.Or(n.Spec.Keys.OperatorEntry, defaultOperatorEntry)
 	// Without the label app.kubernetes.io/name, an uninstall keeps both objects with the network.
@@ -76,7 +76,7 @@ func (g Grant) AllowReading(configMaps []string) {
 
 // validators returns every validator that an operation can reach without an edit of the network's
 // names or limits.
-func validators(n *v1alpha1.ValidatorNetwork, order workload.Order) workload.Wanted {
+func validators(n *v1alpha1.ValidatorNetwork, order roster.Order) roster.Ordinals {
 	// A replacement starts before the validator that it replaces is retired.
 	all, _ := order.First(cmp.Or(int(n.Spec.Safety.MaxValidators), defaultMaxValidators) + 1) // a list may have fewer names
 	for _, e := range n.Status.Roster {
@@ -91,7 +91,7 @@ func validators(n *v1alpha1.ValidatorNetwork, order workload.Order) workload.Wan
 }
 
 // Rules returns the permissions that operations need for some validators of a network.
-func Rules(n *v1alpha1.ValidatorNetwork, order workload.Order, ordinals []int) []rbacv1.PolicyRule {
+func Rules(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) []rbacv1.PolicyRule {
 	var sets, pods, secrets, settings []string
 	for _, o := range ordinals {
 		// A validator whose consensus key is in no Secret may still have its operator key in one.
@@ -113,7 +113,7 @@ func Rules(n *v1alpha1.ValidatorNetwork, order workload.Order, ordinals []int) [
 
 // pullRules returns the optional permissions with which a roll pulls images in advance. RBAC cannot
 // restrict a creation by name, but the permission to patch a StatefulSet already amounts to any pod.
-func pullRules(order workload.Order, ordinals []int) []rbacv1.PolicyRule {
+func pullRules(order roster.Order, ordinals []int) []rbacv1.PolicyRule {
 	var pods []string
 	for _, o := range ordinals {
 		if order.StatefulSet(o) != "" {

@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func network(set, secret string, names ...string) *v1alpha1.ValidatorNetwork {
@@ -32,7 +32,7 @@ func namesFor(rules []rbacv1.PolicyRule, verb, resource string) (names []string)
 func TestTheRoleNamesEveryListedValidator(t *testing.T) {
 	t.Parallel()
 	n := network("{name}-node", "keys", "a", "b", "c", "d")
-	g := ForNetwork(n, workload.OrderOf(n))
+	g := ForNetwork(n, roster.OrderOf(n))
 	require.Equal(t, []string{"a-node", "b-node", "c-node", "d-node"}, namesFor(g.Role.Rules, "patch", "statefulsets"))
 	require.Equal(t, []string{"a-node-0", "b-node-0", "c-node-0", "d-node-0", "a-node-0-pull", "b-node-0-pull", "c-node-0-pull", "d-node-0-pull"}, namesFor(g.Role.Rules, "delete", "pods"))
 	require.Equal(t, []string{"keys"}, namesFor(g.Role.Rules, "get", "secrets"))
@@ -44,7 +44,7 @@ func TestTheRoleOfASharedStatefulSetCoversRetiredValidatorsAndAReplacement(t *te
 	t.Parallel()
 	n := network("node", "{pod}-keys")
 	n.Spec.Retired = []string{"node-1"}
-	rules := ForNetwork(n, workload.OrderOf(n)).Role.Rules
+	rules := ForNetwork(n, roster.OrderOf(n)).Role.Rules
 	require.Equal(t, []string{"node"}, namesFor(rules, "patch", "statefulsets"))
 	require.Equal(t, []string{"node-0", "node-1", "node-2", "node-3", "node-0-pull", "node-1-pull", "node-2-pull", "node-3-pull"}, namesFor(rules, "delete", "pods"))
 }
@@ -52,8 +52,8 @@ func TestTheRoleOfASharedStatefulSetCoversRetiredValidatorsAndAReplacement(t *te
 func TestNoRuleOfANetworkAppliesToAllExistingObjects(t *testing.T) {
 	t.Parallel()
 	n := network("node", "")
-	require.Empty(t, Rules(n, workload.OrderOf(n), nil))
-	for _, r := range ForNetwork(n, workload.OrderOf(n)).Role.Rules {
+	require.Empty(t, Rules(n, roster.OrderOf(n), nil))
+	for _, r := range ForNetwork(n, roster.OrderOf(n)).Role.Rules {
 		require.Equal(t, slices.Equal(r.Verbs, []string{"create"}), len(r.ResourceNames) == 0, r.Resources[0])
 		require.NotContains(t, r.ResourceNames, "")
 	}
@@ -79,7 +79,7 @@ func TestTheRoleOfANetworkReplacesEveryDefaultName(t *testing.T) {
 	require.NoError(t, err)
 	n := network("validator", "{pod}-keys")
 	n.Spec.Safety.MaxValidators, n.Spec.Keys.OperatorSecret = defaultMaxValidators, "{pod}-operator"
-	rules := ForNetwork(n, workload.OrderOf(n)).Role.Rules
+	rules := ForNetwork(n, roster.OrderOf(n)).Role.Rules
 	for _, r := range base.Roles["rollcall"] {
 		for _, verb := range r.Verbs {
 			require.Subset(t, namesFor(rules, verb, r.Resources[0]), r.ResourceNames, "%s %s", verb, r.Resources)

@@ -21,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Command is the argument of the rollcall binary that the Job runs, followed by the home directory.
@@ -72,7 +73,7 @@ func claim(set *appsv1.StatefulSet, home string) (mount corev1.VolumeMount, name
 	}
 	for _, t := range set.Spec.VolumeClaimTemplates {
 		if t.Name == mount.Name {
-			name = t.Name + "-" + workload.PodName(set.Name, 0)
+			name = t.Name + "-" + roster.PodName(set.Name, 0)
 		}
 	}
 	if name == "" || !holds(mount, home) || mount.SubPathExpr != "" {

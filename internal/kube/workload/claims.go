@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Claim is what the last run that changed a StatefulSet recorded on it. The zero value means
@@ -18,23 +19,9 @@ type Claim struct {
 	Network string
 }
 
-// StatefulSets returns the names of all StatefulSets that run, or may come to run, validators.
-func (o Order) StatefulSets() []string {
-	if !o.Named() {
-		return []string{o.set}
-	}
-	names := make([]string, 0, len(o.names))
-	for ordinal := range o.names {
-		if !o.WatchOnly(ordinal) {
-			names = append(names, o.StatefulSet(ordinal))
-		}
-	}
-	return names
-}
-
 // Claims returns the claims on the StatefulSets that exist, by name.
-func (o Order) Claims(ctx context.Context, c *kube.Clients) (map[string]Claim, error) {
-	sets, err := o.existingSets(ctx, c)
+func Claims(ctx context.Context, c *kube.Clients, o roster.Order) (map[string]Claim, error) {
+	sets, err := existingSets(ctx, c, o)
 	if err != nil {
 		return nil, err
 	}
@@ -48,13 +35,13 @@ func (o Order) Claims(ctx context.Context, c *kube.Clients) (map[string]Claim, e
 	return claims, nil
 }
 
-func (o Order) existingSets(ctx context.Context, c *kube.Clients) (map[string]*appsv1.StatefulSet, error) {
+func existingSets(ctx context.Context, c *kube.Clients, o roster.Order) (map[string]*appsv1.StatefulSet, error) {
 	if o.Named() {
 		return (&each{clients: c}).list(ctx)
 	}
-	s, err := c.Kube.AppsV1().StatefulSets(c.Namespace).Get(ctx, o.set, metav1.GetOptions{})
+	s, err := c.Kube.AppsV1().StatefulSets(c.Namespace).Get(ctx, o.Pattern(), metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return map[string]*appsv1.StatefulSet{}, nil
 	}
-	return map[string]*appsv1.StatefulSet{o.set: s}, kube.Explain(err, "get", "statefulsets.apps", c.Namespace, o.set)
+	return map[string]*appsv1.StatefulSet{o.Pattern(): s}, kube.Explain(err, "get", "statefulsets.apps", c.Namespace, o.Pattern())
 }

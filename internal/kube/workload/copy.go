@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // ValidatorLabel of the pods that Rollcall has copied holds their validator's name. What
@@ -27,41 +28,28 @@ func (w *each) copyFor(ctx context.Context, ordinal int) (*appsv1.StatefulSet, e
 	if err != nil {
 		return nil, err
 	}
-	from, ok := w.order.nameOf(source.Name)
+	from, ok := w.order.NameOf(source.Name)
 	if !ok {
-		return nil, fault.New(fault.Config, "spec.workload.template %s does not match the name pattern %s of spec.workload.statefulSet", source.Name, w.order.set)
+		return nil, fault.New(fault.Config, "spec.workload.template %s does not match the name pattern %s of spec.workload.statefulSet", source.Name, w.order.Pattern())
 	}
-	theirs, err := w.order.expandFor(w.secret, from)
+	theirs, err := w.order.ExpandFor(w.secret, from)
 	if err != nil {
 		return nil, err
 	}
 	secret := w.order.Expand(w.secret, ordinal)
 	if secret == theirs {
-		if err := w.order.selectsOwnKey(source, from, secret); err != nil {
+		if err := selectsOwnKey(w.order, source, from, secret); err != nil {
 			return nil, err
 		}
 	}
 	return copied(source, w.order.StatefulSet(ordinal), w.order.Name(ordinal), theirs, secret)
 }
 
-// expandFor expands a pattern of spec.keys for the template's validator, which need not be listed.
-func (o Order) expandFor(pattern, name string) (string, error) {
-	if ordinal, ok := o.Ordinal(name); ok && !o.Unlisted(ordinal) {
-		return o.Expand(pattern, ordinal), nil
-	}
-	if strings.Contains(pattern, "{ordinal}") || strings.Contains(pattern, "{id}") {
-		return "", fault.New(fault.Config, "cannot determine which keys the template mounts: spec.keys uses %s, but %s is not in spec.workload.names and has no ordinal", pattern, name).
-			Hint("use {name} in spec.keys, or set spec.workload.template to the StatefulSet of a listed validator")
-	}
-	o.names = []string{name}
-	return o.Expand(pattern, 0), nil
-}
-
 // selectsOwnKey refuses a template whose copies would all load the same consensus key from a
 // shared Secret. A copy differs only in its name and ValidatorLabel, so the pod must select its
 // entry by one of those.
-func (o Order) selectsOwnKey(source *appsv1.StatefulSet, name, secret string) error {
-	entry, err := o.expandFor(o.keys.ConsensusEntry, name)
+func selectsOwnKey(o roster.Order, source *appsv1.StatefulSet, name, secret string) error {
+	entry, err := o.ExpandFor(o.ConsensusEntryPattern(), name)
 	if err != nil {
 		return err
 	}
@@ -71,22 +59,11 @@ func (o Order) selectsOwnKey(source *appsv1.StatefulSet, name, secret string) er
 	}
 	pod := string(encoded)
 	knowsName := strings.Contains(pod, `"metadata.labels['`+ValidatorLabel+`']"`) || strings.Contains(pod, `"metadata.name"`)
-	if entry != o.keys.ConsensusEntry && knowsName && !strings.Contains(pod, entry) {
+	if entry != o.ConsensusEntryPattern() && knowsName && !strings.Contains(pod, entry) {
 		return nil
 	}
 	return fault.New(fault.Config, "StatefulSet %s cannot be copied: all validators share Secret %s, and a copy would sign with the template's key (entry %s)", source.Name, secret, entry).
 		Hint("give each validator its own Secret with {name} in spec.keys.secret, or select the entry by the label %s through the downward API", ValidatorLabel)
-}
-
-// nameOf is the inverse of StatefulSet for a name of any validator.
-func (o Order) nameOf(set string) (name string, ok bool) {
-	before, after, _ := strings.Cut(o.set, NamePlaceholder)
-	name, ok = strings.CutPrefix(set, before)
-	if !ok {
-		return "", false
-	}
-	name, ok = strings.CutSuffix(name, after)
-	return name, ok && name != ""
 }
 
 // copied returns a validator's StatefulSet after that of another one: all of its

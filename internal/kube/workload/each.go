@@ -12,8 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // each is a workload for every validator: a StatefulSet of one pod, or a pod that a selector
@@ -26,7 +27,7 @@ type each struct {
 }
 
 // Order implements Workloads.
-func (w *each) Order(context.Context) (Order, error) { return w.order, nil }
+func (w *each) Order(context.Context) (roster.Order, error) { return w.order, nil }
 
 // List implements Workloads.
 func (w *each) List(ctx context.Context) (*Units, error) {
@@ -39,7 +40,7 @@ func (w *each) List(ctx context.Context) (*Units, error) {
 		u.CopyImage = templateNode(source).Image
 	}
 	owner := map[types.UID]int{}
-	for ordinal := range w.order.names {
+	for ordinal := range w.order.NameCount() {
 		name := w.order.StatefulSet(ordinal)
 		s := sets[name]
 		switch {
@@ -62,7 +63,7 @@ func (w *each) List(ctx context.Context) (*Units, error) {
 		}
 		u.Each[ordinal], owner[s.UID] = unit, ordinal
 	}
-	selected, err := newSelection(w.order, w.order.watched())
+	selected, err := newSelection(w.order, w.order.Watched())
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +110,7 @@ func (w *each) Changes(ctx context.Context) <-chan struct{} {
 }
 
 // Run implements Workloads.
-func (w *each) Run(ctx context.Context, wanted Wanted, c Change) (changed bool, err error) {
+func (w *each) Run(ctx context.Context, wanted roster.Ordinals, c Change) (changed bool, err error) {
 	if w.template == "" {
 		return false, nil
 	}
@@ -128,7 +129,7 @@ func (w *each) Run(ctx context.Context, wanted Wanted, c Change) (changed bool, 
 }
 
 // MayRun implements Workloads.
-func (w *each) MayRun(ctx context.Context, wanted Wanted) error {
+func (w *each) MayRun(ctx context.Context, wanted roster.Ordinals) error {
 	if w.template == "" {
 		return nil
 	}
@@ -146,13 +147,13 @@ func (w *each) set(name string) *statefulSet { return &statefulSet{clients: w.cl
 
 // toChange calls do for each StatefulSet that isn't as wanted: with the replicas that it
 // needs, or with the copy that is to be made. All problems are in one error.
-func (w *each) toChange(ctx context.Context, wanted Wanted, do func(name string, replicas int, missing *appsv1.StatefulSet) error) error {
+func (w *each) toChange(ctx context.Context, wanted roster.Ordinals, do func(name string, replicas int, missing *appsv1.StatefulSet) error) error {
 	sets, err := w.list(ctx)
 	if err != nil {
 		return err
 	}
 	var errs []error
-	for ordinal := range w.order.names {
+	for ordinal := range w.order.NameCount() {
 		name, replicas := w.order.StatefulSet(ordinal), 0
 		if wanted.Has(ordinal) {
 			replicas = 1

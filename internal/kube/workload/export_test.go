@@ -4,7 +4,4 @@ package workload
 var Copied = copied
 
 // SelectsOwnKey is for tests.
-var SelectsOwnKey = Order.selectsOwnKey
-
-// ExpandFor is for tests.
-var ExpandFor = Order.expandFor
+var SelectsOwnKey = selectsOwnKey

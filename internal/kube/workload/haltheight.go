@@ -11,6 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // haltVariable returns the entry of a container's environment that sets its halt height, if any.
@@ -50,7 +51,7 @@ func PendingChange(ctx context.Context, c *kube.Clients, u Unit) (bool, error) {
 }
 
 // SetHaltHeight implements Workloads.
-func (w sets) SetHaltHeight(ctx context.Context, ordinals Wanted, height int64, c Change) error {
+func (w sets) SetHaltHeight(ctx context.Context, ordinals roster.Ordinals, height int64, c Change) error {
 	variable := map[string]string{"name": nodeapi.HaltHeightVariable, "value": strconv.FormatInt(height, 10)}
 	if height == 0 {
 		variable = map[string]string{"name": nodeapi.HaltHeightVariable, "$patch": "delete"}

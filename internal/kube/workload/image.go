@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 const (
@@ -68,7 +69,7 @@ func (w sets) Image(ctx context.Context, ordinal int) (string, error) {
 }
 
 // SetImage implements Workloads.
-func (w sets) SetImage(ctx context.Context, ordinals Wanted, image string, c Change) error {
+func (w sets) SetImage(ctx context.Context, ordinals roster.Ordinals, image string, c Change) error {
 	return w.forEach(w.namesOf(ordinals), func(s *statefulSet) error { return s.setImage(ctx, image, c) })
 }
 

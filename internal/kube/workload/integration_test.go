@@ -23,6 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
@@ -48,7 +49,7 @@ func (s site) workload(t *testing.T, agent string, edit ...func(*rest.Config)) *
 	t.Helper()
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet = "validator"
-	return workload.NewSingle(s.Clients(t, agent, edit...), workload.OrderOf(n))
+	return workload.NewSingle(s.Clients(t, agent, edit...), roster.OrderOf(n))
 }
 
 // settled waits until the StatefulSet's controller has seen to n replicas, and writes
@@ -179,7 +180,7 @@ func TestAMissingStatefulSetIsNamed(t *testing.T) {
 	s := newSite(t)
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet = "elsewhere"
-	_, err := workload.NewSingle(s.Clients(t, "finder"), workload.OrderOf(n)).Get(t.Context())
+	_, err := workload.NewSingle(s.Clients(t, "finder"), roster.OrderOf(n)).Get(t.Context())
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 	require.ErrorContains(t, err, "StatefulSet "+s.NS+"/elsewhere does not exist; set spec.workload.statefulSet")
 }
@@ -209,7 +210,7 @@ func TestWhatKeepsAPodsVolumesIsInItsEvents(t *testing.T) {
 }
 
 // both are the ordinals of the tests' StatefulSet.
-var both = workload.Wanted{0, 1}
+var both = roster.Ordinals{0, 1}
 
 func TestANewImageComesToNoPodByItself(t *testing.T) {
 	t.Parallel()
@@ -281,7 +282,7 @@ func (s site) versions(t *testing.T) (all [2]string) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		for i := range all {
-			p, err := s.Admin().CoreV1().Pods(s.NS).Get(t.Context(), workload.PodName("validator", i), metav1.GetOptions{})
+			p, err := s.Admin().CoreV1().Pods(s.NS).Get(t.Context(), roster.PodName("validator", i), metav1.GetOptions{})
 			if err != nil || p.DeletionTimestamp != nil || !workload.Ready(p) {
 				return false
 			}
@@ -304,7 +305,7 @@ func TestWhichTemplateARestartedPodGets(t *testing.T) {
 			s.settled(t, 2)
 			w, c := s.workload(t, "roller"), workload.Change{Token: 7, Check: allowed}
 			restart := func(w *workload.Single, ordinal int, fresh bool, c workload.Change) error {
-				p, err := s.Admin().CoreV1().Pods(s.NS).Get(t.Context(), workload.PodName("validator", ordinal), metav1.GetOptions{})
+				p, err := s.Admin().CoreV1().Pods(s.NS).Get(t.Context(), roster.PodName("validator", ordinal), metav1.GetOptions{})
 				require.NoError(t, err)
 				set := s.StatefulSet(t, "validator")
 				revision := set.Status.CurrentRevision

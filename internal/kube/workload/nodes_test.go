@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func withNodes(nodes ...v1alpha1.NodeSpec) *v1alpha1.ValidatorNetwork {
@@ -24,7 +25,7 @@ func withNodes(nodes ...v1alpha1.NodeSpec) *v1alpha1.ValidatorNetwork {
 
 func TestEntriesReplaceTheTemplates(t *testing.T) {
 	t.Parallel()
-	o := workload.OrderOf(withNodes(v1alpha1.NodeSpec{Name: "alice", StatefulSet: "legacy", Secret: "imported"}, v1alpha1.NodeSpec{Name: "bob", Selector: "app=bob"}))
+	o := roster.OrderOf(withNodes(v1alpha1.NodeSpec{Name: "alice", StatefulSet: "legacy", Secret: "imported"}, v1alpha1.NodeSpec{Name: "bob", Selector: "app=bob"}))
 	require.Equal(t, []string{"legacy", "carol"}, o.StatefulSets())
 	require.Equal(t, []string{"imported", "bob-keys", "carol-0-keys"}, []string{o.Secret(0), o.Secret(1), o.Secret(2)})
 	require.NoError(t, o.RefuseRestart(0))

@@ -12,8 +12,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Under podManagementPolicy OrderedReady, the StatefulSet controller creates a pod only when all
@@ -27,7 +28,7 @@ func sequential(s *appsv1.StatefulSet) bool {
 }
 
 // HeldBack returns the validators whose missing pods the controller does not create yet.
-func (u *Units) HeldBack() (held Wanted) {
+func (u *Units) HeldBack() (held roster.Ordinals) {
 	if !sequential(u.Set) || u.Set.DeletionTimestamp != nil || u.Unobserved() {
 		return nil
 	}
@@ -99,7 +100,7 @@ func createPod(ctx context.Context, clients *kube.Clients, s *appsv1.StatefulSet
 
 // podOf returns a StatefulSet's pod with the identity and the claims that the controller gives it.
 func podOf(s *appsv1.StatefulSet, template *corev1.PodTemplateSpec, revision string, ordinal int) *corev1.Pod {
-	t, name := template.DeepCopy(), PodName(s.Name, ordinal)
+	t, name := template.DeepCopy(), roster.PodName(s.Name, ordinal)
 	pod := &corev1.Pod{Spec: t.Spec, ObjectMeta: metav1.ObjectMeta{
 		Name: name, GenerateName: s.Name + "-", Labels: t.Labels, Annotations: t.Annotations, Finalizers: t.Finalizers,
 		// blockOwnerDeletion would need a permission for the StatefulSet's finalizers.

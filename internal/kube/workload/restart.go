@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Replacement is a pod to delete, and the revision that its successor must have.
@@ -44,7 +45,7 @@ func Revision(p *corev1.Pod) string {
 // sets changes the StatefulSets of a network, whether there is one or one for each validator.
 type sets struct {
 	client *kube.Clients
-	order  Order
+	order  roster.Order
 }
 
 func (w sets) of(ordinal int) *statefulSet {
@@ -71,7 +72,7 @@ func (w sets) forEach(names []string, do func(*statefulSet) error) error {
 	return errors.Join(errs...)
 }
 
-func (w sets) namesOf(ordinals Wanted) (names []string) {
+func (w sets) namesOf(ordinals roster.Ordinals) (names []string) {
 	for _, o := range ordinals {
 		if !w.order.WatchOnly(o) {
 			names = append(names, w.order.StatefulSet(o))
@@ -81,12 +82,12 @@ func (w sets) namesOf(ordinals Wanted) (names []string) {
 }
 
 // Pause implements Workloads.
-func (w sets) Pause(ctx context.Context, ordinals Wanted, c Change) error {
+func (w sets) Pause(ctx context.Context, ordinals roster.Ordinals, c Change) error {
 	return w.forEach(w.namesOf(ordinals), func(s *statefulSet) error { return s.pause(ctx, c) })
 }
 
 // Pin implements Workloads.
-func (w sets) Pin(ctx context.Context, ordinals Wanted, c Change) error {
+func (w sets) Pin(ctx context.Context, ordinals roster.Ordinals, c Change) error {
 	return w.forEach(w.namesOf(ordinals), func(s *statefulSet) error { return s.pin(ctx, c) })
 }
 

@@ -8,12 +8,13 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // ToNodes is kube.ToPods for the validators of a network. A request's host is what Order.Pod
 // returns. It goes to the pod that the validator's selector matches, and to its podPort.
 func ToNodes(c *kube.Clients, n *v1alpha1.ValidatorNetwork) http.RoundTripper {
-	r := &router{clients: c, order: OrderOf(n), ordinals: map[string]int{}, pods: map[int]string{}}
+	r := &router{clients: c, order: roster.OrderOf(n), ordinals: map[string]int{}, pods: map[int]string{}}
 	for _, node := range n.Spec.Workload.Nodes {
 		if ordinal, ok := r.order.Ordinal(node.Name); ok {
 			r.ordinals[r.order.Pod(ordinal)] = ordinal
@@ -24,7 +25,7 @@ func ToNodes(c *kube.Clients, n *v1alpha1.ValidatorNetwork) http.RoundTripper {
 
 type router struct {
 	clients  *kube.Clients
-	order    Order
+	order    roster.Order
 	ordinals map[string]int // by host
 
 	mu   sync.Mutex
@@ -44,7 +45,7 @@ func (r *router) RoundTrip(request *http.Request) (*http.Response, error) {
 	}
 	if r.order.WatchOnly(ordinal) {
 		if pod = r.known(ordinal); pod == "" {
-			p, err := r.order.selectPod(request.Context(), r.clients, ordinal)
+			p, err := selectPod(request.Context(), r.clients, r.order, ordinal)
 			if err != nil {
 				return nil, err
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Finished reports whether a pod's containers have ended and will not start again.
@@ -19,12 +20,12 @@ func Finished(p *corev1.Pod) bool {
 
 // selection collects the pods of the validators that are found by a selector.
 type selection struct {
-	order     Order
+	order     roster.Order
 	selectors map[int]labels.Selector
 	pods      map[int][]*corev1.Pod
 }
 
-func newSelection(o Order, ordinals []int) (*selection, error) {
+func newSelection(o roster.Order, ordinals []int) (*selection, error) {
 	s := &selection{order: o, selectors: map[int]labels.Selector{}, pods: map[int][]*corev1.Pod{}}
 	for _, ordinal := range ordinals {
 		text := o.Node(ordinal).Selector
@@ -53,7 +54,7 @@ func (s *selection) pod(ordinal int) (*corev1.Pod, error) {
 	switch {
 	case len(staying) > 1:
 		return nil, fault.New(fault.Refused, "the selector of %s matches pods %s and %s: two processes with the same consensus key would double-sign", s.order.Title(ordinal), staying[0].Name, staying[1].Name).
-			Hint("stop one of them, or narrow the selector in spec.workload.nodes: kubectl -n %s get pods -l '%s'", s.order.namespace, s.selectors[ordinal])
+			Hint("stop one of them, or narrow the selector in spec.workload.nodes: kubectl -n %s get pods -l '%s'", s.order.Namespace(), s.selectors[ordinal])
 	case len(staying) == 1:
 		return staying[0], nil
 	case len(all) > 0:
@@ -67,8 +68,8 @@ func (s *selection) addTo(u *Units) error {
 	if len(s.selectors) == 0 {
 		return nil
 	}
-	u.Order.pods = map[int]string{}
-	owners := map[string]int{}
+	owners, selected := map[string]int{}, map[int]string{}
+	u.Order = u.Order.WithPods(selected)
 	for ordinal, p := range u.Pods() {
 		owners[p.Name] = ordinal
 	}
@@ -85,24 +86,14 @@ func (s *selection) addTo(u *Units) error {
 			return fault.New(fault.Config, "pod %s is described as both %s and %s", p.Name, s.order.Title(other), s.order.Title(ordinal)).
 				Hint("give each validator a selector that matches only its own pod, in spec.workload.nodes")
 		}
-		owners[p.Name], u.Order.pods[ordinal] = ordinal, p.Name
+		owners[p.Name], selected[ordinal] = ordinal, p.Name
 		u.Each[ordinal] = Unit{Asked: true, Pod: p}
 	}
 	return nil
 }
 
-// watched returns the validators that are found by a selector.
-func (o Order) watched() (ordinals []int) {
-	for ordinal := range o.names {
-		if o.WatchOnly(ordinal) {
-			ordinals = append(ordinals, ordinal)
-		}
-	}
-	return ordinals
-}
-
 // selectPod returns the pod that a validator's selector matches.
-func (o Order) selectPod(ctx context.Context, c *kube.Clients, ordinal int) (*corev1.Pod, error) {
+func selectPod(ctx context.Context, c *kube.Clients, o roster.Order, ordinal int) (*corev1.Pod, error) {
 	s, err := newSelection(o, []int{ordinal})
 	if err != nil {
 		return nil, err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/sethvargo/go-retry"
@@ -16,8 +15,9 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // TokenAnnotation of a StatefulSet holds the fencing token of the run that
@@ -50,21 +50,6 @@ type statefulSet struct {
 	name    string
 }
 
-// PodName is a StatefulSet's name for a pod.
-func PodName(statefulSet string, ordinal int) string {
-	return statefulSet + "-" + strconv.Itoa(ordinal)
-}
-
-// Ordinal is the inverse of PodName.
-func Ordinal(statefulSet, pod string) (int, bool) {
-	s, ok := strings.CutPrefix(pod, statefulSet+"-")
-	if !ok {
-		return 0, false
-	}
-	n, err := strconv.Atoi(s)
-	return n, err == nil && n >= 0 && strconv.Itoa(n) == s
-}
-
 // Get reads the StatefulSet.
 func (w *statefulSet) Get(ctx context.Context) (*appsv1.StatefulSet, error) {
 	s, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).Get(ctx, w.name, metav1.GetOptions{})
@@ -78,8 +63,8 @@ func (w *statefulSet) Get(ctx context.Context) (*appsv1.StatefulSet, error) {
 	return s, nil
 }
 
-// Set returns the StatefulSet that runs a validator.
-func (o Order) Set(ctx context.Context, c *kube.Clients, ordinal int) (*appsv1.StatefulSet, error) {
+// StatefulSetOf returns the StatefulSet that runs a validator.
+func StatefulSetOf(ctx context.Context, c *kube.Clients, o roster.Order, ordinal int) (*appsv1.StatefulSet, error) {
 	return (&statefulSet{c, o.StatefulSet(ordinal)}).Get(ctx)
 }
 
@@ -92,14 +77,12 @@ func start(s *appsv1.StatefulSet) int {
 }
 
 // Order implements Workloads.
-func (w *Single) Order(ctx context.Context) (Order, error) {
+func (w *Single) Order(ctx context.Context) (roster.Order, error) {
 	s, err := w.Get(ctx)
 	if err != nil {
 		return w.order, err
 	}
-	o := w.order
-	o.first = start(s)
-	return o, nil
+	return w.order.StartingAt(start(s)), nil
 }
 
 // List implements Workloads.
@@ -120,9 +103,8 @@ func (w *Single) List(ctx context.Context) (*Units, error) {
 }
 
 // UnitsOf returns the units that one StatefulSet asks for.
-func UnitsOf(o Order, s *appsv1.StatefulSet) *Units {
-	u := &Units{Order: o, Set: s, Each: map[int]Unit{}}
-	u.Order.first = start(s)
+func UnitsOf(o roster.Order, s *appsv1.StatefulSet) *Units {
+	u := &Units{Order: o.StartingAt(start(s)), Set: s, Each: map[int]Unit{}}
 	for ordinal := start(s); ordinal < start(s)+Replicas(s); ordinal++ {
 		u.Each[ordinal] = unitOf(s, ordinal-start(s))
 	}
@@ -130,12 +112,12 @@ func UnitsOf(o Order, s *appsv1.StatefulSet) *Units {
 }
 
 // Run implements Workloads.
-func (w *Single) Run(ctx context.Context, wanted Wanted, c Change) (changed bool, err error) {
+func (w *Single) Run(ctx context.Context, wanted roster.Ordinals, c Change) (changed bool, err error) {
 	return w.scale(ctx, c, func(s *appsv1.StatefulSet) int { return replicasFor(s, wanted) })
 }
 
 // replicasFor is how many replicas it takes for all of the wanted to run.
-func replicasFor(s *appsv1.StatefulSet, wanted Wanted) int {
+func replicasFor(s *appsv1.StatefulSet, wanted roster.Ordinals) int {
 	if len(wanted) == 0 {
 		return 0
 	}
@@ -143,7 +125,7 @@ func replicasFor(s *appsv1.StatefulSet, wanted Wanted) int {
 }
 
 // MayRun implements Workloads.
-func (w *Single) MayRun(ctx context.Context, wanted Wanted) error {
+func (w *Single) MayRun(ctx context.Context, wanted roster.Ordinals) error {
 	s, err := w.Get(ctx)
 	if err != nil {
 		return err
@@ -170,7 +152,7 @@ func Replicas(s *appsv1.StatefulSet) int {
 func (w *Single) Pods(ctx context.Context, s *appsv1.StatefulSet) (map[int]*corev1.Pod, error) {
 	pods := map[int]*corev1.Pod{}
 	err := eachPod(ctx, w.clients, metav1.FormatLabelSelector(s.Spec.Selector), func(p *corev1.Pod) {
-		if o, ok := Ordinal(w.name, p.Name); ok && metav1.IsControlledBy(p, s) {
+		if o, ok := roster.Ordinal(w.name, p.Name); ok && metav1.IsControlledBy(p, s) {
 			pods[o] = p
 		}
 	})

@@ -10,12 +10,13 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func TestOrdinalIsTheInverseOfPodName(t *testing.T) {
 	t.Parallel()
 	for _, o := range []int{0, 1, 9, 10, 999} {
-		got, ok := workload.Ordinal("validator", workload.PodName("validator", o))
+		got, ok := roster.Ordinal("validator", roster.PodName("validator", o))
 		require.True(t, ok)
 		require.Equal(t, o, got)
 	}
@@ -32,31 +33,17 @@ func TestOrdinalIsTheInverseOfPodName(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, ok := workload.Ordinal("validator", pod)
+			_, ok := roster.Ordinal("validator", pod)
 			require.False(t, ok, pod)
 		})
 	}
 }
 
 // order is that of a network in the namespace net.
-func order(set string, names ...string) workload.Order {
+func order(set string, names ...string) roster.Order {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Namespace, n.Spec.Workload.StatefulSet, n.Spec.Workload.Names = "net", set, names
-	return workload.OrderOf(n)
-}
-
-func TestExpand(t *testing.T) {
-	t.Parallel()
-	for template, want := range map[string]string{
-		"http://{pod}.validator.{namespace}:26657": "http://val-7.validator.net:26657",
-		"{ordinal}-{pod}-{ordinal}":                "7-val-7-7",
-		"fixed":                                    "fixed",
-		"{unknown} {POD} {pod":                     "{unknown} {POD} {pod",
-		"":                                         "",
-	} {
-		require.Equal(t, want, order("val").Expand(template, 7), template)
-	}
-	require.Equal(t, "{ordinal}-0", order("{ordinal}").Expand("{pod}", 0), "a replacement is not expanded again")
+	return roster.OrderOf(n)
 }
 
 func TestReplicas(t *testing.T) {
@@ -181,4 +168,17 @@ func TestOutlook(t *testing.T) {
 			require.Equal(t, c.want, d.Outlook, d.Text)
 		})
 	}
+}
+
+func TestAStatefulSetMayBeginAboveZero(t *testing.T) {
+	t.Parallel()
+	three := int32(3)
+	u := workload.UnitsOf(order("validator"), &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &three, Ordinals: &appsv1.StatefulSetOrdinals{Start: 1}}})
+	require.Equal(t, roster.Ordinals{1, 2, 3}, u.Asked())
+	w, err := u.Order.First(4)
+	require.NoError(t, err)
+	require.Equal(t, roster.Ordinals{1, 2, 3, 4}, w)
+	require.Equal(t, w, u.After(w))
+	require.Equal(t, 3, u.Order.Count(3))
+	require.Equal(t, roster.Ordinals{1, 2, 3, 4}, u.After(roster.Ordinals{1, 4}), "one StatefulSet can't leave out an ordinal")
 }

@@ -19,26 +19,27 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Workloads are what runs the validators of one network.
 type Workloads interface {
 	// Order returns who the validators are.
-	Order(ctx context.Context) (Order, error)
+	Order(ctx context.Context) (roster.Order, error)
 	// List returns what runs now.
 	List(ctx context.Context) (*Units, error)
 	// Run has the pods of Units.After run and no others. It reports whether that changed
 	// anything.
-	Run(ctx context.Context, wanted Wanted, c Change) (changed bool, err error)
+	Run(ctx context.Context, wanted roster.Ordinals, c Change) (changed bool, err error)
 	// MayRun asks the API server whether it would let this run do that, by its rights and the
 	// admission rules. It changes nothing.
-	MayRun(ctx context.Context, wanted Wanted) error
+	MayRun(ctx context.Context, wanted roster.Ordinals) error
 	// Pause leaves the validators' StatefulSets with an update strategy that restarts no pod
 	// when the template changes. A pinned StatefulSet stays pinned until it is rolled out.
-	Pause(ctx context.Context, ordinals Wanted, c Change) error
+	Pause(ctx context.Context, ordinals roster.Ordinals, c Change) error
 	// Pin is Pause for StatefulSets whose current revision must not run again: every recreated
 	// pod gets the template.
-	Pin(ctx context.Context, ordinals Wanted, c Change) error
+	Pin(ctx context.Context, ordinals roster.Ordinals, c Change) error
 	// Recreate deletes pods so that their successors get the given revisions, which their units
 	// must be able to create. The caller verifies the result: another writer may interfere.
 	Recreate(ctx context.Context, pods []Replacement, c Change) error
@@ -48,9 +49,9 @@ type Workloads interface {
 	// Image is that of the node container in a validator's pod template.
 	Image(ctx context.Context, ordinal int) (string, error)
 	// SetImage changes that image. It restarts no pod.
-	SetImage(ctx context.Context, ordinals Wanted, image string, c Change) error
+	SetImage(ctx context.Context, ordinals roster.Ordinals, image string, c Change) error
 	// SetHaltHeight sets the node's halt height in the pod templates; 0 removes it. It restarts no pod.
-	SetHaltHeight(ctx context.Context, ordinals Wanted, height int64, c Change) error
+	SetHaltHeight(ctx context.Context, ordinals roster.Ordinals, height int64, c Change) error
 	// SetRunning starts or stops the pod of a validator that has a StatefulSet of its own, whoever
 	// manages that StatefulSet.
 	SetRunning(ctx context.Context, ordinal int, running bool, c Change) error
@@ -73,7 +74,7 @@ type Change struct {
 
 // New returns the workloads of a network.
 func New(c *kube.Clients, n *v1alpha1.ValidatorNetwork) Workloads {
-	o := OrderOf(n)
+	o := roster.OrderOf(n)
 	if o.Named() {
 		return &each{clients: c, sets: sets{c, o}, template: n.Spec.Workload.Template, secret: n.Spec.Keys.Secret}
 	}
@@ -81,7 +82,9 @@ func New(c *kube.Clients, n *v1alpha1.ValidatorNetwork) Workloads {
 }
 
 // NewSingle returns the workloads of a network with one StatefulSet.
-func NewSingle(c *kube.Clients, o Order) *Single { return &Single{statefulSet{c, o.set}, sets{c, o}} }
+func NewSingle(c *kube.Clients, o roster.Order) *Single {
+	return &Single{statefulSet{c, o.Pattern()}, sets{c, o}}
+}
 
 // Unit is what runs one validator.
 type Unit struct {
@@ -131,7 +134,7 @@ func unitOf(s *appsv1.StatefulSet, index int) Unit {
 
 // Units are what runs the validators at one moment.
 type Units struct {
-	Order Order
+	Order roster.Order
 	// Set runs all of them; nil when each has a StatefulSet of its own.
 	Set  *appsv1.StatefulSet
 	Each map[int]Unit // by ordinal
@@ -142,7 +145,7 @@ type Units struct {
 }
 
 // Asked are the validators whose pods are asked for.
-func (u *Units) Asked() (w Wanted) {
+func (u *Units) Asked() (w roster.Ordinals) {
 	for _, o := range slices.Sorted(maps.Keys(u.Each)) {
 		if u.Each[o].Asked {
 			w = append(w, o)
@@ -153,14 +156,14 @@ func (u *Units) Asked() (w Wanted) {
 
 // After returns whose pods run once these validators are wanted. One StatefulSet can't leave
 // out an ordinal: a retired validator below others runs on, without a stake.
-func (u *Units) After(w Wanted) (after Wanted) {
+func (u *Units) After(w roster.Ordinals) (after roster.Ordinals) {
 	switch {
 	case u.foreign:
 		return u.Asked()
 	case u.Set == nil:
 		return w
 	}
-	for o := u.Order.first; len(w) > 0 && o <= w[len(w)-1]; o++ {
+	for o := u.Order.Start(); len(w) > 0 && o <= w[len(w)-1]; o++ {
 		after = append(after, o)
 	}
 	return after
@@ -187,7 +190,7 @@ func (u *Units) Unobserved() bool {
 
 // Templates stands for the present templates of validators: it is another text when one of
 // them has changed.
-func (u *Units) Templates(w Wanted) string {
+func (u *Units) Templates(w roster.Ordinals) string {
 	h := fnv.New64a()
 	for _, o := range w {
 		fmt.Fprintln(h, u.Each[o].Template)

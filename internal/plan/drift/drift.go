@@ -21,9 +21,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -81,8 +81,8 @@ type finder struct {
 	c *census.Census
 	o Options
 	Report
-	order  workload.Order
-	wanted workload.Wanted // the validators that Target comes to
+	order  roster.Order
+	wanted roster.Ordinals // the validators that Target comes to
 	// up and down are the ordinals that a scale-up or a scale-down changes.
 	up, down map[int]bool
 	// needed is true when an operation is to run even if no validator changes.
@@ -241,7 +241,7 @@ func (f *finder) decide() {
 // else to repair.
 func (f *finder) template() {
 	lack, pods := map[string]int{}, 0 // by StatefulSet
-	var waiting workload.Wanted
+	var waiting roster.Ordinals
 	for _, o := range plan.Covered(f.c, f.wanted) {
 		// A pod from before an upgrade is reported with that upgrade.
 		if unit := f.c.Units.Each[o]; unit.Old && unit.Paused && plan.PodPredates(f.n, unit) == nil {
@@ -266,7 +266,7 @@ func (f *finder) template() {
 }
 
 // mayRoll says what is done about a template that waits, and whether that is a roll.
-func (f *finder) mayRoll(waiting workload.Wanted) (answer string, rolls bool) {
+func (f *finder) mayRoll(waiting roster.Ordinals) (answer string, rolls bool) {
 	var refusal error
 	for _, o := range waiting {
 		refusal = cmp.Or(refusal, plan.RefuseRevision(f.n, f.c.Units, o, f.c.Units.Each[o].Template, chain.Upgrade{}))
@@ -290,7 +290,7 @@ func (f *finder) mayRoll(waiting workload.Wanted) (answer string, rolls bool) {
 
 // failed reports whether a validator did not sign with one of the waiting templates. Tried again
 // and again, that would have it jailed.
-func (f *finder) failed(waiting workload.Wanted) bool {
+func (f *finder) failed(waiting roster.Ordinals) bool {
 	if control.Disabled("failed-revisions") {
 		return false
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -45,7 +46,7 @@ func settled(n int) *scene {
 		},
 		o: drift.Options{Budget: 4},
 	}
-	s.c.Units = workload.UnitsOf(workload.OrderOf(s.n), &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &replicas}})
+	s.c.Units = workload.UnitsOf(roster.OrderOf(s.n), &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &replicas}})
 	for h := range int64(census.Window) {
 		s.c.Commits = append(s.c.Commits, chain.Commit{Height: 90 + h, Votes: map[string]chain.Vote{}})
 	}
@@ -53,7 +54,7 @@ func settled(n int) *scene {
 		s.pod(o).bonded(o)
 	}
 	s.ended("scale-up", n, v1alpha1.OperationSucceeded)
-	s.c.Units.Order = workload.OrderOf(s.n)
+	s.c.Units.Order = roster.OrderOf(s.n)
 	return s
 }
 
@@ -114,7 +115,7 @@ func (s *scene) out(o int, status chain.Status) *scene {
 
 func (s *scene) replicas(n int) *scene {
 	*s.c.Units.Set.Spec.Replicas = int32(n)
-	s.c.Units = workload.UnitsOf(workload.OrderOf(s.n), s.c.Units.Set)
+	s.c.Units = workload.UnitsOf(roster.OrderOf(s.n), s.c.Units.Set)
 	for i := range s.c.Validators {
 		if s.c.Validators[i].Ordinal >= n {
 			s.c.Validators[i].Pod = nil
@@ -128,7 +129,7 @@ func (s *scene) retired(o int) *scene {
 	left := int32(len(s.c.Validators) - 1)
 	s.n.Spec.Retired, s.n.Spec.Wanted, s.n.Spec.Validators, s.n.Status.Wanted = []string{fmt.Sprintf("validator-%d", o)}, left, left, left
 	s.ended("remove", int(left), v1alpha1.OperationSucceeded)
-	s.c.Units = workload.UnitsOf(workload.OrderOf(s.n), s.c.Units.Set)
+	s.c.Units = workload.UnitsOf(roster.OrderOf(s.n), s.c.Units.Set)
 	return s
 }
 
@@ -154,7 +155,7 @@ func (s *scene) rolls() *scene {
 // failed lets the last run be a roll to the present templates that failed.
 func (s *scene) failed(reason string) *scene {
 	s.ended("roll", len(s.c.Validators), v1alpha1.OperationFailed)
-	r := plan.StartRoll(s.c, workload.Wanted{0, 1, 2, 3, 4}, nil, nil)
+	r := plan.StartRoll(s.c, roster.Ordinals{0, 1, 2, 3, 4}, nil, nil)
 	s.n.Status.LastOperation.Plan = fmt.Sprintf(`{"rolling":{"ordinals":[0,1,2,3,4],"fresh":true,"template":%q}}`, r.Template)
 	s.n.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionStalled, Status: metav1.ConditionTrue, Reason: reason}}
 	return s

@@ -8,8 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -43,7 +43,7 @@ func (f *finder) unverified(asked network.Desired, count, running int) bool {
 	f.Target, f.wanted, f.needed = running, holders, true
 	for _, v := range f.c.Validators {
 		if v.Staked() {
-			f.wanted = f.wanted.And(workload.Wanted{v.Ordinal})
+			f.wanted = f.wanted.And(roster.Ordinals{v.Ordinal})
 		}
 	}
 	f.stops = append(f.stops, found)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -93,7 +93,7 @@ func TestOnlyANameOrACountMovesStake(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := c.scene()
-			s.c.Units.Order = workload.OrderOf(s.n)
+			s.c.Units.Order = roster.OrderOf(s.n)
 			r := drift.Find(s.n, s.c, s.o)
 			var found []string
 			for _, d := range r.Differences {

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -28,7 +29,7 @@ type Upgrades struct {
 // accepted reports the work that a user has requested and that no run is doing, and returns the
 // run that continues it. Such work is finished under every drift policy.
 func (f *finder) accepted() (next *Repair) {
-	order, u := workload.OrderOf(f.n), f.o.Upgrades
+	order, u := roster.OrderOf(f.n), f.o.Upgrades
 	resume := func(name string) *Repair {
 		return &Repair{Operation: name, Wanted: int(network.Target(f.n, network.Facts{})), Resume: true}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -43,7 +44,7 @@ func (f *finder) target() {
 }
 
 // first returns so many validators, or all if there are fewer.
-func (f *finder) first(count int) workload.Wanted {
+func (f *finder) first(count int) roster.Ordinals {
 	w, err := f.order.First(count)
 	if err != nil && !slices.Contains(f.stops, err.Error()) {
 		f.stops = append(f.stops, err.Error())

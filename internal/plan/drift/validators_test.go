@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func TestAMemberThatDoesNotSignIsDriftWhateverItsPodShows(t *testing.T) {
@@ -61,7 +62,7 @@ func TestTheAdviceNamesThePodOfAValidatorWithItsOwnWorkload(t *testing.T) {
 	for i := range s.n.Status.Roster {
 		s.n.Status.Roster[i].Name = s.n.Spec.Workload.Names[i]
 	}
-	s.c.Units = &workload.Units{Order: workload.OrderOf(s.n)}
+	s.c.Units = &workload.Units{Order: roster.OrderOf(s.n)}
 	s.c.Get(1).Pod.Status = corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse}}}
 	r := drift.Find(s.n, s.c, s.o)
 	require.Len(t, r.Differences, 1, r.Summary())

@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -49,7 +49,7 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 			continue
 		}
 		if now := existing.Status.Roster[i]; now.Address != "" && e.Address != "" && now.Address != e.Address {
-			return nil, fault.New(fault.Refused, "restore network %s: %s has consensus address %s in the backup, but %s in the cluster", n.Name, workload.OrderOf(n).Title(int(e.Ordinal)), e.Address, now.Address).
+			return nil, fault.New(fault.Refused, "restore network %s: %s has consensus address %s in the backup, but %s in the cluster", n.Name, roster.OrderOf(n).Title(int(e.Ordinal)), e.Address, now.Address).
 				Hint("the backup is of another deployment, or the key has changed since; use a newer backup, and never restore the keys of a running network into a second namespace")
 		}
 	}
@@ -62,7 +62,7 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 	}
 	status := *existing.Status.DeepCopy()
 	status.History = history(n, existing)
-	status.Roster = roster(n.Status.Roster, existing.Status.Roster, n.Spec.Workload.Names)
+	status.Roster = mergeRoster(n.Status.Roster, existing.Status.Roster, n.Spec.Workload.Names)
 	if len(status.Members) == 0 && len(existing.Status.Roster) == 0 {
 		status.Members = n.Status.Members
 	}
@@ -106,8 +106,8 @@ func indexOf(roster []v1alpha1.RosterEntry, e v1alpha1.RosterEntry) int {
 	})
 }
 
-// roster merges two rosters, in the order of names if there are any. The live entries are newer.
-func roster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1.RosterEntry {
+// mergeRoster merges two rosters, in the order of names if there are any. The live entries are newer.
+func mergeRoster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1.RosterEntry {
 	all := slices.Clone(live)
 	for _, e := range backup {
 		i := indexOf(all, e)
@@ -138,7 +138,7 @@ func roster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1.Rost
 
 // Leaving returns the names of the staked validators that the restored network does not want: the
 // next reconciliation or scale-down unstakes them. order is the restored network's.
-func Leaving(target *v1alpha1.ValidatorNetwork, order workload.Order) (names []string) {
+func Leaving(target *v1alpha1.ValidatorNetwork, order roster.Order) (names []string) {
 	wanted, _ := order.First(int(network.Target(target, network.Facts{}))) // with too few names, all are wanted
 	for _, e := range target.Status.Roster {
 		staked := slices.Contains([]chain.Status{chain.Bonded, chain.Waiting, chain.Jailed}, chain.Status(e.State))

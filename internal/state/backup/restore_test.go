@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/keys"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func TestAKeyThatMovedOrWasReplacedIsNotRestored(t *testing.T) {
@@ -123,5 +123,5 @@ func TestARestoreMatchesValidatorsByNameAndNamesThoseThatLeave(t *testing.T) {
 	n, err := d.Target(live)
 	require.NoError(t, err)
 	require.Equal(t, v1alpha1.RosterEntry{Ordinal: 0, Name: "alice", Address: "AA", State: "Bonded"}, n.Status.Roster[0])
-	require.Equal(t, []string{"carol"}, Leaving(n, workload.OrderOf(n)))
+	require.Equal(t, []string{"carol"}, Leaving(n, roster.OrderOf(n)))
 }

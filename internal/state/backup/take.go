@@ -10,7 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/version"
@@ -52,7 +52,7 @@ func Take(ctx context.Context, c *kube.Clients, store *network.Store, lk *lock.L
 	}
 	var names []string
 	for _, e := range n.Status.Roster {
-		if workload.OrderOf(n).PublicKey(int(e.Ordinal)) == nil { // otherwise the key is in no Secret
+		if roster.OrderOf(n).PublicKey(int(e.Ordinal)) == nil { // otherwise the key is in no Secret
 			names = append(names, census.SecretName(n, int(e.Ordinal)))
 		}
 	}
@@ -82,7 +82,7 @@ func remote(n *v1alpha1.ValidatorNetwork, s secrets) (names []string) {
 	for _, e := range n.Status.Roster {
 		k, err := census.LoadKeys(n, s[census.SecretName(n, int(e.Ordinal))], "", int(e.Ordinal))
 		if err == nil && k.Remote {
-			names = append(names, workload.OrderOf(n).Name(int(e.Ordinal)))
+			names = append(names, roster.OrderOf(n).Name(int(e.Ordinal)))
 		}
 	}
 	return names

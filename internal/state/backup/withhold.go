@@ -9,7 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/keys"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Present is what is known about a network's keys at the time of a restore.
@@ -24,7 +24,7 @@ type Present struct {
 // backed-up network n. A key that has moved is replaced with its public half. The result
 // describes the removed keys, by Secret.
 func withhold(all secrets, n *v1alpha1.ValidatorNetwork, now Present) map[string][]string {
-	order, withheld := workload.OrderOf(n), map[string][]string{}
+	order, withheld := roster.OrderOf(n), map[string][]string{}
 	known := n.Status.Roster
 	if now.Live != nil {
 		known = slices.Concat(now.Live.Status.Roster, known)

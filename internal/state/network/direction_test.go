@@ -7,7 +7,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func TestScalesDown(t *testing.T) {
@@ -30,6 +30,6 @@ func TestScalesDown(t *testing.T) {
 		if c.replicas > 0 {
 			shared = &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &c.replicas}}
 		}
-		require.Equal(t, c.down, ScalesDown(n, workload.OrderOf(n), shared, c.wanted), name)
+		require.Equal(t, c.down, ScalesDown(n, roster.OrderOf(n), shared, c.wanted), name)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // ForgetTxAnnotation on a ValidatorNetwork has the hash of a transaction in flight for which no run
@@ -23,7 +23,7 @@ func InFlight(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.InFlightTx {
 }
 
 // WithTxInFlight returns the validators that have a transaction in flight.
-func WithTxInFlight(n *v1alpha1.ValidatorNetwork) (ordinals workload.Wanted) {
+func WithTxInFlight(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) {
 	for _, e := range n.Status.Roster {
 		if e.InFlight != nil {
 			ordinals = append(ordinals, int(e.Ordinal))
@@ -68,7 +68,7 @@ func SettleTx(n *v1alpha1.ValidatorNetwork, ordinal int, hash string) bool {
 
 // TxAdvice lists the ways to end the wait for a validator's transaction that has no timeout height.
 func TxAdvice(n *v1alpha1.ValidatorNetwork, ordinal int) string {
-	tx, name := InFlight(n, ordinal), workload.OrderOf(n).Name(ordinal)
+	tx, name := InFlight(n, ordinal), roster.OrderOf(n).Name(ordinal)
 	var advice string
 	switch {
 	case Prepared(n, ordinal).Pending():

@@ -12,7 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Membership is who the validators of a network are, by name.
@@ -22,7 +22,7 @@ type Membership struct {
 }
 
 // MembershipOf returns the membership in which the given validators are the members.
-func MembershipOf(o workload.Order, members workload.Wanted) Membership {
+func MembershipOf(o roster.Order, members roster.Ordinals) Membership {
 	return Membership{Members: o.Names(members), Retired: o.RetiredNames()}
 }
 
@@ -32,7 +32,7 @@ func adoptMembers(n *v1alpha1.ValidatorNetwork) (changed bool) {
 	if len(n.Status.Members) > 0 || n.Status.Wanted == 0 {
 		return false
 	}
-	members := workload.Members(n)
+	members := roster.Members(n)
 	if len(members) == 0 {
 		members = stakedInOrder(n)
 	}
@@ -46,8 +46,8 @@ func adoptMembers(n *v1alpha1.ValidatorNetwork) (changed bool) {
 // stakedInOrder returns the roster's validators with a stake, or nil if one of them follows a
 // validator that has none and is not retired.
 func stakedInOrder(n *v1alpha1.ValidatorNetwork) (names []string) {
-	o := workload.OrderOf(n)
-	var staked, unstaked workload.Wanted
+	o := roster.OrderOf(n)
+	var staked, unstaked roster.Ordinals
 	for _, e := range n.Status.Roster {
 		switch chain.Status(e.State) {
 		case chain.Bonded, chain.Waiting, chain.Jailed, chain.Moved:

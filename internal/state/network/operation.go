@@ -12,8 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // maxHistory is how many ended operations are kept; the CRD allows 20.
@@ -243,7 +243,7 @@ func Ensure(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 	}
 	i := sort.Search(len(n.Status.Roster), func(i int) bool { return int(n.Status.Roster[i].Ordinal) > ordinal })
 	e := v1alpha1.RosterEntry{Ordinal: int32(ordinal), State: unknown}
-	if o := workload.OrderOf(n); o.Named() {
+	if o := roster.OrderOf(n); o.Named() {
 		e.Name = o.Name(ordinal)
 	}
 	n.Status.Roster = slices.Insert(n.Status.Roster, i, e)

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -208,7 +209,7 @@ func TestEnrollReportsWhetherAnythingIsNew(t *testing.T) {
 // commits are given as in the census tests: S signed, A absent, - not a member.
 func found(line string, status chain.Status, member, pod bool) *census.Census {
 	c := &census.Census{
-		Units: workload.UnitsOf(workload.Order{}, &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{
+		Units: workload.UnitsOf(roster.Order{}, &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{
 			Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "validator"}},
 		}}),
 		Height: 101,

@@ -9,8 +9,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Prepared returns the last transaction that was prepared for a validator; nil if there is none.
@@ -37,7 +37,7 @@ func SenderValues(p *v1alpha1.PreparedTx) operation.Values {
 // RefuseSubmission returns an error unless a validator has a prepared transaction that the desired
 // state still needs.
 func RefuseSubmission(n *v1alpha1.ValidatorNetwork, ordinal int) error {
-	name, p := workload.OrderOf(n).Name(ordinal), Prepared(n, ordinal)
+	name, p := roster.OrderOf(n).Name(ordinal), Prepared(n, ordinal)
 	if p == nil {
 		return fault.New(fault.Config, "no transaction is prepared for %s", name).
 			Hint("set spec.keys.offline, and run the operation; it prepares the transaction and exits with code %d", fault.SignatureRequired)
@@ -74,5 +74,5 @@ func expirePrepared(n *v1alpha1.ValidatorNetwork, v census.Validator) {
 		v1alpha1.TxUnjail:  v.Record.Status == chain.Jailed,
 		v1alpha1.TxRotate:  v.Staked() && v.Record.Address != p.Key,
 	}
-	p.Obsolete = !needed[p.Kind] || !fitsMembers(n, workload.OrderOf(n).Name(v.Ordinal), p.Kind)
+	p.Obsolete = !needed[p.Kind] || !fitsMembers(n, roster.OrderOf(n).Name(v.Ordinal), p.Kind)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Record writes a census into the status: the roster, the counters, and
@@ -133,7 +133,7 @@ func RecordUnreachable(n *v1alpha1.ValidatorNetwork, cause string) bool {
 func DescribeTransitions(n *v1alpha1.ValidatorNetwork) string {
 	const most = 5
 	var all []string
-	order := workload.OrderOf(n)
+	order := roster.OrderOf(n)
 	for _, e := range n.Status.Roster {
 		if e.Transition != nil {
 			all = append(all, strings.ToLower(string(e.Transition.Kind))+" of "+order.Name(int(e.Ordinal)))
@@ -203,10 +203,10 @@ func readiness(n *v1alpha1.ValidatorNetwork, f Facts) (ready bool, reason, messa
 		return false, ReasonTransitionPending, "in progress: " + pending
 	}
 	if sent := WithTxInFlight(n); len(sent) > 0 {
-		return false, ReasonTransactionPending, "a transaction may still be included for " + fault.Several(workload.OrderOf(n).Names(sent))
+		return false, ReasonTransactionPending, "a transaction may still be included for " + fault.Several(roster.OrderOf(n).Names(sent))
 	}
 	st, want := &n.Status, Target(n, f)
-	wanted, _ := workload.OrderOf(n).First(int(want)) // too few names are told of where they count
+	wanted, _ := roster.OrderOf(n).First(int(want)) // too few names are told of where they count
 	here := want - int32(len(wanted)-len(wanted.Without(census.Elsewhere(n))))
 	if st.Validators == want && st.Bonded == here && st.Signing == here {
 		return true, ReasonAllSigning, fmt.Sprintf("all %d validators are in the consensus set and signing", here)

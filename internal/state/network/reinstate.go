@@ -7,13 +7,13 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Reinstate returns the edit that adds the named validators to the members and changes no other
 // validator. For validators that are desired already it returns the current values, so that the
 // command can be repeated. order is the network's order as its workloads report it.
-func Reinstate(n *v1alpha1.ValidatorNetwork, order workload.Order, names []string) (Request, error) {
+func Reinstate(n *v1alpha1.ValidatorNetwork, order roster.Order, names []string) (Request, error) {
 	if _, err := order.Retiring(names); err != nil { // rejects unknown names
 		return Request{}, err
 	}
@@ -30,7 +30,7 @@ func Reinstate(n *v1alpha1.ValidatorNetwork, order workload.Order, names []strin
 		if err := mayReinstate(n, order, o); err != nil {
 			return Request{}, err
 		}
-		wanted = wanted.And(workload.Wanted{o})
+		wanted = wanted.And(roster.Ordinals{o})
 	}
 	if limit := n.Spec.Safety.MaxValidators; len(wanted) > int(limit) {
 		return Request{}, fault.New(fault.Config, "cannot reinstate %s: %d validators would exceed the maximum of %d", strings.Join(names, ", "), len(wanted), limit).
@@ -49,7 +49,7 @@ func Reinstate(n *v1alpha1.ValidatorNetwork, order workload.Order, names []strin
 }
 
 // mayReinstate refuses a validator that a scale-up could not stake, according to the roster.
-func mayReinstate(n *v1alpha1.ValidatorNetwork, order workload.Order, ordinal int) error {
+func mayReinstate(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinal int) error {
 	name := order.Name(ordinal)
 	switch e := Entry(n, ordinal); {
 	case order.Unlisted(ordinal):

@@ -8,7 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -46,18 +46,18 @@ func TestReinstateAddsOnlyTheNamedValidators(t *testing.T) {
 			if c.change != nil {
 				c.change(n)
 			}
-			request, err := network.Reinstate(n, workload.OrderOf(n), strings.Fields(c.names))
+			request, err := network.Reinstate(n, roster.OrderOf(n), strings.Fields(c.names))
 			if c.members == "" {
 				require.Equal(t, c.code, fault.CodeOf(err), "%v", err)
 				return
 			}
 			require.NoError(t, err)
 			request.Apply(n)
-			order := workload.OrderOf(n)
+			order := roster.OrderOf(n)
 			members, err := order.First(int(network.Target(n, network.Facts{})))
 			require.NoError(t, err)
 			require.Equal(t, c.members, strings.Join(order.Names(members), " "))
-			require.Equal(t, c.retired, strings.Join(workload.Retired(n), " "))
+			require.Equal(t, c.retired, strings.Join(roster.Retired(n), " "))
 		})
 	}
 }

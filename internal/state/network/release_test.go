@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -56,7 +56,7 @@ func TestNetworksOfRelease1922415GetTheirMembersFromTheRoster(t *testing.T) {
 			w := network.DesiredFor(n, network.Facts{})
 			require.Nil(t, w.New)
 			desired := func() []string {
-				order := workload.OrderOf(n)
+				order := roster.OrderOf(n)
 				wanted, err := order.First(int(w.Wanted))
 				require.NoError(t, err)
 				return order.Names(wanted)

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Transition returns a copy of a validator's pending transition; nil if there is none.
@@ -17,7 +17,7 @@ func Transition(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition 
 }
 
 // InTransition returns the validators with a pending transition.
-func InTransition(n *v1alpha1.ValidatorNetwork) (ordinals workload.Wanted) {
+func InTransition(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) {
 	for _, e := range n.Status.Roster {
 		if e.Transition != nil {
 			ordinals = append(ordinals, int(e.Ordinal))

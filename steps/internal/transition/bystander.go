@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // A pod that is lost while a shared StatefulSet has OnDelete comes back with the template that
@@ -17,7 +18,7 @@ import (
 
 // extendTrial gives a transition to the validators in the consensus set that have become bystanders
 // of a batch, so that they are proven or rolled back before their own deadline. It returns them.
-func (g *Gate) extendTrial(ctx context.Context, c *census.Census, batch workload.Wanted) (workload.Wanted, error) {
+func (g *Gate) extendTrial(ctx context.Context, c *census.Census, batch roster.Ordinals) (roster.Ordinals, error) {
 	trial := g.trial(batch)
 	if trial == nil || control.Disabled("extend-trial") {
 		return nil, nil
@@ -41,7 +42,7 @@ func (g *Gate) extendTrial(ctx context.Context, c *census.Census, batch workload
 }
 
 // trial returns the transition of a batch that tries a new revision, or nil.
-func (g *Gate) trial(batch workload.Wanted) *v1alpha1.Transition {
+func (g *Gate) trial(batch roster.Ordinals) *v1alpha1.Transition {
 	for _, o := range batch {
 		if t := g.pending(o); restartsOnly(t) && revertible(t) {
 			return t
@@ -52,7 +53,7 @@ func (g *Gate) trial(batch workload.Wanted) *v1alpha1.Transition {
 
 // mayHaveHalted reports whether a trial may itself be why the chain is halted: it has reached
 // bystanders, or it includes several validators and no pod that is down explains the halt.
-func (g *Gate) mayHaveHalted(ctx context.Context, batch workload.Wanted) (bool, error) {
+func (g *Gate) mayHaveHalted(ctx context.Context, batch roster.Ordinals) (bool, error) {
 	if g.trial(batch) == nil {
 		return false, nil
 	}
@@ -77,7 +78,7 @@ func joining(trial *v1alpha1.Transition) *v1alpha1.Transition {
 
 // bystanders returns the validators that got a failed trial's revision without a transition, and do
 // not sign with it.
-func (g *Gate) bystanders(ctx context.Context, failed workload.Wanted) (found workload.Wanted, err error) {
+func (g *Gate) bystanders(ctx context.Context, failed roster.Ordinals) (found roster.Ordinals, err error) {
 	trial := g.trial(failed)
 	if trial == nil {
 		return nil, nil
@@ -106,7 +107,7 @@ func neverSigned(c *census.Census, ordinal int) bool {
 }
 
 // adoptBystanders gives the bystanders of a failed trial a transition, so that they are rolled back with it.
-func (g *Gate) adoptBystanders(ctx context.Context, failed workload.Wanted) (workload.Wanted, error) {
+func (g *Gate) adoptBystanders(ctx context.Context, failed roster.Ordinals) (roster.Ordinals, error) {
 	found, err := g.bystanders(ctx, failed)
 	if err != nil || len(found) == 0 {
 		return nil, err

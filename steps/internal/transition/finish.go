@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/waitready"
@@ -100,13 +101,13 @@ func named(s *step.Session, ordinal int) bool {
 }
 
 // batches groups restarts, which share a deadline; every other transition is finished alone.
-func batches(n *v1alpha1.ValidatorNetwork, pending workload.Wanted) (all []workload.Wanted) {
-	together := map[v1alpha1.TransitionKind]workload.Wanted{}
+func batches(n *v1alpha1.ValidatorNetwork, pending roster.Ordinals) (all []roster.Ordinals) {
+	together := map[v1alpha1.TransitionKind]roster.Ordinals{}
 	for _, o := range pending {
 		if t := network.Transition(n, o); t.Stalled == "" && !changesKey(t) && t.Kind != v1alpha1.TransitionResync {
 			together[t.Kind] = append(together[t.Kind], o)
 		} else {
-			all = append(all, workload.Wanted{o})
+			all = append(all, roster.Ordinals{o})
 		}
 	}
 	for _, kind := range []v1alpha1.TransitionKind{v1alpha1.TransitionUpgrade, v1alpha1.TransitionRestart, v1alpha1.TransitionRollback, v1alpha1.TransitionRecover} {
@@ -118,7 +119,7 @@ func batches(n *v1alpha1.ValidatorNetwork, pending workload.Wanted) (all []workl
 }
 
 // finish continues a batch of transitions of one kind. c is nil when no census could be taken.
-func (g *Gate) finish(ctx context.Context, c *census.Census, batch workload.Wanted) error {
+func (g *Gate) finish(ctx context.Context, c *census.Census, batch roster.Ordinals) error {
 	first := batch[0]
 	if t := g.pending(first); t.Stalled != "" {
 		if c == nil || !plan.Unblocked(c, first, t) {
@@ -161,7 +162,7 @@ func (g *Gate) finish(ctx context.Context, c *census.Census, batch workload.Want
 	case v1alpha1.TransitionRecover:
 		return g.finishRecovery(ctx, batch, u)
 	}
-	var started workload.Wanted
+	var started roster.Ordinals
 	for _, o := range batch {
 		switch {
 		case t.Kind == v1alpha1.TransitionUpgrade && plan.PodPredates(g.s.Network, u.Each[o]) != nil: // only an upgrade replaces it
@@ -183,7 +184,7 @@ func (g *Gate) finishHandover(ctx context.Context, ordinal int, unit workload.Un
 	t := g.pending(ordinal)
 	switch {
 	case untouched(unit, t) && t.Side == plan.In: // the check that the key is silent is out of date
-		return g.Stall(ctx, workload.Wanted{ordinal}, fault.New(fault.Refused, "%s has not been restarted with its key", g.s.Order.Title(ordinal)).
+		return g.Stall(ctx, roster.Ordinals{ordinal}, fault.New(fault.Refused, "%s has not been restarted with its key", g.s.Order.Title(ordinal)).
 			Hint("run: kubectl rollcall handover %s --in --floor %d", g.s.Order.Name(ordinal), t.MinSigningHeight))
 	case untouched(unit, t): // it still signs, and no user is there to start the new signer
 		return g.drop(ctx, ordinal)

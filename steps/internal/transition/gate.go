@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/waitready"
@@ -36,7 +37,7 @@ type Gate struct {
 	slowest     time.Duration   // the longest outage of a proven restart, if it exceeded the expected one
 	late        time.Duration   // how much longer than decisionLife the API server has needed
 	pulled      bool            // PullImages has run
-	unscheduled workload.Wanted // whose pods had no Kubernetes node at the last poll of a proof
+	unscheduled roster.Ordinals // whose pods had no Kubernetes node at the last poll of a proof
 }
 
 // NewGate returns the gate for a run's own transitions.
@@ -91,7 +92,7 @@ func (g *Gate) pending(ordinal int) *v1alpha1.Transition {
 }
 
 // edit changes the pending transitions of validators.
-func (g *Gate) edit(ctx context.Context, ordinals workload.Wanted, change func(*v1alpha1.Transition)) error {
+func (g *Gate) edit(ctx context.Context, ordinals roster.Ordinals, change func(*v1alpha1.Transition)) error {
 	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		for _, o := range ordinals {
 			if t := network.Transition(n, o); t != nil {
@@ -103,7 +104,7 @@ func (g *Gate) edit(ctx context.Context, ordinals workload.Wanted, change func(*
 }
 
 // Stall records that transitions need a user, and returns the cause.
-func (g *Gate) Stall(ctx context.Context, ordinals workload.Wanted, cause error) error {
+func (g *Gate) Stall(ctx context.Context, ordinals roster.Ordinals, cause error) error {
 	if len(ordinals) == 0 {
 		return cause
 	}
@@ -133,7 +134,7 @@ func (g *Gate) Pause(ctx context.Context) (*workload.Units, error) {
 	if err != nil {
 		return nil, err
 	}
-	var open workload.Wanted
+	var open roster.Ordinals
 	for _, o := range u.Asked() {
 		unit := u.Each[o]
 		if (g.s.Wanted.Has(o) || network.Entry(g.s.Network, o) != nil) && !unit.Paused || unit.Override == workload.OverrideRestart || unit.Unpinnable {
@@ -165,7 +166,7 @@ func (g *Gate) Delete(ctx context.Context, pods []workload.Replacement) error {
 
 // recreateBefore deletes the pods that the validators' transitions replace, if they still exist.
 // From the deadline on it deletes no pod, and returns workload.ErrLate.
-func (g *Gate) recreateBefore(ctx context.Context, ordinals workload.Wanted, deadline time.Time) error {
+func (g *Gate) recreateBefore(ctx context.Context, ordinals roster.Ordinals, deadline time.Time) error {
 	u, err := g.Pause(ctx)
 	if err != nil {
 		return err

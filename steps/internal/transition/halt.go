@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -133,7 +134,7 @@ func nodeRuns(p *corev1.Pod) bool {
 }
 
 // passed reports whether a node that takes part in consensus has a block above a height.
-func (g *Gate) passed(ctx context.Context, ordinals workload.Wanted, height int64) bool {
+func (g *Gate) passed(ctx context.Context, ordinals roster.Ordinals, height int64) bool {
 	nodes, _ := g.s.Nodes(ctx, ordinals)
 	for _, n := range nodes {
 		if n.Height > height && !n.CatchingUp && !control.Disabled("halt-proof") {

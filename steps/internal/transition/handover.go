@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -31,7 +32,7 @@ func SigningState(height int64) string {
 // been silent, and records the minimum signing height. also changes the status in the same write.
 // With that the source network's part of a handover between two networks is complete.
 func (g *Gate) ReleaseKey(ctx context.Context, ordinal int, limit step.Limit, also func(n *v1alpha1.ValidatorNetwork, height int64)) (height int64, err error) {
-	t, title, one := g.pending(ordinal), g.s.Order.Title(ordinal), workload.Wanted{ordinal}
+	t, title, one := g.pending(ordinal), g.s.Order.Title(ordinal), roster.Ordinals{ordinal}
 	if t.Pod != "" {
 		g.s.Log.Info("restarting " + g.names(one) + " without its private key")
 		err := g.recreate(ctx, one)
@@ -233,12 +234,12 @@ func (g *Gate) GiveKey(ctx context.Context, ordinal int) error {
 		return nil
 	}
 	g.s.Log.Info("restarting " + g.s.Order.Name(ordinal) + ", which gets the key")
-	return g.recreate(ctx, workload.Wanted{ordinal})
+	return g.recreate(ctx, roster.Ordinals{ordinal})
 }
 
 // AwaitSigner waits until the new signer of a Handover transition signs, and completes it.
 func (g *Gate) AwaitSigner(ctx context.Context, ordinal int) error {
-	t, title, one := g.pending(ordinal), g.s.Order.Title(ordinal), workload.Wanted{ordinal}
+	t, title, one := g.pending(ordinal), g.s.Order.Title(ordinal), roster.Ordinals{ordinal}
 	if t.RemoteSigner {
 		action := fmt.Sprintf("%s to sign: give its new signer the key and the signing state %s, and start it", title, SigningState(t.MinSigningHeight))
 		var overtaken error

@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -55,7 +56,7 @@ func TestNoValidatorIsRestartedIntoJail(t *testing.T) {
 			n.Spec.Workload.StatefulSet = "validator"
 			s.Network = n
 			g := &Gate{s: s}
-			k := &census.Census{Height: 10, Interval: time.Second, Units: &workload.Units{Order: workload.OrderOf(n)},
+			k := &census.Census{Height: 10, Interval: time.Second, Units: &workload.Units{Order: roster.OrderOf(n)},
 				Commits: []chain.Commit{{Height: 9, Votes: map[string]chain.Vote{signs: chain.ForBlock, silent: chain.Absent}}}}
 			v := census.Validator{Identity: chain.Identity{Address: c.who}, Member: &chain.Member{Address: c.who, Power: 1}, Pod: c.pod}
 			restart := Start(v1alpha1.TransitionRestart, k.Height, workload.Unit{})

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -53,7 +54,7 @@ func (g *Gate) wasLate(err error) bool {
 
 // recreate deletes the pods that the validators' transitions replace, if they still exist. It first
 // waits until the chain can spare them, and returns fault.Refused if it cannot.
-func (g *Gate) recreate(ctx context.Context, ordinals workload.Wanted) error {
+func (g *Gate) recreate(ctx context.Context, ordinals roster.Ordinals) error {
 	if len(ordinals) > 0 && g.pending(ordinals[0]).Kind == v1alpha1.TransitionRecover {
 		return g.recreateBefore(ctx, ordinals, g.deadline(time.Now())) // after a delay, the next attempt proves the halt again
 	}
@@ -65,7 +66,7 @@ type skipCheck func(context.Context) bool
 
 // whileSpare calls stop once the chain can spare each of the validators. stop must have no effect
 // from its deadline on, and return workload.ErrLate instead. The checks are then repeated.
-func (g *Gate) whileSpare(ctx context.Context, ordinals workload.Wanted, skip func(ordinal int) skipCheck, stop func(deadline time.Time) error) error {
+func (g *Gate) whileSpare(ctx context.Context, ordinals roster.Ordinals, skip func(ordinal int) skipCheck, stop func(deadline time.Time) error) error {
 	for {
 		oldest := time.Now()
 		for _, o := range ordinals {

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
@@ -35,7 +36,7 @@ func NewProof(s *step.Session, p waitready.Patience) *Proof {
 }
 
 // Watch checks the validators' pods, and returns an error for one that cannot start by itself.
-func (p *Proof) Watch(ctx context.Context, u *workload.Units, ordinals workload.Wanted) error {
+func (p *Proof) Watch(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) error {
 	return p.trouble.Look(ctx, u, ordinals)
 }
 
@@ -123,8 +124,8 @@ var errKeyless = errors.New("the Secret no longer holds the private key")
 type prover struct {
 	*Gate
 	*Proof
-	all      workload.Wanted // the batch, and its bystanders
-	left     workload.Wanted // not proven yet
+	all      roster.Ordinals // the batch, and its bystanders
+	left     roster.Ordinals // not proven yet
 	failure  error           // ends the wait
 	rejected error           // a node refused its changed settings
 	stuck    time.Time       // since when a pod fails while no block is produced
@@ -139,7 +140,7 @@ type prover struct {
 // prove waits until the validators' new pods sign. It returns the validators that are proven, those
 // that are not, and why. Both may include bystanders. The error may also be that of a node which is
 // proven, but runs with its previous settings.
-func (g *Gate) prove(ctx context.Context, ordinals workload.Wanted, more MoreRestarts) (proven, left workload.Wanted, err error) {
+func (g *Gate) prove(ctx context.Context, ordinals roster.Ordinals, more MoreRestarts) (proven, left roster.Ordinals, err error) {
 	p := &prover{Gate: g, Proof: NewProof(g.s, g.patience), all: ordinals, left: ordinals, extend: more, starts: g.NewStarts()}
 	p.recovers = g.pending(ordinals[0]).Kind == v1alpha1.TransitionRecover
 	limit := step.Limit{Blocks: int64(3 * p.Blocks), Floor: g.StartLimit()}
@@ -242,7 +243,7 @@ func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (waiting
 		}
 		if missing == "" {
 			p.noteOutage(c, v, t)
-			p.left = p.left.Without(workload.Wanted{o})
+			p.left = p.left.Without(roster.Ordinals{o})
 			continue
 		}
 		if p.failure = p.overtaken(ctx, c, o); p.failure != nil {
@@ -308,7 +309,7 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 		default:
 			// Another writer has changed the template or the strategy. What runs is what must be
 			// proven or rolled back; a roll checks afterwards whether the pod has its template.
-			if err := p.edit(ctx, workload.Wanted{o}, func(t *v1alpha1.Transition) { t.ToRevision = unit.Revision }); err != nil {
+			if err := p.edit(ctx, roster.Ordinals{o}, func(t *v1alpha1.Transition) { t.ToRevision = unit.Revision }); err != nil {
 				return err
 			}
 		}

@@ -14,11 +14,12 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube/pullpod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -29,7 +30,7 @@ const kubeletLimit = 30 * time.Second
 // PullImages makes the Kubernetes nodes of a roll's validators pull the new images of their templates,
 // so that no validator misses blocks during a pull. It does so once, before the first batch with a ready
 // pod, and refuses the roll if a pull fails. If it has waited, the batch must be chosen again.
-func (g *Gate) PullImages(ctx context.Context, roll workload.Wanted, batch map[int]*v1alpha1.Transition) (waited bool, err error) {
+func (g *Gate) PullImages(ctx context.Context, roll roster.Ordinals, batch map[int]*v1alpha1.Transition) (waited bool, err error) {
 	u := g.last.Units
 	if g.pulled || !slices.ContainsFunc(slices.Collect(maps.Keys(batch)), func(o int) bool { return workload.Ready(u.Each[o].Pod) }) {
 		return false, nil
@@ -49,7 +50,7 @@ func (g *Gate) PullImages(ctx context.Context, roll workload.Wanted, batch map[i
 
 // pull pulls the images that a validator's next pod needs and its pod lacks. cause is empty unless
 // there is evidence that the Kubernetes node of the validator failed cannot pull one.
-func (g *Gate) pull(ctx context.Context, u *workload.Units, ordinals workload.Wanted, limit time.Duration, next func(workload.Unit) []string) (failed int, cause string, waited bool, err error) {
+func (g *Gate) pull(ctx context.Context, u *workload.Units, ordinals roster.Ordinals, limit time.Duration, next func(workload.Unit) []string) (failed int, cause string, waited bool, err error) {
 	started, err := g.startPulls(ctx, u, ordinals, next)
 	defer g.removePulls(ctx, u, started)
 	switch {
@@ -68,7 +69,7 @@ func (g *Gate) pull(ctx context.Context, u *workload.Units, ordinals workload.Wa
 }
 
 // startPulls creates one pod for each Kubernetes node and list of images, and returns their validators.
-func (g *Gate) startPulls(ctx context.Context, u *workload.Units, ordinals workload.Wanted, next func(workload.Unit) []string) (started workload.Wanted, err error) {
+func (g *Gate) startPulls(ctx context.Context, u *workload.Units, ordinals roster.Ordinals, next func(workload.Unit) []string) (started roster.Ordinals, err error) {
 	pods, seen := g.s.Clients.Kube.CoreV1().Pods(g.s.Clients.Namespace), map[string]bool{}
 	for _, o := range ordinals {
 		unit := u.Each[o]
@@ -82,7 +83,7 @@ func (g *Gate) startPulls(ctx context.Context, u *workload.Units, ordinals workl
 			continue
 		}
 		seen[key] = true
-		set, err := g.s.Order.Set(ctx, g.s.Clients, o)
+		set, err := workload.StatefulSetOf(ctx, g.s.Clients, g.s.Order, o)
 		if err == nil && g.s.Held != nil {
 			err = g.s.Held.Check(ctx)
 		}
@@ -91,7 +92,7 @@ func (g *Gate) startPulls(ctx context.Context, u *workload.Units, ordinals workl
 		}
 		pod, options := pullpod.New(unit.Pod, &set.Spec.Template.Spec, images), metav1.CreateOptions{FieldManager: fieldmanager.Rollcall}
 		if _, err = pods.Create(ctx, pod, options); apierrors.IsAlreadyExists(err) { // of a run that was killed
-			g.removePulls(ctx, u, workload.Wanted{o})
+			g.removePulls(ctx, u, roster.Ordinals{o})
 			_, err = pods.Create(ctx, pod, options)
 		}
 		if err != nil {
@@ -104,7 +105,7 @@ func (g *Gate) startPulls(ctx context.Context, u *workload.Units, ordinals workl
 }
 
 // removePulls deletes pull pods. One that remains is deleted with the validator's pod.
-func (g *Gate) removePulls(ctx context.Context, u *workload.Units, ordinals workload.Wanted) {
+func (g *Gate) removePulls(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
 	for _, o := range ordinals {
@@ -113,7 +114,7 @@ func (g *Gate) removePulls(ctx context.Context, u *workload.Units, ordinals work
 }
 
 // awaitPulls returns a cause only on evidence that an image cannot be pulled.
-func (g *Gate) awaitPulls(ctx context.Context, u *workload.Units, left workload.Wanted, limit time.Duration) (failed int, cause string, err error) {
+func (g *Gate) awaitPulls(ctx context.Context, u *workload.Units, left roster.Ordinals, limit time.Duration) (failed int, cause string, err error) {
 	began, troubles := time.Now(), map[int]workload.Diagnosis{}
 	err = g.s.Wait(ctx, "the new images", limit, time.Second, func(ctx context.Context) (bool, string, error) {
 		for _, o := range left {
@@ -137,7 +138,7 @@ func (g *Gate) awaitPulls(ctx context.Context, u *workload.Units, left workload.
 				}
 				continue
 			}
-			left = left.Without(workload.Wanted{o})
+			left = left.Without(roster.Ordinals{o})
 			delete(troubles, o)
 		}
 		return len(left) == 0, plan.Count(len(left), "pull") + " to finish", nil

@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
@@ -39,7 +40,7 @@ func TestTheImageOfAnUpgradeIsPulledWithoutTheLock(t *testing.T) {
 			})
 			n := &v1alpha1.ValidatorNetwork{}
 			n.Spec.Workload.StatefulSet = "validator"
-			u := &workload.Units{Order: workload.OrderOf(n), Each: map[int]workload.Unit{}}
+			u := &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{}}
 			for o, node := range []string{"a", "a", "b"} { // no pod is ready, as on a halted chain
 				u.Each[o] = workload.Unit{Asked: true, Image: "chain:v1", Images: []string{"chain:v1"}, Pod: &corev1.Pod{
 					ObjectMeta: metav1.ObjectMeta{Name: u.Order.Pod(o)}, Spec: corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Image: "chain:v1"}}},

@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -40,10 +41,10 @@ const (
 
 // reconnector is what a gate remembers about connections.
 type reconnector struct {
-	signing workload.Wanted         // signed when a restart was decided, so a later cut-off is this run's
+	signing roster.Ordinals         // signed when a restart was decided, so a later cut-off is this run's
 	since   map[types.UID]time.Time // when a pod's node was first seen cut off
 	redials map[int]int
-	pending workload.Wanted // restarted only to reconnect, and not proven yet
+	pending roster.Ordinals // restarted only to reconnect, and not proven yet
 	active  bool            // at the last check, a repair was due or in progress
 }
 
@@ -74,7 +75,7 @@ func (g *Gate) Reconnecting() bool { return g.links.active }
 // contributing to blocks because it is cut off: one of restarted, one that signed before, or any on a
 // halted chain. It restarts one node at a time, because nodes that start together do not find each
 // other. It needs no census, and returns a note for the progress log. Call ReconnectOthers afterwards.
-func (g *Gate) Reconnect(ctx context.Context, u *workload.Units, restarted workload.Wanted, halted bool) (note string, err error) {
+func (g *Gate) Reconnect(ctx context.Context, u *workload.Units, restarted roster.Ordinals, halted bool) (note string, err error) {
 	r := &g.links
 	r.active = false
 	pods := u.Pods()
@@ -116,7 +117,7 @@ func (r *reconnector) dialing(u *workload.Units, m mesh.Mesh) func(ordinal int) 
 }
 
 // noteCutOff remembers since when the nodes have been cut off, and forgets all others.
-func (r *reconnector) noteCutOff(u *workload.Units, ordinals workload.Wanted) {
+func (r *reconnector) noteCutOff(u *workload.Units, ordinals roster.Ordinals) {
 	before := r.since
 	r.since = map[types.UID]time.Time{}
 	for _, o := range ordinals {
@@ -129,7 +130,7 @@ func (r *reconnector) noteCutOff(u *workload.Units, ordinals workload.Wanted) {
 
 // cutOff returns the groups of nodes that are cut off. On a halted chain it returns none while too
 // few nodes respond for a quorum, because no connection would then help.
-func (g *Gate) cutOff(m mesh.Mesh, halted bool) []workload.Wanted {
+func (g *Gate) cutOff(m mesh.Mesh, halted bool) []roster.Ordinals {
 	power, reachable := map[int]int64{}, quorum.Power{}
 	for _, e := range g.s.Network.Status.Roster {
 		power[int(e.Ordinal)] = e.Power
@@ -155,7 +156,7 @@ func (g *Gate) cutOff(m mesh.Mesh, halted bool) []workload.Wanted {
 
 // chooseRedial returns the node to restart next, and its group. Without one, the group is nil, and the
 // note says why a cut-off remains.
-func (g *Gate) chooseRedial(ctx context.Context, u *workload.Units, m mesh.Mesh, groups []workload.Wanted, concerned func(int) bool) (victim int, group workload.Wanted, note string) {
+func (g *Gate) chooseRedial(ctx context.Context, u *workload.Units, m mesh.Mesh, groups []roster.Ordinals, concerned func(int) bool) (victim int, group roster.Ordinals, note string) {
 	for attempt := range MaxRedials {
 		for _, group := range groups {
 			for _, o := range group {
@@ -199,7 +200,7 @@ func (g *Gate) refuseRedial(ctx context.Context, u *workload.Units, ordinal int)
 // redial restarts a node that is cut off, and keeps its revision. A pending transition stays as it is,
 // and the new pod has to prove it.
 func (g *Gate) redial(ctx context.Context, u *workload.Units, ordinal int) error {
-	unit, deadline, one := u.Each[ordinal], g.deadline(time.Now()), workload.Wanted{ordinal}
+	unit, deadline, one := u.Each[ordinal], g.deadline(time.Now()), roster.Ordinals{ordinal}
 	if g.pending(ordinal) == nil {
 		var height int64
 		if g.last != nil {

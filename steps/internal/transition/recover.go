@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -44,7 +45,7 @@ func PlanRecovery(ctx context.Context, s *step.Session, u *workload.Units, heigh
 // Recover records the transitions of a chain whose halt has just been proven, replaces their pods
 // together, and waits until the validators sign new blocks. Nothing is rolled back.
 func (g *Gate) Recover(ctx context.Context, batch map[int]*v1alpha1.Transition) error {
-	ordinals := workload.Wanted(slices.Sorted(maps.Keys(batch)))
+	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
 	if height := batch[ordinals[0]].Height; g.passed(ctx, ordinals, height) {
 		return fault.New(fault.Refused, "%w any more: it has passed height %d", ErrNotHalted, height).
 			Hint("to restart the validators of a running chain, run: kubectl rollcall roll")
@@ -56,7 +57,7 @@ func (g *Gate) Recover(ctx context.Context, batch map[int]*v1alpha1.Transition) 
 }
 
 // finishRecovery continues the recovery of an earlier run. That run's proof of the halt is out of date.
-func (g *Gate) finishRecovery(ctx context.Context, batch workload.Wanted, u *workload.Units) error {
+func (g *Gate) finishRecovery(ctx context.Context, batch roster.Ordinals, u *workload.Units) error {
 	unfinished := func(o int) bool { return !u.Each[o].Asked || untouched(u.Each[o], g.pending(o)) }
 	if g.prepared(batch) && !slices.ContainsFunc(batch, unfinished) {
 		return g.proveRecovery(ctx, batch)
@@ -75,11 +76,11 @@ func (g *Gate) finishRecovery(ctx context.Context, batch workload.Wanted, u *wor
 }
 
 // prepared reports whether the pod templates of a recovery are written.
-func (g *Gate) prepared(batch workload.Wanted) bool {
+func (g *Gate) prepared(batch roster.Ordinals) bool {
 	return slices.ContainsFunc(batch, func(o int) bool { return g.pending(o).ToRevision != "" })
 }
 
-func (g *Gate) recover(ctx context.Context, batch workload.Wanted, halted bool) (err error) {
+func (g *Gate) recover(ctx context.Context, batch roster.Ordinals, halted bool) (err error) {
 	if halted {
 		if err := g.prepareRecovery(ctx, batch); err != nil {
 			return err
@@ -105,7 +106,7 @@ func (g *Gate) recover(ctx context.Context, batch workload.Wanted, halted bool) 
 
 // prepareRecovery writes the pod templates, makes the previous revision unreachable, and records
 // the revision that each pod must get.
-func (g *Gate) prepareRecovery(ctx context.Context, batch workload.Wanted) error {
+func (g *Gate) prepareRecovery(ctx context.Context, batch roster.Ordinals) error {
 	u, err := g.Pause(ctx)
 	if err != nil {
 		return err
@@ -114,7 +115,7 @@ func (g *Gate) prepareRecovery(ctx context.Context, batch workload.Wanted) error
 	if u, err = g.dropUnasked(ctx, u, batch, t.Image); err != nil {
 		return err
 	}
-	var sets, idle, halting workload.Wanted
+	var sets, idle, halting roster.Ordinals
 	for _, o := range slices.Sorted(maps.Keys(u.Each)) {
 		if unit := u.Each[o]; unit.Image != "" && !unit.Asked && !batch.Has(o) {
 			idle = append(idle, o) // a later scale-up needs the image too
@@ -156,7 +157,7 @@ func (g *Gate) prepareRecovery(ctx context.Context, batch workload.Wanted) error
 
 // spareRunning ends a recovery for the validators that a chain which has resumed may depend on, and
 // for those that only a scale-up may start then. It returns the others.
-func (g *Gate) spareRunning(ctx context.Context, batch workload.Wanted) (rest workload.Wanted, err error) {
+func (g *Gate) spareRunning(ctx context.Context, batch roster.Ordinals) (rest roster.Ordinals, err error) {
 	u, err := g.Units(ctx)
 	if err != nil {
 		return nil, err
@@ -193,7 +194,7 @@ func mayVote(c *census.Census, ordinal int, unit workload.Unit, height int64) bo
 }
 
 // startMissing starts the pods of the members that have none, and returns them.
-func (g *Gate) startMissing(ctx context.Context) (workload.Wanted, error) {
+func (g *Gate) startMissing(ctx context.Context) (roster.Ordinals, error) {
 	u, err := g.s.Workload.List(ctx)
 	if err != nil {
 		return nil, err
@@ -240,7 +241,7 @@ func (g *Gate) RestoreMembers(ctx context.Context) error {
 }
 
 // proveRecovery waits for the restarted validators' signatures, and stalls those that give none.
-func (g *Gate) proveRecovery(ctx context.Context, batch workload.Wanted) error {
+func (g *Gate) proveRecovery(ctx context.Context, batch roster.Ordinals) error {
 	height := g.pending(batch[0]).Height
 	proven, left, cause := g.prove(ctx, batch, nil)
 	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {

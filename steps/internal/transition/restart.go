@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -25,7 +26,7 @@ var ErrRolledBack = errors.New("was rolled back")
 // waits for the proof. A new revision that does not sign is rolled back. It skips the validators whose
 // deletion was delayed, for example by a network outage: the chain may have come to need them.
 // more may be nil.
-func (g *Gate) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition, more MoreRestarts) (skipped workload.Wanted, err error) {
+func (g *Gate) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition, more MoreRestarts) (skipped roster.Ordinals, err error) {
 	deleted, skipped, err := g.replacePods(ctx, batch)
 	if err != nil || len(deleted) == 0 {
 		return skipped, err
@@ -34,7 +35,7 @@ func (g *Gate) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition, 
 }
 
 // dropUntouched removes the transitions whose pods were not deleted, and returns their validators.
-func (g *Gate) dropUntouched(ctx context.Context, ordinals workload.Wanted) (dropped workload.Wanted, err error) {
+func (g *Gate) dropUntouched(ctx context.Context, ordinals roster.Ordinals) (dropped roster.Ordinals, err error) {
 	u, err := g.Pause(ctx)
 	if err != nil {
 		return nil, err
@@ -58,8 +59,8 @@ type MoreRestarts func(context.Context) (map[int]*v1alpha1.Transition, error)
 
 // replacePods records the transitions of a batch that was chosen from the latest census, and deletes
 // its pods. It skips those for which that census has become too old.
-func (g *Gate) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition) (deleted, skipped workload.Wanted, err error) {
-	ordinals, deadline := workload.Wanted(slices.Sorted(maps.Keys(batch))), g.deadline(g.last.Taken)
+func (g *Gate) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition) (deleted, skipped roster.Ordinals, err error) {
+	ordinals, deadline := roster.Ordinals(slices.Sorted(maps.Keys(batch))), g.deadline(g.last.Taken)
 	if err := g.Begin(ctx, batch); err != nil {
 		return nil, nil, err
 	}
@@ -75,7 +76,7 @@ func (g *Gate) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transiti
 	return ordinals.Without(skipped), skipped, err
 }
 
-func (g *Gate) names(ordinals workload.Wanted) string {
+func (g *Gate) names(ordinals roster.Ordinals) string {
 	names := make([]string, len(ordinals))
 	for i, o := range ordinals {
 		names[i] = g.s.Order.Name(o)
@@ -86,7 +87,7 @@ func (g *Gate) names(ordinals workload.Wanted) string {
 // conclude proves validators whose pods were deleted, and rolls back or stalls the others. Then it
 // repairs the validators that the restart has cut off. more may be nil; it extends the proof of the
 // batch, and not that of a rollback.
-func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted, more MoreRestarts) error {
+func (g *Gate) conclude(ctx context.Context, ordinals roster.Ordinals, more MoreRestarts) error {
 	err := g.proveOrRevert(ctx, ordinals, more)
 	if err != nil && !errors.Is(err, ErrRolledBack) {
 		return err
@@ -94,7 +95,7 @@ func (g *Gate) conclude(ctx context.Context, ordinals workload.Wanted, more More
 	return cmp.Or(g.ReconnectOthers(ctx), err)
 }
 
-func (g *Gate) proveOrRevert(ctx context.Context, ordinals workload.Wanted, more MoreRestarts) error {
+func (g *Gate) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, more MoreRestarts) error {
 	proven, left, cause := g.prove(ctx, ordinals, more)
 	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
 		return cause // the next run continues
@@ -135,7 +136,7 @@ func (g *Gate) proveOrRevert(ctx context.Context, ordinals workload.Wanted, more
 			return g.proveOrRevert(ctx, left, nil)
 		}
 	}
-	var reverting, changed workload.Wanted
+	var reverting, changed roster.Ordinals
 	for _, o := range left {
 		t := g.pending(o)
 		if t.FromRevision != t.ToRevision && t.Kind == v1alpha1.TransitionRestart {
@@ -171,7 +172,7 @@ func (g *Gate) proveOrRevert(ctx context.Context, ordinals workload.Wanted, more
 
 // remedy is the hint for restarts that stall with an error. broken is what a user must fix,
 // unless the error has a remedy of its own.
-func (g *Gate) remedy(ordinals workload.Wanted, err error, broken string) string {
+func (g *Gate) remedy(ordinals roster.Ordinals, err error, broken string) string {
 	names := strings.Join(g.s.Order.Names(ordinals), " ")
 	if errors.Is(err, errKeyless) {
 		return fmt.Sprintf("restore the private key and run kubectl rollcall roll %s, or move the key: kubectl rollcall handover %s", names, names)
@@ -184,7 +185,7 @@ func (g *Gate) remedy(ordinals workload.Wanted, err error, broken string) string
 
 // complete removes proven transitions. clean is false when another validator of the batch failed,
 // or a node refused its settings: reconcile must not roll out the revision then.
-func (g *Gate) complete(ctx context.Context, ordinals workload.Wanted, clean bool) error {
+func (g *Gate) complete(ctx context.Context, ordinals roster.Ordinals, clean bool) error {
 	err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		for _, o := range ordinals {
 			switch t := network.Transition(n, o); {
@@ -204,7 +205,7 @@ func (g *Gate) complete(ctx context.Context, ordinals workload.Wanted, clean boo
 }
 
 // noteFailure records the failed revisions and, in the same write, the rollbacks.
-func (g *Gate) noteFailure(ctx context.Context, changed, reverting workload.Wanted) error {
+func (g *Gate) noteFailure(ctx context.Context, changed, reverting roster.Ordinals) error {
 	if len(changed)+len(reverting) == 0 {
 		return nil
 	}
@@ -237,7 +238,7 @@ const rollbackAttempts = 3
 
 // rollBack gives validators with a Rollback transition their previous revision, and returns the
 // error of the restart: cause, and whether the rollback worked.
-func (g *Gate) rollBack(ctx context.Context, ordinals workload.Wanted, cause error) error {
+func (g *Gate) rollBack(ctx context.Context, ordinals roster.Ordinals, cause error) error {
 	all := g.names(ordinals)
 	for _, o := range ordinals {
 		// Restoring that template would give the previous binary to every pod that is lost.
@@ -283,7 +284,7 @@ func (g *Gate) rollBack(ctx context.Context, ordinals workload.Wanted, cause err
 }
 
 // revert deletes the pods that lack the revision of their Rollback transition.
-func (g *Gate) revert(ctx context.Context, ordinals workload.Wanted) error {
+func (g *Gate) revert(ctx context.Context, ordinals roster.Ordinals) error {
 	for _, o := range ordinals {
 		u, err := g.Pause(ctx)
 		if err != nil {
@@ -316,5 +317,5 @@ func (g *Gate) makeReachable(ctx context.Context, ordinal int, unit workload.Uni
 	if err != nil {
 		return "", err
 	}
-	return restored, g.s.Workload.Pin(ctx, workload.Wanted{ordinal}, g.s.Change())
+	return restored, g.s.Workload.Pin(ctx, roster.Ordinals{ordinal}, g.s.Change())
 }

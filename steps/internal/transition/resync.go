@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -70,7 +71,7 @@ func (g *Gate) Resync(ctx context.Context, ordinal int) error {
 		g.s.Event(ctx, network.Normal, "Resynced", title+" has synced with new chain data")
 		return g.proveAsRestart(ctx, ordinal, true)
 	case !errors.As(cause, new(intactError)):
-		return g.Stall(ctx, workload.Wanted{ordinal}, fault.New(fault.CodeOf(cause), "the resync of %s failed: %w", title, cause).
+		return g.Stall(ctx, roster.Ordinals{ordinal}, fault.New(fault.CodeOf(cause), "the resync of %s failed: %w", title, cause).
 			Hint("fix the cause, then run: kubectl rollcall resync %s", g.s.Order.Name(ordinal)))
 	}
 	g.s.Event(ctx, network.Warning, "ResyncRefused", title+" keeps its chain data: "+step.Line(cause))
@@ -106,7 +107,7 @@ func (g *Gate) tryNewData(ctx context.Context, r replacer, ordinal int) error {
 }
 
 func (g *Gate) noteReplaced(ctx context.Context, ordinal int, revertible bool) error {
-	return g.edit(ctx, workload.Wanted{ordinal}, func(t *v1alpha1.Transition) {
+	return g.edit(ctx, roster.Ordinals{ordinal}, func(t *v1alpha1.Transition) {
 		t.Resync.Replaced, t.Resync.Revertible, t.Resync.Conclusion = true, revertible, ""
 	})
 }
@@ -140,7 +141,7 @@ func (g *Gate) concludeData(ctx context.Context, ordinal int, conclusion nodeapi
 	if err != nil {
 		return err
 	}
-	return g.edit(ctx, workload.Wanted{ordinal}, func(t *v1alpha1.Transition) {
+	return g.edit(ctx, roster.Ordinals{ordinal}, func(t *v1alpha1.Transition) {
 		if t.Resync.Conclusion = string(conclusion); u.Each[ordinal].Pod != nil {
 			t.Pod = string(u.Each[ordinal].Pod.UID)
 		}
@@ -187,7 +188,7 @@ func (g *Gate) proveAsRestart(ctx context.Context, ordinal int, synced bool) err
 		return fault.New(fault.TimedOut, "the chain data of %s is replaced, but %w: the chain needs more validators to resume", c.Title(ordinal), errInconclusive).
 			Hint("find the next one with: kubectl rollcall doctor")
 	}
-	return g.conclude(ctx, workload.Wanted{ordinal}, nil)
+	return g.conclude(ctx, roster.Ordinals{ordinal}, nil)
 }
 
 // staysHalted reports whether the chain is halted, and too few nodes work to resume it.

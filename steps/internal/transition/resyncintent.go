@@ -41,7 +41,7 @@ func (g *Gate) PlanResync(ctx context.Context, c *census.Census, v census.Valida
 			return nil, err
 		}
 	}
-	set, err := g.s.Order.Set(ctx, g.s.Clients, v.Ordinal)
+	set, err := workload.StatefulSetOf(ctx, g.s.Clients, g.s.Order, v.Ordinal)
 	if err != nil {
 		return nil, err
 	}

@@ -18,10 +18,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube/restorejob"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // jobReplacer stops a validator's pod, and has a Job on its volume replace the data.
@@ -61,7 +62,7 @@ func (r *jobReplacer) name() string { return restorejob.Name(r.job()) }
 // create creates the Job unless it exists.
 func (r *jobReplacer) create(ctx context.Context, home string, request nodeapi.Resync, dryRun ...string) error {
 	ns := r.s.Clients.Namespace
-	set, err := r.s.Order.Set(ctx, r.s.Clients, r.ordinal)
+	set, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, r.ordinal)
 	if err != nil {
 		return err
 	}
@@ -115,7 +116,7 @@ func (r *jobReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 
 // stop removes the validator's pod once the chain can spare it.
 func (r *jobReplacer) stop(ctx context.Context) error {
-	err := r.whileSpare(ctx, workload.Wanted{r.ordinal}, r.notServing, func(deadline time.Time) error {
+	err := r.whileSpare(ctx, roster.Ordinals{r.ordinal}, r.notServing, func(deadline time.Time) error {
 		if !deadline.IsZero() && time.Now().After(deadline) {
 			return workload.ErrLate
 		}

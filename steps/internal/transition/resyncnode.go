@@ -14,10 +14,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // nodeReplacer has rollcall-node replace the data, by an entry in its settings ConfigMap.
@@ -85,7 +86,7 @@ func (r *nodeReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 		if err := r.write(ctx, new(r.request(r.ordinal).Encode())); err != nil {
 			return nil, err
 		}
-		if err := r.recreate(ctx, workload.Wanted{r.ordinal}); fault.Is(err, fault.Refused) && attempt == 1 {
+		if err := r.recreate(ctx, roster.Ordinals{r.ordinal}); fault.Is(err, fault.Refused) && attempt == 1 {
 			return nil, intactError{err}
 		} else if err != nil {
 			return nil, err
@@ -120,7 +121,7 @@ func (r *nodeReplacer) followPod(ctx context.Context, what string, poll func(con
 		return poll(ctx, pod, c)
 	})
 	if errors.Is(cause, errUnaware) || errors.Is(cause, errUnwithdrawn) {
-		if err := r.edit(ctx, workload.Wanted{r.ordinal}, func(t *v1alpha1.Transition) { t.Pod = string(pod.UID) }); err != nil {
+		if err := r.edit(ctx, roster.Ordinals{r.ordinal}, func(t *v1alpha1.Transition) { t.Pod = string(pod.UID) }); err != nil {
 			return nil, err
 		}
 	}
@@ -173,7 +174,7 @@ func (r *nodeReplacer) revert(ctx context.Context) (*nodeapi.Sync, error) {
 		return nil, err
 	}
 	for attempt := 1; ; attempt++ {
-		if err := r.recreate(ctx, workload.Wanted{r.ordinal}); err != nil {
+		if err := r.recreate(ctx, roster.Ordinals{r.ordinal}); err != nil {
 			return nil, err
 		}
 		report, err := r.followPod(ctx, "the previous chain data of "+r.s.Order.Title(r.ordinal), r.pollRevert)
@@ -210,7 +211,7 @@ func (r *nodeReplacer) withdraw(ctx context.Context) error { return r.write(ctx,
 
 // write sets the validator's entry in the settings ConfigMap, or removes it if value is nil.
 func (r *nodeReplacer) write(ctx context.Context, value *string, dryRun ...string) error {
-	set, err := r.s.Order.Set(ctx, r.s.Clients, r.ordinal)
+	set, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, r.ordinal)
 	if err != nil {
 		return err
 	}

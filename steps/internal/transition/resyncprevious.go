@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -45,7 +45,7 @@ func (r *jobReplacer) catchUp(ctx context.Context) error {
 	} else if err != nil {
 		r.notePrevious(ctx, err)
 	}
-	err := r.edit(ctx, workload.Wanted{r.ordinal}, func(t *v1alpha1.Transition) { t.Resync.Revertible, t.Resync.Conclusion = false, "" })
+	err := r.edit(ctx, roster.Ordinals{r.ordinal}, func(t *v1alpha1.Transition) { t.Resync.Revertible, t.Resync.Conclusion = false, "" })
 	if err == nil {
 		err = r.forgetRunningPod(ctx)
 	}
@@ -61,7 +61,7 @@ func (r *jobReplacer) forgetRunningPod(ctx context.Context) error {
 	if err != nil || !untouched(u.Each[r.ordinal], r.pending(r.ordinal)) {
 		return err
 	}
-	return r.edit(ctx, workload.Wanted{r.ordinal}, func(t *v1alpha1.Transition) { t.Pod = "" })
+	return r.edit(ctx, roster.Ordinals{r.ordinal}, func(t *v1alpha1.Transition) { t.Pod = "" })
 }
 
 // start starts the pod and waits until its node has synced. confirmed is true if the node has also
@@ -70,7 +70,7 @@ func (r *jobReplacer) start(ctx context.Context) (confirmed bool, err error) {
 	if err := r.withdraw(ctx); err != nil {
 		return false, err
 	}
-	one, revertible := workload.Wanted{r.ordinal}, r.pending(r.ordinal).Resync.Revertible
+	one, revertible := roster.Ordinals{r.ordinal}, r.pending(r.ordinal).Resync.Revertible
 	for redials := 0; ; redials++ {
 		var first int64
 		connected := time.Now()

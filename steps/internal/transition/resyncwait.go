@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -86,7 +87,7 @@ func (g *Gate) follow(ctx context.Context, ordinal int, what string, poll func(c
 		if p, err = poll(ctx, unit, c); err != nil {
 			return false, "", err
 		}
-		stuck := pods.Watch(ctx, u, workload.Wanted{ordinal})
+		stuck := pods.Watch(ctx, u, roster.Ordinals{ordinal})
 		if trouble := pods.Trouble(ordinal); trouble != "" { // a node that starts over reports new progress each time
 			p.waiting = trouble
 		} else if p.mark != mark {
@@ -148,7 +149,7 @@ func (g *Gate) restartBlocks(c *census.Census) int64 {
 // awaitSync waits until a validator's node has caught up with its new data. amend adds what the
 // replacer knows about the volume to each poll.
 func (g *Gate) awaitSync(ctx context.Context, ordinal int, amend func(context.Context, *corev1.Pod, *progress) error) error {
-	least, starts, one := int64(math.MaxInt64), g.NewStarts(), workload.Wanted{ordinal}
+	least, starts, one := int64(math.MaxInt64), g.NewStarts(), roster.Ordinals{ordinal}
 	var started time.Time // when the node was last seen to be starting
 	_, err := g.follow(ctx, ordinal, g.s.Order.Title(ordinal)+" to catch up", func(ctx context.Context, unit workload.Unit, c *census.Census) (progress, error) {
 		p, nodes := progress{waiting: "a node that reports the chain's state"}, g.nodesOf(ctx, c, one)

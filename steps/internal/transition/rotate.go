@@ -9,8 +9,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
@@ -150,7 +150,7 @@ func (g *Gate) abandonRotation(ctx context.Context, ordinal int) error {
 		return err
 	}
 	if tx := network.InFlight(g.s.Network, ordinal); tx != nil && tx.Kind == v1alpha1.TxRotate {
-		return g.Stall(ctx, workload.Wanted{ordinal}, staking.RefusePending(g.s, ordinal))
+		return g.Stall(ctx, roster.Ordinals{ordinal}, staking.RefusePending(g.s, ordinal))
 	}
 	var rotated bool
 	limit := step.Limit{Blocks: 2 * inFlight, Floor: time.Minute}
@@ -207,13 +207,13 @@ func (g *Gate) awaitUser(ctx context.Context, ordinal int, action string, acted 
 	if !fault.Is(err, fault.TimedOut) || ctx.Err() != nil {
 		return err
 	}
-	return g.Stall(ctx, workload.Wanted{ordinal}, g.s.AskForSigners(fault.New(fault.TimedOut, "waiting for %s", action).
+	return g.Stall(ctx, roster.Ordinals{ordinal}, g.s.AskForSigners(fault.New(fault.TimedOut, "waiting for %s", action).
 		Hint("then follow it with: kubectl rollcall %s %s", plan.Finisher(g.pending(ordinal).Kind), g.s.Order.Name(ordinal)), []int{ordinal}))
 }
 
 // RotatePod restarts a validator whose new key the chain has, and waits until that key signs.
 func (g *Gate) RotatePod(ctx context.Context, ordinal int) error {
-	t, one := g.pending(ordinal), workload.Wanted{ordinal}
+	t, one := g.pending(ordinal), roster.Ordinals{ordinal}
 	key, _, err := secretKey(ctx, g.s, ordinal)
 	if err == nil && key != t.ToKey {
 		err = fault.New(fault.Refused, "the chain has consensus key %s for %s, but its Secret holds %s", t.ToKey, g.s.Order.Title(ordinal), key).

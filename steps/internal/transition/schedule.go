@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/schedule"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -64,7 +65,7 @@ var errUnscheduled = errors.New("the new pod could not be scheduled")
 
 // onlyUnscheduled reports whether the last proof failed only for pods that the scheduler would not have
 // placed with their previous revision either.
-func (g *Gate) onlyUnscheduled(ctx context.Context, failed workload.Wanted) bool {
+func (g *Gate) onlyUnscheduled(ctx context.Context, failed roster.Ordinals) bool {
 	return len(failed) > 0 && !slices.ContainsFunc(failed, func(o int) bool {
 		if !g.unscheduled.Has(o) {
 			return true

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // StartLimit is how long a new pod may show no progress: readyTimeout, or twice the time of a
@@ -45,7 +46,7 @@ func (g *Gate) NewStarts() *Starts {
 // Progress reports whether one of the validators' pods is starting: its process runs without a crash
 // and has not opened its RPC port yet, or its node has caught up further since the last call. nodes
 // has the responses of their nodes. A wait calls step.Pulse.Extend for as long as this is true.
-func (s *Starts) Progress(u *workload.Units, nodes map[int]chain.Node, ordinals workload.Wanted) (progress bool) {
+func (s *Starts) Progress(u *workload.Units, nodes map[int]chain.Node, ordinals roster.Ordinals) (progress bool) {
 	for _, o := range ordinals {
 		pod := u.Each[o].Pod
 		if pod == nil || pod.DeletionTimestamp != nil {
@@ -74,7 +75,7 @@ func runsWithoutCrash(p *corev1.Pod) bool {
 }
 
 // nodesOf returns the responses of validators' nodes. It queries those that the census, which may be nil, has not.
-func (g *Gate) nodesOf(ctx context.Context, c *census.Census, ordinals workload.Wanted) map[int]chain.Node {
+func (g *Gate) nodesOf(ctx context.Context, c *census.Census, ordinals roster.Ordinals) map[int]chain.Node {
 	known := map[int]chain.Node{}
 	var unasked []int
 	for _, o := range ordinals {

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -41,7 +42,7 @@ func (g *Gate) restoreRevision(ctx context.Context, ordinal int) error {
 		u, err := g.s.Workload.List(ctx)
 		return err == nil && !workload.Ready(u.Each[ordinal].Pod)
 	}
-	err := g.whileSpare(ctx, workload.Wanted{ordinal}, func(int) skipCheck { return unready }, func(deadline time.Time) error {
+	err := g.whileSpare(ctx, roster.Ordinals{ordinal}, func(int) skipCheck { return unready }, func(deadline time.Time) error {
 		u, err := g.Pause(ctx)
 		if err != nil {
 			return err
@@ -57,7 +58,7 @@ func (g *Gate) restoreRevision(ctx context.Context, ordinal int) error {
 	}
 	g.s.Event(ctx, network.Warning, "RevisionRestored", fmt.Sprintf("%s was rolled back: its new pod got a pod template that was edited during the %s; deploy that template with: kubectl rollcall roll",
 		g.s.Order.Name(ordinal), plan.Noun(g.pending(ordinal).Kind)))
-	return g.edit(ctx, workload.Wanted{ordinal}, func(t *v1alpha1.Transition) {
+	return g.edit(ctx, roster.Ordinals{ordinal}, func(t *v1alpha1.Transition) {
 		// No deadline remains: nothing else could be tried.
 		t.ToRevision, t.NoRollback, t.JailHeight = revision, true, 0
 		if unit.Pod != nil {

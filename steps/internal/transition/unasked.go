@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -17,7 +18,7 @@ import (
 // UnaskedTemplates returns the running revision to which a recovery or an upgrade adds its image, for one
 // validator of each StatefulSet whose pending template it leaves out. A template is part of the remedy if it
 // was written during the halt, or returns to an earlier revision, as the removal of a halt height does.
-func UnaskedTemplates(ctx context.Context, s *step.Session, u *workload.Units, ordinals workload.Wanted, image string, halted bool) (map[int]string, error) {
+func UnaskedTemplates(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string, halted bool) (map[int]string, error) {
 	unasked, seen := map[int]string{}, map[string]bool{}
 	var since time.Time
 	for _, o := range ordinals {
@@ -44,7 +45,7 @@ func UnaskedTemplates(ctx context.Context, s *step.Session, u *workload.Units, o
 }
 
 // dropUnasked restores the running revision where a recovery leaves a pending template out.
-func (g *Gate) dropUnasked(ctx context.Context, u *workload.Units, batch workload.Wanted, image string) (*workload.Units, error) {
+func (g *Gate) dropUnasked(ctx context.Context, u *workload.Units, batch roster.Ordinals, image string) (*workload.Units, error) {
 	unasked, err := UnaskedTemplates(ctx, g.s, u, batch, image, true)
 	if err != nil || len(unasked) == 0 {
 		return u, err

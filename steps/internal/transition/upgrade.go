@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -37,7 +38,7 @@ func (g *Gate) RevertFailedTrials(ctx context.Context, upgrade v1alpha1.UpgradeS
 	if err != nil {
 		return err
 	}
-	var trials, failed workload.Wanted
+	var trials, failed roster.Ordinals
 	for _, o := range network.InTransition(g.s.Network) {
 		t, unit := g.pending(o), u.Each[o]
 		switch {

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -78,7 +79,7 @@ func (f *Facts) RefuseSplit(ctx context.Context, u chain.Upgrade) error {
 	if !ok || entry == nil || entry.HaltHeight == 0 || plan.UpgradeRecord(n, u.Name) != nil {
 		return nil
 	}
-	var passing workload.Wanted
+	var passing roster.Ordinals
 	var own, power int64
 	for _, e := range n.Status.Roster {
 		o := int(e.Ordinal)

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -22,15 +23,15 @@ import (
 // action is what a deployment does next.
 type action struct {
 	units   *workload.Units
-	halted  workload.Wanted // their pods get the new binary
-	early   workload.Wanted // their pods get the previous binary again
-	passed  workload.Wanted // their nodes are above the height
-	release workload.Wanted // their nodes need a handover to continue before they can sync
+	halted  roster.Ordinals // their pods get the new binary
+	early   roster.Ordinals // their pods get the previous binary again
+	passed  roster.Ordinals // their nodes are above the height
+	release roster.Ordinals // their nodes need a handover to continue before they can sync
 	moved   bool            // the height has changed, and with it the limit of the wait
 
 	done     bool
 	signing  int
-	unproven workload.Wanted // when done
+	unproven roster.Ordinals // when done
 	missed   []string        // what the desired validators among them lack
 }
 
@@ -42,14 +43,14 @@ const together = 5 * time.Second
 type waiter struct {
 	*deployment
 	next     action
-	withheld workload.Wanted // halted, but a restart could double-sign
+	withheld roster.Ordinals // halted, but a restart could double-sign
 	failure  error           // ends the wait, although its code is one that a wait retries
 	stopped  bool            // the network's nodes get no blocks
 	first    time.Time       // when a halted node was first seen
 	rest     time.Time       // since when only stragglers are waited for
 	restAt   int64           // and the height then
 
-	unbonded  workload.Wanted // outside the consensus set, so their slow start is no reason to keep the lock
+	unbonded  roster.Ordinals // outside the consensus set, so their slow start is no reason to keep the lock
 	heldBack  string          // why pods have to wait for the pods before them
 	stuck     time.Time       // since when the chain is halted although no node is starting
 	diagnosis string          // the last one of that halt
@@ -220,7 +221,7 @@ func Cancelled(ctx context.Context, s *step.Session, name string, planned chain.
 
 // sortOut fills in the pods to replace, and returns the validators that need the new binary but
 // have not halted for it.
-func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind workload.Wanted) {
+func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind roster.Ordinals) {
 	for _, o := range w.scope {
 		unit := f.Units.Each[o]
 		leaving := unit.Pod == nil || unit.Pod.DeletionTimestamp != nil
@@ -236,7 +237,7 @@ func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind workload.Wanted)
 		case w.retry && w.pending(o) && w.onTarget(unit) && workload.CrashLooping(unit.Pod) && !f.early(ctx, o, w.upgrade()) && !holdsSignersKey(ctx, w.s, o):
 			w.next.halted = append(w.next.halted, o)
 		case w.needs(o, unit) && holdsSignersKey(ctx, w.s, o):
-			behind, w.withheld = append(behind, o), w.withheld.And(workload.Wanted{o})
+			behind, w.withheld = append(behind, o), w.withheld.And(roster.Ordinals{o})
 		case w.needs(o, unit):
 			w.next.halted = append(w.next.halted, o)
 		case !w.pending(o) && f.early(ctx, o, w.upgrade()) && mayDowngrade(w.record, f.Units, o, w.stopped):
@@ -246,7 +247,7 @@ func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind workload.Wanted)
 	return behind
 }
 
-func (w *waiter) describe(f *Facts, behind workload.Wanted) (all []string) {
+func (w *waiter) describe(f *Facts, behind roster.Ordinals) (all []string) {
 	for _, o := range behind {
 		what := fmt.Sprintf("to stop at height %d", w.record.Height)
 		if _, responds := f.Nodes[o]; !responds {
@@ -261,7 +262,7 @@ func (w *waiter) describe(f *Facts, behind workload.Wanted) (all []string) {
 }
 
 // beforeStart returns what is waited for while no node has halted with a pod to replace.
-func (w *waiter) beforeStart(ctx context.Context, f *Facts, behind workload.Wanted) string {
+func (w *waiter) beforeStart(ctx context.Context, f *Facts, behind roster.Ordinals) string {
 	if len(behind) > 0 {
 		return fault.Several(w.describe(f, behind))
 	}
@@ -286,7 +287,7 @@ func (w *waiter) reverted(u *workload.Units) bool {
 
 // prove checks the signatures of the upgraded validators. Once the chain runs, validators that
 // are behind or crash are waited for only briefly.
-func (w *waiter) prove(ctx context.Context, f *Facts, behind workload.Wanted) (done bool, waiting string, err error) {
+func (w *waiter) prove(ctx context.Context, f *Facts, behind roster.Ordinals) (done bool, waiting string, err error) {
 	upgraded := slices.DeleteFunc(w.scope.Without(behind), func(o int) bool { return !f.Units.Each[o].Asked })
 	subjects := slices.DeleteFunc(slices.Clone(upgraded), func(o int) bool { return w.late && !w.pending(o) && w.replaced[o] == 0 })
 	stuck := w.proof.Watch(ctx, f.Units, subjects)
@@ -314,14 +315,14 @@ func (w *waiter) prove(ctx context.Context, f *Facts, behind workload.Wanted) (d
 }
 
 // countSignatures is the part of the proof that needs a running chain.
-func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind workload.Wanted) (done bool, waiting string) {
+func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind roster.Ordinals) (done bool, waiting string) {
 	w.next.unproven, w.next.missed = behind, w.describe(f, slices.DeleteFunc(slices.Clone(behind), func(o int) bool { return w.late || !w.owed(o) }))
 	all, hopeful := w.describe(f, behind), false
 	for _, o := range subjects {
 		v, t := c.Get(o), network.Transition(w.s.Network, o)
 		missing := w.proof.Missing(c, o, "", w.record.Height)
 		if v == nil || v.Member == nil {
-			w.unbonded = w.unbonded.And(workload.Wanted{o})
+			w.unbonded = w.unbonded.And(roster.Ordinals{o})
 		}
 		if unit := c.Units.Each[o]; missing == "" && w.needs(o, unit) {
 			missing = "to get the new binary"
@@ -332,7 +333,7 @@ func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind wo
 			}
 			continue
 		}
-		all, w.next.unproven = append(all, c.Title(o)+" "+missing), w.next.unproven.And(workload.Wanted{o})
+		all, w.next.unproven = append(all, c.Title(o)+" "+missing), w.next.unproven.And(roster.Ordinals{o})
 		if w.owed(o) {
 			w.next.missed = append(w.next.missed, all[len(all)-1])
 		}

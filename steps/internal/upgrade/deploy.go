@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
@@ -32,7 +33,7 @@ type Outcome struct {
 	Upgrade  chain.Upgrade
 	Signing  int             // validators that sign with the new binary
 	Replaced int             // pods
-	Behind   workload.Wanted // nodes without a stake that keep the previous binary
+	Behind   roster.Ordinals // nodes without a stake that keep the previous binary
 }
 
 // Deploy waits under the lock until nodes halt for an upgrade, replaces their pods, and proves
@@ -75,7 +76,7 @@ type deployment struct {
 	stragglers step.Limit // how long to wait for nodes that are behind, once the others sign
 	proof      *transition.Proof
 	starts     *transition.Starts
-	scope      workload.Wanted
+	scope      roster.Ordinals
 
 	record  v1alpha1.UpgradeStatus
 	started bool // the status has the record
@@ -87,8 +88,8 @@ type deployment struct {
 	deadline time.Time
 	replaced map[int]int // how often, by validator
 	// following are the validators whose ready nodes follow a running chain above the height.
-	following workload.Wanted
-	released  workload.Wanted // whose handovers this run has continued
+	following roster.Ordinals
+	released  roster.Ordinals // whose handovers this run has continued
 	pulled    *string         // the image that this run has pulled in advance; nil before
 	// doubleSignCheck is true once a node has failed to start because it found its own signature.
 	doubleSignCheck bool
@@ -242,8 +243,8 @@ func nothingStaged(u *workload.Units, ordinal int) error {
 
 // prepareTemplates writes the image, and makes the previous revision unreachable. A StatefulSet
 // of one validator whose node has not halted must keep creating the previous revision.
-func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, halted workload.Wanted, first bool) error {
-	var images, pins workload.Wanted
+func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, halted roster.Ordinals, first bool) error {
+	var images, pins roster.Ordinals
 	for _, o := range d.scope {
 		unit := u.Each[o]
 		behind := u.Set == nil && unit.Asked && !halted.Has(o) && (unit.Pod == nil && !d.pending(o) || d.needs(o, unit))
@@ -270,7 +271,7 @@ func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, ha
 // dropUnasked restores the running revision where the template has a change from before the halt, or
 // one that has failed. The image would otherwise carry it to every validator at once. A later change
 // is the user's remedy.
-func (d *deployment) dropUnasked(ctx context.Context, u *workload.Units, ordinals workload.Wanted, first bool) error {
+func (d *deployment) dropUnasked(ctx context.Context, u *workload.Units, ordinals roster.Ordinals, first bool) error {
 	seen := map[string]bool{}
 	for _, o := range ordinals {
 		template, running := u.Each[o].Template, plan.RunningRevision(d.s.Network, u, o, d.record.Image)
@@ -301,7 +302,7 @@ func (d *deployment) unasked(ctx context.Context, u *workload.Units, ordinal int
 	case !first:
 		return !d.record.Applied && slices.Contains(d.record.PreviousRevisions, template), nil
 	}
-	unasked, err := transition.UnaskedTemplates(ctx, d.s, u, workload.Wanted{ordinal}, d.record.Image, true)
+	unasked, err := transition.UnaskedTemplates(ctx, d.s, u, roster.Ordinals{ordinal}, d.record.Image, true)
 	return len(unasked) > 0, err
 }
 
@@ -335,7 +336,7 @@ func (d *deployment) finish(ctx context.Context, last action) (Outcome, error) {
 		Hint("fix that node; once it halts at the height, reconcile upgrades it, or run: kubectl rollcall upgrade"))
 }
 
-func (d *deployment) stallable(ordinals workload.Wanted) workload.Wanted {
+func (d *deployment) stallable(ordinals roster.Ordinals) roster.Ordinals {
 	return slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !d.pending(o) })
 }
 

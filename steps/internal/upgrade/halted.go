@@ -11,13 +11,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // whileHalted returns what keeps the chain halted after the pods were replaced. It ends the wait for a
 // fault that needs a user, because the remedy needs the lock. A node that runs and does not respond
 // yet is starting: it executes the upgrade's block, with all migrations, before it opens its RPC port.
-func (w *waiter) whileHalted(ctx context.Context, f *Facts, subjects workload.Wanted, reconnecting bool) (waiting string) {
-	var starting, crashing workload.Wanted
+func (w *waiter) whileHalted(ctx context.Context, f *Facts, subjects roster.Ordinals, reconnecting bool) (waiting string) {
+	var starting, crashing roster.Ordinals
 	var troubles []string
 	for _, o := range subjects {
 		pod := f.Units.Each[o].Pod

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -122,7 +123,7 @@ func (f *Facts) haltedLate(ctx context.Context, ordinal int, u chain.Upgrade) bo
 
 // clearHaltHeight removes the upgrade's halt height from the templates that have its image, or have
 // just got it. In the other order, a lost pod could pass the height with the previous binary.
-func (d *deployment) clearHaltHeight(ctx context.Context, u *workload.Units, renewed workload.Wanted) error {
+func (d *deployment) clearHaltHeight(ctx context.Context, u *workload.Units, renewed roster.Ordinals) error {
 	entry := plan.UpgradeEntry(d.s.Network, d.record.Name)
 	halting := slices.DeleteFunc(slices.Clone(d.scope), func(o int) bool {
 		unit := u.Each[o]

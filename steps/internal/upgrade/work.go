@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -31,7 +32,7 @@ func Away(height, head int64, interval time.Duration) time.Duration {
 // Scope returns the validators whose workloads an upgrade changes: all that exist, with or
 // without a stake. A spare node in a StatefulSet of its own is left out if Rollcall may not
 // delete its pod.
-func Scope(ctx context.Context, s *step.Session, u *workload.Units) (scope workload.Wanted) {
+func Scope(ctx context.Context, s *step.Session, u *workload.Units) (scope roster.Ordinals) {
 	for _, o := range slices.Sorted(maps.Keys(u.Each)) {
 		unit := u.Each[o]
 		spare := u.Set == nil && !s.Wanted.Has(o) && network.Entry(s.Network, o) == nil
@@ -68,7 +69,7 @@ func exitMessage(u workload.Unit) string {
 }
 
 // transitions returns the validators with an Upgrade transition.
-func transitions(n *v1alpha1.ValidatorNetwork) workload.Wanted {
+func transitions(n *v1alpha1.ValidatorNetwork) roster.Ordinals {
 	return slices.DeleteFunc(network.InTransition(n), func(o int) bool { return network.Transition(n, o).Kind != v1alpha1.TransitionUpgrade })
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -47,7 +48,7 @@ type examination struct {
 	d       *step.Session
 	account string
 	n       *v1alpha1.ValidatorNetwork
-	order   workload.Order
+	order   roster.Order
 	units   *workload.Units // nil until the pods are listed
 	// candidate is the validator that joins next, if its keys may exist.
 	candidate []int

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -22,7 +23,7 @@ func TestOnlyAHazardThatIsCertainToBlockFailsTheCheck(t *testing.T) {
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "node", Args: []string{"--consensus.double_sign_check_height=10"}}}
 	x := &examination{
 		d: &step.Session{Taker: census.Taker{Clients: &kube.Clients{Kube: fake.NewClientset()}}}, n: n,
-		units: &workload.Units{Order: workload.OrderOf(n), Set: set, Each: map[int]workload.Unit{0: {Asked: true}}},
+		units: &workload.Units{Order: roster.OrderOf(n), Set: set, Each: map[int]workload.Unit{0: {Asked: true}}},
 	}
 	x.hazards(t.Context())
 	results := map[string]Result{}

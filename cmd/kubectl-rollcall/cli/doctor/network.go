@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -32,7 +33,7 @@ func (x *examination) network(ctx context.Context, name string) bool {
 		x.addError(check, err, x.kubectl("get validatornetworks"))
 		return false
 	}
-	x.order = workload.OrderOf(x.n)
+	x.order = roster.OrderOf(x.n)
 	if err := x.d.Use(x.n); err != nil {
 		x.addError(check, err, x.editNetwork())
 		return false

@@ -1,15 +1,14 @@
-package workload_test
+package roster_test
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func TestMembersAreKeptByName(t *testing.T) {
@@ -39,7 +38,7 @@ func TestMembersAreKeptByName(t *testing.T) {
 			n.Spec.Retired, n.Status.Retired, n.Status.Members = strings.Fields(c.retired), strings.Fields(c.wasRetired), strings.Fields(c.members)
 			enroll(n, "Bonded", c.members+" "+c.staked)
 			enroll(n, "Unstaking", c.wasRetired)
-			o := workload.OrderOf(n)
+			o := roster.OrderOf(n)
 			got, err := o.First(c.count)
 			require.NoError(t, err)
 			require.Equal(t, c.want, strings.Join(o.Names(got), " "))
@@ -51,7 +50,7 @@ func TestMembersAreKeptByName(t *testing.T) {
 // enroll adds roster entries. A name that is not listed gets the ordinal after the list.
 func enroll(n *v1alpha1.ValidatorNetwork, state v1alpha1.BondState, names string) {
 	for name := range strings.FieldsSeq(names) {
-		ordinal, ok := workload.OrderOf(n).Ordinal(name)
+		ordinal, ok := roster.OrderOf(n).Ordinal(name)
 		if !ok {
 			ordinal = len(n.Spec.Workload.Names)
 		}
@@ -63,7 +62,7 @@ func TestThePodOfASkippedValidatorDoesNotCount(t *testing.T) {
 	t.Parallel()
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet, n.Status.Members = "v", []string{"v-0", "v-1", "v-3", "v-4"}
-	o := workload.OrderOf(n)
+	o := roster.OrderOf(n)
 	require.True(t, o.IsIdle(2))
 	for replicas, want := range map[int]int{3: 2, 4: 3, 5: 4, 6: 6} {
 		require.Equal(t, want, o.Count(replicas), "%d replicas", replicas)
@@ -77,52 +76,20 @@ func TestAReturningValidatorJoinsBeforeASkippedOne(t *testing.T) {
 	t.Parallel()
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet, n.Spec.Retired, n.Status.Members = "v", []string{"v-3"}, []string{"v-0", "v-2"}
-	got, err := workload.OrderOf(n).Returning([]string{"v-3"}).First(3)
+	got, err := roster.OrderOf(n).Returning([]string{"v-3"}).First(3)
 	require.NoError(t, err)
-	require.Equal(t, workload.Wanted{0, 2, 3}, got)
+	require.Equal(t, roster.Ordinals{0, 2, 3}, got)
 }
 
 func TestTheTemplatesSecretIsFoundByItsOwnOrdinal(t *testing.T) {
 	t.Parallel()
 	o := order("{name}-node", "alice", "bob")
-	secret, err := workload.ExpandFor(o, "keys-{ordinal}", "bob")
+	secret, err := o.ExpandFor("keys-{ordinal}", "bob")
 	require.NoError(t, err)
 	require.Equal(t, "keys-1", secret)
-	secret, err = workload.ExpandFor(o, "{pod}-keys", "template")
+	secret, err = o.ExpandFor("{pod}-keys", "template")
 	require.NoError(t, err)
 	require.Equal(t, "template-node-0-keys", secret)
-	_, err = workload.ExpandFor(o, "keys-{id}", "template")
+	_, err = o.ExpandFor("keys-{id}", "template")
 	require.Equal(t, fault.Config, fault.CodeOf(err), "a template that is not listed has no ordinal")
-}
-
-func TestACopyMustSelectItsOwnKeyFromASharedSecret(t *testing.T) {
-	t.Parallel()
-	byLabel := []corev1.EnvVar{{Name: "NAME", ValueFrom: &corev1.EnvVarSource{
-		FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.labels['" + workload.ValidatorLabel + "']"},
-	}}}
-	for name, c := range map[string]struct {
-		entry, argument string
-		env             []corev1.EnvVar
-		safe            bool
-	}{
-		"the entry is selected by the label":     {entry: "{name}.json", argument: "/keys/$(NAME).json", env: byLabel, safe: true},
-		"the template names its own entry":       {entry: "{name}.json", argument: "/keys/alice.json", env: byLabel},
-		"the pod does not know its name":         {entry: "{name}.json", argument: "/keys/key.json"},
-		"all validators have the same key entry": {entry: "key.json", env: byLabel},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			n := &v1alpha1.ValidatorNetwork{}
-			n.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"alice", "bob"}}
-			n.Spec.Keys.ConsensusEntry = c.entry
-			s := source()
-			s.Spec.Template.Spec.Containers[0].Args, s.Spec.Template.Spec.Containers[0].Env = []string{c.argument}, c.env
-			err := workload.SelectsOwnKey(workload.OrderOf(n), s, "alice", "keys")
-			if c.safe {
-				require.NoError(t, err)
-				return
-			}
-			require.Equal(t, fault.Config, fault.CodeOf(err))
-		})
-	}
 }

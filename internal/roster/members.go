@@ -1,4 +1,4 @@
-package workload
+package roster
 
 import (
 	"cmp"
@@ -8,7 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 )
 
 // Members returns the names of the validators that the last plan accepted. It is empty for a
@@ -74,7 +74,7 @@ func preferred(n *v1alpha1.ValidatorNetwork) []string {
 func (o Order) HasMembers() bool { return len(o.members) > 0 }
 
 // Members returns the accepted members that are not retired.
-func (o Order) Members() Wanted { return Wanted(o.active(o.members)).And(nil) }
+func (o Order) Members() Ordinals { return Ordinals(o.active(o.members)).And(nil) }
 
 // active returns the ordinals of the names that exist and are not retired, in the same order.
 func (o Order) active(names []string) (ordinals []int) {
@@ -87,7 +87,7 @@ func (o Order) active(names []string) (ordinals []int) {
 }
 
 // Names returns the names of validators.
-func (o Order) Names(w Wanted) []string {
+func (o Order) Names(w Ordinals) []string {
 	names := make([]string, len(w))
 	for i, ordinal := range w {
 		names[i] = o.Name(ordinal)
@@ -96,7 +96,7 @@ func (o Order) Names(w Wanted) []string {
 }
 
 // Listed returns the validators of spec.workload.names; none with one shared StatefulSet.
-func (o Order) Listed() (all Wanted) {
+func (o Order) Listed() (all Ordinals) {
 	for ordinal := range o.listed {
 		all = append(all, ordinal)
 	}
@@ -106,7 +106,7 @@ func (o Order) Listed() (all Wanted) {
 // First returns the validators of a network with the given count. A count below the number of
 // members drops the last members, and a higher count adds the next candidates. With the error
 // that there are too few candidates it returns all of them.
-func (o Order) First(count int) (Wanted, error) {
+func (o Order) First(count int) (Ordinals, error) {
 	w := o.Members()
 	if len(w) >= count {
 		return w[:count], nil
@@ -131,7 +131,7 @@ func (o Order) First(count int) (Wanted, error) {
 
 // Skipped returns the validators that are neither members nor retired, and precede a member in
 // the order. They result from an edit of spec.retired or spec.workload.names.
-func (o Order) Skipped() (skipped Wanted) {
+func (o Order) Skipped() (skipped Ordinals) {
 	members := o.Members().Below(o.end())
 	if len(members) == 0 {
 		return nil
@@ -151,7 +151,7 @@ func (o Order) IsIdle(ordinal int) bool { return o.IsRetired(ordinal) || o.Skipp
 // A skipped validator's pod runs only because members follow it, so it does not count. Replicas
 // beyond the last member ask for more validators, and skipped validators join before those.
 func (o Order) Count(replicas int) int {
-	var pods Wanted
+	var pods Ordinals
 	for ordinal := o.first; ordinal < o.first+replicas; ordinal++ {
 		if !o.IsRetired(ordinal) {
 			pods = append(pods, ordinal)

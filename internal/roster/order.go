@@ -1,4 +1,6 @@
-package workload
+// Package roster derives from a ValidatorNetwork which validators exist, which are members, and
+// the names of their StatefulSets, pods and Secrets. It makes no requests.
+package roster
 
 import (
 	"cmp"
@@ -15,25 +17,24 @@ import (
 // NamePlaceholder in spec.workload.statefulSet gives each validator a StatefulSet of its own.
 const NamePlaceholder = "{name}"
 
-// Order is who the validators of a network are, in the order in which they join: the names
-// that its description lists, or the ordinals of its one StatefulSet. Inside of a run a
-// validator is a number: its pod's ordinal, or its place in the list.
+// Order lists the validators of a network in the order in which they join: spec.workload.names, or
+// the ordinals of the shared StatefulSet. A run identifies a validator by its ordinal, which is its
+// pod's ordinal or its index in the list.
 type Order struct {
 	set       string // spec.workload.statefulSet
 	namespace string
-	names     []string // nil with one StatefulSet
+	names     []string // nil with a shared StatefulSet
 	listed    int      // of the names; those after them are in the roster only
 	retired   []string
 	members   []string // accepted by the last plan; see Members
 	preferred []string // candidates that join before the others
 	keys      v1alpha1.KeysSpec
 	nodes     []v1alpha1.NodeSpec
-	pods      map[int]string // that the selectors match; known only in Units
-	first     int            // lowest ordinal of the one StatefulSet
+	pods      map[int]string // that the selectors match; see WithPods
+	first     int            // lowest ordinal of the shared StatefulSet
 }
 
-// OrderOf returns the order that a network describes. Where one StatefulSet's ordinals
-// begin is known to Workloads only.
+// OrderOf returns the order that a network describes. It starts at ordinal 0: see StartingAt.
 func OrderOf(n *v1alpha1.ValidatorNetwork) Order {
 	o := Order{set: n.Spec.Workload.StatefulSet, namespace: n.Namespace, retired: Retired(n), keys: n.Spec.Keys, nodes: n.Spec.Workload.Nodes}.withMembers(n)
 	if !o.Named() && len(n.Spec.Workload.Names) > 0 && len(o.nodes) > 0 {
@@ -44,15 +45,15 @@ func OrderOf(n *v1alpha1.ValidatorNetwork) Order {
 	}
 	o.names, o.listed = slices.Clip(n.Spec.Workload.Names), len(n.Spec.Workload.Names)
 	for _, e := range n.Status.Roster {
-		if int(e.Ordinal) >= o.listed { // the record counts them on: see network.Upgrades
+		if int(e.Ordinal) >= o.listed { // the status numbers unlisted validators after the listed ones
 			o.names = append(o.names, e.Name)
 		}
 	}
 	return o
 }
 
-// Retired are the validators that are out on purpose. Manifests may take the list away with
-// all that they don't know; then what was accepted last counts.
+// Retired returns the retired validators. If a manifest has replaced the object and dropped
+// spec.retired, the last accepted list applies.
 func Retired(n *v1alpha1.ValidatorNetwork) []string {
 	if n.Spec.Retired != nil {
 		return n.Spec.Retired
@@ -104,8 +105,8 @@ func (o Order) StatefulSet(ordinal int) string {
 	return strings.ReplaceAll(cmp.Or(o.Node(ordinal).StatefulSet, o.set), NamePlaceholder, o.Name(ordinal))
 }
 
-// Pod returns the name of a validator's pod. Of a WatchOnly validator only the order in Units knows
-// the pod; otherwise the validator's name stands for it.
+// Pod returns the name of a validator's pod. For a WatchOnly validator it returns the validator's
+// name, unless WithPods has set the pod.
 func (o Order) Pod(ordinal int) string {
 	switch {
 	case o.WatchOnly(ordinal):
@@ -161,11 +162,10 @@ func (o Order) end() int {
 	return math.MaxInt
 }
 
-// IsRetired reports whether a validator is out on purpose.
+// IsRetired reports whether a validator is retired.
 func (o Order) IsRetired(ordinal int) bool { return slices.Contains(o.retired, o.Name(ordinal)) }
 
-// Retiring returns the order with these validators retired, too. A name that isn't there is
-// refused.
+// Retiring returns the order with these validators retired, too. It refuses an unknown name.
 func (o Order) Retiring(names []string) (Order, error) {
 	o.retired = slices.Clone(o.retired)
 	for _, name := range names {
@@ -180,20 +180,20 @@ func (o Order) Retiring(names []string) (Order, error) {
 }
 
 func (o Order) unknown(name string) error {
-	there := "valid names are " + PodName(o.set, o.first) + ", " + PodName(o.set, o.first+1) + " and so on"
+	valid := "valid names are " + PodName(o.set, o.first) + ", " + PodName(o.set, o.first+1) + " and so on"
 	if o.Named() {
-		there = "valid names are " + strings.Join(o.names[:min(len(o.names), maxNamed)], ", ")
+		valid = "valid names are " + strings.Join(o.names[:min(len(o.names), maxNamed)], ", ")
 		if more := len(o.names) - maxNamed; more > 0 {
-			there += fmt.Sprintf(" and %d more", more)
+			valid += fmt.Sprintf(" and %d more", more)
 		}
 	}
-	return fault.New(fault.Config, "unknown validator %s: %s", strconv.QuoteToASCII(name), there)
+	return fault.New(fault.Config, "unknown validator %s: %s", strconv.QuoteToASCII(name), valid)
 }
 
 // maxNamed is how many names an error lists.
 const maxNamed = 20
 
-// RetiredNames are those that are out on purpose, without those that aren't listed any more.
+// RetiredNames returns the retired validators that are still listed.
 func (o Order) RetiredNames() []string {
 	return slices.DeleteFunc(slices.Clone(o.retired), func(name string) bool {
 		ordinal, ok := o.Ordinal(name)
@@ -214,31 +214,4 @@ func (o Order) Returning(names []string) Order {
 		o.members = slices.Concat(o.members, names)
 	}
 	return o
-}
-
-// Wanted are the validators that are to take part, by ordinal, ascending.
-type Wanted []int
-
-// Has reports whether a validator is wanted.
-func (w Wanted) Has(ordinal int) bool {
-	_, ok := slices.BinarySearch(w, ordinal)
-	return ok
-}
-
-// Below returns those before an ordinal.
-func (w Wanted) Below(ordinal int) Wanted {
-	i, _ := slices.BinarySearch(w, ordinal)
-	return w[:i]
-}
-
-// And returns all that are in one of the two.
-func (w Wanted) And(other Wanted) Wanted {
-	all := slices.Concat(w, other)
-	slices.Sort(all)
-	return slices.Compact(all)
-}
-
-// Without returns those that aren't in the other one.
-func (w Wanted) Without(other Wanted) Wanted {
-	return slices.DeleteFunc(slices.Clone(w), other.Has)
 }

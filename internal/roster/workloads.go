@@ -1,0 +1,100 @@
+package roster
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// PodName is a StatefulSet's name for a pod.
+func PodName(statefulSet string, ordinal int) string {
+	return statefulSet + "-" + strconv.Itoa(ordinal)
+}
+
+// Ordinal is the inverse of PodName.
+func Ordinal(statefulSet, pod string) (int, bool) {
+	s, ok := strings.CutPrefix(pod, statefulSet+"-")
+	if !ok {
+		return 0, false
+	}
+	n, err := strconv.Atoi(s)
+	return n, err == nil && n >= 0 && strconv.Itoa(n) == s
+}
+
+// StatefulSets returns the names of all StatefulSets that run, or may come to run, validators.
+func (o Order) StatefulSets() []string {
+	if !o.Named() {
+		return []string{o.set}
+	}
+	names := make([]string, 0, len(o.names))
+	for ordinal := range o.names {
+		if !o.WatchOnly(ordinal) {
+			names = append(names, o.StatefulSet(ordinal))
+		}
+	}
+	return names
+}
+
+// ExpandFor expands a pattern of spec.keys for the template's validator, which need not be listed.
+func (o Order) ExpandFor(pattern, name string) (string, error) {
+	if ordinal, ok := o.Ordinal(name); ok && !o.Unlisted(ordinal) {
+		return o.Expand(pattern, ordinal), nil
+	}
+	if strings.Contains(pattern, "{ordinal}") || strings.Contains(pattern, "{id}") {
+		return "", fault.New(fault.Config, "cannot determine which keys the template mounts: spec.keys uses %s, but %s is not in spec.workload.names and has no ordinal", pattern, name).
+			Hint("use {name} in spec.keys, or set spec.workload.template to the StatefulSet of a listed validator")
+	}
+	o.names = []string{name}
+	return o.Expand(pattern, 0), nil
+}
+
+// NameOf is the inverse of StatefulSet for a name of any validator.
+func (o Order) NameOf(set string) (name string, ok bool) {
+	before, after, _ := strings.Cut(o.set, NamePlaceholder)
+	name, ok = strings.CutPrefix(set, before)
+	if !ok {
+		return "", false
+	}
+	name, ok = strings.CutSuffix(name, after)
+	return name, ok && name != ""
+}
+
+// Watched returns the validators that are found by a selector.
+func (o Order) Watched() (ordinals []int) {
+	for ordinal := range o.names {
+		if o.WatchOnly(ordinal) {
+			ordinals = append(ordinals, ordinal)
+		}
+	}
+	return ordinals
+}
+
+// Pattern returns the name of the shared StatefulSet or, if the order is Named, the pattern of the
+// StatefulSets' names.
+func (o Order) Pattern() string { return o.set }
+
+// Namespace returns the network's namespace.
+func (o Order) Namespace() string { return o.namespace }
+
+// ConsensusEntryPattern returns spec.keys.consensusEntry.
+func (o Order) ConsensusEntryPattern() string { return o.keys.ConsensusEntry }
+
+// NameCount returns the number of validators that have a name of their own, including those that
+// are only in the roster.
+func (o Order) NameCount() int { return len(o.names) }
+
+// Start returns the lowest ordinal.
+func (o Order) Start() int { return o.first }
+
+// StartingAt returns the order of a shared StatefulSet whose ordinals begin at first.
+func (o Order) StartingAt(first int) Order {
+	o.first = first
+	return o
+}
+
+// WithPods returns the order with the names of the pods that the selectors match, by ordinal.
+func (o Order) WithPods(pods map[int]string) Order {
+	o.pods = pods
+	return o
+}
