@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/node"
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/version"
 )
 

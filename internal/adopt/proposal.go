@@ -22,7 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
-	"github.com/rollcall-dev/rollcall/internal/kube/rbac"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
 )
 
 // Node is what was found out about a chain node.

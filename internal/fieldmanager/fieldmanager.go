@@ -24,7 +24,7 @@ type Writer struct {
 	Kind WriterKind
 }
 
-// WriterKind says what a writer's number means.
+// WriterKind specifies what a writer's number means.
 type WriterKind int
 
 // The kinds of writers.
@@ -41,7 +41,7 @@ var hands = []string{"kubectl-edit", "kubectl-patch", "Mozilla"}
 // InCluster follows a manager's name where several clusters have their own manifests.
 const InCluster = " in cluster "
 
-// Of tells whose an entry is.
+// Of identifies the writer of an entry.
 func Of(e metav1.ManagedFieldsEntry) Writer {
 	is := func(name string) bool { return e.Manager == name || strings.HasPrefix(e.Manager, name+InCluster) }
 	switch {
@@ -57,7 +57,7 @@ func Of(e metav1.ManagedFieldsEntry) Writer {
 	return Writer{e.Manager, Manifest}
 }
 
-// Writers tells who wrote a field of an object, by its managed fields.
+// Writers returns the writers of a field of an object, by its managed fields.
 func Writers(fields []metav1.ManagedFieldsEntry, path ...string) (out []Writer) {
 	for _, e := range fields {
 		if w := Of(e); Has(e, path...) && !slices.Contains(out, w) {
@@ -68,7 +68,7 @@ func Writers(fields []metav1.ManagedFieldsEntry, path ...string) (out []Writer) 
 }
 
 // LastWithin names the one who wrote last of those who own something within a field; empty
-// when nobody does. The API server's times are whole seconds.
+// when there is none. The API server's times are whole seconds.
 func LastWithin(fields []metav1.ManagedFieldsEntry, path ...string) (name string) {
 	var last time.Time
 	for _, e := range fields {
@@ -150,7 +150,7 @@ func Release(fields []metav1.ManagedFieldsEntry, paths ...[]string) (out []metav
 	return out, changed
 }
 
-// Cluster is the suffix that tells whose managed fields they are; empty for the only one.
+// Cluster is the suffix that names the cluster of the managed fields; empty for the only one.
 func Cluster(fields []metav1.ManagedFieldsEntry) string {
 	if len(fields) == 0 {
 		return ""

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/rollcall-dev/rollcall/internal/kube/proxy"
+	"github.com/rollcall-dev/rollcall/internal/proxy"
 )
 
 // ErrInsideOnly is why FromOutside does not send a request.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -21,18 +22,9 @@ func Available(c *census.Census, v census.Validator) bool {
 	return c.Health(v).State == census.Healthy
 }
 
-// DisruptionBudget is a PodDisruptionBudget with the setting that its owner gave it.
-type DisruptionBudget struct {
-	Name                         string
-	Covers                       labels.Selector
-	MinAvailable, MaxUnavailable *intstr.IntOrString
-	// Pods is how many pods its controller has counted, which may include other than validators.
-	Pods int
-}
-
 // evictions is how many pods the budget lets go at once when all are ready. Like the disruption
 // controller, it rounds percentages up, and allows no eviction without a setting.
-func (b DisruptionBudget) evictions(validators int) int {
+func evictions(b pdb.Budget, validators int) int {
 	setting, pods := cmp.Or(b.MaxUnavailable, b.MinAvailable), max(b.Pods, validators)
 	if setting == nil {
 		return 0
@@ -51,17 +43,17 @@ func (b DisruptionBudget) evictions(validators int) int {
 // asks only its pod's budget, and only for a count, so each open budget is assumed to lose its
 // strongest validators at the same moment. The pods in now may be newer than the census. The text
 // is the same for as long as the reason is, because each change of it is written.
-func RefuseDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workload.Units, open ...DisruptionBudget) string {
+func RefuseDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workload.Units, open ...pdb.Budget) string {
 	if why := refuseEveryDrain(n, c, now); why != "" {
 		return why
 	}
 	var lost int64
 	for _, b := range open {
-		members, pods := b.members(c, now)
+		members, pods := coveredMembers(b, c, now)
 		if why := refuseRevisionChange(c, now, members); why != "" {
 			return why
 		}
-		members = members[:min(len(members), b.evictions(pods))]
+		members = members[:min(len(members), evictions(b, pods))]
 		for _, v := range members {
 			if !c.Power.MayStop(v.Power()) {
 				return fmt.Sprintf("the chain would halt without %s", c.Title(v.Ordinal))
@@ -101,9 +93,9 @@ func refuseEveryDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workl
 	return ""
 }
 
-// members returns the members of the consensus set whose pods the budget covers, the strongest
+// coveredMembers returns the members of the consensus set whose pods the budget covers, the strongest
 // first, and how many validators' pods it covers in all.
-func (b DisruptionBudget) members(c *census.Census, now *workload.Units) (members []census.Validator, pods int) {
+func coveredMembers(b pdb.Budget, c *census.Census, now *workload.Units) (members []census.Validator, pods int) {
 	for _, v := range c.Validators {
 		if pod := now.Each[v.Ordinal].Pod; pod != nil && b.Covers.Matches(labels.Set(pod.Labels)) {
 			pods++

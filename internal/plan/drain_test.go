@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
@@ -63,9 +64,9 @@ func (f facts) haltedChain() facts {
 }
 
 // budgetsFor returns a budget of maxUnavailable 1 for each of the ordinals.
-func budgetsFor(ordinals ...string) (all []plan.DisruptionBudget) {
+func budgetsFor(ordinals ...string) (all []pdb.Budget) {
 	for _, o := range ordinals {
-		all = append(all, plan.DisruptionBudget{Covers: labels.SelectorFromSet(labels.Set{"validator": o}), MaxUnavailable: new(intstr.FromInt32(1))})
+		all = append(all, pdb.Budget{Covers: labels.SelectorFromSet(labels.Set{"validator": o}), MaxUnavailable: new(intstr.FromInt32(1))})
 	}
 	return all
 }
@@ -73,16 +74,16 @@ func budgetsFor(ordinals ...string) (all []plan.DisruptionBudget) {
 func TestWhoMayBeDrained(t *testing.T) {
 	t.Parallel()
 	const tooWide, together = "allows more concurrent evictions", "if all open budgets were used concurrently"
-	unavailable := func(n string) []plan.DisruptionBudget {
-		return []plan.DisruptionBudget{{Covers: labels.Everything(), MaxUnavailable: new(intstr.Parse(n))}}
+	unavailable := func(n string) []pdb.Budget {
+		return []pdb.Budget{{Covers: labels.Everything(), MaxUnavailable: new(intstr.Parse(n))}}
 	}
-	available := func(n string, pods int) []plan.DisruptionBudget {
-		return []plan.DisruptionBudget{{Covers: labels.Everything(), MinAvailable: new(intstr.Parse(n)), Pods: pods}}
+	available := func(n string, pods int) []pdb.Budget {
+		return []pdb.Budget{{Covers: labels.Everything(), MinAvailable: new(intstr.Parse(n)), Pods: pods}}
 	}
 	unequal := func() facts { return running(4).add(4, chain.Bonded).in(4, 200).ready() }
 	for name, c := range map[string]struct {
 		facts      facts
-		open       []plan.DisruptionBudget // one of maxUnavailable 1 for all when nil
+		open       []pdb.Budget // one of maxUnavailable 1 for all when nil
 		transition bool
 		inFlight   bool
 		want       string

@@ -9,29 +9,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
-
-// UpgradeEntry returns the entry of spec.upgrades with a name, or nil.
-func UpgradeEntry(n *v1alpha1.ValidatorNetwork, name string) *v1alpha1.UpgradeSpec {
-	if i := slices.IndexFunc(n.Spec.Upgrades, func(u v1alpha1.UpgradeSpec) bool { return u.Name == name }); i >= 0 {
-		return &n.Spec.Upgrades[i]
-	}
-	return nil
-}
-
-// UpgradeRecord returns the record of status.upgrades with a name, or nil.
-func UpgradeRecord(n *v1alpha1.ValidatorNetwork, name string) *v1alpha1.UpgradeStatus {
-	if i := slices.IndexFunc(n.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool { return u.Name == name }); i >= 0 {
-		return &n.Status.Upgrades[i]
-	}
-	return nil
-}
 
 // FutureUpgrades returns the entries of spec.upgrades that have not started. An entry that
 // precedes a started one is past, although its record may have been dropped.
 func FutureUpgrades(n *v1alpha1.ValidatorNetwork) (future []v1alpha1.UpgradeSpec) {
 	for _, entry := range n.Spec.Upgrades {
-		if UpgradeRecord(n, entry.Name) == nil {
+		if network.UpgradeRecord(n, entry.Name) == nil {
 			future = append(future, entry)
 		} else if len(n.Status.Upgrades) >= maxRecords {
 			future = nil

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 const (
@@ -68,7 +69,7 @@ func dueUpgrade(ctx context.Context, a chain.Adapter, n *v1alpha1.ValidatorNetwo
 				u = chain.Upgrade{Name: entry.Name, Height: entry.HaltHeight}
 			}
 		}
-		if plan.UpgradeEntry(n, u.Name) == nil || plan.UpgradeRecord(n, u.Name) != nil {
+		if network.UpgradeEntry(n, u.Name) == nil || network.UpgradeRecord(n, u.Name) != nil {
 			return u, false
 		}
 		interval := chain.Interval(ctx, a, e, node.Height)

@@ -70,7 +70,7 @@ func await(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 			return false, "", err
 		}
 		// A tool that replaces the object removes the entry; a user who changes it means that.
-		if entry.Name != "" && (!added || plan.UpgradeEntry(s.Network, entry.Name) == nil) {
+		if entry.Name != "" && (!added || network.UpgradeEntry(s.Network, entry.Name) == nil) {
 			if s.Network, err = s.Store.SetUpgradeEntry(ctx, entry); err != nil {
 				return false, "", err
 			}

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
@@ -59,7 +60,7 @@ func (n *Next) follow(ctx context.Context, s *step.Session) error {
 	switch {
 	case err != nil:
 		return err
-	case n.Name == "" || plan.UpgradeRecord(s.Network, n.Name) != nil:
+	case n.Name == "" || network.UpgradeRecord(s.Network, n.Name) != nil:
 	case f.Head == 0 && f.Planned.Height == 0, f.Head > 0 && f.Head < n.Head: // a node that is behind may not know the plan
 		if s.Common.Resume {
 			break
@@ -97,7 +98,7 @@ func find(ctx context.Context, s *step.Session, f *upgrade.Facts, t Target) (nex
 	if asked.Unfinished, err = unfinished(n.Status.LastOperation); err != nil {
 		return next, err
 	}
-	if entry := plan.UpgradeEntry(n, f.Planned.Name); entry != nil && (s.Held != nil || entry.HaltHeight == asked.Height) {
+	if entry := network.UpgradeEntry(n, f.Planned.Name); entry != nil && (s.Held != nil || entry.HaltHeight == asked.Height) {
 		asked.Height = 0 // await-height has checked it, and the plan may have moved since; nodes may halt late
 	}
 	if len(n.Status.Upgrades) > 0 {
@@ -108,7 +109,7 @@ func find(ctx context.Context, s *step.Session, f *upgrade.Facts, t Target) (nex
 		if incomplete || same || asked.Height == last.Height {
 			asked.Unfinished, next.begun = chain.Upgrade{Name: last.Name, Height: last.Height}, incomplete || same
 		}
-		if incomplete && s.Common.Resume && (plan.UpgradeEntry(n, f.Planned.Name) == nil || upgrade.Away(f.Planned.Height, f.Head, next.Interval) > upgrade.Near) {
+		if incomplete && s.Common.Resume && (network.UpgradeEntry(n, f.Planned.Name) == nil || upgrade.Away(f.Planned.Height, f.Head, next.Interval) > upgrade.Near) {
 			asked.Planned = chain.Upgrade{}
 		}
 		if incomplete && f.Planned.Height == 0 {
@@ -119,7 +120,7 @@ func find(ctx context.Context, s *step.Session, f *upgrade.Facts, t Target) (nex
 		return next, errNoAnswer
 	}
 	next.Upgrade, err = asked.Next()
-	next.begun = next.Upgrade == asked.Unfinished && (next.begun || plan.UpgradeRecord(n, next.Name) == nil)
+	next.begun = next.Upgrade == asked.Unfinished && (next.begun || network.UpgradeRecord(n, next.Name) == nil)
 	return next, adviseSignalling(ctx, s, f, err)
 }
 
@@ -187,7 +188,7 @@ func Plan(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 
 // warnings returns what a user should know before the height.
 func warnings(ctx context.Context, s *step.Session, u *workload.Units, up *plan.Upgrading, halted bool) (all []string) {
-	if plan.UpgradeRecord(s.Network, up.Name) == nil {
+	if network.UpgradeRecord(s.Network, up.Name) == nil {
 		unasked, err := transition.UnaskedTemplates(ctx, s, u, u.Asked(), up.Requested, halted)
 		if err != nil {
 			all = append(all, "a pending change of the pod template may be deployed: "+step.Line(err))
@@ -221,7 +222,7 @@ func lockSeconds(ctx context.Context, s *step.Session, c *census.Census, scope r
 
 // staged returns the image that a user has put into the pod template in place of the entry's.
 func staged(s *step.Session, next Next, u *workload.Units) string {
-	entry := plan.UpgradeEntry(s.Network, next.Name)
+	entry := network.UpgradeEntry(s.Network, next.Name)
 	if entry == nil || entry.Image == "" || s.Common.Resume {
 		return ""
 	}
@@ -236,7 +237,7 @@ func staged(s *step.Session, next Next, u *workload.Units) string {
 // imageFor returns the image of a run: its parameter, or else what is recorded for the upgrade.
 func imageFor(s *step.Session, next Next, image string) (string, error) {
 	n := s.Network
-	entry, record := plan.UpgradeEntry(n, next.Name), plan.UpgradeRecord(n, next.Name)
+	entry, record := network.UpgradeEntry(n, next.Name), network.UpgradeRecord(n, next.Name)
 	switch {
 	case entry != nil && (image == "" || s.Held != nil):
 		return entry.Image, nil

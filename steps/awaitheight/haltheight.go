@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
 )
@@ -28,7 +29,7 @@ func (t Target) declare(s *step.Session) (Target, error) {
 	case other != 0 && other != entry.HaltHeight:
 		return t, fault.New(fault.Refused, "spec.upgrades already has an upgrade at halt height %d", other).
 			Hint("wait for that upgrade, or remove its entry: kubectl -n %s edit vnet %s", s.Network.Namespace, s.Network.Name)
-	case s.Held == nil && plan.UpgradeEntry(s.Network, entry.Name) == nil:
+	case s.Held == nil && network.UpgradeEntry(s.Network, entry.Name) == nil:
 		s.Network.Spec.Upgrades = append(s.Network.Spec.Upgrades, entry)
 	}
 	t.Height = t.HaltHeight
@@ -37,7 +38,7 @@ func (t Target) declare(s *step.Session) (Target, error) {
 
 // haltHeightOf returns the halt height of an entry of spec.upgrades; 0 for a plan of the chain.
 func haltHeightOf(s *step.Session, name string) int64 {
-	if entry := plan.UpgradeEntry(s.Network, name); entry != nil {
+	if entry := network.UpgradeEntry(s.Network, name); entry != nil {
 		return entry.HaltHeight
 	}
 	return 0

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/awaitheight"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
@@ -31,7 +32,7 @@ func planUpgrade(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 	if err != nil {
 		return step.Result{}, err
 	}
-	if u := p.Rolling.Upgrade; u.Name != "" && plan.UpgradeEntry(s.Network, u.Name) == nil && plan.UpgradeRecord(s.Network, u.Name) == nil {
+	if u := p.Rolling.Upgrade; u.Name != "" && network.UpgradeEntry(s.Network, u.Name) == nil && network.UpgradeRecord(s.Network, u.Name) == nil {
 		if s.Network, err = s.Store.SetUpgradeEntry(ctx, v1alpha1.UpgradeSpec{Name: u.Name, Image: u.Requested}); err != nil {
 			return step.Result{}, err
 		}
@@ -42,7 +43,7 @@ func planUpgrade(ctx context.Context, s *step.Session, cfg Config) (step.Result,
 			return step.Result{}, err
 		}
 	}
-	if entry := plan.UpgradeEntry(s.Network, p.Rolling.Upgrade.Name); entry != nil && plan.UpgradeRecord(s.Network, entry.Name) == nil {
+	if entry := network.UpgradeEntry(s.Network, p.Rolling.Upgrade.Name); entry != nil && network.UpgradeRecord(s.Network, entry.Name) == nil {
 		if err := transition.NewGate(s, cfg.Patience).RevertFailedTrials(ctx, *entry); err != nil {
 			return step.Result{}, err
 		}
@@ -68,7 +69,7 @@ func refuseNearUpgrade(ctx context.Context, s *step.Session, c *census.Census) (
 		return u, nil
 	case err == nil && sources[0].Witness > 0 && slices.ContainsFunc(c.Validators, broken):
 		return u, nil
-	case err != nil || plan.UpgradeEntry(s.Network, u.Name) == nil || upgrade.Away(u.Height, c.Height, c.Interval) > upgrade.Near:
+	case err != nil || network.UpgradeEntry(s.Network, u.Name) == nil || upgrade.Away(u.Height, c.Height, c.Interval) > upgrade.Near:
 		return u, err
 	}
 	return u, fault.New(fault.Refused, "upgrade %q is due at height %d, and the chain is at height %d", u.Name, u.Height, c.Height).

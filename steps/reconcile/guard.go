@@ -25,9 +25,9 @@ func (o *Outcome) guard(ctx context.Context, s *step.Session, budgets []string, 
 			// The census may be seconds old: a pod that has gone since then counts.
 			now, err := s.Workload.List(ctx)
 			if err != nil {
-				return func(...plan.DisruptionBudget) string { return "the validators' pods cannot be listed" }
+				return func(...pdb.Budget) string { return "the validators' pods cannot be listed" }
 			}
-			return func(open ...plan.DisruptionBudget) string { return plan.RefuseDrain(s.Network, o.found, now, open...) }
+			return func(open ...pdb.Budget) string { return plan.RefuseDrain(s.Network, o.found, now, open...) }
 		})
 	}
 }

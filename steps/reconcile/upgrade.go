@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
 )
@@ -73,7 +74,7 @@ func checkUpgrades(ctx context.Context, s *step.Session, c *census.Census) (u dr
 // judge decides whether the planned upgrade is due and whether a halt height may be set. It returns
 // the reason and the message of UpgradeUnprepared.
 func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain.Upgrade, away time.Duration, u *drift.Upgrades) (reason, message string, err error) {
-	if planned.Height > 0 && plan.UpgradeRecord(s.Network, planned.Name) == nil {
+	if planned.Height > 0 && network.UpgradeRecord(s.Network, planned.Name) == nil {
 		if reason, message, err = unprepared(ctx, s, planned, away); err != nil {
 			return "", "", err
 		}
@@ -104,7 +105,7 @@ func unprepared(ctx context.Context, s *step.Session, planned chain.Upgrade, awa
 	if i := slices.IndexFunc(s.Wanted, s.Order.WatchOnly); i >= 0 {
 		return upgrade.ReasonNoChange, "the chain plans " + what + ", but Rollcall cannot restart " + s.Order.Title(s.Wanted[i]) + "; deploy the upgrade with the tool that manages the pods", nil
 	}
-	entry := plan.UpgradeEntry(s.Network, planned.Name)
+	entry := network.UpgradeEntry(s.Network, planned.Name)
 	if entry == nil {
 		return upgrade.ReasonNoEntry, "the chain plans " + what + ", but spec.upgrades has no entry for it; run: kubectl rollcall upgrade IMAGE", nil
 	}
@@ -130,7 +131,7 @@ func unprepared(ctx context.Context, s *step.Session, planned chain.Upgrade, awa
 // admitAtHeight is the admission on a chain that has halted for the upgrade, where a failed request
 // must not delay the deployment. The deployment checks for a split again.
 func admitAtHeight(ctx context.Context, s *step.Session, up *plan.Upgrading) (err error) {
-	if entry := plan.UpgradeEntry(s.Network, up.Name); entry.HaltHeight == 0 {
+	if entry := network.UpgradeEntry(s.Network, up.Name); entry.HaltHeight == 0 {
 		_, err = upgrade.Admit(ctx, s, up)
 	} else if f, unobserved := upgrade.Observe(ctx, s); unobserved == nil {
 		err = f.RefuseSplit(ctx, up.Upgrade)

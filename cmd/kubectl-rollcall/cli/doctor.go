@@ -10,7 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/report"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/rbac"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
 )
 
 func (o *options) doctor() *cobra.Command {

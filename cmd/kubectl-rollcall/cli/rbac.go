@@ -12,8 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
-	"github.com/rollcall-dev/rollcall/internal/kube/rbac"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
 )
 
 func (o *options) rbac() *cobra.Command {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/proxy"
+	"github.com/rollcall-dev/rollcall/internal/proxy"
 )
 
 // patience bounds the waits of a download.

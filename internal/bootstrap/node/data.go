@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 // supplier gets a volume the chain data that its node can start from.

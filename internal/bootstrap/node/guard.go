@@ -12,11 +12,11 @@ import (
 
 	"github.com/sethvargo/go-retry"
 
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	chains "github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 // readyTimeout is below the two seconds that the probe allows.

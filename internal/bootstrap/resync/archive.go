@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 const (

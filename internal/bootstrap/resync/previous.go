@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 // This file decides between the new data and the previous data that a request has set aside.

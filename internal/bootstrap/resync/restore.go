@@ -11,9 +11,9 @@ import (
 	"path/filepath"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 // Restore carries out a request on the volume of a stopped node that does not run rollcall-node. The

@@ -26,7 +26,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 // Names in the node's home.

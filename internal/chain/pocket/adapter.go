@@ -15,7 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
-	"github.com/rollcall-dev/rollcall/internal/kube/proxy"
+	"github.com/rollcall-dev/rollcall/internal/proxy"
 )
 
 // The names of the options, with the defaults.

@@ -27,7 +27,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
 // Annotations of a PodDisruptionBudget.
@@ -98,7 +97,7 @@ func (g Guard) Close(ctx context.Context, why string) (since time.Time, err erro
 type budget struct {
 	*policyv1.PodDisruptionBudget
 	hold  *hold // nil while it has its owner's setting
-	owned plan.DisruptionBudget
+	owned Budget
 }
 
 func (b *budget) switchedOff() bool { return b.Annotations[SwitchAnnotation] == "off" }
@@ -135,7 +134,7 @@ func (g Guard) read(ctx context.Context, name string) (*budget, error) {
 		return nil, err
 	}
 	s := own(b, h)
-	return &budget{b, h, plan.DisruptionBudget{Name: name, Covers: covers, MinAvailable: s.MinAvailable, MaxUnavailable: s.MaxUnavailable, Pods: int(b.Status.ExpectedPods)}}, nil
+	return &budget{b, h, Budget{Name: name, Covers: covers, MinAvailable: s.MinAvailable, MaxUnavailable: s.MaxUnavailable, Pods: int(b.Status.ExpectedPods)}}, nil
 }
 
 // closing is the decision of write that closes a budget for a reason.

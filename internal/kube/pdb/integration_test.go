@@ -21,7 +21,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
-	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
@@ -77,7 +76,7 @@ func (s site) set(t *testing.T, why string, names ...string) (since time.Time, e
 		return s.guard(t, names...).Close(t.Context(), why)
 	}
 	return s.guard(t, names...).Open(t.Context(), func(context.Context) pdb.Judge {
-		return func(open ...plan.DisruptionBudget) string {
+		return func(open ...pdb.Budget) string {
 			for _, b := range open {
 				require.True(t, b.Covers.Matches(labels.Set{"app": "validator"}))
 				require.False(t, b.Covers.Matches(labels.Set{"app": "other"}))

@@ -6,12 +6,10 @@ import (
 	"errors"
 	"slices"
 	"time"
-
-	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
 // Judge returns why budgets must not be open together; empty when they may.
-type Judge func(open ...plan.DisruptionBudget) string
+type Judge func(open ...Budget) string
 
 // turn is how long budgets stay open while others wait. kubectl drain retries every 5 seconds.
 const turn = 20 * time.Second
@@ -161,8 +159,8 @@ func queue(all []*budget, now time.Time) []*budget {
 	return slices.Concat(off, waiting, open)
 }
 
-func settings(all []*budget) []plan.DisruptionBudget {
-	out := make([]plan.DisruptionBudget, len(all))
+func settings(all []*budget) []Budget {
+	out := make([]Budget, len(all))
 	for i, b := range all {
 		out[i] = b.owned
 	}

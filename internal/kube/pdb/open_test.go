@@ -16,7 +16,6 @@ import (
 	k8stesting "k8s.io/client-go/testing"
 
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
 // The API server is a fake: a real disruption controller would remove the eviction's entry at a
@@ -32,7 +31,7 @@ func TestTheNextTurnWaitsForAnEvictionThatWasGranted(t *testing.T) {
 		}, metav1.CreateOptions{})
 		require.NoError(t, err)
 	}
-	oneAtATime := func(open ...plan.DisruptionBudget) string {
+	oneAtATime := func(open ...Budget) string {
 		if len(open) > 1 {
 			return "the chain would halt"
 		}
@@ -68,7 +67,7 @@ func TestABudgetDoesNotStayOpenBesideOneThatCannotBeRead(t *testing.T) {
 	})
 	g := Guard{Clients: &kube.Clients{Kube: client, Namespace: "ns"}, Budgets: []string{"alice", "bob"}, Log: slog.New(slog.DiscardHandler), Now: time.Now}
 	aliceAfterOpen := func() *budget {
-		_, err := g.Open(t.Context(), func(context.Context) Judge { return func(...plan.DisruptionBudget) string { return "" } })
+		_, err := g.Open(t.Context(), func(context.Context) Judge { return func(...Budget) string { return "" } })
 		require.Error(t, err)
 		alice, err := g.read(t.Context(), "alice")
 		require.NoError(t, err)

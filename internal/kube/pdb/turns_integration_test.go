@@ -16,7 +16,6 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
-	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
 // fleet is a namespace with a budget for each of five validators, and a clock that the test moves.
@@ -73,8 +72,8 @@ func (f *fleet) open(t *testing.T) (names []string) {
 // tolerating judges for a chain that can lose n validators, and never one of vital.
 func tolerating(n int, vital ...string) func(context.Context) pdb.Judge {
 	return func(context.Context) pdb.Judge {
-		return func(open ...plan.DisruptionBudget) string {
-			if len(open) > n || slices.ContainsFunc(open, func(b plan.DisruptionBudget) bool { return slices.Contains(vital, b.Name) }) {
+		return func(open ...pdb.Budget) string {
+			if len(open) > n || slices.ContainsFunc(open, func(b pdb.Budget) bool { return slices.Contains(vital, b.Name) }) {
 				return "the chain would halt"
 			}
 			return ""

@@ -9,7 +9,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
 // The CRD's limits for spec.upgrades and status.upgrades.
@@ -26,7 +25,7 @@ func (s *Store) SetUpgradeEntry(ctx context.Context, entry v1alpha1.UpgradeSpec)
 		return nil, err
 	}
 	n, err := s.update(ctx, max(before.Status.Token, before.Spec.Token), specToo, func(n *v1alpha1.ValidatorNetwork) bool {
-		if e := plan.UpgradeEntry(n, entry.Name); e != nil {
+		if e := UpgradeEntry(n, entry.Name); e != nil {
 			changed := *e != entry
 			*e = entry
 			return changed
@@ -38,11 +37,11 @@ func (s *Store) SetUpgradeEntry(ctx context.Context, entry v1alpha1.UpgradeSpec)
 	if fault.Is(err, fault.LockLost) {
 		return nil, fault.New(fault.Transient, "another run started while spec.upgrades was written")
 	}
-	if err == nil && plan.UpgradeEntry(n, entry.Name) == nil { // the API server prunes unknown fields
+	if err == nil && UpgradeEntry(n, entry.Name) == nil { // the API server prunes unknown fields
 		return nil, fault.New(fault.Config, "the ValidatorNetwork CRD has no field spec.upgrades").
 			Hint("update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -")
 	}
-	if err == nil && plan.UpgradeEntry(n, entry.Name).HaltHeight != entry.HaltHeight {
+	if err == nil && UpgradeEntry(n, entry.Name).HaltHeight != entry.HaltHeight {
 		return nil, fault.New(fault.Config, "the ValidatorNetwork CRD has no field spec.upgrades.haltHeight").
 			Hint("update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -")
 	}
@@ -56,7 +55,7 @@ func (s *Store) RemoveUpgradeEntry(ctx context.Context, name string) error {
 		return err
 	}
 	_, err = s.update(ctx, max(before.Status.Token, before.Spec.Token), specToo, func(n *v1alpha1.ValidatorNetwork) bool {
-		found := plan.UpgradeEntry(n, name) != nil
+		found := UpgradeEntry(n, name) != nil
 		n.Spec.Upgrades = slices.DeleteFunc(n.Spec.Upgrades, func(u v1alpha1.UpgradeSpec) bool { return u.Name == name })
 		return found
 	})
@@ -65,7 +64,7 @@ func (s *Store) RemoveUpgradeEntry(ctx context.Context, name string) error {
 
 // SetUpgradeRecord adds an upgrade to status.upgrades, or replaces the record with its name.
 func SetUpgradeRecord(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus) {
-	if r := plan.UpgradeRecord(n, record.Name); r != nil {
+	if r := UpgradeRecord(n, record.Name); r != nil {
 		*r = *record.DeepCopy()
 		return
 	}
@@ -87,4 +86,20 @@ func SetUpgradeUnprepared(n *v1alpha1.ValidatorNetwork, reason, message string) 
 		condition(n, v1alpha1.ConditionUpgradeUnprepared, true, reason, clip(message))
 	}
 	return true
+}
+
+// UpgradeEntry returns the entry of spec.upgrades with a name, or nil.
+func UpgradeEntry(n *v1alpha1.ValidatorNetwork, name string) *v1alpha1.UpgradeSpec {
+	if i := slices.IndexFunc(n.Spec.Upgrades, func(u v1alpha1.UpgradeSpec) bool { return u.Name == name }); i >= 0 {
+		return &n.Spec.Upgrades[i]
+	}
+	return nil
+}
+
+// UpgradeRecord returns the record of status.upgrades with a name, or nil.
+func UpgradeRecord(n *v1alpha1.ValidatorNetwork, name string) *v1alpha1.UpgradeStatus {
+	if i := slices.IndexFunc(n.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool { return u.Name == name }); i >= 0 {
+		return &n.Status.Upgrades[i]
+	}
+	return nil
 }

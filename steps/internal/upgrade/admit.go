@@ -28,10 +28,10 @@ const (
 // runs and reconcile all call it. unset is true if a roll must first give the nodes the halt height.
 // Once the chain has halted, a caller ignores the refusal, which would only keep the chain halted.
 func Admit(ctx context.Context, s *step.Session, u *plan.Upgrading) (unset bool, err error) {
-	if plan.UpgradeRecord(s.Network, u.Name) != nil {
+	if network.UpgradeRecord(s.Network, u.Name) != nil {
 		return false, nil
 	}
-	if entry := plan.UpgradeEntry(s.Network, u.Name); entry != nil && entry.HaltHeight > 0 {
+	if entry := network.UpgradeEntry(s.Network, u.Name); entry != nil && entry.HaltHeight > 0 {
 		c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
 		if err != nil || c.Height >= u.Height {
 			return false, err

@@ -4,14 +4,15 @@ import (
 	"context"
 	"strings"
 
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -74,9 +75,9 @@ func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 // that block with the previous binary. Neither binary would then have a quorum.
 func (f *Facts) RefuseSplit(ctx context.Context, u chain.Upgrade) error {
 	n := f.s.Network
-	entry := plan.UpgradeEntry(n, u.Name)
+	entry := network.UpgradeEntry(n, u.Name)
 	planner, ok := f.upgrader.(haltPlanner)
-	if !ok || entry == nil || entry.HaltHeight == 0 || plan.UpgradeRecord(n, u.Name) != nil {
+	if !ok || entry == nil || entry.HaltHeight == 0 || network.UpgradeRecord(n, u.Name) != nil {
 		return nil
 	}
 	var passing roster.Ordinals

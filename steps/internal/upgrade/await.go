@@ -163,7 +163,7 @@ func (w *waiter) followEntry(ctx context.Context) (changed bool, err error) {
 		return false, err
 	}
 	w.s.Network.Spec.Upgrades = n.Spec.Upgrades
-	entry := plan.UpgradeEntry(n, w.record.Name)
+	entry := network.UpgradeEntry(n, w.record.Name)
 	switch {
 	case entry == nil && !w.started && w.s.Common.Resume:
 		return false, fault.New(fault.Config, "upgrade %q was removed from spec.upgrades; no pod was replaced", w.record.Name)

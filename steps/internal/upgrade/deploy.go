@@ -47,7 +47,7 @@ func Deploy(ctx context.Context, s *step.Session, gate *transition.Gate, u chain
 		s: s, gate: gate, patience: p, stragglers: stragglers, proof: transition.NewProof(s, p), starts: gate.NewStarts(), scope: Scope(ctx, s, units),
 		record: v1alpha1.UpgradeStatus{Name: u.Name, Height: u.Height}, replaced: map[int]int{}, retry: !s.Common.Resume, deadline: time.Now().Add(gate.StartLimit()),
 	}
-	if r := plan.UpgradeRecord(s.Network, u.Name); r != nil {
+	if r := network.UpgradeRecord(s.Network, u.Name); r != nil {
 		d.record, d.started, d.late = *r.DeepCopy(), true, r.Applied && s.Common.Resume
 	}
 	for {

@@ -21,7 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -210,7 +210,7 @@ func (f *Facts) halted(ctx context.Context, ordinal int, u chain.Upgrade) bool {
 	if control.Disabled("upgrade-evidence") {
 		return n.Height == u.Height || !responds && workload.Trouble(f.Units.Each[ordinal].Pod) != ""
 	}
-	if entry := plan.UpgradeEntry(f.s.Network, u.Name); entry != nil && entry.HaltHeight > 0 && u.Height > entry.HaltHeight {
+	if entry := network.UpgradeEntry(f.s.Network, u.Name); entry != nil && entry.HaltHeight > 0 && u.Height > entry.HaltHeight {
 		return f.haltedLate(ctx, ordinal, u)
 	}
 	if responds && n.Height == u.Height {

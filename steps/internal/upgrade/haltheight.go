@@ -12,8 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -28,7 +28,7 @@ func Upgrader(s *step.Session) (_ chain.Upgrader, ok bool) {
 	var halts []v1alpha1.UpgradeSpec
 	started := map[string]int64{}
 	for _, entry := range s.Network.Spec.Upgrades {
-		r := plan.UpgradeRecord(s.Network, entry.Name)
+		r := network.UpgradeRecord(s.Network, entry.Name)
 		if entry.HaltHeight > 0 && (r == nil || !r.Applied) {
 			halts = append(halts, entry)
 		}
@@ -124,7 +124,7 @@ func (f *Facts) haltedLate(ctx context.Context, ordinal int, u chain.Upgrade) bo
 // clearHaltHeight removes the upgrade's halt height from the templates that have its image, or have
 // just got it. In the other order, a lost pod could pass the height with the previous binary.
 func (d *deployment) clearHaltHeight(ctx context.Context, u *workload.Units, renewed roster.Ordinals) error {
-	entry := plan.UpgradeEntry(d.s.Network, d.record.Name)
+	entry := network.UpgradeEntry(d.s.Network, d.record.Name)
 	halting := slices.DeleteFunc(slices.Clone(d.scope), func(o int) bool {
 		unit := u.Each[o]
 		// A renewed template may be a restored revision, whose setting u does not show.

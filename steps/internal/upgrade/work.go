@@ -90,7 +90,7 @@ func mayDowngrade(record v1alpha1.UpgradeStatus, u *workload.Units, ordinal int,
 func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, actionable bool) {
 	n := f.s.Network
 	record, stalled := n.Status.Upgrades[0], false
-	u, entry := chain.Upgrade{Name: record.Name, Height: record.Height}, plan.UpgradeEntry(n, record.Name)
+	u, entry := chain.Upgrade{Name: record.Name, Height: record.Height}, network.UpgradeEntry(n, record.Name)
 	for _, o := range transitions(n) {
 		t := network.Transition(n, o)
 		if t.Stalled == "" || c != nil && plan.Unblocked(c, o, t) || entry != nil && entry.Image != record.Image {

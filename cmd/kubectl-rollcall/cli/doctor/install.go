@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/rbac"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
 )
 
 // volumes looks whether the validators' claims get a volume where none is named.

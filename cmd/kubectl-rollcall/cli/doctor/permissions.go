@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rollcall-dev/rollcall/internal/kube/rbac"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
 )
 
 const checkPermissions = "permissions"

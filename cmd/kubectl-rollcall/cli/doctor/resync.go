@@ -7,8 +7,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
-	"github.com/rollcall-dev/rollcall/internal/kube/rbac"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
 )
 
 // resyncJob reports validators whose resync needs the optional permission to create a Job.

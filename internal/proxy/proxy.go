@@ -21,7 +21,7 @@ import (
 const namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 
 // Spare adds the cluster's own names, and its API server, to NO_PROXY: for this
-// process, its libraries and the programs that it starts. Call it before the first
+// process, its libraries and the binaries that it starts. Call it before the first
 // request, since Go reads the variable once. Outside of a pod, or without a proxy, it
 // does nothing.
 func Spare() error {
@@ -42,7 +42,7 @@ func spare(before string, inside []string) error {
 	if before != "" {
 		all = before + "," + all
 	}
-	for _, name := range []string{"NO_PROXY", "no_proxy"} { // programs read one or the other
+	for _, name := range []string{"NO_PROXY", "no_proxy"} { // binaries differ in which spelling they read
 		if err := os.Setenv(name, all); err != nil {
 			return err
 		}

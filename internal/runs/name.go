@@ -10,7 +10,7 @@ import (
 // name for the run's pods, which may have 63 characters.
 const maxName = 60
 
-// hashLength is how many hex digits tell apart what begins alike.
+// hashLength is how many hex digits distinguish names with the same prefix.
 const hashLength = 8
 
 // Short is a name of at most limit characters: a longer one is cut and ends with a hash

@@ -57,7 +57,7 @@ func Connect(config *rest.Config, namespace string) (*Workflows, error) {
 	}, nil
 }
 
-// bounded is the context of one request that isn't a watch.
+// bounded is the context of one request that is not a watch.
 func bounded(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, kube.RequestTimeout)
 }

@@ -16,7 +16,7 @@ import (
 
 func shippedTemplate(t *testing.T, name operation.Name) *wfv1.WorkflowTemplate {
 	t.Helper()
-	text, err := os.ReadFile("../../../workflows/templates/" + string(name) + ".yaml")
+	text, err := os.ReadFile("../../workflows/templates/" + string(name) + ".yaml")
 	require.NoError(t, err)
 	var template wfv1.WorkflowTemplate
 	require.NoError(t, yaml.UnmarshalStrict(text, &template))

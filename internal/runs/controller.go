@@ -28,7 +28,7 @@ const enoughTaken = 500
 
 // instance finds the instance id of the controller that serves the namespace: the
 // template's label or, without one, that of the newest workflow that a controller took.
-// Where neither tells, it is empty, as a stock controller's is.
+// If neither has an ID, it is empty, as a stock controller's is.
 func (c *Workflows) instance(ctx context.Context, t *wfv1.WorkflowTemplate) string {
 	if id := t.Labels[instanceLabel]; id != "" {
 		return id

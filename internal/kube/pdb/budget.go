@@ -1,0 +1,15 @@
+package pdb
+
+import (
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
+)
+
+// Budget is a PodDisruptionBudget with the setting that its owner gave it.
+type Budget struct {
+	Name                         string
+	Covers                       labels.Selector
+	MinAvailable, MaxUnavailable *intstr.IntOrString
+	// Pods is how many pods its controller has counted, which may include other than validators.
+	Pods int
+}
