@@ -2,10 +2,10 @@ package census
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/halt"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
@@ -24,22 +24,14 @@ const (
 )
 
 const (
-	// haltFloor is the lowest halt threshold. It covers several absent proposers in a row, and a
-	// small difference between the local clock and the validators' clocks.
-	haltFloor = 30 * time.Second
-	// haltFloorUnphased applies where nodes do not report whether they are between two blocks.
-	haltFloorUnphased = 90 * time.Second
-	// haltBlocks is the halt threshold in block intervals: ten, and one more because a CometBFT
-	// block carries the time of the votes for its predecessor.
-	haltBlocks = 11
 	// haltSources is how many nodes must confirm a halt, where there are as many.
 	haltSources = 3
 	// The bounds of the pause before a suspected halt is checked again.
 	minRecheck, maxRecheck = 500 * time.Millisecond, 2 * time.Second
 )
 
-// Halted reports whether the chain is halted: its last block is older than the halt threshold,
-// and its nodes are neither between two blocks nor waiting for a transaction. The last commits
+// Halted reports whether a halt is confirmed: the last block is older than halt.Confirmed,
+// and the nodes are neither between two blocks nor waiting for a transaction. The last commits
 // of a halted chain do not show who would sign now. A halt younger than the threshold is not
 // detected, and neither is a halt of a chain that reports no block times.
 func (c *Census) Halted() bool { return c.Progress == Stopped }
@@ -50,7 +42,7 @@ func (c *Census) Halted() bool { return c.Progress == Stopped }
 func (c *Census) Stuck(v Validator) bool {
 	n := v.Node
 	return n != nil && !n.CatchingUp && n.Height > 0 && c.Height-n.Height > maxLag && c.Witnessed() &&
-		c.BlockTime.Sub(n.BlockTime) > max(haltFloor, haltBlocks*c.typicalInterval())
+		c.BlockTime.Sub(n.BlockTime) > halt.Confirmed.After(chain.MedianInterval(c.Commits), true)
 }
 
 // haltDoubt qualifies a halt that only this network's nodes report, if the other validators could
@@ -66,30 +58,12 @@ func (c *Census) haltDoubt() string {
 	return "; without spec.chain.witnesses, this cannot be distinguished from stuck nodes of this network"
 }
 
-// typicalInterval is the median time between the last blocks. Unlike the average, it is not
-// raised by an earlier halt among them.
-func (c *Census) typicalInterval() time.Duration {
-	var gaps []time.Duration
-	for i := 1; i < len(c.Commits); i++ {
-		if previous := c.Commits[i-1]; previous.Height > 1 { // the first block has the genesis time
-			gaps = append(gaps, c.Commits[i].Time.Sub(previous.Time))
-		}
-	}
-	if len(gaps) == 0 {
-		return 0
-	}
-	slices.Sort(gaps)
-	return gaps[(len(gaps)-1)/2]
-}
-
 // progress determines whether the chain produces blocks. It queries nodes only when the last
 // block is overdue.
 func (t *Taker) progress(ctx context.Context, c *Census) (Progress, error) {
-	floor, interval := haltFloorUnphased, c.typicalInterval()
-	if _, ok := t.Adapter.(chain.Phased); ok {
-		floor = haltFloor
-	}
-	if c.BlockTime.IsZero() || c.Taken.Sub(c.BlockTime) <= max(floor, haltBlocks*interval) {
+	_, phased := t.Adapter.(chain.Phased)
+	interval := chain.MedianInterval(c.Commits)
+	if c.BlockTime.IsZero() || c.Taken.Sub(c.BlockTime) <= halt.Confirmed.After(interval, phased) {
 		return Producing, nil
 	}
 	sources := t.Sources(c)

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/chain/halt"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
@@ -90,7 +91,7 @@ func (t *Taker) AskWitnesses(ctx context.Context) ([]Witness, error) {
 			case n.CatchingUp || n.Height == 0:
 				w.Err = fault.New(fault.Transient, "it is catching up")
 			default:
-				if w.Node = &n; time.Since(n.BlockTime) < haltFloor {
+				if w.Node = &n; time.Since(n.BlockTime) < halt.Confirmed.Floor(true) {
 					hurry()
 				}
 			}

@@ -3,21 +3,14 @@ package chain
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/chain/halt"
 )
 
-const (
-	// standsAfter is the shortest time without a block that counts as a standstill.
-	standsAfter = 10 * time.Second
-	// standsUnheard is that time where nodes don't tell a pause from a halt: a chain
-	// that made a block every second may make one every minute from now on.
-	standsUnheard = 90 * time.Second
-	// standsBlocks is how many block times without a block a standstill has: each
-	// proposer that is absent costs about one.
-	standsBlocks = 10
-	// paceBlocks is of how many last blocks the time is taken.
-	paceBlocks = 10
-)
+// paceBlocks is the number of recent blocks from which the interval is computed.
+const paceBlocks = 10
 
 // Phase is where a node stands between two blocks.
 type Phase int
@@ -64,8 +57,24 @@ func Pace(ks []Commit) time.Duration {
 	return ks[len(ks)-1].Time.Sub(ks[0].Time) / time.Duration(len(ks)-1)
 }
 
-// Standstill tells a chain that has halted from one that is slow, by what this process
-// sees and no clock but its own. The zero value counts from the first look.
+// MedianInterval is the median time between the last blocks. Unlike the average, it is not
+// raised by an earlier halt among them.
+func MedianInterval(commits []Commit) time.Duration {
+	var gaps []time.Duration
+	for i := 1; i < len(commits); i++ {
+		if previous := commits[i-1]; previous.Height > 1 { // the first block has the genesis time
+			gaps = append(gaps, commits[i].Time.Sub(previous.Time))
+		}
+	}
+	if len(gaps) == 0 {
+		return 0
+	}
+	slices.Sort(gaps)
+	return gaps[(len(gaps)-1)/2]
+}
+
+// Standstill detects a suspected halt (see halt.Suspected) from the heights that this process reads,
+// and its own clock. The zero value counts from the first height.
 type Standstill struct {
 	first, height int64
 	since         time.Time // of the last sign that the chain works
@@ -106,10 +115,7 @@ func (s *Standstill) For(now time.Time) time.Duration { return now.Sub(s.since) 
 func (s *Standstill) Stands(ctx context.Context, o Observer, e Endpoint, least time.Duration) bool {
 	phased, tells := o.(Phased)
 	if least == 0 {
-		least = standsUnheard
-		if tells {
-			least = standsAfter
-		}
+		least = halt.Suspected.Floor(tells)
 	}
 	if s.since.IsZero() || s.For(time.Now()) < least {
 		return false
@@ -130,5 +136,5 @@ func (s *Standstill) Stands(ctx context.Context, o Observer, e Endpoint, least t
 			s.asked = s.height
 		}
 	}
-	return s.For(time.Now()) >= standsBlocks*s.interval
+	return s.For(time.Now()) >= halt.Suspected.Blocks(s.interval)
 }

@@ -57,8 +57,8 @@ func (p *Pulse) Blocks() int64 { return read(p, func() int64 { return p.blocks }
 // Interval is how long the last block took; 0 until one came.
 func (p *Pulse) Interval() time.Duration { return read(p, func() time.Duration { return p.interval }) }
 
-// Halted reports whether the chain has halted.
-func (p *Pulse) Halted() bool { return read(p, func() bool { return p.stands && !p.idle }) }
+// HaltSuspected reports whether the chain has passed halt.Suspected. Only a census confirms a halt.
+func (p *Pulse) HaltSuspected() bool { return read(p, func() bool { return p.stands && !p.idle }) }
 
 // Idle reports whether the chain makes blocks only for transactions, and has none.
 func (p *Pulse) Idle() bool { return read(p, func() bool { return p.stands && p.idle }) }

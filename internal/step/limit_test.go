@@ -121,7 +121,7 @@ func TestAWaitForBlocksFollowsTheChainsPace(t *testing.T) {
 				asked := 0
 				err := s.WaitBlocks(t.Context(), "proof", limit, 2*time.Second, func(_ context.Context, p *step.Pulse) (bool, string, error) {
 					asked++
-					require.False(t, (p.Halted() || p.Idle()) && a.made() < len(a.times), "a chain that goes on doesn't stand still")
+					require.False(t, (p.HaltSuspected() || p.Idle()) && a.made() < len(a.times), "a chain that goes on doesn't stand still")
 					n := a.made()
 					return int64(n) >= c.takes, fmt.Sprintf("block %d of %d", n, c.takes), nil
 				})

@@ -129,7 +129,7 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 		if w.limit.Blocks > 0 {
 			after = waited().Round(time.Second)
 			switch {
-			case w.pulse.Halted():
+			case w.pulse.HaltSuspected():
 				last += "; the chain is halted"
 			case w.pulse.Idle():
 				last += "; the chain produces blocks only for transactions, and has none"

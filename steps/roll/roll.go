@@ -170,7 +170,7 @@ func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, 
 			first = c.Height
 		}
 		left := r.Left(c).And(r.fellSilent(c))
-		halted := c.Halted() || pulse.Halted()
+		halted := c.Halted() || pulse.HaltSuspected()
 		r.halted = halted
 		// The proof of the previous restart has just seen blocks.
 		moves := len(r.times) > 0 || c.Height > first || pulse.Idle() || control.Disabled("restart-quorum")

@@ -162,7 +162,7 @@ func untilMayStart(ctx context.Context, s *step.Session, c *census.Census, pods 
 			}
 		}
 		seen.grew = c.Height > first || pulse.Blocks() > 0
-		seen.halted = pulse.Halted()
+		seen.halted = pulse.HaltSuspected()
 		if waiting, err = mayStart(ctx, s, c, pods, seen); waiting == "" && err == nil {
 			return true, "", nil
 		}

@@ -99,7 +99,7 @@ func goneOn(ctx context.Context, s *step.Session, c Patience, p plan.Plan) (step
 	err = s.WaitBlocks(ctx, "the chain to produce a block", limit, c.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		nodes, _ := s.Nodes(ctx, s.Wanted)
 		first, grew := seen.see(nodes)
-		halted = pulse.Halted()
+		halted = pulse.HaltSuspected()
 		return grew || halted || pulse.Idle(), fmt.Sprintf("a block after height %d", first), nil
 	})
 	switch {

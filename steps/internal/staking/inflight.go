@@ -162,7 +162,7 @@ func await(ctx context.Context, s *step.Session, ordinal int, unlessHalted bool)
 			return true, "", nil
 		}
 		switch {
-		case unlessHalted && (pulse.Halted() || pulse.Blocks() == 0 && isDown(ctx, s)):
+		case unlessHalted && (pulse.HaltSuspected() || pulse.Blocks() == 0 && isDown(ctx, s)):
 			end = halted
 		case err != nil:
 			return false, "", err

@@ -162,7 +162,7 @@ func (g *Gate) prove(ctx context.Context, ordinals roster.Ordinals, more MoreRes
 }
 
 func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, err error) {
-	if p.extend != nil && pulse.Halted() {
+	if p.extend != nil && pulse.HaltSuspected() {
 		if p.failure = p.restartMore(ctx); p.failure != nil {
 			return "", nil //nolint:nilerr // the wait would retry, although the transitions may be recorded
 		}
@@ -179,7 +179,7 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 			return "", err
 		}
 	}
-	p.blind = unheard != nil || pulse.Halted()
+	p.blind = unheard != nil || pulse.HaltSuspected()
 	if err := p.checkPods(ctx, u); err != nil || p.failure != nil {
 		return "", err
 	}
@@ -207,7 +207,7 @@ func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.
 	progress := p.starts.Progress(u, nodes, started) && !p.jailed
 	responding := len(nodes) == len(p.left)
 	p.links.active = false
-	if halted := pulse.Halted() || c == nil; halted || responding {
+	if halted := pulse.HaltSuspected() || c == nil; halted || responding {
 		if note, err = p.Reconnect(ctx, u, p.left, halted); err != nil {
 			return "", err
 		}
@@ -215,7 +215,7 @@ func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.
 	if progress || p.links.active {
 		pulse.Extend()
 	}
-	diagnosis, overdue := p.halt.follow(ctx, p.Gate, pulse.Halted(), !responding || progress || p.links.active)
+	diagnosis, overdue := p.halt.follow(ctx, p.Gate, pulse.HaltSuspected(), !responding || progress || p.links.active)
 	if overdue && !p.recovers {
 		p.failure = p.halt.explain(fault.New(fault.TimedOut, "%w: the chain is halted", errInconclusive))
 	}
@@ -345,13 +345,13 @@ func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
 	switch {
 	case !p.blind || trouble == "":
 		p.stuck = time.Time{}
-		if trouble == "" && (p.inherited && pulse.Halted() && !p.links.active || p.upgradeWaits(ctx, pulse)) {
+		if trouble == "" && (p.inherited && pulse.HaltSuspected() && !p.links.active || p.upgradeWaits(ctx, pulse)) {
 			return fault.New(fault.TimedOut, "%w: the chain is halted", errInconclusive).Hint("see which validators are down: kubectl rollcall status")
 		}
 	case p.stuck.IsZero():
 		p.stuck = time.Now()
 	// A roll that began on a halted chain may have left no node that could report the halt.
-	case (pulse.Halted() || p.extend != nil) && time.Since(p.stuck) > p.patience.TroubleAfter:
+	case (pulse.HaltSuspected() || p.extend != nil) && time.Since(p.stuck) > p.patience.TroubleAfter:
 		return fault.New(fault.TimedOut, "%s", trouble)
 	}
 	return nil

@@ -20,7 +20,7 @@ import (
 
 // upgradeWaits reports whether the chain is halted and an upgrade may need the lock to resume it.
 func (g *Gate) upgradeWaits(ctx context.Context, pulse *step.Pulse) bool {
-	if !pulse.Halted() {
+	if !pulse.HaltSuspected() {
 		return false
 	}
 	n, err := g.s.Store.Get(ctx)

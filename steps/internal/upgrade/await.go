@@ -92,7 +92,7 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waitin
 		return false, "", err
 	}
 	w.next = action{units: f.Units}
-	w.stopped = pulse.Halted() || f.Head == 0 || f.Outside
+	w.stopped = pulse.HaltSuspected() || f.Head == 0 || f.Outside
 	w.following = slices.DeleteFunc(slices.Clone(w.scope), func(o int) bool {
 		return f.Nodes[o].Height <= w.record.Height || !workload.Ready(f.Units.Each[o].Pod) || w.stopped || control.Disabled("upgrade-keeps-running-pods")
 	})
