@@ -2,9 +2,7 @@ package plan
 
 import (
 	"encoding/json"
-	"fmt"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -44,15 +42,4 @@ func (p *Plan) Subject(order roster.Order) int {
 		return o
 	}
 	return p.Changes[0].Ordinal
-}
-
-// Recorded returns the plan that an operation has recorded; an empty one without any.
-func Recorded(op *v1alpha1.Operation) (p Plan, err error) {
-	if op == nil || op.Plan == "" {
-		return p, nil
-	}
-	if err := json.Unmarshal([]byte(op.Plan), &p); err != nil {
-		return Plan{}, fmt.Errorf("read the recorded plan: %w", err)
-	}
-	return p, nil
 }

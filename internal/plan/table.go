@@ -12,24 +12,7 @@ import (
 
 // Write writes the plan as a table.
 func (p *Plan) Write(w io.Writer) error {
-	switch {
-	case p.Rolling != nil && p.Rolling.Upgrade != nil:
-		p.Rolling.Upgrade.write(w, p)
-	case p.Resyncing != nil:
-		p.Resyncing.write(w, p)
-	case p.Recovering != nil:
-		p.Recovering.write(w, p)
-	case p.Key != "":
-		fmt.Fprintf(w, "Plan: new consensus key %s for %s, at height %d (a block every %s)\n", p.Key, p.Changes[0].Pod, p.Height, p.Interval)
-	case p.Rolling != nil:
-		fmt.Fprintf(w, "Plan: roll %s, at height %d (a block every %s)\n", Count(len(p.Changes), "validator"), p.Height, p.Interval)
-	case p.Moving != nil:
-		fmt.Fprintf(w, "Plan: hand over a validator's consensus key, at height %d (a block every %s)\n", p.Height, p.Interval)
-	case p.Operation == operation.Unjail:
-		fmt.Fprintf(w, "Plan: unjail a validator, at height %d (a block every %s)\n", p.Height, p.Interval)
-	default:
-		fmt.Fprintf(w, "Plan: %s from %d to %d validators, at height %d (a block every %s)\n", p.Operation, p.Replicas, p.Wanted, p.Height, p.Interval)
-	}
+	p.writeHeading(w)
 	for _, f := range p.Domains {
 		f.write(w)
 	}
@@ -37,7 +20,7 @@ func (p *Plan) Write(w io.Writer) error {
 		_, err := fmt.Fprintln(w, "Nothing to do.")
 		return err
 	}
-	if p.Takes != "" && p.Rolling == nil {
+	if p.Takes != "" && !operation.Of(p.Operation).Restarts {
 		fmt.Fprintf(w, "The changes to the consensus set take at least %s.\n", p.Takes)
 	}
 	if len(p.Added) > 0 {

@@ -75,11 +75,11 @@ func (p *Plan) rollValues(order roster.Order) operation.Values {
 
 func (p *Plan) image() string {
 	switch {
-	case p.Rolling != nil && p.Rolling.Upgrade != nil:
+	case p.Operation == operation.Upgrade && p.Rolling != nil && p.Rolling.Upgrade != nil:
 		return p.Rolling.Upgrade.Image
-	case p.Recovering != nil:
+	case p.Operation == operation.Recover && p.Recovering != nil:
 		return p.Recovering.Image
-	case p.Asked != nil:
+	case p.Asked != nil: // the run ended before its plan was complete
 		return p.Asked.Image
 	}
 	return ""

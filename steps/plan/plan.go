@@ -126,7 +126,7 @@ func show(s *step.Session, p *plan.Plan) (step.Result, error) {
 	if err != nil {
 		return step.Result{}, fmt.Errorf("encode plan: %w", err)
 	}
-	return step.Result{Message: summary(p), Outputs: map[string]string{"plan": string(b)}}, nil
+	return step.Result{Message: p.Summary(), Outputs: map[string]string{"plan": string(b)}}, nil
 }
 
 // accept prints a plan of restarts. Under the lock it checks the permission to delete each pod,
@@ -177,30 +177,4 @@ func recordPlan(ctx context.Context, s *step.Session, p *plan.Plan) error {
 		return network.Planned(n, s.Common.RunUID, string(b))
 	})
 	return err
-}
-
-func summary(p *plan.Plan) string {
-	if p.Rolling != nil && p.Rolling.Upgrade != nil {
-		return fmt.Sprintf("upgrade at height %d: %s to get the new binary", p.Rolling.Upgrade.Height, plan.Count(len(p.Changes), "validator"))
-	}
-	if p.Key != "" {
-		return fmt.Sprintf("new consensus key %s for %s", p.Key, p.Changes[0].Pod)
-	}
-	if p.Rolling != nil {
-		return fmt.Sprintf("roll: %s to restart", plan.Count(len(p.Changes), "validator"))
-	}
-	if p.Resyncing != nil {
-		return fmt.Sprintf("resync of %s from %s", p.Changes[0].Pod, p.Resyncing.Source)
-	}
-	if p.Recovering != nil {
-		return fmt.Sprintf("the chain is halted: %s to restart together", plan.Count(len(p.Changes), "validator"))
-	}
-	if p.Moving != nil {
-		return "handover of the key of " + p.Changes[0].Pod
-	}
-	if p.Empty() {
-		return fmt.Sprintf("nothing to do: %d validators are running and in consensus", p.Replicas)
-	}
-	return fmt.Sprintf("%s from %d to %d: %s to start, %s in %s, %s to stop", p.Operation, p.Replicas, p.Wanted,
-		plan.Count(len(p.Added), "pod"), plan.Count(len(p.Changes), "transaction"), plan.Count(len(p.Batches), "batch"), plan.Count(len(p.Removed), "pod"))
 }

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -38,6 +37,5 @@ func planUnjail(ctx context.Context, s *step.Session, _ Config) (step.Result, er
 	if err == nil && s.Held != nil {
 		err = recordPlan(ctx, s, p)
 	}
-	res.Message = fmt.Sprintf("unjail %s, which is %s", p.Changes[0].Pod, p.Changes[0].State)
 	return res, err
 }

@@ -60,9 +60,9 @@ func roll(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	switch {
 	case p.Rolling == nil:
 		return step.Result{Message: "the plan has no validator to restart"}, nil
-	case p.Rolling.Upgrade != nil:
+	case p.Operation == operation.Upgrade:
 		return deployUpgrade(ctx, s, c, gate, p.Rolling.Upgrade.Upgrade)
-	case p.Key != "":
+	case p.Operation == operation.Rotate:
 		o := p.Subject(s.Order)
 		if network.Transition(s.Network, o) == nil {
 			return result(0, gate), nil
