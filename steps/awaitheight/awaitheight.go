@@ -20,9 +20,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
-	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
 
 // Config of the step.
@@ -154,5 +154,5 @@ func tryImage(ctx context.Context, s *step.Session, p *plan.Plan) error {
 	if err != nil {
 		return err
 	}
-	return transition.NewGate(s, waitready.Patience{}).PullBefore(ctx, units, p.Rolling.Ordinals, u.Requested, upgrade.Near/2)
+	return transition.NewGate(s, readiness.Patience{}).PullBefore(ctx, units, p.Rolling.Ordinals, u.Requested, upgrade.Near/2)
 }

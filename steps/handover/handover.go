@@ -26,14 +26,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
-	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
 
 // Config of the step.
 type Config struct {
 	step.Common
-	waitready.Patience
+	readiness.Patience
 	ReleaseTimeout step.Limit `split_words:"true" default:"40 blocks, at least 3m" desc:"timeout for the old pod to terminate and for its key to stay without a vote for 20 blocks"`
 }
 

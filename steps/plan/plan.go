@@ -19,10 +19,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/awaitheight"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/resync"
-	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
 
 // Config of the step.
@@ -30,7 +30,7 @@ type Config struct {
 	step.Common
 	awaitheight.Target
 	resync.Source
-	waitready.Patience
+	readiness.Patience
 	Yes          bool             `desc:"for a resync: confirms that the previous chain data is deleted"`
 	NoRollback   bool             `split_words:"true" desc:"for a roll: keep the new pod template on a validator that does not sign with it, for releases that migrate data"`
 	AtOnce       operation.AtOnce `split_words:"true" default:"1" desc:"for a roll: maximum number of concurrent restarts, or auto"`

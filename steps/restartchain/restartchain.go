@@ -19,14 +19,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
-	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
 
 // Config of the step.
 type Config struct {
 	step.Common
-	waitready.Patience
+	readiness.Patience
 }
 
 // Step is restart-chain.

@@ -32,14 +32,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
-	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
 
 // Config of the step.
 type Config struct {
 	step.Common
-	waitready.Patience
+	readiness.Patience
 	AtOnce        operation.AtOnce `split_words:"true" default:"1" desc:"maximum number of validators to restart concurrently, within the quorum rules, or auto for the largest such batches, by failure domain; the first signing validator is always restarted alone"`
 	SettleTimeout step.Limit       `split_words:"true" default:"10 blocks, at least 1m" desc:"how long to wait for an unavailable validator before a restart is refused; in an upgrade, how long to wait for a node that is behind"`
 }

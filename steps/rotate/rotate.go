@@ -20,14 +20,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
-	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
 
 // Config of the step.
 type Config struct {
 	step.Common
-	waitready.Patience
+	readiness.Patience
 	RotateTimeout step.Limit `split_words:"true" default:"10 blocks, at least 1m" desc:"timeout for the last block of the old key"`
 }
 

@@ -28,6 +28,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
@@ -35,7 +36,7 @@ import (
 // Config of the step.
 type Config struct {
 	step.Common
-	waitready.Patience
+	readiness.Patience
 	JoinTimeout   step.Limit `split_words:"true" default:"20 blocks, at least 2m" desc:"how long to wait for a staked batch to join the consensus set and sign before the next batch"`
 	SettleTimeout step.Limit `split_words:"true" default:"5 blocks, at least 30s" desc:"how long to wait for enough signing voting power before refusing to stake"`
 }
@@ -113,7 +114,7 @@ func (q *queue) failures() error {
 }
 
 // await waits until more nodes have arrived.
-func (q *queue) await(ctx context.Context, s *step.Session, p waitready.Patience) error {
+func (q *queue) await(ctx context.Context, s *step.Session, p readiness.Patience) error {
 	late, err := waitready.Await(ctx, s, p, q.starting)
 	q.arrived(late)
 	return err

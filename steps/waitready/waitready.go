@@ -21,7 +21,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -36,6 +35,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
 // Config of the step.
@@ -44,12 +44,8 @@ type Config struct {
 	Patience
 }
 
-// Patience says how long nodes may take.
-type Patience struct {
-	ReadyTimeout time.Duration `split_words:"true" default:"10m" desc:"how long to wait for pods to become ready and synced, or to terminate"`
-	ReadyPoll    time.Duration `split_words:"true" default:"1s" desc:"how often to poll the chain nodes for their height, ideally about the block time; pod changes are detected immediately"`
-	TroubleAfter time.Duration `split_words:"true" default:"45s" desc:"how long to tolerate a startup error that needs intervention (missing image, command or Secret) before failing; ROLLCALL_READY_TIMEOUT applies to late Kubernetes nodes and volumes"`
-}
+// Patience bounds the waits for pods and their nodes.
+type Patience = readiness.Patience
 
 // Step is wait-ready.
 var Step = step.New("wait-ready", "wait until new validators are synced and removed pods are gone", wait, step.UnderLock("nothing to wait for"))
@@ -128,30 +124,30 @@ func haltedForUpgrade(ctx context.Context, s *step.Session) bool {
 // joining ones, validators without a stake, one is enough; it returns those that
 // are late. What keeps a new pod from starting ends the wait, see the package.
 func Await(ctx context.Context, s *step.Session, p Patience, joining []int) (late []int, err error) {
-	known := NewWatcher(s, p).troubles
-	var gone *stuckError
+	known := readiness.NewWatcher(s, p)
+	var stuck *readiness.StuckError
 	var missing map[int]string
 	err = s.WaitOn(ctx, s.Workload.Changes, "validators ready", p.ReadyTimeout, p.ReadyPoll, func(ctx context.Context) (bool, string, error) {
 		units, err := list(ctx, s)
 		if err != nil {
 			return false, "", err
 		}
-		known.see(ctx, units.Pods(), here(s), time.Now())
+		known.Observe(ctx, units, here(s))
 		missing = podsMissing(units, here(s), known)
 		if !enough(missing, joining) {
-			gone = known.hopeless(time.Now())
-			return gone != nil, several(missing), nil // its code, TimedOut, would be waited out
+			stuck = known.Failed()
+			return stuck != nil, several(missing), nil // its code, TimedOut, would be waited out
 		}
 		err = nodesMissing(ctx, s, missing)
 		late = slices.Sorted(maps.Keys(missing))
 		return enough(missing, joining), several(missing), err
 	})
 	if ctx.Err() == nil && fault.Is(err, fault.TimedOut) {
-		gone = known.overdue(p.ReadyTimeout)
+		stuck = known.Overdue(p.ReadyTimeout)
 	}
 	switch {
-	case gone != nil:
-		return nil, errors.Join(s.AskForSigners(gone, []int{gone.ordinal}), rollBack(ctx, s, gone.ordinal))
+	case stuck != nil:
+		return nil, errors.Join(s.AskForSigners(stuck, []int{stuck.Ordinal}), rollBack(ctx, s, stuck.Ordinal))
 	case err != nil:
 		return nil, s.AskForSigners(err, slices.Collect(maps.Keys(missing)))
 	}
@@ -212,7 +208,7 @@ func list(ctx context.Context, s *step.Session) (*workload.Units, error) {
 }
 
 // podsMissing says, by ordinal, which pods aren't as wanted yet.
-func podsMissing(u *workload.Units, wanted roster.Ordinals, known *troubles) map[int]string {
+func podsMissing(u *workload.Units, wanted roster.Ordinals, known *readiness.Watcher) map[int]string {
 	missing := toGo(u)
 	for _, o := range wanted {
 		switch unit := u.Each[o]; {
@@ -222,7 +218,7 @@ func podsMissing(u *workload.Units, wanted roster.Ordinals, known *troubles) map
 			missing[o] = fmt.Sprintf("pod %s to be created", u.Order.Pod(o))
 		case !workload.Ready(unit.Pod):
 			missing[o] = fmt.Sprintf("pod %s to be ready", unit.Pod.Name)
-			if t := known.text(o); t != "" {
+			if t := known.Text(o); t != "" {
 				missing[o] = t
 			}
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/waitready"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
 // The limits of the steps rotate and handover, for transitions that another run finishes.
@@ -28,7 +28,7 @@ var (
 // FinishPending completes or reverts the transitions that earlier runs have left, except those
 // that this run's own steps continue. It refuses the run if one remains that is in its way.
 // reverted is the error of a restart that it had to roll back.
-func FinishPending(ctx context.Context, s *step.Session, p waitready.Patience) (reverted, err error) {
+func FinishPending(ctx context.Context, s *step.Session, p readiness.Patience) (reverted, err error) {
 	pending := slices.DeleteFunc(network.InTransition(s.Network), func(o int) bool { return continues(s, o) })
 	if len(pending) == 0 || control.Disabled("finish-transitions") {
 		return nil, nil
@@ -65,7 +65,7 @@ func FinishPending(ctx context.Context, s *step.Session, p waitready.Patience) (
 
 // FinishOnceRunning finishes the restarts that a halted chain has kept pending, after a scale-up has
 // restored the pods that the chain needs. Their validators miss blocks again from then on.
-func FinishOnceRunning(ctx context.Context, s *step.Session, p waitready.Patience) error {
+func FinishOnceRunning(ctx context.Context, s *step.Session, p readiness.Patience) error {
 	open := func(o int) bool {
 		t := network.Transition(s.Network, o)
 		return t != nil && t.Stalled == "" && restartsOnly(t)

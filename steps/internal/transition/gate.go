@@ -18,13 +18,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/waitready"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
 // Gate carries out the transitions of a run that holds the lock.
 type Gate struct {
 	s        *step.Session
-	patience waitready.Patience
+	patience readiness.Patience
 	// inherited is true for transitions of an earlier run. No user follows them, so the gate
 	// does not wait for a user's action or for a halted chain.
 	inherited bool
@@ -41,7 +41,7 @@ type Gate struct {
 }
 
 // NewGate returns the gate for a run's own transitions.
-func NewGate(s *step.Session, p waitready.Patience) *Gate { return &Gate{s: s, patience: p} }
+func NewGate(s *step.Session, p readiness.Patience) *Gate { return &Gate{s: s, patience: p} }
 
 // Census takes a census in which the subjects' own nodes are no witnesses.
 func (g *Gate) Census(ctx context.Context, subjects ...int) (*census.Census, error) {

@@ -19,25 +19,25 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/waitready"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
 // Proof follows restarted validators until their new pods sign.
 type Proof struct {
 	// Blocks is the number of consecutive signatures that prove a validator.
 	Blocks  int
-	trouble *waitready.Watcher
+	trouble *readiness.Watcher
 	ready   map[string]int64 // by pod UID: the height at which it was first seen ready
 }
 
 // NewProof returns a proof that has seen nothing yet.
-func NewProof(s *step.Session, p waitready.Patience) *Proof {
-	return &Proof{Blocks: min(int(s.Network.Spec.Safety.SignedBlocks), census.Window), trouble: waitready.NewWatcher(s, p), ready: map[string]int64{}}
+func NewProof(s *step.Session, p readiness.Patience) *Proof {
+	return &Proof{Blocks: min(int(s.Network.Spec.Safety.SignedBlocks), census.Window), trouble: readiness.NewWatcher(s, p), ready: map[string]int64{}}
 }
 
 // Watch checks the validators' pods, and returns an error for one that cannot start by itself.
 func (p *Proof) Watch(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) error {
-	return p.trouble.Look(ctx, u, ordinals)
+	return p.trouble.Check(ctx, u, ordinals)
 }
 
 // Trouble is why a watched validator's pod does not run; empty if nothing is known.

@@ -20,7 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/waitready"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
 // The API server is a fake, and its reactor stands for the kubelets.
@@ -48,7 +48,7 @@ func TestTheImageOfAnUpgradeIsPulledWithoutTheLock(t *testing.T) {
 			}
 			s := &step.Session{Log: slog.New(slog.DiscardHandler), Now: time.Now, Taker: census.Taker{Network: n, Order: u.Order, Clients: &kube.Clients{Kube: client, Namespace: "net"}}}
 
-			err := NewGate(s, waitready.Patience{}).PullBefore(t.Context(), u, u.Asked(), "chain:v2", time.Minute)
+			err := NewGate(s, readiness.Patience{}).PullBefore(t.Context(), u, u.Asked(), "chain:v2", time.Minute)
 			require.Equal(t, want, fault.CodeOf(err), err)
 			require.Equal(t, []string{"chain:v2 on a", "chain:v2 on b"}, pulled)
 			left, err := client.CoreV1().Pods("net").List(t.Context(), metav1.ListOptions{})

@@ -18,8 +18,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/transition"
-	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
 
 // ErrPostponed is in the error of a run that holds the lock for an upgrade which the chain has
@@ -38,7 +38,7 @@ type Outcome struct {
 
 // Deploy waits under the lock until nodes halt for an upgrade, replaces their pods, and proves
 // that they sign above its height.
-func Deploy(ctx context.Context, s *step.Session, gate *transition.Gate, u chain.Upgrade, p waitready.Patience, stragglers step.Limit) (Outcome, error) {
+func Deploy(ctx context.Context, s *step.Session, gate *transition.Gate, u chain.Upgrade, p readiness.Patience, stragglers step.Limit) (Outcome, error) {
 	units, err := gate.Units(ctx)
 	if err != nil {
 		return Outcome{}, err
@@ -72,7 +72,7 @@ func Deploy(ctx context.Context, s *step.Session, gate *transition.Gate, u chain
 type deployment struct {
 	s          *step.Session
 	gate       *transition.Gate
-	patience   waitready.Patience
+	patience   readiness.Patience
 	stragglers step.Limit // how long to wait for nodes that are behind, once the others sign
 	proof      *transition.Proof
 	starts     *transition.Starts

@@ -1,4 +1,4 @@
-package waitready
+package readiness
 
 import (
 	"context"
@@ -15,29 +15,30 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// stuckError is a new pod that gets nowhere by itself.
-type stuckError struct {
-	ordinal int
+// StuckError is the error of a new pod that does not start.
+type StuckError struct {
+	Ordinal int
 	err     error
 }
 
-func (e *stuckError) Error() string { return e.err.Error() }
-func (e *stuckError) Unwrap() error { return e.err }
+func (e *StuckError) Error() string { return e.err.Error() }
+
+func (e *StuckError) Unwrap() error { return e.err }
 
 // stuck returns the error for a pod that failed to start, with the command that shows the details.
-func (t *troubles) stuck(ordinal int, cause string) *stuckError {
+func (t *troubles) stuck(ordinal int, cause string) *StuckError {
 	p := t.pods[ordinal]
 	details := fmt.Sprintf("kubectl -n %s describe pod %s", p.namespace, p.name)
 	if p.Crashing != "" {
 		details = fmt.Sprintf("kubectl -n %s logs %s -c %s --previous", p.namespace, p.name, p.Crashing)
 	}
-	return &stuckError{ordinal, fault.New(fault.TimedOut, "%s failed to start", t.order.Title(ordinal)).Because("%s", cause).
+	return &StuckError{ordinal, fault.New(fault.TimedOut, "%s failed to start", t.order.Title(ordinal)).Because("%s", cause).
 		Hint("fix the pod and run the command again; for details: %s", details)}
 }
 
-// preparing is how long a pod's volumes and sandbox may take before the delay is reported, and how
+// preparationTime is how long a pod's volumes and sandbox may take before the delay is reported, and how
 // often its events are then read.
-const preparing = 5 * time.Second
+const preparationTime = 5 * time.Second
 
 // crashMemory is for how long a container may run and still count as one that
 // crashes: between two crashes it shows no trouble.
@@ -47,7 +48,7 @@ const crashMemory = time.Minute
 type troubles struct {
 	after time.Duration // how long a trouble that lasts is watched
 	order roster.Order
-	// prepare tells why a pod's containers aren't created yet.
+	// prepare returns why a pod's containers have not been created.
 	prepare func(context.Context, *corev1.Pod) workload.Diagnosis
 	pods    map[int]*trouble
 }
@@ -64,7 +65,7 @@ func newTroubles(after time.Duration, order roster.Order, prepare func(context.C
 	return &troubles{after, order, prepare, map[int]*trouble{}}
 }
 
-// see looks at the pods of the wanted validators.
+// see updates the troubles of the validators' pods.
 func (t *troubles) see(ctx context.Context, pods map[int]*corev1.Pod, wanted roster.Ordinals, now time.Time) {
 	for _, o := range wanted {
 		p := pods[o]
@@ -82,14 +83,14 @@ func (t *troubles) see(ctx context.Context, pods map[int]*corev1.Pod, wanted ros
 }
 
 func (t *troubles) diagnose(ctx context.Context, p *corev1.Pod, last *trouble, now time.Time) workload.Diagnosis {
-	if p.Spec.NodeName == "" && now.Sub(p.CreationTimestamp.Time) < preparing {
+	if p.Spec.NodeName == "" && now.Sub(p.CreationTimestamp.Time) < preparationTime {
 		return workload.Diagnosis{} // the scheduler rejects every new pod until its claims are bound
 	}
 	d := workload.Diagnose(p)
 	if d.Text != "" || !workload.Creating(p) {
 		return d
 	}
-	if now.Sub(last.asked) < preparing {
+	if now.Sub(last.asked) < preparationTime {
 		return last.Diagnosis
 	}
 	last.asked = now
@@ -103,7 +104,7 @@ func restarts(p *corev1.Pod) (n int32) {
 	return n
 }
 
-// Watcher tells what keeps pods from starting.
+// Watcher remembers why pods do not start.
 type Watcher struct{ troubles *troubles }
 
 // NewWatcher returns a watcher for pods of the session's network.
@@ -113,16 +114,28 @@ func NewWatcher(s *step.Session, p Patience) *Watcher {
 	})}
 }
 
-// Look looks at validators' pods, and returns an error for one that waiting can't help.
-func (w *Watcher) Look(ctx context.Context, u *workload.Units, of roster.Ordinals) error {
-	w.troubles.see(ctx, u.Pods(), of, time.Now())
-	if gone := w.troubles.hopeless(time.Now()); gone != nil {
-		return gone
+// Observe updates what is known about the validators' pods.
+func (w *Watcher) Observe(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) {
+	w.troubles.see(ctx, u.Pods(), ordinals, time.Now())
+}
+
+// Failed returns the error of an observed pod that cannot start without a user; nil if there is none.
+func (w *Watcher) Failed() *StuckError { return w.troubles.failed(time.Now()) }
+
+// Overdue returns the error of an observed pod that still fails after a wait of limit; nil if the
+// pods are only slow.
+func (w *Watcher) Overdue(limit time.Duration) *StuckError { return w.troubles.overdue(limit) }
+
+// Check observes the validators' pods, and returns the error of a pod that cannot start without a user.
+func (w *Watcher) Check(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) error {
+	w.Observe(ctx, u, ordinals)
+	if stuck := w.Failed(); stuck != nil {
+		return stuck
 	}
 	return nil
 }
 
-// Text is what is known to keep a validator's pod; empty when nothing is.
+// Text returns why a validator's pod does not start; empty if no cause is known.
 func (w *Watcher) Text(ordinal int) string { return w.troubles.text(ordinal) }
 
 func (t *trouble) see(d workload.Diagnosis, restarts int32, now time.Time) {
@@ -144,7 +157,7 @@ func (t *trouble) see(d workload.Diagnosis, restarts int32, now time.Time) {
 	t.Diagnosis, t.seen = d, now
 }
 
-// text is what is known to keep a validator's pod; empty when nothing is.
+// text returns why a validator's pod does not start; empty if no cause is known.
 func (t *troubles) text(ordinal int) string {
 	if known := t.pods[ordinal]; known != nil {
 		return known.Text
@@ -152,9 +165,8 @@ func (t *troubles) text(ordinal int) string {
 	return ""
 }
 
-// hopeless returns a pod whose trouble waiting can't end, once it was watched for
-// long enough; nil when there is none.
-func (t *troubles) hopeless(now time.Time) *stuckError {
+// failed returns a pod whose trouble needs a user, and has lasted long enough; nil if there is none.
+func (t *troubles) failed(now time.Time) *StuckError {
 	for _, o := range slices.Sorted(maps.Keys(t.pods)) {
 		if p := t.pods[o]; !p.lasting.IsZero() && now.Sub(p.lasting) > t.after {
 			return t.stuck(o, p.Text)
@@ -164,8 +176,8 @@ func (t *troubles) hopeless(now time.Time) *stuckError {
 }
 
 // overdue returns a pod that is still in trouble after all the time it was given; nil
-// when those that are missing are merely slow.
-func (t *troubles) overdue(limit time.Duration) *stuckError {
+// if the missing pods are only slow.
+func (t *troubles) overdue(limit time.Duration) *StuckError {
 	for _, o := range slices.Sorted(maps.Keys(t.pods)) {
 		if p := t.pods[o]; p.Text != "" {
 			return t.stuck(o, fmt.Sprintf("still failing after %s: %s", limit, p.Text))

@@ -1,4 +1,4 @@
-package waitready
+package readiness
 
 import (
 	"context"
@@ -44,20 +44,20 @@ func TestOnlyWhatWaitingCantEndIsTakenBackSoon(t *testing.T) {
 	}
 	creating := waits("ContainerCreating", "", 0)
 	for name, c := range map[string]struct {
-		looks    []corev1.PodStatus // half a minute apart
-		event    workload.Diagnosis
-		hopeless string // in its words; empty when it is still waited for
-		overdue  string // the same at the end of the time
+		looks   []corev1.PodStatus // half a minute apart
+		event   workload.Diagnosis
+		failed  string // in its words; empty when it is still waited for
+		overdue string // the same at the end of the time
 	}{
 		"a machine that comes late":                    {looks: []corev1.PodStatus{unscheduled(), unscheduled(), unscheduled(), unscheduled()}, overdue: "still failing after 10m0s: pod validator-4 cannot be scheduled: 0/3 nodes"},
 		"a machine that came":                          {looks: []corev1.PodStatus{unscheduled(), unscheduled(), runs(0)}},
-		"an image that is missing":                     {looks: []corev1.PodStatus{gone, backOff, gone, backOff}, hopeless: "x: not found", overdue: "x: not found"},
+		"an image that is missing":                     {looks: []corev1.PodStatus{gone, backOff, gone, backOff}, failed: "x: not found", overdue: "x: not found"},
 		"an image that came within the time":           {looks: []corev1.PodStatus{gone, backOff, runs(0)}},
 		"a registry that is busy":                      {looks: []corev1.PodStatus{busy, backOff, backOff, backOff}, overdue: "429"},
 		"a container that fails again and again":       {looks: []corev1.PodStatus{crash(1), runs(2), crash(2), crash(3), runs(4)}, overdue: "CrashLoopBackOff"},
 		"a container that failed a few times and runs": {looks: []corev1.PodStatus{crash(3), crash(4), runs(4), runs(4), runs(4), runs(4)}},
 		"a volume that is late":                        {looks: []corev1.PodStatus{creating, creating, creating, creating}, event: workload.Diagnosis{Text: "Multi-Attach error", Outlook: workload.Passing}, overdue: "Multi-Attach"},
-		"a volume of a Secret that is missing":         {looks: []corev1.PodStatus{creating, creating, creating, creating}, event: workload.Diagnosis{Text: `secret "k" not found`, Outlook: workload.Lasting}, hopeless: `secret "k"`, overdue: `secret "k"`},
+		"a volume of a Secret that is missing":         {looks: []corev1.PodStatus{creating, creating, creating, creating}, event: workload.Diagnosis{Text: `secret "k" not found`, Outlook: workload.Lasting}, failed: `secret "k"`, overdue: `secret "k"`},
 		"a node that syncs":                            {looks: []corev1.PodStatus{runs(0), runs(0), runs(0), runs(0)}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -68,16 +68,16 @@ func TestOnlyWhatWaitingCantEndIsTakenBackSoon(t *testing.T) {
 				now = now.Add(30 * time.Second)
 				k.see(t.Context(), map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{Name: "validator-4", UID: "a"}, Status: look}}, roster.Ordinals{4}, now)
 			}
-			for want, got := range map[string]*stuckError{c.hopeless: k.hopeless(now), c.overdue: k.overdue(limit)} {
+			for want, got := range map[string]*StuckError{c.failed: k.failed(now), c.overdue: k.overdue(limit)} {
 				if want == "" {
 					continue
 				}
 				require.NotNil(t, got)
-				require.Equal(t, 4, got.ordinal)
+				require.Equal(t, 4, got.Ordinal)
 				require.ErrorContains(t, got, "validator-4 failed to start: ")
 				require.ErrorContains(t, got, want)
 			}
-			require.Equal(t, c.hopeless != "", k.hopeless(now) != nil, "given up soon")
+			require.Equal(t, c.failed != "", k.failed(now) != nil, "given up soon")
 			require.Equal(t, c.overdue != "", k.overdue(limit) != nil, "taken back at the end")
 		})
 	}
@@ -102,10 +102,10 @@ func TestAPodThatWasReplacedBeginsAnew(t *testing.T) {
 	now := time.Unix(0, 0)
 	for _, uid := range []types.UID{"a", "b"} {
 		k.see(t.Context(), map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{UID: uid}, Status: waits("InvalidImageName", "bad", 0)}}, roster.Ordinals{4}, now)
-		require.Nil(t, k.hopeless(now), uid)
+		require.Nil(t, k.failed(now), uid)
 		now = now.Add(time.Minute)
 	}
-	require.NotNil(t, k.hopeless(now))
+	require.NotNil(t, k.failed(now))
 }
 
 func TestANewPodIsNotReportedWhileItsClaimBinds(t *testing.T) {
@@ -114,6 +114,6 @@ func TestANewPodIsNotReportedWhileItsClaimBinds(t *testing.T) {
 	pods := map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{Name: "validator-4", CreationTimestamp: metav1.NewTime(created)}, Status: unscheduled()}}
 	k.see(t.Context(), pods, roster.Ordinals{4}, created.Add(time.Second))
 	require.Empty(t, k.text(4))
-	k.see(t.Context(), pods, roster.Ordinals{4}, created.Add(preparing))
+	k.see(t.Context(), pods, roster.Ordinals{4}, created.Add(preparationTime))
 	require.Contains(t, k.text(4), "cannot be scheduled")
 }
