@@ -143,3 +143,6 @@ func writeWarnings(w io.Writer, warnings []string) {
 		fmt.Fprintf(w, "Warning: %s\n", text)
 	}
 }
+
+// KeepsPods reports whether the plan is an upgrade whose nodes switch binaries inside their pods.
+func (p *Plan) KeepsPods() bool { return p.Operation == operation.Upgrade && p.Rolling.Upgrade.Itself }

@@ -24,13 +24,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/awaitheight"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
 // Config of the step.
 type Config struct {
 	step.Common
-	awaitheight.Target
+	upgrade.Target
 	NoRollback bool          `split_words:"true" desc:"for a roll: keep the new pod template on a validator that does not resume signing; use it for releases that migrate data"`
 	LockWait   time.Duration `split_words:"true" default:"0s" desc:"how long to wait if another run holds the lock; 0s tries once"`
 	AfterToken int64         `split_words:"true" desc:"fencing token on which this run was planned; the step exits with code 3 if another run has held the lock since"`

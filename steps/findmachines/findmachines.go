@@ -25,20 +25,20 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/awaitheight"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
 // Config of the step.
 type Config struct {
 	step.Common
-	awaitheight.Target
+	upgrade.Target
 }
 
 // Step is find-machines.
 var Step = step.New("find-machines", "list the Kubernetes nodes that must run an upgrade's image", find, step.Looking)
 
 func find(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	p, err := awaitheight.Planned(ctx, s, c.Target)
+	p, err := upgrade.AdmittedDraft(ctx, s, c.Target)
 	if err != nil {
 		return step.Result{}, err
 	}

@@ -19,15 +19,10 @@ package handover
 
 import (
 	"context"
-	"encoding/json"
-	"strconv"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/plan"
-	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/handover"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
-	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 )
 
 // Config of the step.
@@ -38,90 +33,8 @@ type Config struct {
 }
 
 // Step is handover.
-var Step = step.New("handover", "move a validator's consensus key to another signer, without two active signers at any time", handOver, step.UnderLock("no key is handed over"))
+var Step = step.New("handover", "move a validator's consensus key to another signer, without two active signers at any time", run, step.UnderLock("no key is handed over"))
 
-func handOver(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	p, err := plan.Recorded(s.Network.Status.LastOperation)
-	if err != nil {
-		return step.Result{}, err
-	}
-	if p.Moving == nil {
-		return step.Result{Message: "the plan has no key to hand over"}, nil
-	}
-	p.Moving.Ordinal = p.Subject(s.Order)
-	m := mover{s: s, c: c, gate: transition.NewGate(s, c.Patience), Moving: *p.Moving}
-	if m.Side == plan.In {
-		return m.comeIn(ctx)
-	}
-	title := s.Order.Title(m.Ordinal)
-	if m.Side != plan.Out || m.Floor == 0 {
-		if err := m.begin(ctx); err != nil {
-			return step.Result{}, err
-		}
-	}
-	if m.Floor == 0 {
-		// The plan has the height, too: a run that is killed after its proof must not start over.
-		m.Floor, err = m.gate.ReleaseKey(ctx, m.Ordinal, c.ReleaseTimeout, func(n *v1alpha1.ValidatorNetwork, height int64) {
-			p.Moving.Floor = height
-			if text, err := json.Marshal(p); err == nil {
-				network.Planned(n, s.Common.RunUID, string(text))
-			}
-		})
-		if err != nil {
-			return step.Result{}, err
-		}
-	}
-	if m.Side == plan.Out {
-		return step.Result{Message: transition.Released(title, m.Floor), Outputs: m.outputs()}, nil
-	}
-	return m.awaitSigner(ctx, title+" signs with its new signer")
-}
-
-// mover moves the key of one validator.
-type mover struct {
-	s    *step.Session
-	c    Config
-	gate *transition.Gate
-	plan.Moving
-}
-
-func (m *mover) outputs() map[string]string {
-	return map[string]string{"floor": strconv.FormatInt(m.Floor, 10)}
-}
-
-// begin records the transition. One that an earlier run has left at the same stage is continued.
-func (m *mover) begin(ctx context.Context) error {
-	u, err := m.gate.Units(ctx)
-	if err != nil {
-		return err
-	}
-	e, t := network.Entry(m.s.Network, m.Ordinal), network.Transition(m.s.Network, m.Ordinal)
-	// A stalled release starts over, with another restart.
-	if t == nil || t.Kind != v1alpha1.TransitionHandover || t.MinSigningHeight != m.Floor || t.Stalled != "" && m.Floor == 0 {
-		t = transition.Start(v1alpha1.TransitionHandover, m.Floor, u.Each[m.Ordinal])
-		t.ToKey, t.RemoteSigner, t.MinSigningHeight = e.Address, true, m.Floor
-		if e.RemoteSigner { // the pod has no key
-			t.Pod = ""
-		}
-	}
-	t.Side, t.Stalled = m.Side, ""
-	if t.Height == 0 {
-		c, err := m.gate.Census(ctx)
-		if err != nil {
-			return err
-		}
-		if err := plan.RefuseRestart(m.s.Network, c, m.Ordinal); err != nil {
-			return err
-		}
-		t.Height = c.Height
-	}
-	return m.gate.Begin(ctx, map[int]*v1alpha1.Transition{m.Ordinal: t})
-}
-
-func (m *mover) awaitSigner(ctx context.Context, success string) (step.Result, error) {
-	if err := m.gate.AwaitSigner(ctx, m.Ordinal); err != nil {
-		return step.Result{}, err
-	}
-	m.s.Event(ctx, network.Normal, "HandedOver", success)
-	return step.Result{Message: success, Outputs: m.outputs()}, nil
+func run(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
+	return handover.Run(ctx, s, c.Patience, c.ReleaseTimeout)
 }

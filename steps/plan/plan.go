@@ -8,27 +8,29 @@
 package plan
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/operation"
-	"github.com/rollcall-dev/rollcall/internal/plan"
-	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/awaitheight"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/handover"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/membership"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/recovery"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/resync"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/roll"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/rotate"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/unjail"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/planning"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
-	"github.com/rollcall-dev/rollcall/steps/internal/staking"
-	"github.com/rollcall-dev/rollcall/steps/internal/transition"
-	"github.com/rollcall-dev/rollcall/steps/resync"
 )
 
 // Config of the step.
 type Config struct {
 	step.Common
-	awaitheight.Target
+	upgrade.Target
 	resync.Source
 	readiness.Patience
 	Yes          bool             `desc:"for a resync: confirms that the previous chain data is deleted"`
@@ -38,6 +40,10 @@ type Config struct {
 	Floor        int              `desc:"for a handover to this network: the minimum signing height that the source network printed; if unset, the node runs without the key"`
 
 	AbandonDelegations bool `split_words:"true" desc:"confirms a removal in a network with spec.safety.protectDelegations"`
+}
+
+func (c Config) options() planning.Options {
+	return planning.Options{Patience: c.Patience, Finishers: operations.Finishers}
 }
 
 // Step is plan.
@@ -70,111 +76,54 @@ func dispatch(ctx context.Context, s *step.Session, cfg Config) (step.Result, er
 	return planOperation(ctx, s, cfg)
 }
 
-// finishPending completes or reverts pending transitions, and waits for transactions in flight, if
-// the run holds the lock. reverted is the error of a transition that was rolled back.
-func finishPending(ctx context.Context, s *step.Session, cfg Config) (reverted, err error) {
-	if s.Held == nil {
-		return nil, nil
-	}
-	if err := staking.LearnOutcomes(ctx, s); err != nil {
-		return nil, err
-	}
-	// The transitions come first, because their validators may be missing blocks.
-	if reverted, err = transition.FinishPending(ctx, s, cfg.Patience); err != nil {
-		return reverted, err
-	}
-	return reverted, staking.AwaitInFlightUnlessHalted(ctx, s)
-}
-
 // afterPending runs a planner once no transition is pending. A run that only resumes a restart has
 // nothing left to do then.
 func afterPending(next planner) planner {
 	return func(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 		if s.Common.Resume && operation.Of(s.Common.Operation).Restarts {
-			return resume(ctx, s, cfg)
+			return planning.Resume(ctx, s, cfg.options())
 		}
-		if _, err := finishPending(ctx, s, cfg); err != nil {
+		if _, err := planning.FinishPending(ctx, s, cfg.options()); err != nil {
 			return step.Result{}, err
 		}
 		return next(ctx, s, cfg)
 	}
 }
 
-// resume only finishes the pending transitions.
-func resume(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	reverted, err := finishPending(ctx, s, cfg)
-	if err := cmp.Or(err, reverted); err != nil {
-		return step.Result{}, err
-	}
-	return nothingToDo(ctx, s, "no transition is pending")
+func planScale(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
+	return membership.Plan(ctx, s, c.options(), c.AbandonDelegations)
 }
 
-// nothingToDo records an empty plan, so that the later steps do not act on an earlier run's.
-func nothingToDo(ctx context.Context, s *step.Session, why string) (res step.Result, err error) {
-	if s.Held != nil {
-		err = recordPlan(ctx, s, &plan.Plan{Operation: string(s.Common.Operation)})
-	}
-	return step.Result{Message: "nothing to do: " + why}, err
+func planRoll(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
+	return roll.Plan(ctx, s, c.options(), roll.Request{AtOnce: c.AtOnce, NoRollback: c.NoRollback})
 }
 
-// show prints a plan.
-func show(s *step.Session, p *plan.Plan) (step.Result, error) {
-	if err := p.Write(s.Out); err != nil {
-		return step.Result{}, fmt.Errorf("write plan: %w", err)
-	}
-	b, err := json.Marshal(p)
-	if err != nil {
-		return step.Result{}, fmt.Errorf("encode plan: %w", err)
-	}
-	return step.Result{Message: p.Summary(), Outputs: map[string]string{"plan": string(b)}}, nil
+func planUpgrade(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
+	return upgrade.Plan(ctx, s, c.options(), c.Target)
 }
 
-// accept prints a plan of restarts. Under the lock it checks the permission to delete each pod,
-// and records the plan.
-func accept(ctx context.Context, s *step.Session, p *plan.Plan) (step.Result, error) {
-	res, err := show(s, p)
-	if err != nil || s.Held == nil {
-		return res, err
-	}
-	u, err := s.Workload.List(ctx)
-	if err != nil {
-		return step.Result{}, err
-	}
-	for _, change := range p.Changes {
-		if pod := u.Each[change.Ordinal].Pod; pod != nil && (p.Rolling == nil || p.Rolling.Upgrade == nil || !p.Rolling.Upgrade.Itself) {
-			if err := s.Workload.MayRestart(ctx, pod); err != nil {
-				return step.Result{}, err
-			}
-		}
-	}
-	if err := recordPlan(ctx, s, p); err != nil {
-		return step.Result{}, err
-	}
-	if !p.Empty() {
-		s.Event(ctx, network.Normal, "Planned", res.Message)
-	}
-	return res, nil
+func planHandover(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
+	return handover.Plan(ctx, s, handover.Request{Floor: int64(c.Floor), OldIsStopped: c.OldIsStopped})
 }
 
-// recordPlan stores the plan with the operation; of a plan that is too long for the
-// record, without its details.
-func recordPlan(ctx context.Context, s *step.Session, p *plan.Plan) error {
-	short := *p
-	short.Domains = nil
-	b, err := json.Marshal(short)
-	if err == nil && len(b) > plan.MaxRecord {
-		short.Changes, short.Batches, short.Delegations = nil, nil, nil
-		b, err = json.Marshal(short)
-	}
-	if err == nil && len(b) > plan.MaxRecord {
-		short.Added, short.Removed = nil, nil
-		b, err = json.Marshal(short)
-	}
-	if err != nil {
-		return fmt.Errorf("encode plan: %w", err)
-	}
-	s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		return network.Planned(n, s.Common.RunUID, string(b))
-	})
-	return err
+func planRotation(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
+	return rotate.Plan(ctx, s)
+}
+
+func planUnjail(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
+	return unjail.Plan(ctx, s)
+}
+
+func planResync(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
+	return resync.Plan(ctx, s, c.options(), c.Source, c.Yes)
+}
+
+func planRecovery(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
+	return recovery.Plan(ctx, s, c.options(), c.Image)
+}
+
+// MayArrive refuses a validator whose operator has no stake under another consensus key. id has the
+// temporary key of its node in this network.
+func MayArrive(s *step.Session, ordinal int, id chain.Identity, r chain.Record) error {
+	return handover.MayArrive(s, ordinal, id, r)
 }

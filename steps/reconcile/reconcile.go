@@ -26,6 +26,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
@@ -163,7 +164,7 @@ func look(ctx context.Context, s *step.Session, c Options) (o Outcome, err error
 		return withoutCensus(ctx, s, c, o, before, err)
 	}
 	s.CompareAppHashes(ctx, o.found)
-	upgrades, err := checkUpgrades(ctx, s, o.found)
+	upgrades, err := upgrade.Check(ctx, s, o.found)
 	if err != nil {
 		return o, err
 	}
@@ -216,7 +217,7 @@ func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, i
 	if err := recordUnreachable(ctx, s, cause); err != nil {
 		return o, errors.Join(cause, err)
 	}
-	upgrades, err := checkUpgrades(ctx, s, nil)
+	upgrades, err := upgrade.Check(ctx, s, nil)
 	if err != nil {
 		s.Log.Warn("the state of upgrades is unknown", "error", step.Line(err))
 	}

@@ -13,8 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/runs"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
-	"github.com/rollcall-dev/rollcall/steps/roll"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/run"
 )
 
@@ -23,7 +22,7 @@ func repair(ctx context.Context, s *step.Session, c Settings, o *Outcome) error 
 	r, token := *o.Report.Repair, o.token
 	limit := c.RepairTimeout.At(o.Report.Interval)
 	if r.Operation == operation.Upgrade {
-		c.ReadyTimeout = cmp.Or(c.ReadyTimeout, roll.MigrationLimit)
+		c.ReadyTimeout = cmp.Or(c.ReadyTimeout, upgrade.MigrationLimit)
 		limit = max(limit, upgrade.Near+c.ReadyTimeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)

@@ -19,8 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/runs"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/acquirelock"
-	"github.com/rollcall-dev/rollcall/steps/awaitheight"
-	"github.com/rollcall-dev/rollcall/steps/internal/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/loadkeys"
 	"github.com/rollcall-dev/rollcall/steps/releaselock"
 	"github.com/rollcall-dev/rollcall/steps/roll"
@@ -97,7 +96,7 @@ func operate(ctx context.Context, run *step.Session, steps []step.Step) (step.Re
 	}
 	for rolls := 0; ; {
 		res, err := inOrder(ctx, run, steps)
-		if errors.Is(err, awaitheight.ErrHaltHeightUnset) && rolls < haltHeightRolls {
+		if errors.Is(err, upgrade.ErrHaltHeightUnset) && rolls < haltHeightRolls {
 			rolls++
 			// As a resumed roll, it restarts only the validators that lack the setting.
 			if res, err = operate(ctx, run.For(operation.Roll, 0, run.Common.Reason, true), Chains[operation.Roll]); err != nil {

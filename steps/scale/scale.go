@@ -11,21 +11,11 @@ package scale
 
 import (
 	"context"
-	"fmt"
-	"slices"
-	"strings"
-	"time"
 
-	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/operation"
-	"github.com/rollcall-dev/rollcall/internal/plan"
-	"github.com/rollcall-dev/rollcall/internal/roster"
-	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/membership"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
-	"github.com/rollcall-dev/rollcall/steps/internal/transition"
 )
 
 // Config of the step.
@@ -36,206 +26,13 @@ type Config struct {
 }
 
 // Step is scale.
-var Step = step.New("scale", "set the number of validator pods, if that is safe", scale, step.UnderLock("nothing is scaled"))
+var Step = step.New("scale", "set the number of validator pods, if that is safe", run, step.UnderLock("nothing is scaled"))
 
-func scale(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
-	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
-	if err != nil {
-		return step.Result{}, err
-	}
-	from := c.Running()
-	if err := direction(s, c); err != nil {
-		return step.Result{}, err
-	}
-	if c.Units.Foreign() {
-		return step.Result{Message: "the validators' pods are managed by another tool"}, nil
-	}
-	pods := c.Units.After(s.Wanted)
-	if s.Part() == operation.ScaleUp { // who leaves, leaves later
-		pods = pods.And(c.Units.Asked())
-	}
-	if err := mayStop(c, pods); err != nil {
-		if !s.Idle(ctx, c) {
-			return step.Result{}, err
-		}
-		if c, err = s.Take(ctx, census.Options{Wanted: s.Wanted, Next: true}); err == nil {
-			err = mayStop(c, pods)
-		}
-		if err != nil {
-			return step.Result{}, err
-		}
-	}
-	if c, err = untilMayStart(ctx, s, c, pods, cfg.SilenceTimeout); err != nil {
-		return step.Result{}, err
-	}
-	changed, err := run(ctx, s, c, pods)
-	if err != nil {
-		return step.Result{}, err
-	}
-	if !changed {
-		return step.Result{Message: fmt.Sprintf("already scaled to %d pods", len(pods))}, nil
-	}
-	msg := fmt.Sprintf("StatefulSet %s scaled from %d to %d at height %d", s.Network.Spec.Workload.StatefulSet, from, len(s.Wanted), c.Height)
-	if s.Order.Named() {
-		msg = fmt.Sprintf("scaled to %d validator pods at height %d, from %d", len(pods), c.Height, from)
-	}
-	s.Event(ctx, network.Normal, "Scaled", msg)
-	if s.Part() == operation.ScaleUp {
-		err = transition.FinishOnceRunning(ctx, s, cfg.Patience)
-	}
-	return step.Result{Message: msg}, err
+func run(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
+	return membership.Scale(ctx, s, operations.Finishers, c.Patience, c.SilenceTimeout)
 }
 
-// direction checks that the number of pods has not moved past the desired count since the plan.
-func direction(s *step.Session, c *census.Census) error {
-	err := plan.Direction(string(s.Part()), c, s.Wanted)
-	switch {
-	case err == nil || s.Part() == s.Common.Operation:
-		return err
-	case s.Part() == operation.ScaleUp: // a later step of the replacement stops the surplus pods
-		return nil
-	}
-	return fault.New(fault.Config, "%s needs %d running validators, but only %d are running", s.Common.Operation, len(s.Wanted), c.Running()).
-		Hint("start the missing pods: kubectl rollcall scale %d", len(s.Wanted))
-}
-
-// Start starts the pods of the wanted validators that have none, by the same rules, and stops
-// nobody.
+// Start starts the missing pods of the desired validators by the same rules, and stops no pod.
 func Start(ctx context.Context, s *step.Session, limit step.Limit) error {
-	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
-	if err != nil {
-		return err
-	}
-	pods := c.Units.After(s.Wanted).And(c.Units.Asked())
-	if c, err = untilMayStart(ctx, s, c, pods, limit); err != nil {
-		return err
-	}
-	_, err = run(ctx, s, c, pods)
-	return err
-}
-
-// run starts and stops pods. An upgrade may have been staged since the plan, so it checks that again.
-func run(ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals) (changed bool, err error) {
-	n, err := s.Store.Get(ctx)
-	if err != nil {
-		return false, err
-	}
-	if err := plan.RefuseCopy(n, c.Units, pods); err != nil {
-		return false, err
-	}
-	return s.Workload.Run(ctx, pods, s.Change())
-}
-
-// mayStop refuses to take away a pod that consensus still counts on.
-func mayStop(c *census.Census, pods roster.Ordinals) error {
-	var in, staked []string
-	for _, v := range c.Validators {
-		if pods.Has(v.Ordinal) || !c.Units.Each[v.Ordinal].Asked {
-			continue
-		}
-		switch s := v.Record.Status; {
-		case v.Member != nil:
-			in = append(in, fmt.Sprintf("%s (power %d)", c.Title(v.Ordinal), v.Member.Power))
-		case s == chain.Bonded || s == chain.Waiting: // may be in the set with the next block
-			staked = append(staked, fmt.Sprintf("%s (%s)", c.Title(v.Ordinal), s))
-		}
-	}
-	if len(in) == 0 && len(staked) == 0 {
-		return nil
-	}
-	why := "they are still in the consensus set: " + strings.Join(in, ", ")
-	if len(in) == 0 {
-		why = "they are still staked: " + strings.Join(staked, ", ")
-	}
-	return fault.New(fault.Refused, "cannot stop validator pods at height %d, because %s; %s", c.Height, why, c.Power).
-		Hint("unstake them first with a scale-down: kubectl rollcall scale N")
-}
-
-// untilMayStart waits until the new pods may start and returns the census that
-// shows it. A validator that has just left needs 20 blocks for that.
-func untilMayStart(ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals, limit step.Limit) (*census.Census, error) {
-	seen, first := sightings{gone: map[int]int64{}}, c.Height
-	err := s.WaitBlocks(ctx, "the double-sign check of new pods", limit, time.Second, func(ctx context.Context, pulse *step.Pulse) (_ bool, waiting string, err error) {
-		if c == nil {
-			if c, err = s.Take(ctx, census.Options{Wanted: s.Wanted}); err != nil {
-				return false, "", err
-			}
-		}
-		seen.grew = c.Height > first || pulse.Blocks() > 0
-		seen.halted = pulse.HaltSuspected()
-		if waiting, err = mayStart(ctx, s, c, pods, seen); waiting == "" && err == nil {
-			return true, "", nil
-		}
-		c = nil // look again
-		return false, waiting, err
-	})
-	return c, err
-}
-
-// sightings are what several looks at the chain have shown.
-type sightings struct {
-	grew   bool // a block came since the first look
-	halted bool
-	// gone is the height at which a validator was first seen without a pod.
-	gone map[int]int64
-}
-
-// toSilence is how many blocks are left until a signature is plan.Silence old.
-func toSilence(signed, now int64) int { return int(signed + plan.Silence - now) }
-
-// mayStart refuses to start a second process for a key that signs elsewhere, and
-// says what a validator whose own pod has gone must wait for; empty when nothing.
-// On a halted chain no key signs: its validators must come back for it to go on.
-func mayStart(ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals, seen sightings) (waiting string, err error) {
-	var fresh []census.Validator
-	for _, v := range c.Validators {
-		if v.Elsewhere() && network.Entry(s.Network, v.Ordinal).RemoteSigner {
-			continue // its pod gets no key, and another network signs with that one
-		}
-		if pods.Has(v.Ordinal) && !c.Units.Each[v.Ordinal].Asked {
-			if v.Pod != nil {
-				return fmt.Sprintf("the old pod of %s to terminate, so that no second process starts with its key", c.Title(v.Ordinal)), nil
-			}
-			if seen.gone[v.Ordinal] == 0 {
-				seen.gone[v.Ordinal] = c.Height
-			}
-			fresh = append(fresh, v)
-		}
-	}
-	if len(fresh) == 0 {
-		return "", nil
-	}
-	if len(c.Commits) == 0 {
-		return "", fault.New(fault.Transient, "the chain has no commit yet to check for signatures").Hint("run the command again after the chain has produced a few blocks")
-	}
-	to := c.Commits[len(c.Commits)-1].Height
-	commits, err := s.Recent(ctx, c, to, plan.Silence)
-	if err != nil {
-		return "", err
-	}
-	if n := int64(len(commits)); n < min(plan.Silence, to) && !seen.halted {
-		return fmt.Sprintf("%d blocks to check for signatures: the nodes have %d, starting at height %d%s", plan.Silence, n, to-n+1, c.Takes(int(plan.Silence-n))), nil
-	}
-	for _, v := range fresh {
-		title := c.Title(v.Ordinal)
-		for _, k := range slices.Backward(commits) {
-			if !k.Voted(v.Identity.Address) {
-				continue
-			}
-			switch gone := seen.gone[v.Ordinal]; {
-			case v.Member == nil: // it signed while it was in the set, and can't any more
-				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d%s", title, plan.Silence, k.Height, to, c.Takes(toSilence(k.Height, to))), nil
-			case seen.halted:
-			case !seen.grew:
-				return fmt.Sprintf("a block after height %d; without one, the chain is halted and %s may start", c.Height, title), nil
-			case k.Height <= gone+plan.MaxLate: // while its own pod still ran
-				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d; its pod has been gone since block %d%s", title, plan.Silence, k.Height, to, gone, c.Takes(toSilence(k.Height, to))), nil
-			default:
-				return "", fault.New(fault.Refused, "the key %s of %s signed block %d, although %s is not running here: starting it would double-sign",
-					v.Identity.Address, title, k.Height, title).
-					Hint("stop the other process that uses the key, wait %d blocks, and run the command again", plan.Silence)
-			}
-		}
-	}
-	return "", nil
+	return membership.StartPods(ctx, s, limit)
 }

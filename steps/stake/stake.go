@@ -28,9 +28,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/membership"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
-	"github.com/rollcall-dev/rollcall/steps/waitready"
 )
 
 // Config of the step.
@@ -115,7 +115,7 @@ func (q *queue) failures() error {
 
 // await waits until more nodes have arrived.
 func (q *queue) await(ctx context.Context, s *step.Session, p readiness.Patience) error {
-	late, err := waitready.Await(ctx, s, p, q.starting)
+	late, err := membership.Await(ctx, s, p, q.starting)
 	q.arrived(late)
 	return err
 }

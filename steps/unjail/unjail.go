@@ -12,18 +12,9 @@ package unjail
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"time"
 
-	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/keys"
-	"github.com/rollcall-dev/rollcall/internal/plan"
-	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/staking"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/unjail"
 )
 
 // Config of the step.
@@ -32,110 +23,17 @@ type Config struct {
 	Limits
 }
 
-// Limits bound the waits of an unjailing.
-type Limits struct {
-	JoinTimeout   step.Limit `split_words:"true" default:"20 blocks, at least 2m" desc:"how long to wait for the validator to join the consensus set and sign"`
-	SettleTimeout step.Limit `split_words:"true" default:"5 blocks, at least 30s" desc:"how long to wait for a synced node and enough signing voting power before refusing to unjail"`
-}
-
 // Step is unjail.
-var Step = step.New("unjail", "unjail a validator whose node is synced, and verify that it signs again", unjail, step.UnderLock("nothing is unjailed"))
+var Step = step.New("unjail", "unjail a validator whose node is synced, and verify that it signs again", run, step.UnderLock("nothing is unjailed"))
 
-func unjail(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	p, err := plan.Recorded(s.Network.Status.LastOperation)
-	if err != nil || len(p.Changes) == 0 {
-		return step.Result{Message: "the plan has no validator to unjail"}, err
-	}
-	message, err := Validator(ctx, s, p.Subject(s.Order), c.Limits)
-	return step.Result{Message: message}, err
+func run(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
+	return unjail.Run(ctx, s, c.Limits)
 }
+
+// Limits bound the waits of an unjailing.
+type Limits = unjail.Limits
 
 // Validator unjails a validator if it is jailed, and waits until it signs. It returns a summary.
 func Validator(ctx context.Context, s *step.Session, ordinal int, limits Limits) (message string, err error) {
-	var before *census.Census
-	batch, err := staking.NextBatch(ctx, s, limits.JoinTimeout, limits.SettleTimeout, func(c *census.Census) (staking.Pick, error) {
-		before = c
-		return pick(c, ordinal), nil
-	})
-	if err != nil {
-		return "", err
-	}
-	message = s.Order.Title(ordinal) + " is not jailed"
-	if len(batch) > 0 {
-		_, failed, err := staking.SendBatch(ctx, s, batch, staking.Move{
-			Reason: "Unjailed", Done: "unjailed", Note: staking.NoteJoined,
-			Send: func(ctx context.Context, x *staking.Sender, v census.Validator, k keys.Validator) (chain.Receipt, error) {
-				return x.Unjail(ctx, k, plan.Displacing(before, v.Record.Power))
-			},
-		})
-		if err := errors.Join(fault.ByOrdinal(failed), err); err != nil {
-			return "", err
-		}
-		message = s.Order.Title(ordinal) + " is unjailed"
-	}
-	proof, err := prove(ctx, s, ordinal, before.Height, limits.JoinTimeout)
-	if err != nil {
-		return "", err
-	}
-	message += ", and " + proof
-	s.Event(ctx, network.Normal, "Verified", message)
-	return message, nil
-}
-
-func pick(c *census.Census, ordinal int) staking.Pick {
-	v := c.Get(ordinal)
-	// A node that fell behind before the jailing still reports its validator as bonded.
-	synced, _ := c.Synced(v)
-	outdated := v.Record.Status == chain.Bonded && v.Member == nil && !synced
-	if v.Record.Status != chain.Jailed && !outdated {
-		return staking.Pick{}
-	}
-	p := staking.Pick{Left: []census.Validator{*v}, May: 1, WaitFor: fault.Several(staking.Moving(c)), Refusal: plan.RefuseUnsynced(c, v)}
-	if p.Refusal == nil && !c.Power.MayStake(v.Record.Power) {
-		p.Refusal = plan.RefuseStake(c.Power, v.Record.Power, ordinal, c)
-	}
-	return p
-}
-
-// effectBlocks is more blocks than any node needs to show the effect of an included transaction.
-const effectBlocks = 4
-
-// prove waits until the validator has signed enough blocks in a row above a height.
-func prove(ctx context.Context, s *step.Session, ordinal int, above int64, limit step.Limit) (proof string, err error) {
-	need, title := min(int(s.Network.Spec.Safety.SignedBlocks), census.Window), s.Order.Title(ordinal)
-	var first int64
-	var outside error
-	err = s.WaitBlocks(ctx, "signatures of "+title, limit, 2*time.Second, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
-		c, err := s.Take(ctx, census.Options{Wanted: s.Wanted, Subjects: []int{ordinal}, Next: pulse.Idle()})
-		if err != nil {
-			return false, "", err
-		}
-		if first == 0 {
-			first = c.Height
-		}
-		v := c.Get(ordinal)
-		signed := c.SignedSince(v.Identity.Address, above)
-		switch synced, _ := c.Synced(v); {
-		case v.Record.Status != chain.Bonded && c.Height >= first+effectBlocks:
-			outside = refuseOutside(c, v)
-			return true, "", nil
-		case v.Record.Status != chain.Bonded || v.Member == nil:
-			return false, fmt.Sprintf("%s to join the consensus set (%s)", title, v.Record.Status), nil
-		case signed < need && c.Next && synced:
-			proof = "is in the set of the next block; the chain produces blocks only for transactions"
-			return true, "", nil
-		}
-		proof = fmt.Sprintf("signed %d blocks in a row up to height %d", need, c.Height-1)
-		return signed >= need, fmt.Sprintf("%d blocks in a row (%d so far)", need, signed), nil
-	})
-	return proof, errors.Join(s.AskForSigners(err, []int{ordinal}), outside)
-}
-
-func refuseOutside(c *census.Census, v *census.Validator) error {
-	if v.Record.Status == chain.Waiting {
-		return fault.New(fault.TimedOut, "%s is no longer jailed, but does not sign", c.Title(v.Ordinal)).
-			Because("its voting power of %d is too low for the full active set", v.Record.Power).
-			Hint("keep the node running; the validator joins as soon as it has enough delegations")
-	}
-	return fault.New(fault.TimedOut, "%s is %s, and cannot join the consensus set", c.Title(v.Ordinal), v.Record.Status).Hint("find the cause: kubectl rollcall doctor")
+	return unjail.Validator(ctx, s, ordinal, limits)
 }

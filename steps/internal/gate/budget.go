@@ -1,0 +1,30 @@
+package gate
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// JailBudget is MayMiss for the decision to silence a validator. If the validator signs and the
+// nodes do not answer, it returns a fault.Transient. The result is negative for a chain that does
+// not jail or rejects the query, and for a validator that is silent already.
+func JailBudget(ctx context.Context, s *step.Session, c *census.Census, v *census.Validator) (int64, error) {
+	a, ok := s.Adapter.(chain.Jailer)
+	if !ok || v == nil || v.Member == nil {
+		return -1, nil
+	}
+	blocks, err := a.MayMiss(ctx, v.Identity)
+	switch unanswered := chain.Elsewhere(err) || fault.Is(err, fault.TimedOut); {
+	case err == nil:
+		return blocks, nil
+	case unanswered && c.Alive(v.Identity.Address):
+		return -1, fault.New(fault.Transient, "the number of blocks that %s may miss is unknown", c.Title(v.Ordinal)).Because("%w", err).
+			Hint("check the nodes with kubectl rollcall doctor, and run again")
+	}
+	s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(v.Ordinal), "error", step.Line(err))
+	return -1, nil
+}

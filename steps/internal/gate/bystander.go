@@ -1,0 +1,120 @@
+package gate
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// A pod that is lost while a shared StatefulSet has OnDelete comes back with the template that
+// another validator is trying. Its validator is a bystander of that trial.
+
+// extendTrial gives a transition to the validators in the consensus set that have become bystanders
+// of a batch, so that they are proven or rolled back before their own deadline. It returns them.
+func (g *Gate) extendTrial(ctx context.Context, c *census.Census, batch roster.Ordinals) (roster.Ordinals, error) {
+	trial := g.trial(batch)
+	if trial == nil || control.Disabled("extend-trial") {
+		return nil, nil
+	}
+	began := c.Taken.Add(-time.Duration(c.Height-trial.Height+1) * c.Interval)
+	found := map[int]*v1alpha1.Transition{}
+	for _, o := range g.s.Wanted {
+		unit := c.Units.Each[o]
+		if unit.Revision != trial.ToRevision || g.Pending(o) != nil || !neverSigned(c, o) || unit.Pod.CreationTimestamp.Time.Before(began) {
+			continue
+		}
+		found[o] = joining(trial)
+		if blocks := MayMiss(ctx, g.s, c.Get(o)); blocks >= 0 {
+			found[o].JailHeight = c.Height + blocks
+		}
+	}
+	if len(found) == 0 {
+		return nil, nil
+	}
+	return slices.Sorted(maps.Keys(found)), g.Begin(ctx, found)
+}
+
+// trial returns the transition of a batch that tries a new revision, or nil.
+func (g *Gate) trial(batch roster.Ordinals) *v1alpha1.Transition {
+	for _, o := range batch {
+		if t := g.Pending(o); RestartsOnly(t) && Revertible(t) {
+			return t
+		}
+	}
+	return nil
+}
+
+// mayHaveHalted reports whether a trial may itself be why the chain is halted: it has reached
+// bystanders, or it includes several validators and no pod that is down explains the halt.
+func (g *Gate) mayHaveHalted(ctx context.Context, batch roster.Ordinals) (bool, error) {
+	if g.trial(batch) == nil {
+		return false, nil
+	}
+	spread, err := g.bystanders(ctx, batch)
+	if err != nil || len(spread) > 0 || slices.ContainsFunc(batch, g.joined) {
+		return err == nil, err
+	}
+	u, err := g.Units(ctx)
+	return err == nil && len(batch) > 1 && !slices.ContainsFunc(g.s.Wanted, func(o int) bool { return !workload.Ready(u.Each[o].Pod) }), err
+}
+
+// joined reports whether a validator is on trial as a bystander, for which no pod was deleted.
+func (g *Gate) joined(ordinal int) bool {
+	t := g.Pending(ordinal)
+	return RestartsOnly(t) && Revertible(t) && t.Pod == ""
+}
+
+// joining returns the transition of a trial's bystander.
+func joining(trial *v1alpha1.Transition) *v1alpha1.Transition {
+	return &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: trial.Height, FromRevision: trial.FromRevision, ToRevision: trial.ToRevision}
+}
+
+// bystanders returns the validators that got a failed trial's revision without a transition, and do
+// not sign with it.
+func (g *Gate) bystanders(ctx context.Context, failed roster.Ordinals) (found roster.Ordinals, err error) {
+	trial := g.trial(failed)
+	if trial == nil {
+		return nil, nil
+	}
+	u, err := g.Units(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c, _ := g.Census(ctx) // without a census, only readiness is evidence
+	for _, o := range g.s.Wanted {
+		unit := u.Each[o]
+		if unit.Revision == trial.ToRevision && g.Pending(o) == nil && (!workload.Ready(unit.Pod) || neverSigned(c, o)) {
+			found = append(found, o)
+		}
+	}
+	return found, nil
+}
+
+// neverSigned reports whether a validator in the consensus set has not signed since its process started.
+func neverSigned(c *census.Census, ordinal int) bool {
+	if c == nil || control.Disabled("silent-bystander") {
+		return false
+	}
+	v := c.Get(ordinal)
+	return v != nil && v.Member != nil && v.Pod != nil && !c.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
+}
+
+// adoptBystanders gives the bystanders of a failed trial a transition, so that they are rolled back with it.
+func (g *Gate) adoptBystanders(ctx context.Context, failed roster.Ordinals) (roster.Ordinals, error) {
+	found, err := g.bystanders(ctx, failed)
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	all := map[int]*v1alpha1.Transition{}
+	for _, o := range found {
+		all[o] = joining(g.trial(failed))
+	}
+	return found, g.Begin(ctx, all)
+}

@@ -1,0 +1,195 @@
+// Package gate restarts validators in a way that any later run can finish.
+//
+// Every pod deletion passes the Gate. Before the deletion the validator's roster entry records a
+// transition with the intended revision and key. Only proof or a rollback removes it. A transition
+// that needs a user is marked as stalled, with the command to run.
+//
+// The gate has the rules that all operations share. Each operation's own rules are in its package
+// under steps/internal/operations.
+package gate
+
+import (
+	"context"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+)
+
+// Gate carries out the transitions of a run that holds the lock.
+type Gate struct {
+	s        *step.Session
+	Patience readiness.Patience
+	// Inherited is true for transitions of an earlier run. No user follows them, so the gate
+	// does not wait for a user's action or for a halted chain.
+	Inherited bool
+	// Gap is the longest time between two blocks that the gate has seen.
+	Gap time.Duration
+	// Last is the latest census; nil before the first.
+	Last *census.Census
+
+	permits     map[int]time.Time // by ordinal: the time of the facts that allow the deletion of its pod
+	links       reconnector
+	slowest     time.Duration   // the longest outage of a proven restart, if it exceeded the expected one
+	late        time.Duration   // how much longer than decisionLife the API server has needed
+	unscheduled roster.Ordinals // whose pods had no Kubernetes node at the last poll of a proof
+}
+
+// New returns the gate for a run's own transitions.
+func New(s *step.Session, p readiness.Patience) *Gate { return &Gate{s: s, Patience: p} }
+
+// Census takes a census in which the subjects' own nodes are no witnesses.
+func (g *Gate) Census(ctx context.Context, subjects ...int) (*census.Census, error) {
+	c, err := g.s.Take(ctx, census.Options{Wanted: g.s.Wanted, Subjects: subjects})
+	if err != nil {
+		return nil, err
+	}
+	g.Last = c
+	for i := 1; i < len(c.Commits); i++ {
+		g.Gap = max(g.Gap, c.Commits[i].Time.Sub(c.Commits[i-1].Time))
+	}
+	return c, nil
+}
+
+// Record changes the status under the run's token.
+func (g *Gate) Record(ctx context.Context, change func(*v1alpha1.ValidatorNetwork)) error {
+	n, err := g.s.Store.UpdateStatus(ctx, g.s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		change(n)
+		return true
+	})
+	if err == nil {
+		g.s.Network = n
+	}
+	return err
+}
+
+// Begin records transitions, and replaces any that the validators had.
+func (g *Gate) Begin(ctx context.Context, all map[int]*v1alpha1.Transition) error {
+	err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		for o, t := range all {
+			network.SetTransition(n, o, t)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for o := range all {
+		if g.Pending(o) == nil { // the API server prunes unknown fields
+			return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.roster.transition, so an interrupted restart could not be finished").
+				Hint("update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -")
+		}
+	}
+	return nil
+}
+
+// Pending returns a copy of a validator's transition; nil if it has none.
+func (g *Gate) Pending(ordinal int) *v1alpha1.Transition {
+	return network.Transition(g.s.Network, ordinal)
+}
+
+// Edit changes the pending transitions of validators.
+func (g *Gate) Edit(ctx context.Context, ordinals roster.Ordinals, change func(*v1alpha1.Transition)) error {
+	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		for _, o := range ordinals {
+			if t := network.Transition(n, o); t != nil {
+				change(t)
+				network.SetTransition(n, o, t)
+			}
+		}
+	})
+}
+
+// Stall records that transitions need a user, and returns the cause.
+func (g *Gate) Stall(ctx context.Context, ordinals roster.Ordinals, cause error) error {
+	if len(ordinals) == 0 {
+		return cause
+	}
+	if err := g.Edit(ctx, ordinals, func(t *v1alpha1.Transition) { t.Stalled = step.Line(cause) }); err != nil {
+		return err
+	}
+	return cause
+}
+
+// Drop removes a transition that had no effect.
+func (g *Gate) Drop(ctx context.Context, ordinal int) error {
+	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetTransition(n, ordinal, nil) })
+}
+
+// Units lists the workloads once the controller has observed every StatefulSet's spec.
+func (g *Gate) Units(ctx context.Context) (u *workload.Units, err error) {
+	err = g.s.Wait(ctx, "the StatefulSet controller", time.Minute, 100*time.Millisecond, func(ctx context.Context) (_ bool, _ string, err error) {
+		u, err = g.s.Workload.List(ctx)
+		return err == nil && !u.Unobserved(), "the revisions of the current spec", err
+	})
+	return u, err
+}
+
+// Pause stops Kubernetes from restarting the network's validators when a template changes.
+func (g *Gate) Pause(ctx context.Context) (*workload.Units, error) {
+	u, err := g.Units(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var open roster.Ordinals
+	for _, o := range u.Asked() {
+		unit := u.Each[o]
+		if (g.s.Wanted.Has(o) || network.Entry(g.s.Network, o) != nil) && !unit.Paused || unit.Override == workload.OverrideRestart || unit.Unpinnable {
+			open = append(open, o)
+		}
+	}
+	if len(open) == 0 {
+		return u, nil
+	}
+	if err := g.s.Workload.Pause(ctx, open, g.s.Change()); err != nil {
+		return nil, err
+	}
+	return g.Units(ctx)
+}
+
+// Settle leaves each StatefulSet with the strategy under which a lost pod keeps its revision.
+func (g *Gate) Settle(ctx context.Context) error {
+	u, err := g.Pause(ctx)
+	if err != nil {
+		return err
+	}
+	return g.s.Workload.Pin(ctx, plan.Unpinned(g.s.Network, u), g.s.Change())
+}
+
+// Delete deletes pods whose replacement is on record. No other function deletes a validator's pod.
+func (g *Gate) Delete(ctx context.Context, pods []workload.Replacement) error {
+	return g.s.Workload.Recreate(ctx, pods, g.s.Change())
+}
+
+// recreateBefore deletes the pods that the validators' transitions replace, if they still exist.
+// From the deadline on it deletes no pod, and returns workload.ErrLate.
+func (g *Gate) recreateBefore(ctx context.Context, ordinals roster.Ordinals, deadline time.Time) error {
+	u, err := g.Pause(ctx)
+	if err != nil {
+		return err
+	}
+	var pods []workload.Replacement
+	for _, o := range ordinals {
+		t, unit := g.Pending(o), u.Each[o]
+		if !Untouched(unit, t) {
+			continue
+		}
+		revision := t.ToRevision
+		if t.Kind != v1alpha1.TransitionRestart && !unit.CanCreate(revision) {
+			revision = unit.Next // the pod is of no use as it is
+		}
+		pods = append(pods, workload.Replacement{Pod: unit.Pod, Revision: revision, GraceSeconds: g.graceSeconds(unit.Pod, t), Deadline: deadline})
+	}
+	return g.Delete(ctx, pods)
+}
+
+// Untouched reports whether the pod that a transition replaces has not been deleted.
+func Untouched(u workload.Unit, t *v1alpha1.Transition) bool {
+	return u.Pod != nil && string(u.Pod.UID) == t.Pod && u.Pod.DeletionTimestamp == nil
+}

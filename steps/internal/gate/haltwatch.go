@@ -1,0 +1,55 @@
+package gate
+
+import (
+	"context"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+const (
+	// diagnoseEvery is how often a wait on a halted chain repeats the diagnosis.
+	diagnoseEvery = 20 * time.Second
+	// haltPatience is how long a run keeps the lock on a halted chain while it has nothing to wait for
+	// but blocks. A node that was lost may return in that time, and the remedy needs the lock.
+	haltPatience = 2 * time.Minute
+)
+
+// haltWatch follows the halts of a chain during one wait.
+type haltWatch struct {
+	diagnosis *census.Diagnosis // nil unless the chain is halted for a known cause
+	diagnosed time.Time
+	idle      time.Time // since when the run has only waited for the halted chain
+}
+
+// follow returns the cause of a halt for the progress log, and whether the run should give up. busy
+// is true while the run's own work may still end the halt.
+func (w *haltWatch) follow(ctx context.Context, g *Gate, halted, busy bool) (cause string, overdue bool) {
+	if !halted {
+		*w = haltWatch{}
+		return "", false
+	}
+	if busy || w.idle.IsZero() {
+		w.idle = time.Now()
+	}
+	if time.Since(w.diagnosed) > diagnoseEvery {
+		w.diagnosis, w.diagnosed = nil, time.Now()
+		if d, err := g.s.Diagnose(ctx); err == nil && d.Cause != census.CauseUnknown {
+			w.diagnosis = d
+		}
+	}
+	cause = "the chain is halted"
+	if w.diagnosis != nil {
+		cause += ": " + w.diagnosis.Message
+	}
+	return cause, time.Since(w.idle) > haltPatience
+}
+
+// explain adds the cause of the halt and its remedy to the error of a wait.
+func (w *haltWatch) explain(err *fault.Error) error {
+	if w.diagnosis == nil {
+		return err.Hint("find the cause with: kubectl rollcall doctor")
+	}
+	return err.Because("%s", w.diagnosis.Message).Hint("%s", w.diagnosis.Next())
+}

@@ -1,0 +1,184 @@
+package gate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// Start returns a transition of a kind that replaces a validator's pod and keeps its revision.
+func Start(kind v1alpha1.TransitionKind, height int64, u workload.Unit) *v1alpha1.Transition {
+	t := &v1alpha1.Transition{Kind: kind, Height: height, FromRevision: u.Revision, ToRevision: u.Revision}
+	if u.Pod != nil {
+		t.Pod = string(u.Pod.UID)
+	}
+	return t
+}
+
+// PlanRestart returns the transition that restarts a validator, with the pod template if fresh.
+// It refuses a restart whose revision or key is not the intended one, or whose pod could not return.
+func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, fresh bool, planned chain.Upgrade) (*v1alpha1.Transition, error) {
+	unit := c.Units.Each[v.Ordinal]
+	t := Start(v1alpha1.TransitionRestart, c.Height, unit)
+	switch {
+	case unit.Pod == nil && !unit.Asked:
+		return nil, fault.New(fault.Refused, "%s has no pod to restart, because it has not been started", c.Title(v.Ordinal)).
+			Hint("finish the scale-up first: kubectl rollcall scale %d", len(s.Wanted))
+	case unit.Pod == nil:
+		t.FromRevision, t.ToRevision = unit.Next, unit.Next
+	case fresh || control.Disabled("keep-revision") && unit.Old:
+		t.ToRevision = unit.Template
+	}
+	if err := RefuseNoReturn(ctx, s, c.Units, v.Ordinal, t.ToRevision); err != nil {
+		return nil, err
+	}
+	if err := plan.RefuseRevision(s.Network, c.Units, v.Ordinal, t.ToRevision, planned); err != nil {
+		return nil, err
+	}
+	return t, IntendKey(ctx, s, c, v, t)
+}
+
+// IntendKey notes the key that the new pod gets from its Secret. The Secret of a validator in
+// consensus must agree with the roster: it may have been prepared for a handover or a rotation.
+func IntendKey(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
+	e := network.Entry(s.Network, v.Ordinal)
+	if v.Elsewhere() || e == nil || e.Address == "" || control.Disabled("restart-key") {
+		return nil
+	}
+	address, remote, err := SecretKey(ctx, s, v.Ordinal)
+	switch name := s.Order.Name(v.Ordinal); {
+	case err != nil && !v.Staked() && fault.Is(err, fault.Config):
+		return nil // a retired validator's keys may have been destroyed
+	case err != nil:
+		return err
+	case address != v.Identity.Address && v.Staked():
+		return fault.New(fault.Refused, "the Secret of %s holds consensus key %s, but the chain expects %s", c.Title(v.Ordinal), address, v.Identity.Address).
+			Hint("restore the key, or rotate it: kubectl rollcall rotate %s", name)
+	case remote == e.RemoteSigner, !v.Staked(), remote && v.Member == nil:
+	case remote:
+		return fault.New(fault.Refused, "the Secret of %s holds only the public key, so its next pod would not sign", c.Title(v.Ordinal)).
+			Hint("restore the private key, or finish the move: kubectl rollcall handover %s", name)
+	case !slices.Contains(s.Common.Names, name) || !Silent(ctx, s, c, address, plan.Silence):
+		return fault.New(fault.Refused, "the Secret of %s holds the private key of a remote signer, so its next pod could double-sign", c.Title(v.Ordinal)).
+			Hint("remove the private key; or stop the signer, wait for %d blocks without its signature, and run: kubectl rollcall roll %s", plan.Silence, name)
+	}
+	t.ToKey, t.RemoteSigner = address, remote
+	return nil
+}
+
+// IntendRecordedKey is IntendKey for a chain on which no census may be possible. The validator's
+// roster entry, which must exist, stands in for the census.
+func IntendRecordedKey(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, t *v1alpha1.Transition) error {
+	e := network.Entry(s.Network, ordinal)
+	v := census.Validator{Ordinal: ordinal, Identity: chain.Identity{Address: e.Address}, Record: chain.Record{Status: chain.Status(e.State)}}
+	if plan.InSet(*e) {
+		v.Member = &chain.Member{Address: e.Address, Power: e.Power}
+	}
+	return IntendKey(ctx, s, &census.Census{Units: u}, v, t)
+}
+
+// RefuseKeyRestart checks that a validator's pod can be restarted with the key in its Secret and
+// nothing else changed. planned is the chain's next upgrade.
+func RefuseKeyRestart(ctx context.Context, s *step.Session, c *census.Census, ordinal int, planned chain.Upgrade) error {
+	if unit := c.Units.Each[ordinal]; unit.Pod != nil {
+		if err := plan.RefuseRevision(s.Network, c.Units, ordinal, unit.Revision, planned); err != nil {
+			return err
+		}
+		if err := RefuseNoReturn(ctx, s, c.Units, ordinal, unit.Revision); err != nil {
+			return err
+		}
+	}
+	if control.Disabled("stale-key") {
+		return nil
+	}
+	return s.RefuseStaleKey(ctx, ordinal)
+}
+
+// SecretKey returns the consensus address in a validator's Secret, and whether the Secret holds
+// only the public key.
+func SecretKey(ctx context.Context, s *step.Session, ordinal int) (address string, remote bool, err error) {
+	ks, err := s.Keys(ctx, []int{ordinal})
+	if err != nil {
+		return "", false, err
+	}
+	id, err := s.Adapter.Identity(ks[ordinal])
+	return id.Address, ks[ordinal].Remote, err
+}
+
+// Silent reports whether a key voted for none of the last blocks, according to a node that has
+// all of them.
+func Silent(ctx context.Context, s *step.Session, c *census.Census, address string, blocks int) bool {
+	if len(s.Sources(c)) == 0 || len(c.Commits) == 0 {
+		return false
+	}
+	commits, err := s.Recent(ctx, c, c.Commits[len(c.Commits)-1].Height, blocks)
+	return err == nil && len(commits) == blocks && !slices.ContainsFunc(commits, func(k chain.Commit) bool { return k.Voted(address) })
+}
+
+// MayMiss returns how many more blocks a validator may miss before it is jailed; negative when
+// that is unknown.
+func MayMiss(ctx context.Context, s *step.Session, v *census.Validator) int64 {
+	a, ok := s.Adapter.(chain.Jailer)
+	if !ok || v == nil || v.Member == nil {
+		return -1
+	}
+	blocks, err := a.MayMiss(ctx, v.Identity)
+	if err != nil {
+		s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(v.Ordinal), "error", step.Line(err))
+		return -1
+	}
+	return blocks
+}
+
+// CheckJailRisk sets the height at which the chain would jail a restarted validator, and refuses
+// the restart of one that signs and cannot miss the blocks of a restart.
+func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
+	signs := c.Alive(v.Identity.Address)
+	// A pod is ready some blocks before its validator signs.
+	starting := v.Pod != nil && workload.Trouble(v.Pod) == "" && (!workload.Ready(v.Pod) || time.Since(workload.Started(v.Pod)) < g.restartTime())
+	// A synced node may have just recovered, and so may a ready pod that does not respond. A rollback
+	// would then save its validator.
+	synced, _ := c.Synced(&v)
+	recovering := (synced || v.NodeErr != nil && workload.Ready(v.Pod)) && Revertible(t) && !control.Disabled("recovering-deadline")
+	if !signs && !starting && !recovering {
+		return nil // the restart is its only chance, however long it takes
+	}
+	blocks, err := JailBudget(ctx, g.s, c, &v)
+	if err != nil {
+		return err
+	}
+	budget := time.Duration(blocks) * c.Interval
+	grace := plan.Grace(g.s.Network, v.Pod, budget)
+	outage := max(g.restartTime(), grace)
+	if blocks < 0 || !signs && !starting && budget < 2*outage {
+		return nil
+	}
+	need, what := outage, "a restart takes"
+	if Revertible(t) {
+		need, what = 2*outage, "a restart and its rollback take"
+	}
+	if signs && budget < need && !control.Disabled("restart-jail-risk") {
+		hint := "run the command again after the validator has signed more blocks"
+		switch {
+		case grace > g.restartTime():
+			hint = fmt.Sprintf("if the node stops well within its grace period of %s, set spec.safety.restartSeconds to the time of a restart; otherwise %s", grace, hint)
+		case outage == g.slowest:
+			hint = "an earlier restart of this run took that long; find out why, then run the command again"
+		}
+		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Interval), what, need.Round(time.Second)).
+			Hint("%s", hint)
+	}
+	t.JailHeight = c.Height + blocks
+	return refuseBlindTrial(c, v.Ordinal, t, blocks)
+}

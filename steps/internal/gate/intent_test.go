@@ -1,0 +1,123 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// jailer jails whoever misses more blocks than these.
+type jailer struct {
+	chain.Adapter
+	blocks int64
+	err    error
+}
+
+func (j jailer) MayMiss(context.Context, chain.Identity) (int64, error) { return j.blocks, j.err }
+
+func TestNoValidatorIsRestartedIntoJail(t *testing.T) {
+	t.Parallel()
+	const signs, silent = "A", "B"
+	for name, c := range map[string]struct {
+		adapter  chain.Adapter
+		who      string
+		pod      *corev1.Pod
+		refused  string
+		deadline int64 // blocks after which a validator that does not sign fails; 0 for never
+	}{
+		"may miss enough":              {adapter: jailer{blocks: 50}, who: signs, deadline: 28},
+		"may miss very many":           {adapter: jailer{blocks: 5000}, who: signs, deadline: 4978},
+		"may miss just enough":         {adapter: jailer{blocks: 15}, who: signs, deadline: 15},
+		"has missed too many of late":  {adapter: jailer{blocks: 9}, who: signs, refused: "a restart could get validator-0 jailed: it may miss only 9 blocks, about 9 s, and a restart takes up to 15s"},
+		"does not sign anyway":         {adapter: jailer{blocks: 9}, who: silent},
+		"was about to sign again":      {adapter: jailer{blocks: 50}, who: silent, pod: &corev1.Pod{}, deadline: 28},
+		"a chain that jails none":      {adapter: struct{ chain.Adapter }{}, who: signs},
+		"a chain that does not report": {adapter: jailer{err: errors.New("not found")}, who: signs},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := &step.Session{Log: slog.New(slog.DiscardHandler)}
+			s.Adapter = c.adapter
+			n := &v1alpha1.ValidatorNetwork{}
+			n.Spec.Workload.StatefulSet = "validator"
+			s.Network = n
+			g := &Gate{s: s}
+			k := &census.Census{Height: 10, Interval: time.Second, Units: &workload.Units{Order: roster.OrderOf(n)},
+				Commits: []chain.Commit{{Height: 9, Votes: map[string]chain.Vote{signs: chain.ForBlock, silent: chain.Absent}}}}
+			v := census.Validator{Identity: chain.Identity{Address: c.who}, Member: &chain.Member{Address: c.who, Power: 1}, Pod: c.pod}
+			restart := Start(v1alpha1.TransitionRestart, k.Height, workload.Unit{})
+			err := g.CheckJailRisk(t.Context(), k, v, restart)
+			if c.refused != "" {
+				require.True(t, fault.Is(err, fault.Refused))
+				require.ErrorContains(t, err, c.refused)
+				return
+			}
+			require.NoError(t, err)
+			after := func(blocks int64) bool {
+				return g.JailIsNear(&census.Census{Height: k.Height + blocks, Interval: time.Second}, &v, restart)
+			}
+			require.False(t, after(c.deadline))
+			require.Equal(t, c.deadline > 0, after(cmp.Or(c.deadline, 1e6)+1))
+			restart.ToRevision = "new"
+			require.Equal(t, c.deadline == 15, g.CheckJailRisk(t.Context(), k, v, restart) != nil, "a new template needs the blocks of two restarts")
+			require.Equal(t, c.deadline > 15, after(c.deadline), "a rollback needs a larger reserve")
+			restart.Kind = v1alpha1.TransitionRollback
+			require.False(t, after(1e6), "nothing follows a rollback")
+		})
+	}
+}
+
+func TestTheExpectedOutageFitsTheCluster(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		grace, configured, missedBefore int64 // seconds, which are blocks
+		preStop                         bool
+		refused                         string
+		shortened                       int64
+	}{
+		"a short grace period":                 {grace: 20},
+		"a usual grace period is shortened":    {grace: 60, shortened: 25},
+		"a long grace period":                  {grace: 300, refused: "a restart takes up to 5m0s"},
+		"a grace period for a hook":            {grace: 60, preStop: true, refused: "a restart takes up to 1m0s"},
+		"a long grace period that is not used": {grace: 300, configured: 30, shortened: 30},
+		"a slow cluster":                       {grace: 20, configured: 90, refused: "a restart takes up to 1m30s"},
+		"an earlier restart was slow":          {grace: 20, missedBefore: 55, refused: "a restart takes up to 55s"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := &step.Session{Log: slog.New(slog.DiscardHandler)}
+			s.Adapter, s.Network = jailer{blocks: 50}, &v1alpha1.ValidatorNetwork{}
+			s.Network.Spec.Safety.RestartSeconds = int32(c.configured)
+			k := &census.Census{Height: 100, Interval: time.Second, Units: &workload.Units{},
+				Commits: []chain.Commit{{Height: 99, Votes: map[string]chain.Vote{"A": chain.ForBlock}}}}
+			pod := &corev1.Pod{Spec: corev1.PodSpec{TerminationGracePeriodSeconds: &c.grace, Containers: []corev1.Container{{Name: "node"}}}}
+			if c.preStop {
+				pod.Spec.Containers[0].Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{}}
+			}
+			g, v := &Gate{s: s, Last: k}, census.Validator{Identity: chain.Identity{Address: "A"}, Member: &chain.Member{Address: "A", Power: 1}, Pod: pod}
+			g.noteOutage(k, &v, &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: 98 - c.missedBefore, JailHeight: 200, Pod: "earlier"})
+			restart := Start(v1alpha1.TransitionRestart, k.Height, workload.Unit{})
+			err := g.CheckJailRisk(t.Context(), k, v, restart)
+			if c.refused != "" {
+				require.ErrorContains(t, err, c.refused)
+				return
+			}
+			require.NoError(t, err)
+			require.Equal(t, c.shortened, g.graceSeconds(pod, restart))
+		})
+	}
+}

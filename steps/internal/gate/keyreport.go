@@ -1,0 +1,57 @@
+package gate
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// KeyState is what a pod reports about its private key.
+type KeyState int
+
+// The states of a key.
+const (
+	KeyUnknown KeyState = iota // it has not started yet
+	HasKey
+	NoKey // or it cannot report: then only the key's silence is evidence
+)
+
+// reportsKey reports whether a pod's node starts through rollcall-node.
+func reportsKey(p *corev1.Pod) bool {
+	return nodepod.Runs(workload.NodeContainer(p))
+}
+
+// KeyReport reads from rollcall-node's log which key it has loaded.
+func KeyReport(ctx context.Context, s *step.Session, p *corev1.Pod) KeyState {
+	if p == nil {
+		return KeyUnknown
+	}
+	if !reportsKey(p) {
+		return NoKey
+	}
+	log, err := workload.LogHead(ctx, s.Clients, p)
+	if errors.Is(err, workload.ErrNoLogs) {
+		s.Log.Warn("the key that the new pod loaded is not checked", "error", step.Line(err))
+		return NoKey
+	}
+	for line := range strings.Lines(log) {
+		var report struct {
+			RemoteSigner *bool `json:"remoteSigner"`
+		}
+		switch {
+		case json.Unmarshal([]byte(line), &report) != nil || report.RemoteSigner == nil:
+		case *report.RemoteSigner:
+			return NoKey
+		default:
+			return HasKey
+		}
+	}
+	return KeyUnknown
+}

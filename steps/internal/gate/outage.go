@@ -1,0 +1,68 @@
+package gate
+
+import (
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+)
+
+// restartTime is how long the restart of a node that stops promptly takes in this cluster.
+func (g *Gate) restartTime() time.Duration { return max(plan.RestartTime(g.s.Network), g.slowest) }
+
+// noteOutage learns from the blocks that a validator has missed, once its restart is proven.
+func (g *Gate) noteOutage(c *census.Census, v *census.Validator, t *v1alpha1.Transition) {
+	// Only the last commits are known, so the outage of an earlier run's restart cannot be measured.
+	if g.Inherited || v == nil || v.Member == nil || t.Kind != v1alpha1.TransitionRestart || t.JailHeight == 0 || t.Pod == "" || len(c.Commits) == 0 {
+		return
+	}
+	missed := c.Commits[len(c.Commits)-1].Height - int64(c.Streak(v.Identity.Address)) - t.Height
+	if took := time.Duration(missed) * c.Interval; took > g.restartTime() {
+		g.slowest = took
+		g.s.Log.Info("the next restarts are expected to take longer", "validator", g.s.ID(v.Ordinal), "missed", census.Blocks(int(missed), c.Interval))
+	}
+}
+
+// untilJail is the outage after which the chain jails the validator of a transition.
+func untilJail(c *census.Census, t *v1alpha1.Transition) time.Duration {
+	return time.Duration(t.JailHeight-t.Height) * c.Interval
+}
+
+// graceSeconds returns the grace period for the deletion of a transition's pod; 0 for the pod's own.
+func (g *Gate) graceSeconds(p *corev1.Pod, t *v1alpha1.Transition) int64 {
+	if t.JailHeight == 0 || g.Last == nil || g.Last.Interval <= 0 {
+		return 0
+	}
+	if grace := plan.Grace(g.s.Network, p, untilJail(g.Last, t)); grace < plan.OwnGrace(p) {
+		return int64(grace / time.Second)
+	}
+	return 0
+}
+
+// JailIsNear reports whether a validator has missed so many blocks that only the time for a
+// rollback is left. It always gets the time of one restart.
+func (g *Gate) JailIsNear(c *census.Census, v *census.Validator, t *v1alpha1.Transition) bool {
+	if t.JailHeight == 0 || t.Kind == v1alpha1.TransitionRollback || v == nil || c.Interval <= 0 || c.Streak(v.Identity.Address) > 0 {
+		return false
+	}
+	outage := g.RestartBlocks(c)
+	grace := int64(plan.Grace(g.s.Network, v.Pod, untilJail(c, t)) / c.Interval)
+	reserve := outage * 3 / 2
+	if Revertible(t) { // a rollback on a busy node takes several times as long
+		reserve = max(reserve, grace, min(4*outage, (t.JailHeight-t.Height)/2))
+	}
+	return c.Height > max(t.Height+max(outage, grace), t.JailHeight-reserve) && !control.Disabled("jail-deadline")
+}
+
+// minOutageBlocks is what a restart costs on a slow chain: a census lags the head, and a node
+// joins consensus only at a block boundary.
+const minOutageBlocks = 4
+
+// RestartBlocks is how many blocks a restart is expected to cost.
+func (g *Gate) RestartBlocks(c *census.Census) int64 {
+	return max(minOutageBlocks, int64(g.restartTime()/c.Interval))
+}

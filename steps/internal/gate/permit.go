@@ -1,0 +1,155 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// This file decides when a pod may be stopped: only on facts that are at most decisionLife old.
+
+// decisionLife is how long after its checks a pod may be deleted.
+const decisionLife = 15 * time.Second
+
+// spareLimit bounds the wait until the chain can spare a validator.
+var spareLimit = step.Limit{Blocks: 10, Floor: time.Minute}
+
+// Decide takes the census for a decision to stop a pod, which includes the nodes' connections.
+func (g *Gate) Decide(ctx context.Context, subjects ...int) (*census.Census, error) {
+	c, err := g.Census(ctx, subjects...)
+	if err == nil {
+		g.s.ReadMesh(ctx, c)
+		g.links.noteSigning(c)
+	}
+	return c, err
+}
+
+// deadline returns when facts from a time become too old for a deletion; zero for never.
+func (g *Gate) deadline(facts time.Time) time.Time {
+	if control.Disabled("outdated-restart") {
+		return time.Time{}
+	}
+	return facts.Add(decisionLife + g.late)
+}
+
+// wasLate reports whether a deletion has missed its deadline, and then allows more time for the next
+// one: a cluster that is always this slow must not prevent every restart.
+func (g *Gate) wasLate(err error) bool {
+	late := errors.Is(err, workload.ErrLate)
+	if late {
+		g.late += decisionLife
+	}
+	return late
+}
+
+// Recreate deletes the pods that the validators' transitions replace, if they still exist. It first
+// waits until the chain can spare them, and returns fault.Refused if it cannot.
+func (g *Gate) Recreate(ctx context.Context, ordinals roster.Ordinals) error {
+	return g.WhileSpare(ctx, ordinals, g.NotServing, func(deadline time.Time) error { return g.recreateBefore(ctx, ordinals, deadline) })
+}
+
+// RecreateWithoutQuorum is Recreate for pods that the caller has just proven not to contribute to
+// blocks. After a delay it deletes no pod, and returns workload.ErrLate.
+func (g *Gate) RecreateWithoutQuorum(ctx context.Context, ordinals roster.Ordinals) error {
+	return g.recreateBefore(ctx, ordinals, g.deadline(time.Now()))
+}
+
+// SkipCheck reports whether the chain loses nothing with a pod, so that no census is needed.
+type SkipCheck func(context.Context) bool
+
+// WhileSpare calls stop once the chain can spare each of the validators. stop must have no effect
+// from its deadline on, and return workload.ErrLate instead. The checks are then repeated.
+func (g *Gate) WhileSpare(ctx context.Context, ordinals roster.Ordinals, skip func(ordinal int) SkipCheck, stop func(deadline time.Time) error) error {
+	for {
+		oldest := time.Now()
+		for _, o := range ordinals {
+			if time.Since(g.permits[o]) > decisionLife/3 {
+				if err := g.AwaitSpare(ctx, o, skip(o)); err != nil {
+					return err
+				}
+			}
+			if at := g.permits[o]; o == ordinals[0] || at.Before(oldest) {
+				oldest = at
+			}
+			delete(g.permits, o)
+		}
+		if err := stop(g.deadline(oldest)); !g.wasLate(err) {
+			return err
+		}
+		g.s.Log.Info("checking again before the restart of " + g.Names(ordinals) + ", which was delayed")
+	}
+}
+
+// Permit records that facts from a time allow the next deletion of a validator's pod.
+func (g *Gate) Permit(ordinal int, facts time.Time) {
+	if g.permits == nil {
+		g.permits = map[int]time.Time{}
+	}
+	g.permits[ordinal] = facts
+}
+
+// AwaitSpare waits until the chain continues without the validator, or until skip reports that
+// the question is moot. A validator that does not sign takes no voting power away.
+func (g *Gate) AwaitSpare(ctx context.Context, ordinal int, skip SkipCheck) error {
+	var refusal error
+	var facts time.Time
+	err := g.s.WaitBlocks(ctx, "a quorum without "+g.s.Order.Title(ordinal), spareLimit, g.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
+		if facts = time.Now(); skip(ctx) || control.Disabled("restart-quorum") {
+			return true, "", nil
+		}
+		c, err := g.Decide(ctx, ordinal)
+		if err != nil {
+			return false, "", err
+		}
+		if refusal = g.refuseDeletion(ctx, c, ordinal); refusal != nil {
+			return false, step.Line(refusal), nil //nolint:nilerr // a refusal may pass
+		}
+		return true, "", nil
+	})
+	if fault.Is(err, fault.TimedOut) && refusal != nil {
+		return refusal
+	}
+	if err == nil {
+		g.Permit(ordinal, facts)
+	}
+	return err
+}
+
+// refuseDeletion returns why the chain cannot spare the pod of a validator in transition.
+func (g *Gate) refuseDeletion(ctx context.Context, c *census.Census, ordinal int) error {
+	// The last commits of a halted chain still show the signatures of pods that are gone or of no use.
+	if c.Halted() {
+		g.s.CompareAppHashes(ctx, c)
+		v := c.Get(ordinal)
+		if v != nil && v.Divergence != "" || g.Pending(ordinal).Kind == v1alpha1.TransitionRollback && neverSigned(c, ordinal) {
+			return nil
+		}
+	}
+	return plan.RefuseRestart(g.s.Network, c, ordinal)
+}
+
+// NotServing is a SkipCheck: the pod is gone or not ready, or its node runs without the key that
+// the chain expects.
+func (g *Gate) NotServing(ordinal int) SkipCheck {
+	return func(ctx context.Context) bool {
+		u, err := g.s.Workload.List(ctx)
+		if err != nil {
+			return false
+		}
+		t := g.Pending(ordinal)
+		if !Untouched(u.Each[ordinal], t) || !workload.Ready(u.Each[ordinal].Pod) || t.Side == plan.In {
+			return true
+		}
+		return t.Kind == v1alpha1.TransitionRotate && !(t.RemoteSigner && network.Entry(g.s.Network, ordinal).RemoteSigner)
+	}
+}

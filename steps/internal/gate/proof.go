@@ -1,0 +1,390 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+)
+
+// Proof follows restarted validators until their new pods sign.
+type Proof struct {
+	// Blocks is the number of consecutive signatures that prove a validator.
+	Blocks  int
+	trouble *readiness.Watcher
+	ready   map[string]int64 // by pod UID: the height at which it was first seen ready
+}
+
+// NewProof returns a proof that has seen nothing yet.
+func NewProof(s *step.Session, p readiness.Patience) *Proof {
+	return &Proof{Blocks: min(int(s.Network.Spec.Safety.SignedBlocks), census.Window), trouble: readiness.NewWatcher(s, p), ready: map[string]int64{}}
+}
+
+// Watch checks the validators' pods, and returns an error for one that cannot start by itself.
+func (p *Proof) Watch(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) error {
+	return p.trouble.Check(ctx, u, ordinals)
+}
+
+// Trouble is why a watched validator's pod does not run; empty if nothing is known.
+func (p *Proof) Trouble(ordinal int) string { return p.trouble.Text(ordinal) }
+
+// Missing returns what the proof of a validator still lacks; empty when it is complete. replaced
+// is the UID of the previous pod, and only signatures above height count. A jailed validator is
+// proven once its node is synced: only another run can unjail it.
+func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height int64) string {
+	v, pod := c.Get(ordinal), c.Units.Each[ordinal].Pod
+	switch {
+	case pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == replaced:
+		return "to get a new pod"
+	case v == nil || v.Elsewhere(): // it may have no key, and never become ready
+		return ""
+	case !workload.Ready(pod):
+		delete(p.ready, string(pod.UID))
+		if t := p.Trouble(ordinal); t != "" {
+			return "to be ready: " + t
+		}
+		return "to be ready"
+	case p.ready[string(pod.UID)] == 0:
+		p.ready[string(pod.UID)] = c.Height
+	}
+	// In a large network a census does not query every member's node.
+	if ok, why := c.Synced(v); !ok && (v.Member == nil || v.Node != nil || v.NodeErr != nil) {
+		return "to be synced: its node " + why
+	}
+	if v.Member == nil {
+		if v.Node.Height <= height {
+			return fmt.Sprintf("to pass height %d", height)
+		}
+		return ""
+	}
+	if k := c.SignedSince(v.Identity.Address, max(height, p.ready[string(pod.UID)])); k < p.Blocks && !control.Disabled("restart-proof") {
+		return fmt.Sprintf("to sign %d blocks in a row (%d so far)%s", p.Blocks, k, c.Takes(p.Blocks-k))
+	}
+	return ""
+}
+
+// Remaining formats the blocks until the chain jails a validator; empty when that is unknown.
+func Remaining(t *v1alpha1.Transition, height int64) string {
+	if t.JailHeight <= height {
+		return ""
+	}
+	if t.JailHeight == height+1 {
+		return " (1 block remains until the chain jails it)"
+	}
+	return fmt.Sprintf(" (%d blocks remain until the chain jails it)", t.JailHeight-height)
+}
+
+// ExitSettings is the exit code of rollcall-node after the node failed with changed settings.
+const ExitSettings = 78
+
+// ErrPreviousSettings is in the error of a restart whose node has returned to its previous settings.
+var ErrPreviousSettings = errors.New("runs with the previous ones")
+
+// RejectedSettings returns an error if a validator's node has failed with changed settings, and
+// its container was restarted with the previous ones.
+func RejectedSettings(u *workload.Units, ordinal int) error {
+	exit := workload.LastExit(u.Each[ordinal].Pod)
+	if exit == nil || exit.ExitCode != ExitSettings {
+		return nil
+	}
+	return fault.New(fault.TimedOut, "the node of %s failed with its changed settings, and %w: %s", u.Order.Title(ordinal), ErrPreviousSettings, LastLine(exit.Message)).
+		Hint("fix the settings, then run: kubectl rollcall roll %s", u.Order.Name(ordinal))
+}
+
+// ErrInconclusive is in the error of a proof that failed without evidence against the new pod.
+var ErrInconclusive = errors.New("the restart is not proven yet")
+
+// errSyncing is in the error of a proof whose validators were jailed before their restart, and whose
+// new pods run. They lose nothing by waiting, and their previous revision did not keep them signing.
+var errSyncing = errors.New("its node has not synced yet")
+
+// errWrongRevision is the error of a rollback whose pod has another revision than the intended one.
+var errWrongRevision = errors.New("the pod has another revision")
+
+// errKeyless is in the error of a proof whose new pod cannot sign, because a user removed the
+// private key from its Secret during the restart.
+var errKeyless = errors.New("the Secret no longer holds the private key")
+
+// ProofOptions adapt a proof to a batch that began on a halted chain.
+type ProofOptions struct {
+	// More adds restarts to the batch while the chain is halted.
+	More MoreRestarts
+	// Abort replaces the gate's rules for a halted chain. It is called on each poll, and its error
+	// ends the wait.
+	Abort func(context.Context, Poll) error
+}
+
+// Poll is what one poll of a proof has found about the validators that are not proven yet.
+type Poll struct {
+	Pulse    *step.Pulse
+	Trouble  string // why their pods do not run; empty if no cause is known
+	Starting bool   // at least one pod shows no trouble
+	Blind    bool   // no running chain was seen
+}
+
+// prover is one wait for the proof of a batch.
+type prover struct {
+	*Gate
+	*Proof
+	all      roster.Ordinals // the batch, and its bystanders
+	left     roster.Ordinals // not proven yet
+	failure  error           // ends the wait
+	rejected error           // a node refused its changed settings
+	stuck    time.Time       // since when a pod fails while no block is produced
+	jailed   bool            // every validator that is left was jailed before its restart
+	blind    bool            // the last poll saw no running chain
+	options  ProofOptions
+	starts   *Starts
+	halt     haltWatch
+}
+
+// Prove waits until the validators' new pods sign. It returns the validators that are proven, those
+// that are not, and why. Both may include bystanders. The error may also be that of a node which is
+// proven, but runs with its previous settings.
+func (g *Gate) Prove(ctx context.Context, ordinals roster.Ordinals, options ProofOptions) (proven, left roster.Ordinals, err error) {
+	p := &prover{Gate: g, Proof: NewProof(g.s, g.Patience), all: ordinals, left: ordinals, options: options, starts: g.NewStarts()}
+	limit := step.Limit{Blocks: int64(3 * p.Blocks), Floor: g.StartLimit()}
+	err = g.s.WaitBlocks(ctx, "restarted validators to sign again", limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+		waiting, err := p.poll(ctx, pulse)
+		return p.failure != nil || len(p.left) == 0, waiting, err
+	})
+	switch {
+	case p.failure != nil:
+		err = p.failure
+	case fault.Is(err, fault.TimedOut) && p.blind && p.troubles() == "":
+		err = p.halt.explain(fault.New(fault.TimedOut, "%w: %w", ErrInconclusive, err))
+	case fault.Is(err, fault.TimedOut) && p.jailed && p.troubles() == "":
+		err = fault.New(fault.TimedOut, "%w: %w", errSyncing, err)
+	case err == nil:
+		return p.all, nil, p.rejected
+	}
+	return p.all.Without(p.left), p.left, g.s.AskForSigners(err, p.left)
+}
+
+func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, err error) {
+	if p.options.More != nil && pulse.HaltSuspected() {
+		if p.failure = p.restartMore(ctx); p.failure != nil {
+			return "", nil //nolint:nilerr // the wait would retry, although the transitions may be recorded
+		}
+	}
+	c, unheard := p.Census(ctx, p.left...)
+	var u *workload.Units
+	switch {
+	case unheard == nil:
+		u = c.Units
+	case !fault.Is(unheard, fault.Transient):
+		return "", unheard
+	default: // the pods may show why no node answers
+		if u, err = p.s.Workload.List(ctx); err != nil {
+			return "", err
+		}
+	}
+	p.blind = unheard != nil || pulse.HaltSuspected()
+	if err := p.checkPods(ctx, u); err != nil || p.failure != nil {
+		return "", err
+	}
+	note, err := p.followStarts(ctx, pulse, c, u)
+	if err != nil {
+		return "", err
+	}
+	if p.failure = cmp.Or(p.failure, p.whileHalted(ctx, pulse)); p.failure != nil || unheard != nil {
+		if t := cmp.Or(p.troubles(), note); t != "" {
+			return t, nil
+		}
+		return "", unheard
+	}
+	if waiting, err = p.checkSignatures(ctx, c); waiting != "" && note != "" {
+		waiting += "; " + note
+	}
+	return waiting, err
+}
+
+// followStarts extends the wait for nodes that are starting, restarts nodes that are cut off, and
+// diagnoses a halt. It returns what users should know about these. c is nil without a census.
+func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.Census, u *workload.Units) (note string, err error) {
+	started := slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return Untouched(u.Each[o], p.Pending(o)) })
+	nodes := p.NodesOf(ctx, c, started)
+	progress := p.starts.Progress(u, nodes, started) && !p.jailed
+	responding := len(nodes) == len(p.left)
+	p.links.active = false
+	if halted := pulse.HaltSuspected() || c == nil; halted || responding {
+		if note, err = p.Reconnect(ctx, u, p.left, halted); err != nil {
+			return "", err
+		}
+	}
+	if progress || p.links.active {
+		pulse.Extend()
+	}
+	diagnosis, overdue := p.halt.follow(ctx, p.Gate, pulse.HaltSuspected(), !responding || progress || p.links.active)
+	if overdue && p.options.Abort == nil {
+		p.failure = p.halt.explain(fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive))
+	}
+	return cmp.Or(note, diagnosis), nil
+}
+
+// checkSignatures removes the proven validators from those that are left, and returns what the others lack.
+func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (waiting string, err error) {
+	u := c.Units
+	joined, err := p.extendTrial(ctx, c, p.left)
+	if err != nil {
+		return "", err
+	}
+	p.all, p.left = p.all.And(joined), p.left.And(joined)
+	var all []string
+	p.jailed = true
+	for _, o := range p.left {
+		t, v := p.Pending(o), c.Get(o)
+		missing := p.Missing(c, o, t.Pod, 0)
+		if unit := u.Each[o]; !unit.Asked && unit.Pod == nil && (v == nil || v.Member == nil) {
+			missing = "" // removed meanwhile
+		}
+		if p.failure = p.verdict(c, v, t, missing); p.failure != nil {
+			return "", nil //nolint:nilerr // the wait would retry an error with this code
+		}
+		if missing == "" {
+			p.noteOutage(c, v, t)
+			p.left = p.left.Without(roster.Ordinals{o})
+			continue
+		}
+		if p.failure = p.Overtaken(ctx, c, o); p.failure != nil {
+			return "", nil //nolint:nilerr // the wait would retry an error with this code
+		}
+		all = append(all, c.Title(o)+" "+missing)
+		p.jailed = p.jailed && t.JailHeight == 0 && v != nil && v.Record.Status == chain.Jailed
+	}
+	return fault.Several(all), nil
+}
+
+// restartMore adds the validators that the halted chain also needs restarted to the batch.
+func (p *prover) restartMore(ctx context.Context) error {
+	batch, err := p.options.More(ctx)
+	if err != nil || len(batch) == 0 {
+		return err
+	}
+	added, _, err := p.replacePods(ctx, batch)
+	p.all, p.left = p.all.And(added), p.left.And(added)
+	return err
+}
+
+// verdict returns why waiting longer for a validator would do harm or cannot help.
+func (g *Gate) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transition, missing string) error {
+	if v == nil {
+		return nil
+	}
+	title, replaced := c.Title(v.Ordinal), v.Pod != nil && string(v.Pod.UID) != t.Pod
+	switch {
+	case replaced && t.ToKey != "" && v.Node != nil && !v.Node.Runs(t.ToKey):
+		return fault.New(fault.TimedOut, "the new pod of %s runs with consensus key %s instead of %s%s", title, v.Node.Address, t.ToKey, Remaining(t, c.Height))
+	case t.Kind == v1alpha1.TransitionRestart && t.ToRevision != t.FromRevision && t.JailHeight > 0 && v.Record.Status == chain.Jailed:
+		return fault.New(fault.TimedOut, "the chain has jailed %s", title)
+	case missing != "" && v.Member != nil && g.JailIsNear(c, v, t):
+		return fault.New(fault.TimedOut, "%s is not signing%s: waited for it %s", title, Remaining(t, c.Height), missing)
+	}
+	return nil
+}
+
+// checkPods verifies the new pods' revisions, and ends the wait for one that cannot start.
+func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
+	if _, err := p.StartHeldBack(ctx, u); err != nil {
+		return err
+	}
+	p.unscheduled = slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return !workload.Unscheduled(u.Each[o].Pod) })
+	for _, o := range p.left {
+		t, unit := p.Pending(o), u.Each[o]
+		if err := Unreachable(unit.Pod, p.s.Now()); err != nil {
+			p.failure = fault.New(fault.TimedOut, "%w: %w", ErrInconclusive, err)
+			return nil
+		}
+		if unit.Pod == nil || string(unit.Pod.UID) == t.Pod {
+			continue
+		}
+		if err := RejectedSettings(u, o); err != nil && t.Kind == v1alpha1.TransitionRestart {
+			p.rejected = err
+		}
+		switch {
+		case unit.Revision == t.ToRevision:
+		case t.Kind == v1alpha1.TransitionRollback:
+			p.failure = errWrongRevision
+			return nil
+		default:
+			// Another writer has changed the template or the strategy. What runs is what must be
+			// proven or rolled back; a roll checks afterwards whether the pod has its template.
+			if err := p.Edit(ctx, roster.Ordinals{o}, func(t *v1alpha1.Transition) { t.ToRevision = unit.Revision }); err != nil {
+				return err
+			}
+		}
+		if p.keyless(ctx, o, unit.Pod) {
+			p.failure = fault.New(fault.TimedOut, "the new pod of %s cannot sign: %w", u.Order.Title(o), errKeyless)
+			return nil
+		}
+	}
+	p.failure = p.Watch(ctx, u, p.left)
+	return nil
+}
+
+// keyless reports whether a restart's new pod lacks the private key that the restart intended.
+func (p *prover) keyless(ctx context.Context, ordinal int, pod *corev1.Pod) bool {
+	t := p.Pending(ordinal)
+	if !RestartsOnly(t) || t.ToKey == "" || t.RemoteSigner || workload.Ready(pod) {
+		return false
+	}
+	// Without a key report the pod may have started before the edit, and a rollback would take its key.
+	if Revertible(t) && !reportsKey(pod) {
+		return false
+	}
+	_, remote, err := SecretKey(ctx, p.s, ordinal)
+	return err == nil && remote && KeyReport(ctx, p.s, pod) == NoKey
+}
+
+// whileHalted ends the wait on a chain that produces no blocks, where no height is a deadline.
+func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
+	trouble := p.troubles()
+	if p.options.Abort != nil {
+		starting := slices.ContainsFunc(p.left, func(o int) bool { return p.Trouble(o) == "" })
+		return p.options.Abort(ctx, Poll{Pulse: pulse, Trouble: trouble, Starting: starting, Blind: p.blind})
+	}
+	switch {
+	case !p.blind || trouble == "":
+		p.stuck = time.Time{}
+		if trouble == "" && (p.Inherited && pulse.HaltSuspected() && !p.links.active || p.UpgradeWaits(ctx, pulse)) {
+			return fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive).Hint("see which validators are down: kubectl rollcall status")
+		}
+	case p.stuck.IsZero():
+		p.stuck = time.Now()
+	// A roll that began on a halted chain may have left no node that could report the halt.
+	case (pulse.HaltSuspected() || p.options.More != nil) && time.Since(p.stuck) > p.Patience.TroubleAfter:
+		return fault.New(fault.TimedOut, "%s", trouble)
+	}
+	return nil
+}
+
+func (p *prover) troubles() string {
+	var all []string
+	for _, o := range p.left {
+		if t := p.Trouble(o); t != "" {
+			all = append(all, t)
+		}
+	}
+	return fault.Several(all)
+}
+
+// LastLine returns the last line of a termination message, clipped for an error.
+func LastLine(text string) string {
+	text = strings.TrimSpace(text)
+	return fault.Clip(text[strings.LastIndexByte(text, '\n')+1:], 400)
+}

@@ -1,0 +1,264 @@
+package gate
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/mesh"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// This file repairs the connections that restarts have cut. CometBFT resolves its peers' names once,
+// at its start. If a DNS cache answers with the address of a peer's previous pod, the node dials that
+// address forever, and no other node knows its own new address. Only another restart helps.
+
+const (
+	// MaxRedials is how often a run restarts a validator only so that its node dials its peers again.
+	MaxRedials = 2
+	// dialTime is how long a node may take to connect. CometBFT delays its first attempt by up to
+	// 3 seconds, and the second by up to 8.
+	dialTime = 12 * time.Second
+	// DNSCacheTime is the 30 seconds for which CoreDNS caches an answer in most clusters, and the time
+	// until a new pod has its address.
+	DNSCacheTime = 35 * time.Second
+)
+
+// reconnector is what a gate remembers about connections.
+type reconnector struct {
+	signing roster.Ordinals         // signed when a restart was decided, so a later cut-off is this run's
+	since   map[types.UID]time.Time // when a pod's node was first seen cut off
+	redials map[int]int
+	pending roster.Ordinals // restarted only to reconnect, and not proven yet
+	active  bool            // at the last check, a repair was due or in progress
+}
+
+func (r *reconnector) noteSigning(c *census.Census) {
+	r.signing = nil
+	for _, v := range c.Validators {
+		if v.Member != nil && v.Pod != nil && c.Streak(v.Identity.Address) > 0 {
+			r.signing = append(r.signing, v.Ordinal)
+		}
+	}
+}
+
+// FreshAddresses reports whether a DNS cache may still have the previous address of a validator's pod.
+// The pods of except do not count.
+func FreshAddresses(u *workload.Units, now time.Time, except ...int) bool {
+	for o, pod := range u.Pods() {
+		if !slices.Contains(except, o) && now.Sub(pod.CreationTimestamp.Time) < DNSCacheTime {
+			return true
+		}
+	}
+	return false
+}
+
+// Reconnecting reports whether the last call of Reconnect found a cut-off that it can still repair.
+func (g *Gate) Reconnecting() bool { return g.links.active }
+
+// Reconnect is one poll of a wait for restarted validators. It restarts a node that cannot be
+// contributing to blocks because it is cut off: one of restarted, one that signed before, or any on a
+// halted chain. It restarts one node at a time, because nodes that start together do not find each
+// other. It needs no census, and returns a note for the progress log. Call ReconnectOthers afterwards.
+func (g *Gate) Reconnect(ctx context.Context, u *workload.Units, restarted roster.Ordinals, halted bool) (note string, err error) {
+	r := &g.links
+	r.active = false
+	pods := u.Pods()
+	maps.DeleteFunc(pods, func(_ int, p *corev1.Pod) bool { return p.DeletionTimestamp != nil })
+	m := g.s.Mesh(ctx, slices.Sorted(maps.Keys(pods)))
+	groups := g.cutOff(m, halted)
+	r.noteCutOff(u, slices.Concat(groups...))
+	if len(groups) == 0 || control.Disabled("reconnect") {
+		return "", nil
+	}
+	victim, group, note := g.chooseRedial(ctx, u, m, groups, func(o int) bool { return halted || restarted.Has(o) || r.signing.Has(o) })
+	if r.active = group != nil; !r.active {
+		return note, nil
+	}
+	note = g.s.Order.Name(victim) + " has no connection to the other validators"
+	// The first attempt only needs one peer whose address is certainly known.
+	known := slices.ContainsFunc(slices.Collect(maps.Keys(m)), func(o int) bool {
+		return !group.Has(o) && g.s.Now().Sub(u.Each[o].Pod.CreationTimestamp.Time) >= DNSCacheTime
+	})
+	switch {
+	case time.Since(r.since[u.Each[victim].Pod.UID]) < dialTime || slices.ContainsFunc(slices.Collect(maps.Keys(r.redials)), r.dialing(u, m)):
+		return note + " yet", nil
+	case (r.redials[victim] > 0 || halted || !known) && FreshAddresses(u, g.s.Now(), victim):
+		return note + ", and is restarted once DNS caches have expired", nil
+	}
+	return note, g.redial(ctx, u, victim)
+}
+
+// dialing returns a test for a validator whose restart may still connect the others.
+func (r *reconnector) dialing(u *workload.Units, m mesh.Mesh) func(ordinal int) bool {
+	return func(o int) bool {
+		pod := u.Each[o].Pod
+		if _, responds := m[o]; !responds {
+			return pod == nil || pod.DeletionTimestamp != nil || workload.Trouble(pod) == ""
+		}
+		since, cutOff := r.since[pod.UID]
+		return cutOff && time.Since(since) < dialTime
+	}
+}
+
+// noteCutOff remembers since when the nodes have been cut off, and forgets all others.
+func (r *reconnector) noteCutOff(u *workload.Units, ordinals roster.Ordinals) {
+	before := r.since
+	r.since = map[types.UID]time.Time{}
+	for _, o := range ordinals {
+		uid := u.Each[o].Pod.UID
+		if r.since[uid] = before[uid]; before[uid].IsZero() {
+			r.since[uid] = time.Now()
+		}
+	}
+}
+
+// cutOff returns the groups of nodes that are cut off. On a halted chain it returns none while too
+// few nodes respond for a quorum, because no connection would then help.
+func (g *Gate) cutOff(m mesh.Mesh, halted bool) []roster.Ordinals {
+	power, reachable := map[int]int64{}, quorum.Power{}
+	for _, e := range g.s.Network.Status.Roster {
+		power[int(e.Ordinal)] = e.Power
+	}
+	if c := g.Last; c != nil {
+		for _, v := range c.Validators {
+			power[v.Ordinal] = v.Power()
+		}
+		external := chain.Set{Members: c.External()}.Power()
+		reachable = quorum.Power{Total: external, Live: external}
+	}
+	for o, p := range power {
+		reachable.Total += p
+		if _, responds := m[o]; responds {
+			reachable.Live += p
+		}
+	}
+	if reachable.Total == 0 || halted && !reachable.OK() {
+		return nil
+	}
+	return plan.CutOff(m, power, reachable.Total)
+}
+
+// chooseRedial returns the node to restart next, and its group. Without one, the group is nil, and the
+// note states why a cut-off remains.
+func (g *Gate) chooseRedial(ctx context.Context, u *workload.Units, m mesh.Mesh, groups []roster.Ordinals, concerned func(int) bool) (victim int, group roster.Ordinals, note string) {
+	for attempt := range MaxRedials {
+		for _, group := range groups {
+			for _, o := range group {
+				if !concerned(o) || g.links.redials[o] != attempt {
+					continue
+				}
+				if cause := census.DuplicateID(u, m, o); cause != "" && len(m.Stale(o)) >= len(m)-len(group) {
+					note = g.s.Order.Name(o) + " is not restarted: " + cause // every node that it could dial would reject it again
+				} else if err := g.refuseRedial(ctx, u, o); err != nil {
+					note = fmt.Sprintf("%s has no connection to the other validators, and is not restarted: %s", g.s.Order.Name(o), step.Line(err))
+				} else {
+					return o, group, ""
+				}
+			}
+		}
+	}
+	return 0, nil, note
+}
+
+// refuseRedial returns why a validator's pod would not return as it is.
+func (g *Gate) refuseRedial(ctx context.Context, u *workload.Units, ordinal int) error {
+	unit, e, t := u.Each[ordinal], network.Entry(g.s.Network, ordinal), g.Pending(ordinal)
+	switch {
+	case e == nil || g.s.Order.WatchOnly(ordinal) || !unit.Asked:
+		return fault.New(fault.Refused, "Rollcall does not manage its pod")
+	case t != nil && (t.Stalled != "" || t.Kind == v1alpha1.TransitionResync || Untouched(unit, t)):
+		return fault.New(fault.Refused, "its %s is unfinished", plan.Noun(t.Kind))
+	case !unit.CanCreate(unit.Revision) || plan.PodPredates(g.s.Network, unit) != nil:
+		return fault.New(fault.Refused, "its next pod would have another revision")
+	}
+	if err := RefuseNoReturn(ctx, g.s, u, ordinal, unit.Revision); err != nil {
+		return err
+	}
+	return IntendRecordedKey(ctx, g.s, u, ordinal, &v1alpha1.Transition{})
+}
+
+// redial restarts a node that is cut off, and keeps its revision. A pending transition stays as it is,
+// and the new pod has to prove it.
+func (g *Gate) redial(ctx context.Context, u *workload.Units, ordinal int) error {
+	unit, deadline, one := u.Each[ordinal], g.deadline(time.Now()), roster.Ordinals{ordinal}
+	if g.Pending(ordinal) == nil {
+		var height int64
+		if g.Last != nil {
+			height = g.Last.Height
+		}
+		if err := g.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: Start(v1alpha1.TransitionRestart, height, unit)}); err != nil {
+			return err
+		}
+		g.links.pending = g.links.pending.And(one)
+	}
+	err := g.Delete(ctx, []workload.Replacement{{Pod: unit.Pod, Revision: unit.Revision, Deadline: deadline}})
+	if g.wasLate(err) {
+		dropped, err := g.DropUntouched(ctx, one)
+		g.links.pending = g.links.pending.Without(dropped)
+		return err
+	}
+	if err != nil {
+		return err
+	}
+	if g.links.redials == nil {
+		g.links.redials = map[int]int{}
+	}
+	g.links.redials[ordinal]++
+	g.s.Event(ctx, network.Warning, "Reconnecting", g.Names(one)+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
+	return nil
+}
+
+// ReconnectOthers proves the validators that Reconnect has restarted without a transition of their
+// own, and repairs those that have been cut off while the chain continued.
+func (g *Gate) ReconnectOthers(ctx context.Context) error {
+	for {
+		if len(g.links.pending) == 0 && g.othersFellSilent() {
+			if err := g.awaitRedial(ctx); err != nil {
+				return err
+			}
+		}
+		restarted := slices.DeleteFunc(g.links.pending, func(o int) bool { return g.Pending(o) == nil })
+		if g.links.pending = nil; len(restarted) == 0 {
+			return nil
+		}
+		if err := g.proveOrRevert(ctx, restarted, nil); err != nil {
+			return err
+		}
+	}
+}
+
+// othersFellSilent reports whether a validator that signed before the restart is missing from the last commit.
+func (g *Gate) othersFellSilent() bool {
+	return g.Last != nil && slices.ContainsFunc(g.links.signing, func(o int) bool {
+		v := g.Last.Get(o)
+		return v != nil && v.Member != nil && g.Last.Streak(v.Identity.Address) == 0
+	})
+}
+
+// awaitRedial waits until Reconnect has restarted a validator, or finds nothing to repair.
+func (g *Gate) awaitRedial(ctx context.Context) error {
+	return g.s.Wait(ctx, "validators that have lost their peers", g.StartLimit()+DNSCacheTime+dialTime, time.Second, func(ctx context.Context) (bool, string, error) {
+		u, err := g.s.Workload.List(ctx)
+		if err != nil {
+			return false, "", err
+		}
+		note, err := g.Reconnect(ctx, u, nil, false)
+		return err == nil && (!g.links.active || len(g.links.pending) > 0), note, err
+	})
+}

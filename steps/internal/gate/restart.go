@@ -1,0 +1,322 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// ErrRolledBack is in the error of a restart whose new pod template was rolled back.
+var ErrRolledBack = errors.New("was rolled back")
+
+// Restart records the transitions of a batch that the chain can spare, replaces its pods, and
+// waits for the proof. A new revision that does not sign is rolled back. It skips the validators whose
+// deletion was delayed, for example by a network outage: the chain may have come to need them.
+// more may be nil.
+func (g *Gate) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition, more MoreRestarts) (skipped roster.Ordinals, err error) {
+	deleted, skipped, err := g.replacePods(ctx, batch)
+	if err != nil || len(deleted) == 0 {
+		return skipped, err
+	}
+	return skipped, g.Conclude(ctx, deleted, more)
+}
+
+// DropUntouched removes the transitions whose pods were not deleted, and returns their validators.
+func (g *Gate) DropUntouched(ctx context.Context, ordinals roster.Ordinals) (dropped roster.Ordinals, err error) {
+	u, err := g.Pause(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range ordinals {
+		if Untouched(u.Each[o], g.Pending(o)) {
+			if err := g.Drop(ctx, o); err != nil {
+				return nil, err
+			}
+			g.s.Log.Info("checking again before the restart, which was delayed", "validator", g.s.ID(o))
+			dropped = append(dropped, o)
+		}
+	}
+	return dropped, nil
+}
+
+// MoreRestarts returns further transitions for a batch that began on a halted chain. Other nodes may
+// fail only at the first block that the batch makes possible, and no block can then prove the batch
+// without them. So while the chain is halted, these restarts join the batch.
+type MoreRestarts func(context.Context) (map[int]*v1alpha1.Transition, error)
+
+// replacePods records the transitions of a batch that was chosen from the latest census, and deletes
+// its pods. It skips those for which that census has become too old.
+func (g *Gate) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition) (deleted, skipped roster.Ordinals, err error) {
+	ordinals, deadline := roster.Ordinals(slices.Sorted(maps.Keys(batch))), g.deadline(g.Last.Taken)
+	if err := g.Begin(ctx, batch); err != nil {
+		return nil, nil, err
+	}
+	// The previous binary must not open data that the new one may have migrated.
+	migrating := slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !batch[o].NoRollback || batch[o].FromRevision == batch[o].ToRevision })
+	if err := g.s.Workload.Pin(ctx, migrating, g.s.Change()); err != nil {
+		return nil, nil, err
+	}
+	g.s.Log.Info("restarting "+g.Names(ordinals), "revision", batch[ordinals[0]].ToRevision)
+	if err = g.recreateBefore(ctx, ordinals, deadline); g.wasLate(err) {
+		skipped, err = g.DropUntouched(ctx, ordinals)
+	}
+	return ordinals.Without(skipped), skipped, err
+}
+
+// Names lists validators for a message.
+func (g *Gate) Names(ordinals roster.Ordinals) string {
+	names := make([]string, len(ordinals))
+	for i, o := range ordinals {
+		names[i] = g.s.Order.Name(o)
+	}
+	return strings.Join(names, ", ")
+}
+
+// Conclude proves validators whose pods were deleted, and rolls back or stalls the others. Then it
+// repairs the validators that the restart has cut off. more may be nil; it extends the proof of the
+// batch, and not that of a rollback.
+func (g *Gate) Conclude(ctx context.Context, ordinals roster.Ordinals, more MoreRestarts) error {
+	err := g.proveOrRevert(ctx, ordinals, more)
+	if err != nil && !errors.Is(err, ErrRolledBack) {
+		return err
+	}
+	return cmp.Or(g.ReconnectOthers(ctx), err)
+}
+
+func (g *Gate) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, more MoreRestarts) error {
+	proven, left, cause := g.Prove(ctx, ordinals, ProofOptions{More: more})
+	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
+		return cause // the next run continues
+	}
+	blameless := g.onlyUnscheduled(ctx, left)
+	if blameless {
+		cause = fault.New(fault.TimedOut, "%w: %w", errUnscheduled, cause)
+	}
+	if len(proven) > 0 {
+		if err := g.Complete(ctx, proven, cause == nil || blameless); err != nil {
+			return err
+		}
+	}
+	if len(left) == 0 {
+		return cause
+	}
+	if errors.Is(cause, ErrInconclusive) {
+		if suspect, err := g.mayHaveHalted(ctx, left); err != nil || !suspect {
+			return cmp.Or(err, cause)
+		}
+	}
+	if errors.Is(cause, errSyncing) {
+		return g.Stall(ctx, left, fault.New(fault.TimedOut, "%s is jailed and keeps its new pod: %w", g.Names(left), cause).
+			Hint("reconcile completes the restart once the node is synced; follow it with: kubectl rollcall status"))
+	}
+	if t := g.Pending(left[0]); ChangesKey(t) && Revertible(t) { // a key transition is concluded alone
+		u, err := g.Units(ctx)
+		if err != nil {
+			return err
+		}
+		if g.Strayed(left[0], u.Each[left[0]]) {
+			if err := g.NoteFailure(ctx, left, nil); err != nil {
+				return err
+			}
+			if err := g.RestoreRevision(ctx, left[0]); err != nil {
+				return err
+			}
+			return g.proveOrRevert(ctx, left, nil)
+		}
+	}
+	var reverting, changed roster.Ordinals
+	for _, o := range left {
+		t := g.Pending(o)
+		if t.FromRevision != t.ToRevision && t.Kind == v1alpha1.TransitionRestart {
+			changed = append(changed, o)
+			if Revertible(t) && plan.Predates(g.s.Network, t.FromRevision, "") == nil && !control.Disabled("rollback") {
+				reverting = append(reverting, o)
+			}
+		}
+	}
+	bystanders, err := g.adoptBystanders(ctx, reverting)
+	if err != nil {
+		return err
+	}
+	reverting = reverting.And(bystanders)
+	if blameless && len(bystanders) == 0 {
+		changed = nil // the rollback only ensures that the pod has a proven revision once it is scheduled
+	}
+	if err := g.NoteFailure(ctx, changed, reverting); err != nil {
+		return err
+	}
+	if len(reverting) > 0 {
+		cause = g.RollBack(ctx, reverting, cause)
+	}
+	if stuck := left.Without(reverting); len(stuck) > 0 && ctx.Err() == nil {
+		remedy := g.remedy(stuck, cause, "the cause")
+		if more != nil {
+			remedy += "; if the chain is still halted, find the cause with kubectl rollcall doctor, then run: kubectl rollcall recover"
+		}
+		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s did not sign after the restart, which cannot be undone: %w", g.Names(stuck), cause).Hint("%s", remedy))
+	}
+	return cause
+}
+
+// remedy is the hint for restarts that stall with an error. broken is what a user must fix,
+// unless the error has a remedy of its own.
+func (g *Gate) remedy(ordinals roster.Ordinals, err error, broken string) string {
+	names := strings.Join(g.s.Order.Names(ordinals), " ")
+	if errors.Is(err, errKeyless) {
+		return fmt.Sprintf("restore the private key and run kubectl rollcall roll %s, or move the key: kubectl rollcall handover %s", names, names)
+	}
+	if len(ordinals.Without(g.unscheduled)) == 0 {
+		return "make a Kubernetes node available for the pod, for example with kubectl uncordon; reconcile then completes the restart"
+	}
+	return fmt.Sprintf("fix %s, then run: kubectl rollcall roll %s", broken, names)
+}
+
+// Complete removes proven transitions. clean is false when another validator of the batch failed,
+// or a node refused its settings: reconcile must not roll out the revision then.
+func (g *Gate) Complete(ctx context.Context, ordinals roster.Ordinals, clean bool) error {
+	err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		for _, o := range ordinals {
+			switch t := network.Transition(n, o); {
+			case t == nil || t.Kind != v1alpha1.TransitionRestart || t.FromRevision == t.ToRevision:
+			case !clean:
+				network.NoteFailedRevisions(n, t.ToRevision)
+			case network.Entry(n, o).Power > 0:
+				network.ForgetFailedRevision(n, t.ToRevision)
+			}
+			network.CompleteTransition(n, o)
+		}
+	})
+	if err == nil && clean {
+		g.s.Event(ctx, network.Normal, "Restarted", g.Names(ordinals)+" restarted and signing again")
+	}
+	return err
+}
+
+// NoteFailure records the failed revisions and, in the same write, the rollbacks.
+func (g *Gate) NoteFailure(ctx context.Context, changed, reverting roster.Ordinals) error {
+	if len(changed)+len(reverting) == 0 {
+		return nil
+	}
+	u, err := g.Units(ctx)
+	if err != nil {
+		return err
+	}
+	var failed []string
+	for _, o := range changed {
+		failed = append(failed, g.Pending(o).ToRevision)
+	}
+	// Other validators' own StatefulSets usually wait with the same change.
+	for _, o := range u.Asked() {
+		if u.Set == nil && u.Each[o].Old && len(changed) > 0 {
+			failed = append(failed, u.Each[o].Template)
+		}
+	}
+	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		network.NoteFailedRevisions(n, failed...)
+		for _, o := range reverting {
+			t := network.Transition(n, o)
+			t.Kind, t.FromRevision, t.ToRevision = v1alpha1.TransitionRollback, t.ToRevision, t.FromRevision
+			network.SetTransition(n, o, t)
+		}
+	})
+}
+
+// rollbackAttempts bounds how often a pod may come back with the wrong revision.
+const rollbackAttempts = 3
+
+// RollBack gives validators with a Rollback transition their previous revision, and returns the
+// error of the restart: cause, and whether the rollback worked.
+func (g *Gate) RollBack(ctx context.Context, ordinals roster.Ordinals, cause error) error {
+	all := g.Names(ordinals)
+	for _, o := range ordinals {
+		// Restoring that template would give the previous binary to every pod that is lost.
+		if u := plan.Predates(g.s.Network, g.Pending(o).ToRevision, ""); u != nil {
+			return g.Stall(ctx, ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q: %w", all, u.Name, cause).
+				Hint("restore the node's data from a snapshot above height %d, and delete its pod", u.Height))
+		}
+	}
+	g.s.Log.Warn("rolling back "+all, "error", step.Line(cause))
+	err := errWrongRevision
+	for attempt := 0; attempt < rollbackAttempts && errors.Is(err, errWrongRevision); attempt++ {
+		if err = g.Revert(ctx, ordinals); err == nil {
+			_, _, err = g.Prove(ctx, ordinals, ProofOptions{})
+		}
+	}
+	switch {
+	case err == nil:
+	case ctx.Err() != nil || errors.Is(err, ErrInconclusive) || fault.Is(err, fault.Transient) || fault.Is(err, fault.LockLost) || fault.Is(err, fault.Refused):
+		return err // the next run continues
+	default:
+		nodes, _ := g.s.Nodes(ctx, g.s.Wanted)
+		var height int64
+		for _, n := range nodes {
+			height = max(height, n.Height)
+		}
+		return g.Stall(ctx, ordinals, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w", all, Remaining(g.Pending(ordinals[0]), height), err, cause).
+			Hint("%s", g.remedy(ordinals, err, "the pod template")))
+	}
+	if err := g.Complete(ctx, ordinals, false); err != nil {
+		return err
+	}
+	if _, err := g.Pause(ctx); err != nil {
+		return err
+	}
+	if errors.Is(cause, errUnscheduled) {
+		g.s.Event(ctx, network.Warning, "Unscheduled", all+" keeps its previous revision: "+step.Line(cause))
+		return fault.New(fault.TimedOut, "%s %w before the pod template was tried: %w", all, ErrRolledBack, cause).
+			Hint("check that the pods can be scheduled, then run: kubectl rollcall roll")
+	}
+	g.s.Event(ctx, network.Warning, "PutBack", all+" was rolled back: "+step.Line(cause))
+	return fault.New(fault.TimedOut, "%s did not sign with the new pod template and %w: %w", all, ErrRolledBack, cause).
+		Hint("fix the pod template, then run: kubectl rollcall roll")
+}
+
+// Revert deletes the pods that lack the revision of their Rollback transition.
+func (g *Gate) Revert(ctx context.Context, ordinals roster.Ordinals) error {
+	for _, o := range ordinals {
+		u, err := g.Pause(ctx)
+		if err != nil {
+			return err
+		}
+		t, unit := g.Pending(o), u.Each[o]
+		if t.ToRevision, err = g.makeReachable(ctx, o, unit, t.ToRevision); err != nil {
+			return err
+		}
+		if unit.Pod != nil && unit.Revision != t.ToRevision {
+			t.Pod = string(unit.Pod.UID)
+		} else if Untouched(unit, t) {
+			t.Pod = "" // the first deletion never happened
+		}
+		if err := g.Begin(ctx, map[int]*v1alpha1.Transition{o: t}); err != nil {
+			return err
+		}
+	}
+	return g.Recreate(ctx, ordinals)
+}
+
+// makeReachable lets a validator's StatefulSet create pods of an earlier revision, and returns the
+// name that the revision has then. Kubernetes forgets the previous revision once every pod of the
+// StatefulSet is ready with the new one, and under OnDelete it only ever uses the template.
+func (g *Gate) makeReachable(ctx context.Context, ordinal int, unit workload.Unit, revision string) (string, error) {
+	if unit.Next == revision || unit.Current == revision && unit.Override == "" || control.Disabled("restore-template") {
+		return revision, nil
+	}
+	restored, err := g.s.Workload.RestoreTemplate(ctx, ordinal, revision, g.s.Change())
+	if err != nil {
+		return "", err
+	}
+	return restored, g.s.Workload.Pin(ctx, roster.Ordinals{ordinal}, g.s.Change())
+}

@@ -1,0 +1,98 @@
+package gate
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// StartLimit is how long a new pod may show no progress: readyTimeout, or twice the time of a
+// restart if spec.safety.restartSeconds or an earlier restart of this run shows that to be longer.
+func (g *Gate) StartLimit() time.Duration {
+	stated := time.Duration(g.s.Network.Spec.Safety.RestartSeconds) * time.Second
+	return max(g.Patience.ReadyTimeout, 2*stated, 2*g.slowest)
+}
+
+// startExtensions is for how many StartLimits a starting node counts as progress. A node opens its
+// RPC port only at the end of its start, so until then a slow process looks like one that hangs.
+const startExtensions = 5
+
+// Starts distinguishes new pods that are slow from those that fail.
+type Starts struct {
+	limit time.Duration
+	pods  map[types.UID]*start
+}
+
+type start struct {
+	seen      time.Time // first
+	responded bool
+	height    int64
+}
+
+// NewStarts returns a Starts that has seen no pod.
+func (g *Gate) NewStarts() *Starts {
+	return &Starts{limit: startExtensions * g.StartLimit(), pods: map[types.UID]*start{}}
+}
+
+// Progress reports whether one of the validators' pods is starting: its process runs without a crash
+// and has not opened its RPC port yet, or its node has caught up further since the last call. nodes
+// has the responses of their nodes. A wait calls step.Pulse.Extend for as long as this is true.
+func (s *Starts) Progress(u *workload.Units, nodes map[int]chain.Node, ordinals roster.Ordinals) (progress bool) {
+	for _, o := range ordinals {
+		pod := u.Each[o].Pod
+		if pod == nil || pod.DeletionTimestamp != nil {
+			continue
+		}
+		if s.pods[pod.UID] == nil {
+			s.pods[pod.UID] = &start{seen: time.Now()}
+		}
+		known := s.pods[pod.UID]
+		node, responds := nodes[o]
+		starting := !responds && !known.responded && RunsWithoutCrash(pod)
+		syncing := responds && node.CatchingUp && node.Height > known.height
+		known.responded, known.height = known.responded || responds, max(known.height, node.Height)
+		progress = progress || (starting || syncing) && time.Since(known.seen) < s.limit
+	}
+	return progress && !control.Disabled("slow-start")
+}
+
+// RunsWithoutCrash reports whether an init container or the node's container runs, and none of them has failed.
+func RunsWithoutCrash(p *corev1.Pod) bool {
+	node := workload.NodeContainer(p).Name
+	own := slices.DeleteFunc(slices.Clone(p.Status.ContainerStatuses), func(c corev1.ContainerStatus) bool { return c.Name != node })
+	own = append(own, p.Status.InitContainerStatuses...)
+	return slices.ContainsFunc(own, func(c corev1.ContainerStatus) bool { return c.State.Running != nil }) &&
+		!slices.ContainsFunc(own, func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 }) && workload.Trouble(p) == ""
+}
+
+// NodesOf returns the responses of validators' nodes. It queries those that the census, which may be nil, has not.
+func (g *Gate) NodesOf(ctx context.Context, c *census.Census, ordinals roster.Ordinals) map[int]chain.Node {
+	known := map[int]chain.Node{}
+	var unasked []int
+	for _, o := range ordinals {
+		var v *census.Validator
+		if c != nil {
+			v = c.Get(o)
+		}
+		switch {
+		case v != nil && v.Node != nil:
+			known[o] = *v.Node
+		case v == nil || v.NodeErr == nil && v.Pod != nil:
+			unasked = append(unasked, o)
+		}
+	}
+	nodes, _ := g.s.Nodes(ctx, unasked) // a node that does not respond has not started
+	for o, n := range nodes {
+		known[o] = n
+	}
+	return known
+}

@@ -1,0 +1,64 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// A rotation, handover or resync keeps the pod's revision. Under OnDelete, however, a template that is
+// edited while the pod is replaced reaches the new pod without a trial.
+
+// ErrStrayed ends a wait whose pod got such a template.
+var ErrStrayed = errors.New("the new pod has an unintended revision")
+
+// Strayed reports whether such a transition's pod got such a template, and may be rolled back.
+func (g *Gate) Strayed(ordinal int, unit workload.Unit) bool {
+	t := g.Pending(ordinal)
+	// An interrupted rollback may have restored the template already.
+	fromTemplate := !unit.Old || unit.Next == t.FromRevision
+	return (ChangesKey(t) || t.Kind == v1alpha1.TransitionResync) && !t.NoRollback && t.FromRevision != "" && unit.Pod != nil && unit.Revision != t.FromRevision && fromTemplate &&
+		plan.Predates(g.s.Network, t.FromRevision, "") == nil && !control.Disabled("stray-revision")
+}
+
+// RestoreRevision replaces a strayed pod, which does not sign, with a pod of the revision from
+// before the transition. It does so once for each transition, which stays pending.
+func (g *Gate) RestoreRevision(ctx context.Context, ordinal int) error {
+	var unit workload.Unit
+	var revision string
+	unready := func(ctx context.Context) bool {
+		u, err := g.s.Workload.List(ctx)
+		return err == nil && !workload.Ready(u.Each[ordinal].Pod)
+	}
+	err := g.WhileSpare(ctx, roster.Ordinals{ordinal}, func(int) SkipCheck { return unready }, func(deadline time.Time) error {
+		u, err := g.Pause(ctx)
+		if err != nil {
+			return err
+		}
+		unit = u.Each[ordinal]
+		if revision, err = g.makeReachable(ctx, ordinal, unit, g.Pending(ordinal).FromRevision); err != nil || unit.Pod == nil {
+			return err
+		}
+		return g.Delete(ctx, []workload.Replacement{{Pod: unit.Pod, Revision: revision, Deadline: deadline}})
+	})
+	if err != nil {
+		return err
+	}
+	g.s.Event(ctx, network.Warning, "RevisionRestored", fmt.Sprintf("%s was rolled back: its new pod got a pod template that was edited during the %s; deploy that template with: kubectl rollcall roll",
+		g.s.Order.Name(ordinal), plan.Noun(g.Pending(ordinal).Kind)))
+	return g.Edit(ctx, roster.Ordinals{ordinal}, func(t *v1alpha1.Transition) {
+		// No deadline remains: nothing else could be tried.
+		t.ToRevision, t.NoRollback, t.JailHeight = revision, true, 0
+		if unit.Pod != nil {
+			t.Pod = string(unit.Pod.UID)
+		}
+	})
+}

@@ -1,0 +1,28 @@
+package gate
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// AwaitUser waits until a user's action has had an effect, and stalls the transition if it has
+// none in time. For an inherited transition it checks only once.
+func (g *Gate) AwaitUser(ctx context.Context, ordinal int, action string, acted func(context.Context) (bool, error)) error {
+	limit := step.Limit{Blocks: 1, Floor: g.Patience.ReadyTimeout}
+	if g.Inherited {
+		limit = step.Limit{}
+	}
+	err := g.s.WaitBlocks(ctx, "the new signer", limit, g.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
+		done, err := acted(ctx)
+		return done, action, err
+	})
+	if !fault.Is(err, fault.TimedOut) || ctx.Err() != nil {
+		return err
+	}
+	return g.Stall(ctx, roster.Ordinals{ordinal}, g.s.AskForSigners(fault.New(fault.TimedOut, "waiting for %s", action).
+		Hint("then follow it with: kubectl rollcall %s %s", plan.Finisher(g.Pending(ordinal).Kind), g.s.Order.Name(ordinal)), []int{ordinal}))
+}

@@ -1,0 +1,62 @@
+package handover
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/membership"
+)
+
+// arrive is the destination network's part of a handover between two networks.
+func (m *mover) arrive(ctx context.Context) (step.Result, error) {
+	title, name := m.s.Order.Title(m.Ordinal), m.s.Order.Name(m.Ordinal)
+	if m.Floor == 0 {
+		if err := m.runWithTemporaryKey(ctx); err != nil {
+			return step.Result{}, err
+		}
+		return step.Result{Message: fmt.Sprintf("%s runs with a temporary key and is synced; release the key in the source network (kubectl rollcall handover NAME --out), put it into the Secret, then run in this network: kubectl rollcall handover %s --in --floor N", title, name)}, nil
+	}
+	// The plan has recorded the transition, together with the key.
+	if err := m.giveKey(ctx, m.Ordinal); err != nil {
+		return step.Result{}, err
+	}
+	return m.awaitSigner(ctx, title+" now signs in this network")
+}
+
+// runWithTemporaryKey waits until the node runs with a temporary key, and has caught up.
+func (m *mover) runWithTemporaryKey(ctx context.Context) error {
+	u, err := m.s.Workload.List(ctx)
+	if err != nil {
+		return err
+	}
+	if !u.Each[m.Ordinal].Asked {
+		if err := membership.StartPods(ctx, m.s, m.release); err != nil {
+			return err
+		}
+	}
+	var id chain.Identity
+	err = m.s.WaitOn(ctx, m.s.Workload.Changes, "the node with the temporary key to sync", m.Patience.ReadyTimeout, m.Patience.ReadyPoll, func(ctx context.Context) (bool, string, error) {
+		c, err := m.Census(ctx, m.Ordinal)
+		if err != nil {
+			return false, "", err
+		}
+		v := c.Get(m.Ordinal)
+		id = v.Identity
+		synced, why := c.Synced(v)
+		if synced && !workload.Ready(v.Pod) {
+			return false, fmt.Sprintf("pod %s to be ready", v.Pod.Name), nil
+		}
+		return synced, c.Title(m.Ordinal) + " " + why, nil
+	})
+	if err != nil {
+		return err
+	}
+	r, err := m.s.Adapter.Record(ctx, id)
+	if err == nil {
+		err = MayArrive(m.s, m.Ordinal, id, r)
+	}
+	return err
+}

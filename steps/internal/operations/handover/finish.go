@@ -1,0 +1,51 @@
+package handover
+
+import (
+	"context"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// releaseLimit is the default of the step's releaseTimeout, for a handover that another run finishes.
+var releaseLimit = step.Limit{Blocks: 40, Floor: 3 * time.Minute}
+
+// Finish continues the handover of an earlier run.
+func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ordinals, u *workload.Units) error {
+	h, ordinal := New(s, g), batch[0]
+	unit := u.Each[ordinal]
+	t := h.Pending(ordinal)
+	switch {
+	case gate.Untouched(unit, t) && t.Side == plan.In: // the check that the key is silent is out of date
+		return h.Stall(ctx, roster.Ordinals{ordinal}, fault.New(fault.Refused, "%s has not been restarted with its key", h.s.Order.Title(ordinal)).
+			Hint("run: kubectl rollcall handover %s --in --floor %d", h.s.Order.Name(ordinal), t.MinSigningHeight))
+	case gate.Untouched(unit, t): // it still signs, and no user is there to start the new signer
+		return h.Drop(ctx, ordinal)
+	case t.MinSigningHeight == 0:
+		if _, err := h.releaseKey(ctx, ordinal, releaseLimit, func(*v1alpha1.ValidatorNetwork, int64) {}); err != nil || t.Side == plan.Out {
+			return err
+		}
+	}
+	return h.proveSigner(ctx, ordinal)
+}
+
+// AwaitsRelease reports whether a handover has removed a validator's key from its pod, and has not
+// requested the new signer yet. Such a node does not sync.
+func (h *Handover) AwaitsRelease(ordinal int, unit workload.Unit) bool {
+	t := h.Pending(ordinal)
+	return t != nil && t.Kind == v1alpha1.TransitionHandover && t.Side != plan.In && t.Stalled == "" && t.MinSigningHeight == 0 && !gate.Untouched(unit, t) &&
+		!control.Disabled("handover-in-upgrade")
+}
+
+// ResumeRelease continues such a handover until the new signer may start.
+func (h *Handover) ResumeRelease(ctx context.Context, ordinal int) error {
+	_, err := h.releaseKey(ctx, ordinal, releaseLimit, func(*v1alpha1.ValidatorNetwork, int64) {})
+	return err
+}

@@ -1,0 +1,171 @@
+package handover
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+)
+
+// Request has the parameters of a handover.
+type Request struct {
+	// Floor is the minimum signing height that the source network has printed; 0 before that.
+	Floor int64
+	// OldIsStopped is a user's confirmation that the previous remote signer is stopped.
+	OldIsStopped bool
+}
+
+// Plan plans the move of one validator's key to another signer, or network.
+func Plan(ctx context.Context, s *step.Session, r Request) (step.Result, error) {
+	if len(s.Common.Names) != 1 {
+		return step.Result{}, fault.New(fault.Config, "a handover takes exactly one validator, not %d", len(s.Common.Names)).Hint("name one validator")
+	}
+	o, _ := s.Order.Ordinal(s.Common.Names[0]) // Session.Choose has checked the name
+	ks, err := s.Keys(ctx, []int{o})
+	if err != nil {
+		return step.Result{}, err
+	}
+	if s.Common.Side == step.In {
+		return planArrival(ctx, s, ks[o], r.Floor)
+	}
+	if r.Floor != 0 {
+		return step.Result{}, fault.New(fault.Config, "a minimum signing height (floor) applies only to the destination network").Hint("run the handover in the destination network with --in (in a workflow: -p side=in)")
+	}
+	if !ks[o].Remote {
+		return step.Result{}, fault.New(fault.Config, "%s still holds the consensus key of %s: its next pod would sign in addition to the new signer", ks[o].Source, s.Order.Title(o)).
+			Hint("replace the entry %s with %s, which holds only the public key, and run again; keep the private key for the new signer", s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry)
+	}
+	c, err := planning.Census(ctx, s)
+	if err != nil {
+		return step.Result{}, err
+	}
+	m := plan.Moving{Ordinal: o, Side: string(s.Common.Side)}
+	before, err := plan.Recorded(s.Network.Status.LastOperation)
+	if err != nil {
+		return step.Result{}, err
+	}
+	v, pending := c.Get(o), network.Transition(s.Network, o)
+	if pending != nil && pending.Kind == v1alpha1.TransitionHandover {
+		before.Moving = &plan.Moving{Ordinal: o, Side: pending.Side, Floor: pending.MinSigningHeight}
+	}
+	switch b := before.Moving; {
+	case v == nil: // refused below
+	case v.Elsewhere() && m.Side != plan.Out:
+		return step.Result{}, fault.New(fault.Refused, "another network has the key of %s", c.Title(o)).
+			Hint("to move the key back, release it in that network, and run here: kubectl rollcall handover %s --in", s.Order.Name(o))
+	case v.Elsewhere():
+		if signs, err := votedLately(ctx, s, c, v); err != nil {
+			return step.Result{}, err
+		} else if signs {
+			return planning.NothingToDo(ctx, s, "another network signs with the key of "+c.Title(o))
+		}
+		m.Floor = c.Height // a user who has lost the height gets a new one
+	case sameMove(b, m) && b.Floor > 0 && mayContinue(ctx, s, c, *b):
+		m = *b
+	}
+	return acceptHandover(ctx, s, r, c, m)
+}
+
+// acceptHandover checks a move from this network's signer, and records its plan.
+func acceptHandover(ctx context.Context, s *step.Session, r Request, c *census.Census, m plan.Moving) (step.Result, error) {
+	o := m.Ordinal
+	known, pending := network.Entry(s.Network, o), network.Transition(s.Network, o)
+	mayMiss, err := gate.JailBudget(ctx, s, c, c.Get(o))
+	if err != nil {
+		return step.Result{}, err
+	}
+	old := plan.Old{Remote: known == nil || known.RemoteSigner, Stopped: r.OldIsStopped, MayMiss: mayMiss}
+	p, err := plan.MakeHandover(s.Network, c, m, old)
+	if err == nil && !old.Remote && (pending == nil || pending.Kind != v1alpha1.TransitionHandover) {
+		err = admitRestart(ctx, s, c, o)
+	}
+	// A node whose remote signer is away hardly follows the chain, so it cannot observe its own key.
+	if err == nil && (!old.Remote || m.Floor == 0 && len(c.Others) > 0) {
+		err = c.RefuseUnobserved(o, "the key of "+c.Title(o)+" has stopped signing")
+	}
+	if err != nil {
+		return step.Result{}, err
+	}
+	res, err := planning.Show(s, p)
+	if err != nil || s.Held == nil {
+		return res, err
+	}
+	if pod := c.Units.Each[o].Pod; pod != nil && !old.Remote {
+		if err := s.Workload.MayRestart(ctx, pod); err != nil {
+			return step.Result{}, err
+		}
+	}
+	if err := planning.Record(ctx, s, p); err != nil {
+		return step.Result{}, err
+	}
+	s.Event(ctx, network.Normal, "Planned", res.Message)
+	return res, nil
+}
+
+// votedLately reports whether a validator's key has voted within plan.Silence blocks. A vote counts
+// even if the nodes return only some of those blocks; without one, all are required.
+func votedLately(ctx context.Context, s *step.Session, c *census.Census, v *census.Validator) (bool, error) {
+	voted := func(k chain.Commit) bool { return k.Voted(v.Identity.Address) }
+	if slices.ContainsFunc(c.Commits, voted) {
+		return true, nil
+	}
+	var commits []chain.Commit
+	var err error
+	if n := len(c.Commits); n > 0 {
+		commits, err = s.Recent(ctx, c, c.Commits[n-1].Height, plan.Silence)
+	}
+	if found := slices.ContainsFunc(commits, voted); found || len(commits) == plan.Silence {
+		return found, nil
+	}
+	return false, fault.New(fault.Transient, "it is unknown whether another network signs with the key of %s", c.Title(v.Ordinal)).
+		Because("%w", cmp.Or(err, fmt.Errorf("the nodes have %d of the last %d blocks", len(commits), plan.Silence))).
+		Hint("check the nodes with kubectl rollcall doctor, and run again")
+}
+
+// freshBlocks is for how many blocks an unfinished handover can be continued.
+const freshBlocks = 100
+
+// mayContinue reports whether an unfinished handover is still valid: its new signer signs, or
+// the key has been silent since its release. After freshBlocks that is unknown, and the handover
+// starts again.
+func mayContinue(ctx context.Context, s *step.Session, c *census.Census, m plan.Moving) bool {
+	v := c.Get(m.Ordinal)
+	if v == nil || c.SignedSince(v.Identity.Address, m.Floor) > 0 {
+		return v != nil
+	}
+	since := sinceFloor(c, m.Floor)
+	return since <= freshBlocks && gate.Silent(ctx, s, c, v.Identity.Address, since)
+}
+
+// sinceFloor is how many commits there are above a height.
+func sinceFloor(c *census.Census, floor int64) int {
+	if len(c.Commits) == 0 {
+		return 0
+	}
+	return max(0, int(c.Commits[len(c.Commits)-1].Height-floor))
+}
+
+// sameMove reports whether an earlier plan moves the same key in the same direction.
+func sameMove(earlier *plan.Moving, m plan.Moving) bool {
+	return earlier != nil && earlier.Ordinal == m.Ordinal && earlier.Side == m.Side
+}
+
+// admitRestart checks that the validator's pod can be restarted with the key in its Secret.
+func admitRestart(ctx context.Context, s *step.Session, c *census.Census, ordinal int) error {
+	planned, err := upgrade.RefuseNear(ctx, s, c)
+	if err != nil {
+		return err
+	}
+	return gate.RefuseKeyRestart(ctx, s, c, ordinal, planned)
+}

@@ -1,0 +1,198 @@
+package handover
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/membership"
+	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+	"github.com/rollcall-dev/rollcall/steps/internal/staking"
+)
+
+// planArrival plans the destination network's part of a handover. Without a floor the source
+// network still has the key, and the node here runs with a temporary key.
+func planArrival(ctx context.Context, s *step.Session, k keys.Validator, floor int64) (step.Result, error) {
+	var err error
+	if k.OperatorAddress == "" && floor == 0 { // the chain cannot identify the operator by a temporary key
+		if k, err = staking.Signer(ctx, s, k); err != nil {
+			return step.Result{}, err
+		}
+	}
+	id, err := s.Adapter.Identity(k)
+	if err != nil {
+		return step.Result{}, err
+	}
+	m := plan.Moving{Ordinal: k.Ordinal, Side: plan.In, Floor: floor}
+	if floor > 0 {
+		if m, err = admitStakedKey(ctx, s, k, id, m); err == nil && m.Pod != "" {
+			err = s.RefuseStaleKey(ctx, k.Ordinal)
+		}
+	} else {
+		err = admitTemporaryKey(ctx, s, k, id)
+	}
+	if err != nil {
+		return step.Result{}, err
+	}
+	u, err := s.Workload.List(ctx)
+	if err != nil {
+		return step.Result{}, err
+	}
+	p := plan.MakeArrival(s.Order, m, id, len(s.Wanted), len(u.Asked()))
+	res, err := planning.Show(s, p)
+	if err != nil || s.Held == nil {
+		return res, err
+	}
+	if err := s.Workload.MayRun(ctx, u.After(s.Wanted).And(u.Asked())); err != nil {
+		return step.Result{}, err
+	}
+	// Before the members are recorded: a desired validator without the mark would be staked.
+	s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		network.Enroll(n, map[int]chain.Identity{m.Ordinal: id})
+		network.NoteSigners(n, map[int]bool{m.Ordinal: k.Remote})
+		if floor > 0 {
+			network.TakeIn(n, m.Ordinal)
+			t := gate.Start(v1alpha1.TransitionHandover, floor, u.Each[m.Ordinal])
+			t.Pod, t.ToKey, t.RemoteSigner, t.Side, t.MinSigningHeight = m.Pod, id.Address, k.Remote, plan.In, floor
+			network.SetTransition(n, m.Ordinal, t)
+		} else {
+			network.SendAway(n, m.Ordinal)
+		}
+		return true
+	})
+	if err == nil {
+		err = membership.RecordMembers(ctx, s)
+	}
+	if err == nil {
+		err = planning.Record(ctx, s, p)
+	}
+	if err != nil {
+		return step.Result{}, err
+	}
+	s.Event(ctx, network.Normal, "Planned", res.Message)
+	return res, nil
+}
+
+// admitTemporaryKey refuses a node that would sign in addition to the source network, or cannot run.
+func admitTemporaryKey(ctx context.Context, s *step.Session, k keys.Validator, id chain.Identity) error {
+	title := s.Order.Title(k.Ordinal)
+	if k.Remote {
+		return fault.New(fault.Config, "%s holds only a public key: the node of %s cannot run without its signer", k.Source, title).
+			Hint("put a temporary key in the Secret until the source network has released the key")
+	}
+	r, err := s.Adapter.Record(ctx, id)
+	if fault.Is(err, fault.Transient) {
+		if u, listed := s.Workload.List(ctx); listed == nil && u.Each[k.Ordinal].Asked {
+			return nil // it may be the first node here; the step handover queries it once it is synced
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return MayArrive(s, k.Ordinal, id, r)
+}
+
+// MayArrive refuses a validator whose operator has no stake under another consensus key. id has
+// the temporary key of its node in this network.
+func MayArrive(s *step.Session, ordinal int, id chain.Identity, r chain.Record) error {
+	switch r.Status {
+	case chain.Bonded, chain.Waiting, chain.Jailed:
+	default:
+		return fault.New(fault.Config, "the operator of %s, %s, has no stake that could move to this network", s.Order.Title(ordinal), id.Operator).
+			Hint("put the moving validator's operator key in the Secret; to add a new validator, use kubectl rollcall scale")
+	}
+	if !r.Foreign && (r.Address == "" || strings.EqualFold(r.Address, id.Address)) {
+		return fault.New(fault.Refused, "the Secret of %s holds the key %s, which is staked: its pod would sign in addition to the source network", s.Order.Title(ordinal), id.Address).
+			Hint("put a temporary key in the Secret until the source network has released the key and printed the minimum signing height")
+	}
+	return nil
+}
+
+// admitStakedKey refuses a key that is not the staked key, or that still signs.
+func admitStakedKey(ctx context.Context, s *step.Session, k keys.Validator, id chain.Identity, m plan.Moving) (plan.Moving, error) {
+	title, name, known := s.Order.Title(k.Ordinal), s.Order.Name(k.Ordinal), network.Entry(s.Network, k.Ordinal)
+	taken := known != nil && known.Address == id.Address // an earlier run has started the arrival
+	if !taken && (known == nil || chain.Status(known.State) != chain.Moved) {
+		return m, fault.New(fault.Refused, "the node of %s has not yet synced with a temporary key", title).
+			Hint("put a temporary key in its Secret, and first run: kubectl rollcall handover %s --in", name)
+	}
+	c, err := arrivalCensus(ctx, s, k.Ordinal, taken)
+	if err != nil {
+		return m, err
+	}
+	r, err := s.Adapter.Record(ctx, id)
+	if err != nil {
+		return m, err
+	}
+	if r.Foreign || r.Status == chain.Unstaked {
+		return m, fault.New(fault.Config, "the Secret of %s holds the key %s, which is not the staked key", title, id.Address).
+			Hint("put the key that the source network has released in the Secret")
+	}
+	if m.Floor > c.Height {
+		return m, fault.New(fault.Config, "the minimum signing height (floor) %d is above the chain's height %d", m.Floor, c.Height).Hint("use the height that handover --out printed in the source network")
+	}
+	v := c.Get(k.Ordinal)
+	m.Pod, err = keylessPod(s, v, m, taken)
+	if v.Node != nil && v.Node.Address == id.Address {
+		m.Pod = "" // it has the key
+		return m, err
+	}
+	if since := min(sinceFloor(c, m.Floor), freshBlocks); !gate.Silent(ctx, s, c, id.Address, since) {
+		return m, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign", title, m.Floor).
+			Hint("stop the process that signs, then get a new minimum signing height in the source network: kubectl rollcall handover NAME --out")
+	}
+	return m, err
+}
+
+// restartLimit is how long a node may take that this operation has restarted.
+const restartLimit = 2 * time.Minute
+
+// censusWithNodeKey takes a census in which a validator has whichever key its node runs with. That node
+// may be the only source for the chain's state in this network.
+func censusWithNodeKey(ctx context.Context, s *step.Session, ordinal int) (*census.Census, error) {
+	taker := s.Taker
+	taker.Network = s.Network.DeepCopy()
+	network.SendAway(taker.Network, ordinal) // so that it is not compared with the chain's record
+	nodes, _ := s.Nodes(ctx, []int{ordinal})
+	if n, ok := nodes[ordinal]; ok && n.Address != "" {
+		network.Ensure(taker.Network, ordinal).Address = n.Address
+	}
+	return taker.Take(ctx, census.Options{Wanted: s.Wanted})
+}
+
+// arrivalCensus waits for a node if the run continues an earlier run.
+func arrivalCensus(ctx context.Context, s *step.Session, ordinal int, continued bool) (*census.Census, error) {
+	c, err := censusWithNodeKey(ctx, s, ordinal)
+	if continued && fault.Is(err, fault.Transient) { // that run may just have restarted the only node here
+		err = s.Wait(ctx, "a node that reports the chain's state", restartLimit, time.Second, func(ctx context.Context) (_ bool, _ string, err error) {
+			c, err = censusWithNodeKey(ctx, s, ordinal)
+			return err == nil, "", err
+		})
+	}
+	return c, err
+}
+
+// keylessPod returns the UID of the pod that must be replaced to get the key. An earlier run may have
+// deleted that pod already.
+func keylessPod(s *step.Session, v *census.Validator, m plan.Moving, continued bool) (uid string, err error) {
+	if v.Pod != nil {
+		uid = string(v.Pod.UID)
+	}
+	before, err := plan.Recorded(s.Network.Status.LastOperation)
+	if b := before.Moving; err == nil && continued && sameMove(b, m) && b.Floor == m.Floor {
+		uid = b.Pod
+	}
+	if t := network.Transition(s.Network, m.Ordinal); t != nil && t.Side == plan.In && t.Stalled == "" {
+		uid = t.Pod
+	}
+	return uid, err
+}

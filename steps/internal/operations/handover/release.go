@@ -1,0 +1,167 @@
+package handover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// signingState is CometBFT's priv_validator_state.json for a key whose last signature is a
+// precommit at the height.
+func signingState(height int64) string {
+	return fmt.Sprintf(`{"height":"%d","round":0,"step":3}`, height)
+}
+
+// releaseKey makes the previous signer of a Handover transition stop, waits until the key has
+// been silent, and records the minimum signing height. also changes the status in the same write.
+// With that the source network's part of a handover between two networks is complete.
+func (h *Handover) releaseKey(ctx context.Context, ordinal int, limit step.Limit, also func(n *v1alpha1.ValidatorNetwork, height int64)) (height int64, err error) {
+	t, title, one := h.Pending(ordinal), h.s.Order.Title(ordinal), roster.Ordinals{ordinal}
+	if t.Pod != "" {
+		h.s.Log.Info("restarting " + h.Names(one) + " without its private key")
+		err := h.Recreate(ctx, one)
+		if fault.Is(err, fault.Refused) { // the validator still signs
+			_, dropped := h.DropUntouched(ctx, one)
+			err = errors.Join(err, dropped)
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	height, err = h.awaitSilence(ctx, ordinal, limit)
+	if errors.Is(err, gate.ErrStrayed) { // a pod without a key cannot try the template before the jailing is near
+		if err := h.RestoreRevision(ctx, ordinal); err != nil {
+			return 0, err
+		}
+		t = h.Pending(ordinal)
+		height, err = h.awaitSilence(ctx, ordinal, limit)
+	}
+	switch {
+	case fault.Is(err, fault.Refused) && t.Pod == "": // nothing has changed
+		return 0, errors.Join(err, h.Drop(ctx, ordinal))
+	case fault.Is(err, fault.Refused):
+		return 0, h.Stall(ctx, one, err)
+	case err != nil:
+		return 0, err
+	}
+	t.MinSigningHeight = height
+	message := fmt.Sprintf("the previous signer of %s stopped below height %d: give the new signer the key and the signing state %s, and start it", title, height, signingState(height))
+	if t.Side == plan.Out {
+		t, message = nil, releasedMessage(title, height)
+	}
+	err = h.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		network.NoteSigners(n, map[int]bool{ordinal: true})
+		if network.SetTransition(n, ordinal, t); t == nil {
+			network.SendAway(n, ordinal)
+		}
+		also(n, height)
+	})
+	if err == nil {
+		h.s.Event(ctx, network.Normal, "KeyReleased", message)
+	}
+	return height, err
+}
+
+// releasedMessage is the result of a handover in the source network.
+func releasedMessage(title string, height int64) string {
+	return fmt.Sprintf("%s released its key at height %d: put the key into the destination network's Secret, then run in that network: kubectl rollcall handover NAME --in --floor %d", title, height, height)
+}
+
+// awaitSilence waits until the previous pod is gone, the new one has no private key, and the key
+// has not voted for plan.Silence blocks. It returns the chain's height then.
+func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Limit) (height int64, err error) {
+	t, name := h.Pending(ordinal), h.s.Order.Name(ordinal)
+	var q silence
+	keyless, yields := t.Pod == "", false
+	err = h.s.WaitBlocks(ctx, "the previous signer to stop", limit, time.Second, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+		if yields = h.UpgradeWaits(ctx, pulse); yields {
+			return true, "", nil
+		}
+		c, err := h.Census(ctx, ordinal)
+		if err != nil {
+			return false, "", err
+		}
+		v, title := c.Get(ordinal), c.Title(ordinal)
+		if v.Pod != nil && string(v.Pod.UID) == t.Pod && !control.Disabled("handover-silence") {
+			return false, "pod " + v.Pod.Name + " to be gone", nil
+		}
+		if t.Pod != "" && h.Strayed(ordinal, c.Units.Each[ordinal]) {
+			return false, "", gate.ErrStrayed
+		}
+		if len(c.Observers()) == 0 && !control.Disabled("witness-lag") {
+			q.discountLag(c.Commits, c.Height, h.s.Now())
+		}
+		q.observe(c.Commits, v.Identity.Address, c.Height)
+		if !keyless {
+			report := gate.KeyReport(ctx, h.s, v.Pod)
+			if report == gate.HasKey {
+				return false, "", fault.New(fault.Refused, "the new pod of %s still has the private key: the kubelet serves a cached Secret, or the key was restored", title).
+					Hint("do not start the new signer; check the Secret, then run: kubectl rollcall handover %s", name)
+			}
+			keyless = report == gate.NoKey
+		}
+		if q.broken() && !control.Disabled("handover-silence") {
+			return false, "", fault.New(fault.Refused, "the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign", title, q.voted, q.gone).
+				Hint("do not start the new signer; stop the process that signs, then run: kubectl rollcall handover %s", name)
+		}
+		height = c.Height
+		if left := plan.Silence - q.blocks(); left > 0 && !control.Disabled("handover-silence") {
+			return false, fmt.Sprintf("the key of %s to be silent for %d blocks (%d so far)%s", title, plan.Silence, q.blocks(), c.Takes(left)), nil
+		}
+		if q.lagging() {
+			return false, "a witness to report a block from after the previous signer stopped", nil
+		}
+		return keyless, "the new pod of " + title + " to report that it has no private key", nil
+	})
+	if yields {
+		return 0, fault.New(fault.TimedOut, "the chain halted during the handover of %s, and an upgrade is pending", h.s.Order.Title(ordinal)).
+			Hint("do not start the new signer yet; the upgrade continues the handover: kubectl rollcall upgrade")
+	}
+	return height, err
+}
+
+// giveKey restarts the destination network's pod, which has run without the key.
+func (h *Handover) giveKey(ctx context.Context, ordinal int) error {
+	if h.Pending(ordinal).Pod == "" {
+		return nil
+	}
+	h.s.Log.Info("restarting " + h.s.Order.Name(ordinal) + ", which gets the key")
+	return h.Recreate(ctx, roster.Ordinals{ordinal})
+}
+
+// proveSigner waits until the new signer of a Handover transition signs, and completes it.
+func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
+	t, title, one := h.Pending(ordinal), h.s.Order.Title(ordinal), roster.Ordinals{ordinal}
+	if t.RemoteSigner {
+		action := fmt.Sprintf("%s to sign: give its new signer the key and the signing state %s, and start it", title, signingState(t.MinSigningHeight))
+		var overtaken error
+		err := h.AwaitUser(ctx, ordinal, action, func(ctx context.Context) (bool, error) {
+			c, err := h.Census(ctx, ordinal)
+			if err != nil {
+				return false, err
+			}
+			v := c.Get(ordinal)
+			if replaced := v.Pod != nil && string(v.Pod.UID) != t.Pod; replaced && v.Node != nil && !v.Node.Runs(t.ToKey) {
+				return false, h.Stall(ctx, one, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s", title, v.Node.Address, t.ToKey).
+					Hint("give the signer this validator's key, then run: kubectl rollcall handover %s", h.s.Order.Name(ordinal)))
+			}
+			synced, _ := c.Synced(v)
+			overtaken = h.Overtaken(ctx, c, ordinal)
+			return c.SignedSince(t.ToKey, t.MinSigningHeight) > 0 || v.Member == nil && synced || overtaken != nil, nil
+		})
+		if err := errors.Join(err, overtaken); err != nil {
+			return err
+		}
+	}
+	return h.Conclude(ctx, one, nil)
+}

@@ -1,0 +1,337 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+)
+
+// AwaitScale waits until the new pods of the recorded plan are synced, or its removed pods are gone.
+func AwaitScale(ctx context.Context, s *step.Session, patience readiness.Patience) (step.Result, error) {
+	s.Follow(ctx)
+	p, err := plan.Recorded(s.Network.Status.LastOperation)
+	if err != nil {
+		return step.Result{}, err
+	}
+	if s.Part() == operation.ScaleDown {
+		return awaitRemoval(ctx, s, patience, p)
+	}
+	var joining []int
+	for _, v := range p.Changes {
+		// By name: the ordinals change with an edit of spec.workload.names.
+		if o, ok := s.Order.Ordinal(v.Pod); ok && s.Wanted.Has(o) {
+			joining = append(joining, o)
+		}
+	}
+	late, err := Await(ctx, s, patience, joining)
+	if err != nil {
+		return step.Result{}, err
+	}
+	msg := fmt.Sprintf("%d validators are ready and synced", len(localMembers(s))-len(late))
+	if len(late) > 0 {
+		msg += fmt.Sprintf("; still starting: %d", len(late))
+	}
+	return step.Result{Message: msg}, nil
+}
+
+// awaitRemoval waits until the removed pods are gone, and the chain has made a block since.
+func awaitRemoval(ctx context.Context, s *step.Session, c readiness.Patience, p plan.Plan) (step.Result, error) {
+	err := s.WaitOn(ctx, s.Workload.Changes, "removed pods", c.ReadyTimeout, c.ReadyPoll, func(ctx context.Context) (bool, string, error) {
+		units, err := listUnits(ctx, s)
+		if err != nil {
+			return false, "", err
+		}
+		missing := terminating(units)
+		return len(missing) == 0, several(missing), nil
+	})
+	if err != nil {
+		return step.Result{}, err
+	}
+	seen, halted := firstHeights{}, false
+	limit := step.Limit{Blocks: 1, Floor: c.ReadyTimeout} // a halt ends the wait sooner
+	err = s.WaitBlocks(ctx, "the chain to produce a block", limit, c.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+		nodes, _ := s.Nodes(ctx, s.Wanted)
+		first, grew := seen.see(nodes)
+		halted = pulse.HaltSuspected()
+		return grew || halted || pulse.Idle(), fmt.Sprintf("a block after height %d", first), nil
+	})
+	switch {
+	case err != nil:
+		return step.Result{}, err
+	case halted && haltedForUpgrade(ctx, s): // the removed pods are not the cause
+		return step.Result{}, fault.New(fault.TimedOut, "the pods were removed, but the chain has halted for an upgrade since").
+			Hint("deploy the upgrade: kubectl rollcall upgrade IMAGE")
+	case halted:
+		return step.Result{}, restorePods(ctx, s, p)
+	}
+	return step.Result{Message: fmt.Sprintf("%d validators remain, and the chain is producing blocks", len(s.Wanted))}, nil
+}
+
+// haltedForUpgrade reports whether the chain has reached the height of its planned upgrade.
+func haltedForUpgrade(ctx context.Context, s *step.Session) bool {
+	a, ok := s.Adapter.(chain.Upgrader)
+	if !ok {
+		return false
+	}
+	u, err := a.PlannedUpgrade(ctx)
+	return err == nil && u.Height > 0 && u.Height <= highest(ctx, s)
+}
+
+// Await waits until the desired validators' pods are ready and their nodes are synced. Of the joining
+// validators, which have no stake yet, one is enough. It returns those that are late. A new pod that
+// cannot start ends the wait, and is removed again if it never had a stake.
+func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining []int) (late []int, err error) {
+	known := readiness.NewWatcher(s, p)
+	var stuck *readiness.StuckError
+	var missing map[int]string
+	err = s.WaitOn(ctx, s.Workload.Changes, "validators ready", p.ReadyTimeout, p.ReadyPoll, func(ctx context.Context) (bool, string, error) {
+		units, err := listUnits(ctx, s)
+		if err != nil {
+			return false, "", err
+		}
+		known.Observe(ctx, units, localMembers(s))
+		missing = podsMissing(units, localMembers(s), known)
+		if !enough(missing, joining) {
+			stuck = known.Failed()
+			return stuck != nil, several(missing), nil // its code, TimedOut, would be waited out
+		}
+		err = nodesMissing(ctx, s, missing)
+		late = slices.Sorted(maps.Keys(missing))
+		return enough(missing, joining), several(missing), err
+	})
+	if ctx.Err() == nil && fault.Is(err, fault.TimedOut) {
+		stuck = known.Overdue(p.ReadyTimeout)
+	}
+	switch {
+	case stuck != nil:
+		return nil, errors.Join(s.AskForSigners(stuck, []int{stuck.Ordinal}), rollBack(ctx, s, stuck.Ordinal))
+	case err != nil:
+		return nil, s.AskForSigners(err, slices.Collect(maps.Keys(missing)))
+	}
+	return late, nil
+}
+
+// localMembers returns the desired validators without those whose key another network has: their nodes may
+// have none, and never get ready.
+func localMembers(s *step.Session) roster.Ordinals {
+	return s.Wanted.Without(census.Elsewhere(s.Network))
+}
+
+// enough reports whether only joining validators are missing, and not all of them.
+func enough(missing map[int]string, joining []int) bool {
+	for o := range missing {
+		if !slices.Contains(joining, o) {
+			return false
+		}
+	}
+	return len(missing) == 0 || len(missing) < len(joining)
+}
+
+// several puts what is missing into one line, by ordinal.
+func several(missing map[int]string) string {
+	var all []string
+	for _, o := range slices.Sorted(maps.Keys(missing)) {
+		all = append(all, missing[o])
+	}
+	return fault.Several(all)
+}
+
+// plannedSurplus reports whether the pods above the desired count were already running when a
+// replacement was planned. Its scale-up leaves them alone.
+func plannedSurplus(s *step.Session, running int) bool {
+	p, err := plan.Recorded(s.Network.Status.LastOperation)
+	return err == nil && s.Part() == operation.ScaleUp && len(s.Wanted) < running && running <= p.Replicas
+}
+
+// listUnits returns the workloads, and refuses a scale that another client has changed during the run.
+func listUnits(ctx context.Context, s *step.Session) (*workload.Units, error) {
+	u, err := s.Workload.List(ctx)
+	if err != nil || u.Foreign() {
+		return u, err
+	}
+	if u.Set != nil {
+		if is := u.Order.Count(workload.Replicas(u.Set)); is != len(s.Wanted) && !plannedSurplus(s, is) {
+			return nil, fault.New(fault.Refused, "StatefulSet %s was scaled to %d by another client while this run was scaling it to %d", u.Set.Name, is, len(s.Wanted)).
+				Hint("find out which client scaled it, then run the command again with the intended count")
+		}
+		return u, nil
+	}
+	for _, o := range s.Wanted {
+		if lacks := u.Each[o].Lacks; lacks != "" {
+			return nil, fault.New(fault.Refused, "%s, although this run started it: another client has changed it", lacks).
+				Hint("find out which client changed it, then run the command again")
+		}
+	}
+	return u, nil
+}
+
+// podsMissing returns, by ordinal, what the pods still lack.
+func podsMissing(u *workload.Units, wanted roster.Ordinals, known *readiness.Watcher) map[int]string {
+	missing := terminating(u)
+	for _, o := range wanted {
+		switch unit := u.Each[o]; {
+		case unit.Pod == nil && unit.Lacks != "":
+			missing[o] = unit.Lacks
+		case unit.Pod == nil:
+			missing[o] = fmt.Sprintf("pod %s to be created", u.Order.Pod(o))
+		case !workload.Ready(unit.Pod):
+			missing[o] = fmt.Sprintf("pod %s to be ready", unit.Pod.Name)
+			if t := known.Text(o); t != "" {
+				missing[o] = t
+			}
+		}
+	}
+	return missing
+}
+
+// terminating returns, by ordinal, the removed pods that still exist.
+func terminating(u *workload.Units) map[int]string {
+	there := map[int]string{}
+	for o, unit := range u.Each {
+		if unit.Pod != nil && !unit.Asked {
+			there[o] = fmt.Sprintf("pod %s to terminate", unit.Pod.Name)
+		}
+	}
+	return there
+}
+
+// highest is the latest block that a validator's node reports; 0 when none responds.
+func highest(ctx context.Context, s *step.Session) (height int64) {
+	nodes, _ := s.Nodes(ctx, s.Wanted)
+	for _, n := range nodes {
+		if !n.CatchingUp { // its blocks are old ones
+			height = max(height, n.Height)
+		}
+	}
+	return height
+}
+
+// nodesMissing queries the nodes of the ready pods, and adds those that are not synced.
+func nodesMissing(ctx context.Context, s *step.Session, missing map[int]string) error {
+	var ordinals []int
+	for _, o := range localMembers(s) {
+		if missing[o] == "" {
+			ordinals = append(ordinals, o)
+		}
+	}
+	nodes, errs := s.Nodes(ctx, ordinals)
+	c := &census.Census{}
+	for _, n := range nodes {
+		c.Height = max(c.Height, n.Height)
+	}
+	for _, o := range ordinals {
+		if n, ok := nodes[o]; ok && n.Peers == 0 {
+			if set, lone := s.Lone(ctx, o, &n); lone {
+				c.Set = set
+			}
+		}
+		if err := errs[o]; err != nil && fault.Is(err, fault.Config) {
+			return err
+		}
+		v := census.Validator{Ordinal: o, Pod: &corev1.Pod{}, NodeErr: errs[o], Identity: chain.Identity{Address: address(s, o)}}
+		if n, ok := nodes[o]; ok {
+			v.Node = &n
+		}
+		if v.Node != nil && !v.Node.Runs(v.Identity.Address) {
+			refusal := fault.New(fault.Refused, "%s runs with consensus key %s, but its Secret holds %s", s.Order.Title(o), v.Node.Address, v.Identity.Address)
+			if e := network.Entry(s.Network, o); e != nil && e.RemoteSigner {
+				return refusal.Hint("the Secret holds only a public key: load the matching private key into the remote signer, or put the signer's public key into the Secret")
+			}
+			return refusal.Hint("find out where the node got that key before you continue")
+		}
+		if ok, why := c.Synced(&v); !ok {
+			missing[o] = s.Order.Title(o) + " " + why
+		}
+	}
+	return nil
+}
+
+// restorePods starts the pods again that this operation has stopped.
+func restorePods(ctx context.Context, s *step.Session, p plan.Plan) error {
+	gone := "pods"
+	if len(p.Removed) > 0 { // a long plan is recorded without them
+		gone = fault.Several(p.Removed)
+	}
+	halt := fault.New(fault.Refused, "the chain halted after the removal of %s", gone)
+	retired := s.Order.RetiredNames()
+	dropped := slices.DeleteFunc(slices.Clone(p.Removed), func(name string) bool { return slices.Contains(retired, name) })
+	order := s.Order.Returning(slices.Concat(s.Common.Names, dropped))
+	before, err := order.First(max(p.Replicas, len(order.Members())))
+	if err != nil || p.Replicas <= len(s.Wanted) {
+		return errors.Join(halt.Hint("check which validators are not signing: kubectl rollcall status"), err)
+	}
+	if _, err := s.Workload.Run(ctx, before, s.Change()); err != nil {
+		return errors.Join(halt, err)
+	}
+	if _, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		return network.NotePodsRestored(n, s.Common.RunUID)
+	}); err != nil {
+		return errors.Join(halt, err)
+	}
+	s.Event(ctx, network.Warning, "BroughtBack", fmt.Sprintf("the chain halted: scaled back to %d pods, without a stake for the restored validators", len(before)))
+	return halt.Hint("the pods were restored without a stake; check which validators are not signing (kubectl rollcall status), then stop the pods: kubectl rollcall scale %d", len(s.Wanted))
+}
+
+func address(s *step.Session, ordinal int) string {
+	if e := network.Entry(s.Network, ordinal); e != nil {
+		return e.Address
+	}
+	return ""
+}
+
+// rollBack takes away the stuck new pod and those above it, if none of them
+// ever had a stake, and lowers the desired count accordingly.
+func rollBack(ctx context.Context, s *step.Session, ordinal int) error {
+	if s.Common.Operation != operation.ScaleUp {
+		return nil
+	}
+	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	if err != nil {
+		return err
+	}
+	for _, v := range c.Validators {
+		if v.Ordinal >= ordinal && (v.Member != nil || v.Record.Status != chain.Unstaked || workload.Ready(v.Pod) || network.InFlight(s.Network, v.Ordinal) != nil) {
+			return nil // part of the network: leave it to its operator
+		}
+	}
+	// The new validator replaces a retired one that still has its stake. A lower count would
+	// turn that replacement into a removal.
+	if !control.Disabled("replacement-first") && slices.ContainsFunc(c.Validators, func(v census.Validator) bool { return v.Member != nil && !s.Wanted.Has(v.Ordinal) }) {
+		return nil
+	}
+	pods, members := c.Units.Asked().Below(ordinal), s.Wanted.Below(ordinal)
+	left := len(members)
+	if left < int(s.Network.Spec.Safety.MinValidators) {
+		return nil
+	}
+	changed, err := s.Workload.Run(ctx, pods, s.Change())
+	if err != nil || !changed {
+		return err
+	}
+	msg := fmt.Sprintf("scaled back to %d: the new pods never started, and nothing was staked for them", left)
+	if desired := s.Network.Status.Wanted; network.Says(s.Network, desired) {
+		msg += fmt.Sprintf("; the desired count remains %d, because a manifest specifies it", desired)
+	} else if _, err := s.Store.SetWanted(ctx, s.Held.Token(), network.MembershipOf(s.Order, members)); err != nil {
+		return err
+	}
+	s.Log.Warn(msg)
+	s.Event(ctx, network.Warning, "RolledBack", msg)
+	return nil
+}

@@ -1,0 +1,166 @@
+// Package membership admits and plans the operations that change the members: scale-up, scale-down,
+// remove and replace. It starts and stops their pods. The steps stake and unstake move the stakes.
+package membership
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/recovery"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+)
+
+// Plan plans an operation that changes the members: scale-up, scale-down, remove or replace.
+func Plan(ctx context.Context, s *step.Session, opts planning.Options, abandonDelegations bool) (step.Result, error) {
+	power, err := s.Adapter.Power(s.Network.Spec.Stake.Amount)
+	if err != nil {
+		return step.Result{}, err
+	}
+	c, err := censusOrRestore(ctx, s, opts)
+	if err != nil {
+		return step.Result{}, err
+	}
+	res, err := decide(ctx, s, c, power, abandonDelegations)
+	if err != nil && s.Held != nil {
+		// load-keys has enrolled the validators that will not join now.
+		forget := func(n *v1alpha1.ValidatorNetwork) bool { return network.Forget(n, c) }
+		if _, err := s.Store.UpdateStatus(ctx, s.Held.Token(), forget); err != nil {
+			s.Log.Warn("cannot remove the validators that did not join from the roster", "error", err)
+		}
+	}
+	return res, err
+}
+
+func decide(ctx context.Context, s *step.Session, c *census.Census, power int64, abandonDelegations bool) (step.Result, error) {
+	if err := plan.CheckFirstPlan(c, s.Order, s.Wanted, s.Common.Wanted > 0); err != nil {
+		return step.Result{}, err
+	}
+	if err := checkOperators(ctx, s, c); err != nil {
+		return step.Result{}, err
+	}
+	p, err := plan.Make(s.Network, c, string(s.Common.Operation), s.Wanted, power)
+	if err == nil && len(p.Changes) > 0 && !c.Halted() { // missing pods may always come back
+		_, err = upgrade.RefuseNear(ctx, s, c)
+	}
+	if err == nil {
+		planning.ReadZones(ctx, s, c, 1)
+		change := plan.Membership{Network: s.Network, Census: c, Operation: p.Operation, Wanted: s.Wanted, Stake: power}
+		p.Predict(change.After())
+		err = change.RefusePlan()
+	}
+	if err == nil {
+		err = refuseWithoutSync(ctx, s, c)
+	}
+	if err == nil {
+		err = examineStakes(ctx, s, c, p)
+	}
+	if err != nil {
+		return step.Result{}, err
+	}
+	res, err := planning.Show(s, p)
+	if err == nil && s.Common.Operation != operation.ScaleUp { // after the plan, which shows the delegations
+		err = plan.ProtectDelegations(s.Network, c, s.Wanted, abandonDelegations)
+	}
+	if err != nil || s.Held == nil {
+		return res, err
+	}
+	// Before the members are recorded: a refused operation must change nothing.
+	if len(p.Added)+len(p.Removed) > 0 {
+		pods := c.Units.After(s.Wanted)
+		if len(p.Added) > 0 { // leaving pods are stopped later
+			pods = pods.And(c.Units.Asked())
+		}
+		if err := s.Workload.MayRun(ctx, pods); err != nil {
+			return step.Result{}, err
+		}
+	}
+	if err := RecordMembers(ctx, s); err != nil {
+		return step.Result{}, err
+	}
+	if !p.Empty() {
+		if err := planning.Record(ctx, s, p); err != nil {
+			return step.Result{}, err
+		}
+		s.Event(ctx, network.Normal, "Planned", res.Message)
+	}
+	return res, nil
+}
+
+// RecordMembers records the run's validators as the network's members.
+func RecordMembers(ctx context.Context, s *step.Session) (err error) {
+	if s.Network, err = s.Steady(ctx); err != nil {
+		return err
+	}
+	// A manual change reaches one cluster's copy; the run's token makes it the newest everywhere.
+	manual := s.Network.Spec.Clusters != nil && s.Network.Spec.Token != s.Held.Token()
+	m := network.MembershipOf(s.Order, s.Wanted)
+	if s.Common.Operation == operation.Remove && s.Order.HasMembers() {
+		// SetWanted writes the spec before the status. If the run died between the two, and the
+		// name were then cleared from spec.retired, the lower count would drop another member.
+		s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+			members := roster.Members(n)
+			n.Status.Members = slices.DeleteFunc(slices.Clone(members), func(name string) bool { return slices.Contains(s.Common.Names, name) })
+			return len(n.Status.Members) < len(members)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if manual || !network.Accepted(s.Network, m) {
+		s.Network, err = s.Store.SetWanted(ctx, s.Held.Token(), m)
+	}
+	return err
+}
+
+// checkOperators compares the operators of leaving validators with the chain when their keys are
+// in the consensus set without a stake record. Either they have just left, or their Secrets hold
+// the wrong operator keys, and then they cannot be unstaked.
+func checkOperators(ctx context.Context, s *step.Session, c *census.Census) error {
+	var ids []chain.Identity
+	for _, v := range c.Validators {
+		if !s.Wanted.Has(v.Ordinal) && v.Member != nil && v.Record.Status == chain.Unstaked {
+			ids = append(ids, v.Identity)
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	return s.Adapter.Check(ctx, ids)
+}
+
+// censusOrRestore takes the census of a scaling run. If a scale-up finds too few pods for a census, it
+// first starts the members that the roster records.
+func censusOrRestore(ctx context.Context, s *step.Session, opts planning.Options) (*census.Census, error) {
+	c, cause := planning.Census(ctx, s)
+	if !errors.Is(cause, census.ErrNoWitness) || !fault.Is(cause, fault.Transient) || s.Common.Operation != operation.ScaleUp {
+		return c, cause
+	}
+	u, err := s.Workload.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	missing := plan.MissingPods(s.Network, u, s.Wanted)
+	switch {
+	case len(missing) == 0 || len(missing.Without(u.After(s.Wanted))) > 0: // a scale-up starts no more pods than requested
+		return nil, cause
+	case s.Held == nil:
+		return nil, fault.New(fault.Transient, "no plan is possible while %s have no pod", strings.Join(u.Order.Names(missing), ", ")).Because("%w", cause).
+			Hint("start them with: kubectl rollcall scale %d", len(s.Wanted))
+	}
+	if err := recovery.RestoreMembers(ctx, s, opts.Patience); err != nil {
+		return nil, err
+	}
+	return planning.Census(ctx, s)
+}

@@ -1,0 +1,58 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// ownSyncAnnotation on a ValidatorNetwork states that new nodes get their chain data without Rollcall.
+const ownSyncAnnotation = "rollcall.dev/own-sync"
+
+// refuseWithoutSync refuses to start new validators after an upgrade if their nodes cannot get the
+// chain's state: the current binary cannot replay the blocks from before the upgrade.
+func refuseWithoutSync(ctx context.Context, s *step.Session, c *census.Census) error {
+	applied := slices.IndexFunc(s.Network.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool { return u.Applied })
+	if applied < 0 || s.Network.Annotations[ownSyncAnnotation] == "true" {
+		return nil
+	}
+	// The pod of a staked validator may always come back: it has a volume.
+	joins := slices.ContainsFunc(s.Wanted.Without(c.Units.Asked()), func(o int) bool {
+		v := c.Get(o)
+		return v == nil || !v.Staked()
+	})
+	var ready []*corev1.Pod
+	for _, o := range c.Units.Asked() {
+		switch u := c.Units.Each[o]; {
+		case u.Switches: // cosmovisor has every binary
+			return nil
+		case workload.Ready(u.Pod):
+			ready = append(ready, u.Pod)
+		}
+	}
+	if !joins || len(ready) == 0 {
+		return nil
+	}
+	u := s.Network.Status.Upgrades[applied]
+	refusal := fault.New(fault.Refused, "a new node cannot sync past upgrade %q at height %d", u.Name, u.Height)
+	const otherwise = "if new pods get their chain data in another way, run: kubectl -n %s annotate vnet %s " + ownSyncAnnotation + "=true"
+	if !slices.ContainsFunc(ready, func(p *corev1.Pod) bool { return nodepod.Runs(workload.NodeContainer(p)) }) {
+		return refusal.Because("the pods run neither rollcall-node, which state-syncs from the other nodes, nor cosmovisor").
+			Hint(otherwise, s.Network.Namespace, s.Network.Name)
+	}
+	var none *fault.Error
+	if errors.As(nodepod.RequireSnapshots(ctx, s.Clients, ready), &none) {
+		return refusal.Because("%w", none.Err).Hint("%s; "+otherwise, none.Advice, s.Network.Namespace, s.Network.Name)
+	}
+	s.Log.Info("the chain was upgraded, so new nodes use state sync; they may wait for the next snapshot", "upgrade", u.Name)
+	return nil
+}

@@ -1,0 +1,146 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// errNotHalted is in the error of a halt proof that has found a running chain.
+var errNotHalted = errors.New("the chain is not halted")
+
+// haltLimit exceeds the thresholds at which a census and a pulse report a halt.
+var haltLimit = step.Limit{Blocks: 3, Floor: 2 * time.Minute}
+
+// downFor is how long the nodes must be seen unable to vote when no census is possible.
+const downFor = 10 * time.Second
+
+// haltProof is one wait for the proof of a halt.
+type haltProof struct {
+	*recovery
+	first, height int64
+	since         time.Time          // when height was first seen
+	stopped       map[types.UID]bool // pods whose node container was seen not running
+}
+
+// proveHalt waits until none of the network's validators can be contributing to blocks, and returns
+// the highest block of any node. Nodes that merely do not respond prove nothing: a NetworkPolicy or a
+// wrong spec.chain.rpc would get all validators of a running chain restarted together.
+func (r *recovery) proveHalt(ctx context.Context) (height int64, err error) {
+	p := &haltProof{recovery: r, since: time.Now(), stopped: map[types.UID]bool{}}
+	var missing string
+	err = r.s.WaitBlocks(ctx, "proof that the chain is halted", haltLimit, time.Second, func(ctx context.Context, pulse *step.Pulse) (_ bool, _ string, err error) {
+		missing, err = p.poll(ctx, pulse)
+		return err == nil && missing == "", missing, err
+	})
+	if fault.Is(err, fault.TimedOut) && missing != "" {
+		return 0, fault.New(fault.Refused, "cannot prove that the chain is halted").Because("waited for %s", missing).Hint("find the cause with: kubectl rollcall doctor")
+	}
+	return p.height, err
+}
+
+// poll returns what the proof still lacks; empty when it is complete.
+func (p *haltProof) poll(ctx context.Context, pulse *step.Pulse) (missing string, err error) {
+	c, err := p.Census(ctx)
+	if errors.Is(err, census.ErrNoWitness) && fault.Is(err, fault.Transient) {
+		return p.withoutCensus(ctx)
+	}
+	if err != nil {
+		return "", err
+	}
+	// One block more can come from a node that responds only between two crashes.
+	switch p.see(c.Height); {
+	case control.Disabled("halt-proof"):
+		return "", nil
+	case c.Progress == census.AwaitingTx, !c.Halted() && c.Height > p.first+1:
+		return "", fault.New(fault.Refused, "%w: it is at height %d", errNotHalted, c.Height).
+			Hint("to restart the validators of a running chain, run: kubectl rollcall roll")
+	case !c.Halted() || !pulse.Ended():
+		return fmt.Sprintf("the halt threshold to pass without a block after height %d", c.Height), nil
+	}
+	return p.starting(c.Units), nil
+}
+
+func (p *haltProof) see(height int64) {
+	if p.first == 0 {
+		p.first = height
+	}
+	if height > p.height {
+		p.height, p.since = height, time.Now()
+	}
+}
+
+// withoutCensus proves from each member's own pod and node that it does not vote.
+func (p *haltProof) withoutCensus(ctx context.Context) (missing string, err error) {
+	u, err := p.s.Workload.List(ctx)
+	if err != nil {
+		return "", err
+	}
+	pods := u.Pods()
+	running := slices.Sorted(maps.Keys(pods))
+	nodes, _ := p.s.Nodes(ctx, running)
+	var unknown []string
+	for _, o := range running {
+		pod := pods[o]
+		p.stopped[pod.UID] = p.stopped[pod.UID] || !nodeRuns(pod)
+		n, responds := nodes[o]
+		p.see(n.Height)
+		down := responds && (n.Peers == 0 || n.CatchingUp) || !responds && p.stopped[pod.UID] && !workload.Ready(pod)
+		if e := network.Entry(p.s.Network, o); !down && (e == nil || plan.InSet(*e)) {
+			unknown = append(unknown, u.Order.Title(o)+", whose node runs and may be signing, to report the chain's state")
+		}
+	}
+	switch {
+	case len(unknown) > 0:
+		return fault.Several(unknown), nil
+	case time.Since(p.since) < downFor:
+		return fmt.Sprintf("%s without a block on any node", downFor), nil
+	}
+	return p.starting(u), nil
+}
+
+// starting names a new pod that may end the halt by itself; empty if there is none.
+func (p *haltProof) starting(u *workload.Units) string {
+	for _, o := range u.Asked() {
+		pod, limit := u.Each[o].Pod, plan.Outage
+		if pod != nil && !workload.Ready(pod) && gate.RunsWithoutCrash(pod) {
+			limit = max(limit, plan.RestartTime(p.s.Network)) // a restart would begin its start again
+		}
+		if pod != nil && p.s.Now().Sub(pod.CreationTimestamp.Time) < limit {
+			return "the new pod of " + u.Order.Title(o) + ", which may end the halt"
+		}
+	}
+	return ""
+}
+
+func nodeRuns(p *corev1.Pod) bool {
+	name := workload.NodeContainer(p).Name
+	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.Name == name && c.State.Running != nil })
+}
+
+// passed reports whether a node that takes part in consensus has a block above a height.
+func (r *recovery) passed(ctx context.Context, ordinals roster.Ordinals, height int64) bool {
+	nodes, _ := r.s.Nodes(ctx, ordinals)
+	for _, n := range nodes {
+		if n.Height > height && !n.CatchingUp && !control.Disabled("halt-proof") {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,61 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+)
+
+// startMissing starts the pods of the members that have none, and returns them.
+func (r *recovery) startMissing(ctx context.Context) (roster.Ordinals, error) {
+	u, err := r.s.Workload.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	missing := plan.MissingPods(r.s.Network, u, r.s.Wanted)
+	if len(missing) == 0 {
+		return nil, nil
+	}
+	if err := plan.RefuseCopy(r.s.Network, u, missing); err != nil {
+		return nil, err
+	}
+	r.s.Log.Info("starting " + r.Names(missing))
+	_, err = r.s.Workload.Run(ctx, missing.And(u.Asked()), r.s.Change())
+	return missing, err
+}
+
+// RestoreMembers starts the missing pods of a network whose remaining nodes are too few for a
+// census, as after the recreation of a StatefulSet. It returns once a census is possible.
+func RestoreMembers(ctx context.Context, s *step.Session, p readiness.Patience) error {
+	r := &recovery{gate.New(s, p), s}
+	if _, err := r.proveHalt(ctx); err != nil {
+		if errors.Is(err, errNotHalted) { // the scale-up's own checks apply
+			return nil
+		}
+		return err
+	}
+	started, err := r.startMissing(ctx)
+	if err != nil || len(started) == 0 {
+		return err
+	}
+	r.s.Event(ctx, network.Normal, "Scaled", "the chain is halted; started the missing members "+r.Names(started))
+	pods := gate.NewProof(r.s, r.Patience)
+	var stuck error
+	err = r.s.Wait(ctx, "a synced node", r.Patience.ReadyTimeout, r.Patience.ReadyPoll, func(ctx context.Context) (bool, string, error) {
+		u, err := r.s.Workload.List(ctx)
+		if err != nil {
+			return false, "", err
+		}
+		if stuck = pods.Watch(ctx, u, started); stuck == nil {
+			_, err = r.Census(ctx)
+		}
+		return err == nil, "", err
+	})
+	return errors.Join(stuck, err)
+}

@@ -1,0 +1,132 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+)
+
+// maxImage is the CRD's limit.
+const maxImage = 512
+
+// Plan proves that the chain is halted, and plans the restart of all validators. A recovery
+// supersedes the pending restarts, which no block could prove.
+func Plan(ctx context.Context, s *step.Session, opts planning.Options, image string) (step.Result, error) {
+	if s.Common.Resume {
+		return planning.Resume(ctx, s, opts)
+	}
+	image = strings.TrimSpace(image)
+	if len(image) > maxImage || strings.ContainsFunc(image, unicode.IsSpace) {
+		return step.Result{}, fault.New(fault.Config, "the image must be a reference of at most %d characters without spaces, not %+.80q", maxImage, image)
+	}
+	rec := &recovery{gate.New(s, opts.Patience), s}
+	height, err := rec.proveHalt(ctx)
+	if errors.Is(err, errNotHalted) && s.Held != nil && recovering(s) {
+		return finishInterrupted(ctx, s, opts, image)
+	}
+	if err != nil {
+		return step.Result{}, err
+	}
+	if err := explainHalt(ctx, s, height); err != nil {
+		return step.Result{}, err
+	}
+	u, err := rec.Units(ctx)
+	if err != nil {
+		return step.Result{}, err
+	}
+	batch, err := planTransitions(ctx, s, u, height, image)
+	if missing := plan.MissingPods(s.Network, u, s.Wanted); err == nil && s.Held != nil && len(missing) > 0 {
+		err = s.Workload.MayRun(ctx, missing.And(u.Asked()))
+	}
+	if err != nil {
+		return step.Result{}, err
+	}
+	r, ordinals := plan.Recovering{Image: image, Run: s.Common.RunUID}, slices.Sorted(maps.Keys(batch))
+	if r.Warnings, err = admit(ctx, s, u, ordinals, image); err != nil {
+		return step.Result{}, err
+	}
+	if s.Held != nil { // the nodes keep serving queries if the image is wrong
+		if err := imagepull.BeforeHalt(ctx, s, u, ordinals, image, opts.Patience.ReadyTimeout); err != nil {
+			return step.Result{}, err
+		}
+	}
+	return planning.Accept(ctx, s, plan.MakeRecovery(s.Network, u, ordinals, height, r))
+}
+
+// admit refuses a recovery whose pods could not start, and returns the warnings of its plan.
+func admit(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string) (warnings []string, err error) {
+	unasked, err := upgrade.UnaskedTemplates(ctx, s, u, ordinals, image, true)
+	if err != nil {
+		return nil, err
+	}
+	hazards, err := hazard.OfNetwork(ctx, s.Clients, s.Network, u)
+	if err != nil {
+		return nil, err
+	}
+	if f, blocks := hazards.Blocking(len(unasked) == 0); blocks {
+		// No roll is possible on a halted chain.
+		fix := strings.ReplaceAll(f.Fix, "kubectl rollcall roll", "kubectl rollcall recover")
+		return nil, fault.New(fault.Refused, "%s", f.Message).Hint("%s", fix)
+	}
+	if s.Held != nil {
+		err = workload.MayStartHeldBack(ctx, s.Clients, u)
+	}
+	for _, o := range slices.Sorted(maps.Keys(unasked)) {
+		warnings = append(warnings, plan.Discarded(u, o, image))
+	}
+	return append(warnings, upgrade.Warnings(hazards)...), err
+}
+
+// recovering reports whether an interrupted recovery may be why the chain is running.
+func recovering(s *step.Session) bool {
+	before, _ := plan.Recorded(s.Network.Status.LastOperation) // an unreadable plan is not this run's
+	return before.Recovering != nil && before.Recovering.Run == s.Common.RunUID ||
+		slices.ContainsFunc(network.InTransition(s.Network), func(o int) bool { return network.Transition(s.Network, o).Kind == v1alpha1.TransitionRecover })
+}
+
+func finishInterrupted(ctx context.Context, s *step.Session, opts planning.Options, image string) (step.Result, error) {
+	_, err := planning.FinishPending(ctx, s, opts)
+	if err == nil {
+		err = Verify(ctx, s, image)
+	}
+	if err != nil {
+		return step.Result{}, err
+	}
+	return planning.NothingToDo(ctx, s, "an interrupted recovery has restarted the chain")
+}
+
+// explainHalt prints the diagnosis. It refuses a halt that only an upgrade may end, because an
+// upgrade also records which binaries must not run again.
+func explainHalt(ctx context.Context, s *step.Session, height int64) error {
+	d, err := s.Diagnose(ctx)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Out, "Likely cause: %s\n", d.Message)
+	for _, g := range d.Groups {
+		fmt.Fprintf(s.Out, "  %s\n", d.Describe(g))
+	}
+	declared := plan.NextHaltHeight(s.Network, height)
+	if d.Cause == census.CauseMissedUpgrade || d.Cause == census.CauseHaltHeight && declared > 0 && (declared == height || height == 0) {
+		return fault.New(fault.Refused, "the chain has halted for an upgrade").Because("%s", d.Message).Hint("run: kubectl rollcall upgrade IMAGE")
+	}
+	return nil
+}

@@ -1,0 +1,73 @@
+// Package recovery admits, plans, carries out and finishes the restart of a halted chain, which is
+// the operation recover.
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+)
+
+// recovery carries out the Recover transitions of one run.
+type recovery struct {
+	*gate.Gate
+	s *step.Session
+}
+
+// Run carries out the recorded plan.
+func Run(ctx context.Context, s *step.Session, patience readiness.Patience) (step.Result, error) {
+	p, err := plan.Recorded(s.Network.Status.LastOperation)
+	if err != nil {
+		return step.Result{}, err
+	}
+	r := &recovery{gate.New(s, patience), s}
+	if p.Recovering == nil {
+		return step.Result{Message: "the plan has no validator to restart"}, r.Settle(ctx)
+	}
+	u, err := r.Units(ctx)
+	if err != nil {
+		return step.Result{}, err
+	}
+	batch, err := planTransitions(ctx, s, u, p.Height, p.Recovering.Image)
+	if err == nil {
+		err = r.begin(ctx, batch)
+	}
+	if err == nil {
+		err = r.Settle(ctx)
+	}
+	if err == nil {
+		err = Verify(ctx, s, p.Recovering.Image)
+	}
+	if err != nil {
+		return step.Result{}, err
+	}
+	message := fmt.Sprintf("the chain has resumed; %s restarted and signing again", plan.Count(len(batch), "validator"))
+	s.Event(ctx, network.Normal, "Recovered", message)
+	return step.Result{Message: message, Outputs: map[string]string{"restarted": strconv.Itoa(len(batch))}}, nil
+}
+
+// Verify returns an error if a chain has resumed without a part of the requested recovery.
+func Verify(ctx context.Context, s *step.Session, image string) error {
+	u, err := s.Workload.List(ctx)
+	if err != nil {
+		return err
+	}
+	for _, o := range plan.Recovered(s.Network, u, s.Wanted) {
+		switch unit := u.Each[o]; {
+		case !unit.Asked:
+			return fault.New(fault.Refused, "the chain has resumed before %s was started", u.Order.Title(o)).Hint("run: kubectl rollcall scale %d", len(s.Wanted))
+		case unit.Old || unit.Pod != nil && image != "" && workload.NodeContainer(unit.Pod).Image != image:
+			return fault.New(fault.Refused, "the chain has resumed, but %s lacks the pod template or the image", u.Order.Title(o)).
+				Hint("check the image in the pod template, then run: kubectl rollcall roll")
+		}
+	}
+	return nil
+}

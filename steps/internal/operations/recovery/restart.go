@@ -1,0 +1,251 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+)
+
+// planTransitions returns the transitions that restart a chain which is halted at a height. It refuses a
+// recovery whose revision or keys are not the intended ones.
+func planTransitions(ctx context.Context, s *step.Session, u *workload.Units, height int64, image string) (map[int]*v1alpha1.Transition, error) {
+	ordinals := plan.Recovered(s.Network, u, s.Wanted)
+	if err := plan.RefuseRecovery(s.Network, u, ordinals, image); err != nil {
+		return nil, err
+	}
+	batch := map[int]*v1alpha1.Transition{}
+	for _, o := range ordinals {
+		t := gate.Start(v1alpha1.TransitionRecover, height, u.Each[o])
+		t.ToRevision, t.Image, t.NoRollback = "", image, true
+		if err := gate.IntendRecordedKey(ctx, s, u, o, t); err != nil {
+			return nil, err
+		}
+		batch[o] = t
+	}
+	return batch, nil
+}
+
+// begin records the transitions of a chain whose halt has just been proven, replaces their pods
+// together, and waits until the validators sign new blocks. Nothing is rolled back.
+func (r *recovery) begin(ctx context.Context, batch map[int]*v1alpha1.Transition) error {
+	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
+	if height := batch[ordinals[0]].Height; r.passed(ctx, ordinals, height) {
+		return fault.New(fault.Refused, "%w any more: it has passed height %d", errNotHalted, height).
+			Hint("to restart the validators of a running chain, run: kubectl rollcall roll")
+	}
+	if err := r.Begin(ctx, batch); err != nil {
+		return err
+	}
+	return r.restart(ctx, ordinals, true)
+}
+
+// Finish continues the recovery of an earlier run. That run's proof of the halt is out of date.
+func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ordinals, u *workload.Units) error {
+	r := &recovery{g, s}
+	unfinished := func(o int) bool { return !u.Each[o].Asked || gate.Untouched(u.Each[o], r.Pending(o)) }
+	if r.prepared(batch) && !slices.ContainsFunc(batch, unfinished) {
+		return r.proveOrStall(ctx, batch)
+	}
+	height, err := r.proveHalt(ctx)
+	if errors.Is(err, errNotHalted) {
+		return r.restart(ctx, batch, false)
+	}
+	if err == nil {
+		err = r.Edit(ctx, batch, func(t *v1alpha1.Transition) { t.Height = max(t.Height, height) })
+	}
+	if err != nil {
+		return err
+	}
+	return r.restart(ctx, batch, true)
+}
+
+// prepared reports whether the pod templates of a recovery are written.
+func (r *recovery) prepared(batch roster.Ordinals) bool {
+	return slices.ContainsFunc(batch, func(o int) bool { return r.Pending(o).ToRevision != "" })
+}
+
+func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, halted bool) (err error) {
+	if halted {
+		if err := r.prepare(ctx, batch); err != nil {
+			return err
+		}
+		halted = !r.passed(ctx, batch, r.Pending(batch[0]).Height)
+	}
+	if !halted {
+		if batch, err = r.spareRunning(ctx, batch); err != nil || len(batch) == 0 {
+			return err
+		}
+	}
+	r.s.Log.Info("restarting " + r.Names(batch))
+	if err := r.RecreateWithoutQuorum(ctx, batch); err != nil { // after a delay, the next attempt proves the halt again
+		return err
+	}
+	if halted { // last, so that they cannot resume the chain before the others are stopped
+		if _, err := r.startMissing(ctx); err != nil {
+			return err
+		}
+	}
+	return r.proveOrStall(ctx, batch)
+}
+
+// prepare writes the pod templates, makes the previous revision unreachable, and records
+// the revision that each pod must get.
+func (r *recovery) prepare(ctx context.Context, batch roster.Ordinals) error {
+	u, err := r.Pause(ctx)
+	if err != nil {
+		return err
+	}
+	t := r.Pending(batch[0])
+	if u, err = r.dropUnasked(ctx, u, batch, t.Image); err != nil {
+		return err
+	}
+	var sets, idle, halting roster.Ordinals
+	for _, o := range slices.Sorted(maps.Keys(u.Each)) {
+		if unit := u.Each[o]; unit.Image != "" && !unit.Asked && !batch.Has(o) {
+			idle = append(idle, o) // a later scale-up needs the image too
+		}
+	}
+	for _, o := range batch {
+		if u.Set != nil || u.Each[o].Image != "" {
+			sets = append(sets, o)
+		}
+		if h := u.Each[o].HaltHeight; h > 0 && h != plan.NextHaltHeight(r.s.Network, t.Height) {
+			halting = append(halting, o) // its upgrade was cancelled too late for a roll
+		}
+	}
+	if t.Image != "" {
+		err = r.s.Workload.SetImage(ctx, sets.And(idle), t.Image, r.s.Change())
+	}
+	if err == nil {
+		err = r.s.Workload.SetHaltHeight(ctx, halting, 0, r.s.Change())
+	}
+	if err == nil {
+		err = r.s.Workload.Pin(ctx, sets, r.s.Change())
+	}
+	if err == nil {
+		u, err = r.Units(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return r.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		for _, o := range batch {
+			t, unit := network.Transition(n, o), u.Each[o]
+			if t.ToRevision = unit.Template; unit.Old { // it may have been recreated before the pin
+				t.Pod = string(unit.Pod.UID)
+			}
+			network.SetTransition(n, o, t)
+		}
+	})
+}
+
+// spareRunning ends a recovery for the validators that a chain which has resumed may depend on, and
+// for those that only a scale-up may start then. It returns the others.
+func (r *recovery) spareRunning(ctx context.Context, batch roster.Ordinals) (rest roster.Ordinals, err error) {
+	u, err := r.Units(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c, err := r.Census(ctx, batch...)
+	if err != nil {
+		return nil, err
+	}
+	prepared := r.prepared(batch)
+	rest = slices.DeleteFunc(slices.Clone(batch), func(o int) bool {
+		unit, t := u.Each[o], r.Pending(o)
+		return !prepared || !unit.Asked || gate.Untouched(unit, t) && mayVote(c, o, unit, t.Height)
+	})
+	spared := batch.Without(rest)
+	if len(spared) == 0 {
+		return rest, nil
+	}
+	r.s.Event(ctx, network.Warning, "RecoveryIncomplete", "the chain resumed before the recovery restarted "+r.Names(spared)+"; deploy a pending pod template with: kubectl rollcall roll")
+	return rest, r.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		for _, o := range spared {
+			network.SetTransition(n, o, nil)
+		}
+	})
+}
+
+// mayVote reports whether a validator may take part in a chain that has resumed after a height. A
+// node that has failed at that height can stay ready, but has had no part in the second block after it.
+func mayVote(c *census.Census, ordinal int, unit workload.Unit, height int64) bool {
+	v := c.Get(ordinal)
+	if v == nil || v.Node == nil {
+		return workload.Ready(unit.Pod)
+	}
+	return v.Node.Height > height || workload.Ready(unit.Pod) && c.Height < height+2
+}
+
+// proveOrStall waits for the restarted validators' signatures, and stalls those that give none.
+func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) error {
+	height := r.Pending(batch[0]).Height
+	proven, left, cause := r.Prove(ctx, batch, gate.ProofOptions{Abort: r.abortProof()})
+	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
+		return cause // the next run continues
+	}
+	if len(proven) > 0 {
+		if err := r.Complete(ctx, proven, cause == nil); err != nil {
+			return err
+		}
+	}
+	switch {
+	case len(left) == 0:
+		return cause
+	case len(proven) > 0 || height > 0 && r.passed(ctx, batch, height):
+		return r.Stall(ctx, left, fault.New(fault.TimedOut, "the chain has resumed, but %s did not sign: %w", r.Names(left), cause).
+			Hint("fix the pod and run kubectl rollcall roll NAME, or replace its data: kubectl rollcall resync NAME"))
+	}
+	stalled := fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back: %w", cause).Hint("find the cause with: kubectl rollcall doctor")
+	if d, err := r.s.Diagnose(ctx); err == nil && d.Cause != census.CauseUnknown {
+		stalled = fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back").Because("%s", d.Message).Hint("%s", d.Next())
+	}
+	return r.Stall(ctx, left, stalled)
+}
+
+// abortProof returns the rule that ends the proof of a recovery whose pods keep failing. That the
+// chain is halted is no reason: the nodes may need long to replay their last block.
+func (r *recovery) abortProof() func(context.Context, gate.Poll) error {
+	var stuck time.Time
+	return func(ctx context.Context, p gate.Poll) error {
+		switch {
+		case p.Pulse.Blocks() > 0 && r.UpgradeWaits(ctx, p.Pulse):
+			return fault.New(fault.TimedOut, "the chain has halted again, and an upgrade is pending")
+		case p.Trouble == "" || p.Starting && !p.Blind:
+			stuck = time.Time{}
+		case stuck.IsZero():
+			stuck = time.Now()
+		case time.Since(stuck) > r.Patience.TroubleAfter:
+			return fault.New(fault.TimedOut, "%s", p.Trouble)
+		}
+		return nil
+	}
+}
+
+// dropUnasked restores the running revision where a recovery leaves a pending template out.
+func (r *recovery) dropUnasked(ctx context.Context, u *workload.Units, batch roster.Ordinals, image string) (*workload.Units, error) {
+	unasked, err := upgrade.UnaskedTemplates(ctx, r.s, u, batch, image, true)
+	if err != nil || len(unasked) == 0 {
+		return u, err
+	}
+	for _, o := range slices.Sorted(maps.Keys(unasked)) {
+		if _, err := r.s.Workload.RestoreTemplate(ctx, o, unasked[o], r.s.Change()); err != nil {
+			return nil, err
+		}
+		r.s.Event(ctx, network.Warning, "TemplateReverted", plan.Discarded(u, o, image))
+	}
+	return r.Units(ctx)
+}

@@ -1,0 +1,55 @@
+package resync
+
+import (
+	"context"
+	"net"
+	"strconv"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+)
+
+// A halted chain makes no state sync snapshot. Its nodes do not change their databases either, so one
+// of them can serve its data as an archive.
+
+// addressOfData returns the URL at which the validator named from serves its chain data to v.
+func (rs *resyncer) addressOfData(ctx context.Context, c *census.Census, v census.Validator, from string) (string, error) {
+	name := rs.s.Order.Name(v.Ordinal)
+	o, known := rs.s.Order.Ordinal(from)
+	source := c.Get(o)
+	switch {
+	case !known || source == nil || o == v.Ordinal:
+		return "", fault.New(fault.Config, "%q is not another validator of this network", fault.Clip(from, 80)).Hint("list the validators with: kubectl rollcall status")
+	case !c.Halted():
+		return "", fault.New(fault.Refused, "the data of %s can be copied only while the chain is halted", from).Hint("use state sync: kubectl rollcall resync %s", name)
+	case !workload.Ready(source.Pod) || source.Pod.Status.PodIP == "":
+		return "", fault.New(fault.Refused, "%s has no ready pod", from).Hint("choose a node that works: kubectl rollcall doctor")
+	case source.Divergence != "" && source.Divergence == v.Divergence:
+		return "", fault.New(fault.Refused, "%s has the same app hash as %s", from, name).Hint("choose a node of the other side: kubectl rollcall doctor")
+	}
+	log, err := rs.reports(ctx, source.Pod)
+	if err != nil {
+		return "", err
+	}
+	if !nodepod.Runs(workload.NodeContainer(source.Pod)) || log.Prepared != nil && !log.Prepared.Reverts {
+		return "", fault.New(fault.Refused, "%s runs no rollcall-node that can serve its data", from).
+			Hint("serve the output of kubectl exec -n %s %s -- tar -c -C HOME data at a URL, then run: kubectl rollcall resync %s --snapshot URL", source.Pod.Namespace, source.Pod.Name, name)
+	}
+	return "http://" + net.JoinHostPort(source.Pod.Status.PodIP, strconv.Itoa(nodeapi.Port)) + nodeapi.DataPath, nil
+}
+
+// noSnapshotComes is the refusal of a state sync that waits for a snapshot of a halted chain.
+func (rs *resyncer) noSnapshotComes(ctx context.Context, c *census.Census, ordinal int) error {
+	rs.s.CompareAppHashes(ctx, c)
+	hint := "use an archive: kubectl rollcall resync " + rs.s.Order.Name(ordinal) + " --snapshot URL"
+	for _, o := range c.Observers(ordinal) {
+		if c.Get(o).Divergence == "" {
+			hint = "copy the data of another node: kubectl rollcall resync " + rs.s.Order.Name(ordinal) + " --from " + rs.s.Order.Name(o)
+			break
+		}
+	}
+	return fault.New(fault.Refused, "no peer offers a usable state sync snapshot, and the chain is halted at height %d, so none will come", c.Height).Hint("%s", hint)
+}

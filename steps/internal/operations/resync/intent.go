@@ -1,0 +1,147 @@
+package resync
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// continues reports whether an earlier run has stopped a validator for the same request, so
+// that the gate only has to follow it.
+func (rs *resyncer) continues(ordinal int, unit workload.Unit, r v1alpha1.ResyncRequest) bool {
+	t := rs.Pending(ordinal)
+	return t != nil && t.Kind == v1alpha1.TransitionResync && t.Stalled == "" && (!gate.Untouched(unit, t) || !unit.Asked) &&
+		t.Resync.From == r.From && (t.Resync.Snapshot == r.Snapshot || r.From != "") && t.Resync.SHA256 == r.SHA256 && t.Resync.KeepOld == r.KeepOld
+}
+
+// planTransition returns the transition that replaces a validator's chain data. It refuses a resync whose
+// revision or key is not the intended one, and one that the validator's pod cannot carry out.
+func (rs *resyncer) planTransition(ctx context.Context, c *census.Census, v census.Validator, r v1alpha1.ResyncRequest) (*v1alpha1.Transition, error) {
+	if t := rs.Pending(v.Ordinal); t != nil && t.Kind == v1alpha1.TransitionResync && t.Resync.Home != "" && t.Stalled == "" && !c.Units.Each[v.Ordinal].Asked {
+		return nil, fault.New(fault.Refused, "a resync of %s with other options is unfinished", c.Title(v.Ordinal)).Hint("wait for reconcile to finish it, or run the command with its options")
+	}
+	t, err := rs.planRevision(ctx, c, v)
+	if err != nil {
+		return nil, err
+	}
+	if r.From != "" {
+		if r.Snapshot, err = rs.addressOfData(ctx, c, v, r.From); err != nil {
+			return nil, err
+		}
+	}
+	set, err := workload.StatefulSetOf(ctx, rs.s.Clients, rs.s.Order, v.Ordinal)
+	if err != nil {
+		return nil, err
+	}
+	if nodepod.Runs(workload.TemplateNode(set)) {
+		r.Home = ""
+		err = rs.checkNodeReplacer(ctx, c, v, t, r)
+	} else {
+		r.Home, err = rs.checkJobReplacer(ctx, c, v, t, set, r)
+	}
+	t.Kind, t.Resync = v1alpha1.TransitionResync, &r
+	return t, err
+}
+
+// planRevision keeps the pod's revision, unless its binary predates an upgrade and so cannot run on
+// the new data.
+func (rs *resyncer) planRevision(ctx context.Context, c *census.Census, v census.Validator) (*v1alpha1.Transition, error) {
+	unit := c.Units.Each[v.Ordinal]
+	if plan.PodPredates(rs.s.Network, unit) == nil {
+		return gate.PlanRestart(ctx, rs.s, c, v, false, chain.Upgrade{})
+	}
+	if u := plan.Predates(rs.s.Network, unit.Template, unit.Image); u != nil {
+		return nil, fault.New(fault.Refused, "the pod template of %s predates upgrade %q, and cannot run on current chain data", c.Title(v.Ordinal), u.Name).
+			Hint("put the upgraded image into StatefulSet %s, then run the command again", c.Units.Order.StatefulSet(v.Ordinal))
+	}
+	t := gate.Start(v1alpha1.TransitionResync, c.Height, unit)
+	t.ToRevision, t.NoRollback = unit.Template, true
+	return t, gate.IntendKey(ctx, rs.s, c, v, t)
+}
+
+// siblings returns the pods of the other synced nodes.
+func siblings(c *census.Census, ordinal int) (pods []*corev1.Pod) {
+	for _, o := range c.Observers(ordinal) {
+		pods = append(pods, c.Get(o).Pod)
+	}
+	return pods
+}
+
+// turnLimit allows for a key that stops voting while the wait begins.
+var turnLimit = step.Limit{Blocks: 2 * plan.Silence, Floor: time.Minute}
+
+// begin waits until a validator may be stopped, and records its Resync transition. A key that
+// has stopped voting gets a minimum signing height, because its signing state may be lost.
+func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncRequest) error {
+	r.ID = fmt.Sprintf("%s-%d", rs.s.Now().UTC().Format("20060102-150405"), rs.s.Held.Token())
+	var t *v1alpha1.Transition
+	var refused error
+	var first int64
+	err := rs.s.WaitBlocks(ctx, "a safe moment to stop "+rs.s.Order.Title(ordinal), turnLimit, rs.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+		c, err := rs.Decide(ctx, ordinal)
+		if err != nil {
+			return false, "", err
+		}
+		if first == 0 {
+			first = c.Height
+		}
+		if c.Units.Unobserved() || c.Height == first && !c.Halted() && !pulse.Idle() {
+			return false, fmt.Sprintf("a block after height %d", c.Height), nil
+		}
+		if c.Halted() {
+			rs.s.CompareAppHashes(ctx, c)
+		}
+		v := c.Get(ordinal)
+		mayMiss := gate.MayMiss(ctx, rs.s, v)
+		silent := !c.Halted() && gate.Silent(ctx, rs.s, c, v.Identity.Address, plan.Silence)
+		if refused = rs.refuseStop(c, v, mayMiss, silent); refused != nil {
+			return false, step.Line(refused), nil //nolint:nilerr // a refusal may pass
+		}
+		if t, err = rs.planTransition(ctx, c, *v, r); err != nil {
+			return false, "", err
+		}
+		rs.Permit(ordinal, c.Taken)
+		t.Resync.DeleteFirst = r.DeleteFirst || c.Halted()
+		if silent {
+			t.MinSigningHeight = c.Height
+		} else if c.Signs(*v) && mayMiss >= 0 {
+			t.JailHeight = c.Height + mayMiss
+		}
+		return true, "", nil
+	})
+	if fault.Is(err, fault.TimedOut) && refused != nil {
+		return refused
+	}
+	if err == nil {
+		err = rs.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: t})
+	}
+	return err
+}
+
+// refuseStop accepts a validator that votes from a ready pod and that the chain can spare, or one
+// whose key is silent. Between the two, another process may hold the key.
+func (rs *resyncer) refuseStop(c *census.Census, v *census.Validator, mayMiss int64, silent bool) error {
+	if err := plan.RefuseResync(rs.s.Network, c, v, mayMiss); err != nil || c.Halted() || control.Disabled("resync-quorum") {
+		return err
+	}
+	votes := len(c.Commits) > 0 && c.Commits[len(c.Commits)-1].Voted(v.Identity.Address) && workload.Ready(v.Pod)
+	// A validator that has just come back gets a deadline only once it counts as signing.
+	if returning := c.Streak(v.Identity.Address) > 0 && !c.Signs(*v); !silent && (!votes || returning) {
+		return fault.New(fault.Refused, "the key of %s has voted within the last %d blocks, but does not sign from a ready pod", c.Title(v.Ordinal), plan.Silence).
+			Hint("if that continues, find and stop the other process that has the key")
+	}
+	return plan.RefuseRestart(rs.s.Network, c, v.Ordinal)
+}

@@ -1,0 +1,241 @@
+package resync
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/restorejob"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// jobReplacer stops a validator's pod, and has a Job on its volume replace the data.
+type jobReplacer struct {
+	*resyncer
+	ordinal int
+}
+
+// checkJobReplacer refuses a request that no Job can carry out, and returns the node's home directory.
+func (rs *resyncer) checkJobReplacer(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition, set *appsv1.StatefulSet, r v1alpha1.ResyncRequest) (home string, err error) {
+	title, unit := c.Title(v.Ordinal), c.Units.Each[v.Ordinal]
+	switch {
+	case c.Units.Set != nil:
+		return "", fault.New(fault.Refused, "%s does not run rollcall-node, and its pod cannot be stopped alone in StatefulSet %s", title, set.Name).
+			Hint("start the nodes through rollcall-node, or replace the validator: kubectl rollcall replace %s", rs.s.Order.Name(v.Ordinal))
+	case r.Snapshot == "":
+		return "", fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync", title).Hint("specify an archive with --snapshot URL")
+	case t.ToRevision != unit.Template: // a StatefulSet without pods forgets their revision
+		return "", fault.New(fault.Refused, "StatefulSet %s has a pending pod template, which the resync would deploy", set.Name).
+			Hint("revert the template, or deploy it first: kubectl rollcall roll %s --no-rollback", rs.s.Order.Name(v.Ordinal))
+	}
+	if home, err = restorejob.Home(set, r.Home); err != nil || rs.s.Held == nil {
+		return home, err
+	}
+	return home, (&jobReplacer{rs, v.Ordinal}).create(ctx, home, nodeapi.Resync{ID: "check", Snapshot: r.Snapshot}, metav1.DryRunAll)
+}
+
+// job returns the request of the Job for the transition's current stage.
+func (r *jobReplacer) job() nodeapi.Resync {
+	request := r.request(r.ordinal)
+	request.Conclude = nodeapi.Conclusion(r.Pending(r.ordinal).Resync.Conclusion)
+	return request
+}
+
+func (r *jobReplacer) name() string { return restorejob.Name(r.job()) }
+
+// create creates the Job unless it exists.
+func (r *jobReplacer) create(ctx context.Context, home string, request nodeapi.Resync, dryRun ...string) error {
+	ns := r.s.Clients.Namespace
+	set, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, r.ordinal)
+	if err != nil {
+		return err
+	}
+	if r.s.Common.Pod == "" {
+		return fault.New(fault.Config, "the Job that replaces the data runs Rollcall's own image, so the run must be a pod").Hint("run: kubectl rollcall resync")
+	}
+	own, err := r.s.Clients.Kube.CoreV1().Pods(ns).Get(ctx, r.s.Common.Pod, metav1.GetOptions{})
+	if err != nil {
+		return kube.Explain(err, "get", "pods", ns, r.s.Common.Pod)
+	}
+	request.ChainID = r.s.Network.Spec.Chain.ChainID
+	for _, e := range r.s.Network.Status.Roster {
+		// A URL with a password must not enter the Job.
+		if rpc := string(census.Endpoint(r.s.Network, int(e.Ordinal))); e.Signing && int(e.Ordinal) != r.ordinal && len(request.RPC) < 3 && !strings.Contains(rpc, "@") {
+			request.RPC = append(request.RPC, rpc)
+		}
+	}
+	job, err := restorejob.New(set, own, home, request)
+	if err == nil {
+		err = r.s.Held.Check(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = r.s.Clients.Kube.BatchV1().Jobs(ns).Create(ctx, job, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
+	switch {
+	case apierrors.IsAlreadyExists(err):
+		return nil
+	case apierrors.IsForbidden(err):
+		return fault.New(fault.Config, "cannot create the Job that replaces the data: %w", err).
+			Hint("install the component resync-job (docs/guides/recovery.md#nodes-without-rollcall-node)")
+	}
+	return kube.Explain(err, "create", "jobs.batch", ns, job.Name)
+}
+
+func (r *jobReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
+	if err := r.stop(ctx); fault.Is(err, fault.Refused) {
+		return nil, intactError{err}
+	} else if err != nil {
+		return nil, err
+	}
+	if err := r.create(ctx, r.Pending(r.ordinal).Resync.Home, r.job()); err != nil {
+		return nil, intactError{err}
+	}
+	report, err := r.await(ctx, "the new chain data of ")
+	if err == nil && report != nil { // a Job keeps the previous data unless it reports the deletion
+		report.Revertible = !report.DataLost
+	}
+	return report, err
+}
+
+// stop removes the validator's pod once the chain can spare it.
+func (r *jobReplacer) stop(ctx context.Context) error {
+	err := r.WhileSpare(ctx, roster.Ordinals{r.ordinal}, r.NotServing, func(deadline time.Time) error {
+		if !deadline.IsZero() && time.Now().After(deadline) {
+			return workload.ErrLate
+		}
+		r.s.Log.Info("stopping " + r.s.Order.Name(r.ordinal))
+		return r.s.Workload.SetRunning(ctx, r.ordinal, false, r.s.Change())
+	})
+	if err != nil {
+		return err
+	}
+	_, err = r.follow(ctx, r.ordinal, r.s.Order.Title(r.ordinal)+" to stop", func(_ context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
+		return progress{done: unit.Pod == nil, waiting: "its pod to be gone"}, nil
+	})
+	return err
+}
+
+// await follows the Job of the current stage, and returns its last report.
+func (r *jobReplacer) await(ctx context.Context, what string) (*nodeapi.Sync, error) {
+	return r.follow(ctx, r.ordinal, what+r.s.Order.Title(r.ordinal), func(ctx context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
+		if unit.Asked {
+			return progress{failure: fault.New(fault.Refused, "another writer has started the pod while Job %s used its volume", r.name()).
+				Hint("suspend the tool that manages StatefulSet %s during the resync", r.s.Order.StatefulSet(r.ordinal))}, nil
+		}
+		return r.poll(ctx)
+	})
+}
+
+func (r *jobReplacer) poll(ctx context.Context) (progress, error) {
+	ns := r.s.Clients.Namespace
+	job, err := r.s.Clients.Kube.BatchV1().Jobs(ns).Get(ctx, r.name(), metav1.GetOptions{})
+	if err != nil {
+		return progress{}, kube.Explain(err, "get", "jobs.batch", ns, r.name())
+	}
+	pods, err := r.pods(ctx, job.Name)
+	if err != nil {
+		return progress{}, err
+	}
+	var log nodeapi.Log
+	if len(pods) > 0 {
+		if log, err = r.reports(ctx, newest(pods)); err != nil {
+			return progress{}, err
+		}
+	}
+	return jobProgress(job, pods, r.job(), log.Sync), nil
+}
+
+func newest(pods []corev1.Pod) *corev1.Pod {
+	return new(slices.MaxFunc(pods, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) }))
+}
+
+// jobProgress judges a Job by its pods, and by the last report of the newest pod.
+func jobProgress(job *batchv1.Job, pods []corev1.Pod, request nodeapi.Resync, report *nodeapi.Sync) progress {
+	p := reported(request.ID, report)
+	if p.done = job.Status.Succeeded > 0; p.done { // the node can start only after the Job
+		return p
+	}
+	if !slices.ContainsFunc(pods, hasStarted) && job.Status.Failed == 0 {
+		p.waiting, p.abortable, p.untouched = "a pod of Job "+job.Name+" to start", true, request.Conclude == ""
+	}
+	if len(pods) > 0 {
+		pod := newest(pods)
+		p.waiting = cmp.Or(workload.Trouble(pod), p.waiting)
+		if exit := workload.LastExit(pod); exit != nil && exit.ExitCode != 0 {
+			p.waiting = fmt.Sprintf("pod %s exited with code %d: %s", pod.Name, exit.ExitCode, gate.LastLine(exit.Message))
+		}
+	}
+	// Only the return can help a validator whose new data has failed.
+	p.abortable = p.abortable && request.Conclude != nodeapi.Revert
+	failed := func(c batchv1.JobCondition) bool {
+		return c.Type == batchv1.JobFailed && c.Status == corev1.ConditionTrue
+	}
+	if p.failure == nil && slices.ContainsFunc(job.Status.Conditions, failed) {
+		if p.failure = fault.New(fault.TimedOut, "Job %s has failed: %s", job.Name, p.waiting); request.Conclude == "" {
+			p.failure = revertError{p.failure} // it may have stopped halfway
+		}
+	}
+	return p
+}
+
+func hasStarted(p corev1.Pod) bool {
+	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Waiting == nil || c.RestartCount > 0 })
+}
+
+func (r *jobReplacer) pods(ctx context.Context, job string) ([]corev1.Pod, error) {
+	ns := r.s.Clients.Namespace
+	list, err := r.s.Clients.Kube.CoreV1().Pods(ns).List(ctx, metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + job})
+	if err != nil {
+		return nil, kube.Explain(err, "list", "pods", ns, "")
+	}
+	return list.Items, nil
+}
+
+// jobStopLimit exceeds the grace period of the Job's pod.
+const jobStopLimit = 2 * time.Minute
+
+// withdraw interrupts the Job: the node must never share the volume with it.
+func (r *jobReplacer) withdraw(ctx context.Context) error {
+	if err := r.deleteJobs(ctx, "", nodeapi.Revert, nodeapi.Discard); err != nil {
+		return err
+	}
+	return r.s.Workload.SetRunning(ctx, r.ordinal, true, r.s.Change())
+}
+
+// deleteJobs deletes the Jobs of these stages, and waits until their pods are gone.
+func (r *jobReplacer) deleteJobs(ctx context.Context, stages ...nodeapi.Conclusion) error {
+	ns, request := r.s.Clients.Namespace, r.job()
+	for _, request.Conclude = range stages {
+		name := restorejob.Name(request)
+		err := r.s.Clients.Kube.BatchV1().Jobs(ns).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
+		if err != nil && !apierrors.IsNotFound(err) {
+			return kube.Explain(err, "delete", "jobs.batch", ns, name)
+		}
+		err = r.s.Wait(ctx, "Job "+name+" to end", jobStopLimit, 500*time.Millisecond, func(ctx context.Context) (bool, string, error) {
+			pods, err := r.pods(ctx, name)
+			return err == nil && len(pods) == 0, "its pods to release the volume", err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,41 @@
+package resync
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+)
+
+func TestWhenAJobMakesWayForThePreviousData(t *testing.T) {
+	t.Parallel()
+	pod := func(state corev1.ContainerState) []corev1.Pod {
+		return []corev1.Pod{{
+			Spec:   corev1.PodSpec{Containers: []corev1.Container{{Name: "restore"}}},
+			Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "restore", State: state}}},
+		}}
+	}
+	creating := pod(corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ContainerCreating"}})
+	running := pod(corev1.ContainerState{Running: &corev1.ContainerStateRunning{}})
+	cause := errors.New("jailing is near")
+	for name, scene := range map[string]struct {
+		pods     []corev1.Pod
+		report   *nodeapi.Sync
+		conclude nodeapi.Conclusion
+		want     error
+	}{
+		"it has no pod":           {want: intactError{cause}},
+		"its volume is attached":  {pods: creating, want: intactError{cause}},
+		"it downloads":            {pods: running, report: &nodeapi.Sync{ID: "x", Phase: nodeapi.Downloading}, want: revertError{cause}},
+		"it has deleted the data": {pods: running, report: &nodeapi.Sync{ID: "x", Phase: nodeapi.Downloading, DataLost: true}, want: cause},
+		"it is the return itself": {pods: creating, conclude: nodeapi.Revert, want: cause},
+	} {
+		p := jobProgress(&batchv1.Job{}, scene.pods, nodeapi.Resync{ID: "x", Conclude: scene.conclude}, scene.report)
+		require.Equal(t, !errors.Is(cause, scene.want), p.abortable, name)
+		require.Equal(t, scene.want, p.giveUp(cause), name)
+	}
+}

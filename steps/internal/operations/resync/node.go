@@ -1,0 +1,232 @@
+package resync
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// nodeReplacer has rollcall-node replace the data, by an entry in its settings ConfigMap.
+type nodeReplacer struct {
+	*resyncer
+	ordinal int
+}
+
+// errUnaware ends the wait for a pod that runs without a result for the request.
+var errUnaware = errors.New("the pod has started without the request")
+
+// errUnwithdrawn ends the wait for a pod that works on a request which was withdrawn.
+var errUnwithdrawn = errors.New("the pod has started with the withdrawn request")
+
+// snapshotPatience is how long a node on a halted chain may look for a snapshot that exists already.
+const snapshotPatience = 15 * time.Second
+
+// requestAttempts bounds how often a pod is replaced because its kubelet served a stale ConfigMap.
+const requestAttempts = 3
+
+// checkNodeReplacer refuses a request that rollcall-node would not get, or could not carry out.
+func (rs *resyncer) checkNodeReplacer(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition, r v1alpha1.ResyncRequest) error {
+	if v.Pod != nil && t.FromRevision == t.ToRevision {
+		log, err := rs.reports(ctx, v.Pod)
+		if err != nil {
+			return err
+		}
+		if !nodepod.Runs(workload.NodeContainer(v.Pod)) || log.Prepared != nil && log.Prepared.SnapshotInterval == nil {
+			return tooOld(c.Title(v.Ordinal), rs.s.Order.Name(v.Ordinal))
+		}
+		if log.Prepared != nil && !log.Prepared.Reverts && c.Signs(v) && !c.Halted() && !r.DeleteFirst && !r.KeepOld {
+			return fault.New(fault.Refused, "%s is signing, and its rollcall-node deletes the previous data before the new data works", c.Title(v.Ordinal)).
+				Hint("accept that risk with --delete-first, or update the rollcall-node image in the pod template and run: kubectl rollcall roll %s", rs.s.Order.Name(v.Ordinal))
+		}
+	}
+	if r.Snapshot == "" {
+		if err := nodepod.RequireSnapshots(ctx, rs.s.Clients, siblings(c, v.Ordinal)); err != nil {
+			return err
+		}
+	}
+	if rs.s.Held == nil {
+		return nil
+	}
+	return (&nodeReplacer{rs, v.Ordinal}).write(ctx, nil, metav1.DryRunAll)
+}
+
+func tooOld(title, name string) error {
+	return fault.New(fault.Refused, "the rollcall-node of %s is too old to replace chain data", title).
+		Hint("update the rollcall-node image in the pod template, then run: kubectl rollcall roll %s --no-rollback", name)
+}
+
+// reports returns what rollcall-node has logged in a pod's current container. A container that has
+// not started has no log.
+func (rs *resyncer) reports(ctx context.Context, p *corev1.Pod) (nodeapi.Log, error) {
+	head, err := workload.LogHead(ctx, rs.s.Clients, p)
+	if errors.Is(err, workload.ErrNoLogs) {
+		return nodeapi.Log{}, fault.New(fault.Config, "a resync is followed in the pod's log: %w", err).Hint("grant the permission: kubectl rollcall doctor")
+	}
+	tail, _ := workload.LogTail(ctx, rs.s.Clients, p)
+	return nodeapi.ReadLog(head + "\n" + tail), nil
+}
+
+func (r *nodeReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
+	for attempt := 1; ; attempt++ {
+		if err := r.write(ctx, new(r.request(r.ordinal).Encode())); err != nil {
+			return nil, err
+		}
+		if err := r.Recreate(ctx, roster.Ordinals{r.ordinal}); fault.Is(err, fault.Refused) && attempt == 1 {
+			return nil, intactError{err}
+		} else if err != nil {
+			return nil, err
+		}
+		waitingSince := time.Now()
+		report, err := r.followPod(ctx, "the new chain data of "+r.s.Order.Title(r.ordinal), func(ctx context.Context, pod *corev1.Pod, c *census.Census) (progress, error) {
+			p, err := r.poll(ctx, pod)
+			if c == nil || !c.Halted() || p.report == nil || p.report.Phase != nodeapi.WaitingForSnapshot {
+				waitingSince = time.Now()
+			} else if time.Since(waitingSince) > snapshotPatience {
+				p.failure = revertError{r.noSnapshotComes(ctx, c, r.ordinal)}
+			}
+			return p, err
+		})
+		if !errors.Is(err, errUnaware) {
+			return report, err
+		}
+		if attempt == requestAttempts {
+			return nil, intactError{fault.New(fault.TimedOut, "%w %d times", err, attempt).Hint("check that no other tool removes entries from the settings ConfigMap")}
+		}
+	}
+}
+
+// followPod follows the validator's new pod. If that has not seen the current ConfigMap, followPod
+// records it as the pod to replace.
+func (r *nodeReplacer) followPod(ctx context.Context, what string, poll func(context.Context, *corev1.Pod, *census.Census) (progress, error)) (*nodeapi.Sync, error) {
+	var pod *corev1.Pod
+	report, cause := r.follow(ctx, r.ordinal, what, func(ctx context.Context, unit workload.Unit, c *census.Census) (progress, error) {
+		if pod = unit.Pod; pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == r.Pending(r.ordinal).Pod {
+			return progress{waiting: "its new pod"}, nil
+		}
+		return poll(ctx, pod, c)
+	})
+	if errors.Is(cause, errUnaware) || errors.Is(cause, errUnwithdrawn) {
+		if err := r.Edit(ctx, roster.Ordinals{r.ordinal}, func(t *v1alpha1.Transition) { t.Pod = string(pod.UID) }); err != nil {
+			return nil, err
+		}
+	}
+	return report, cause
+}
+
+func (r *nodeReplacer) poll(ctx context.Context, pod *corev1.Pod) (progress, error) {
+	id := r.Pending(r.ordinal).Resync.ID
+	log, err := r.reports(ctx, pod)
+	p := reported(id, log.Sync)
+	switch {
+	case err != nil || p.done || p.failure != nil:
+	case log.Prepared != nil && log.Prepared.SnapshotInterval == nil:
+		p.failure = intactError{tooOld(r.s.Order.Title(r.ordinal), r.s.Order.Name(r.ordinal))}
+	case log.Prepared != nil && log.Prepared.Resync != id:
+		p.failure = errUnaware
+	case !workload.Ready(pod) || log.Prepared == nil && log.Sync == nil && !r.hasLog(ctx, pod):
+	case p.report != nil && p.report.Phase == nodeapi.StateSyncing:
+		p.done = true // a return to the previous data would have ended the container
+	case log.Prepared != nil && log.Prepared.Reverts: // it repeats its result
+	default: // the result has left the part of the log that is read; the next container repeats it
+		p.failure = errUnaware
+	}
+	return p, err
+}
+
+// catchUp also follows rollcall-node, which returns to the previous data or deletes it by itself.
+func (r *nodeReplacer) catchUp(ctx context.Context) error {
+	return r.awaitSync(ctx, r.ordinal, func(ctx context.Context, pod *corev1.Pod, p *progress) error {
+		request := r.Pending(r.ordinal).Resync
+		if pod == nil {
+			return nil
+		}
+		log, err := r.reports(ctx, pod)
+		last := reported(request.ID, log.Sync)
+		if p.failure = last.failure; !request.Revertible {
+			return err
+		}
+		if last.report != nil && last.report.Phase == nodeapi.Replaced {
+			return r.noteReplaced(ctx, r.ordinal, false)
+		}
+		// A ready node has settled on the new or the previous data, and only its report shows which.
+		p.done, p.abortable = false, !workload.Ready(pod)
+		return err
+	})
+}
+
+func (r *nodeReplacer) revert(ctx context.Context) (*nodeapi.Sync, error) {
+	if err := r.withdraw(ctx); err != nil {
+		return nil, err
+	}
+	for attempt := 1; ; attempt++ {
+		if err := r.Recreate(ctx, roster.Ordinals{r.ordinal}); err != nil {
+			return nil, err
+		}
+		report, err := r.followPod(ctx, "the previous chain data of "+r.s.Order.Title(r.ordinal), r.pollRevert)
+		switch {
+		case !errors.Is(err, errUnwithdrawn):
+			return report, err
+		case attempt == requestAttempts:
+			return nil, fault.New(fault.TimedOut, "%w %d times", err, attempt)
+		}
+	}
+}
+
+func (r *nodeReplacer) pollRevert(ctx context.Context, pod *corev1.Pod, _ *census.Census) (progress, error) {
+	request := r.Pending(r.ordinal).Resync
+	log, err := r.reports(ctx, pod)
+	switch report := reported(request.ID, log.Sync).report; {
+	case report != nil && (report.Phase == nodeapi.Refused || report.Phase == nodeapi.Replaced):
+		return progress{done: true, report: report}, nil
+	case report != nil || log.Prepared != nil && log.Prepared.Resync == request.ID:
+		return progress{failure: errUnwithdrawn}, nil
+	case log.Prepared != nil && !log.Prepared.Reverts && !request.KeepOld && request.Snapshot != "":
+		return progress{failure: fault.New(fault.TimedOut, "its rollcall-node is too old to report whether it has deleted the data")}, nil
+	}
+	return progress{done: log.Prepared != nil, waiting: "its node's first report"}, err
+}
+
+// hasLog is false while the kubelet cannot be reached.
+func (r *nodeReplacer) hasLog(ctx context.Context, pod *corev1.Pod) bool {
+	_, err := workload.LogTail(ctx, r.s.Clients, pod)
+	return err == nil
+}
+
+func (r *nodeReplacer) withdraw(ctx context.Context) error { return r.write(ctx, nil) }
+
+// write sets the validator's entry in the settings ConfigMap, or removes it if value is nil.
+func (r *nodeReplacer) write(ctx context.Context, value *string, dryRun ...string) error {
+	set, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, r.ordinal)
+	if err != nil {
+		return err
+	}
+	name, err := nodepod.SettingsConfigMap(set.Spec.Template.Spec, workload.TemplateNode(set))
+	if err != nil {
+		return fault.New(fault.Config, "cannot pass a request to the rollcall-node of StatefulSet %s: %w", set.Name, err)
+	}
+	patch, err := json.Marshal(map[string]map[string]*string{"data": {nodeapi.ResyncEntry(r.s.Order.Name(r.ordinal)): value}})
+	if err == nil {
+		err = r.s.Held.Check(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	ns := r.s.Clients.Namespace
+	_, err = r.s.Clients.Kube.CoreV1().ConfigMaps(ns).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
+	return kube.Explain(err, "patch", "configmaps", ns, name)
+}

@@ -1,0 +1,80 @@
+package resync
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+)
+
+// Plan plans the replacement of one validator's chain data.
+func Plan(ctx context.Context, s *step.Session, opts planning.Options, source Source, confirmed bool) (step.Result, error) {
+	if s.Common.Resume {
+		return planning.Resume(ctx, s, opts)
+	}
+	request, err := checkRequest(s, source, confirmed)
+	if err != nil {
+		return step.Result{}, err
+	}
+	if _, err := planning.FinishPending(ctx, s, opts); err != nil {
+		return step.Result{}, err
+	}
+	if s.Held != nil && plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID) {
+		return step.Result{Message: "an earlier attempt of this run has replaced the data"}, nil
+	}
+	rs := &resyncer{gate.New(s, opts.Patience), s}
+	if _, err := rs.Units(ctx); err != nil {
+		return step.Result{}, err
+	}
+	c, err := planning.Census(ctx, s)
+	if err != nil {
+		return step.Result{}, err
+	}
+	o, _ := s.Order.Ordinal(s.Common.Names[0]) // Session.Choose has checked the name
+	v := c.Get(o)
+	if v == nil || network.Entry(s.Network, o) == nil && s.Held != nil {
+		return step.Result{}, fault.New(fault.Config, "%s is not a validator of this network yet", s.Common.Names[0]).Hint("list the validators with: kubectl rollcall status")
+	}
+	r := plan.Resyncing{Source: Describe(request), KeepOld: request.KeepOld, DeleteFirst: request.DeleteFirst, Run: s.Common.RunUID}
+	if rs.continues(o, c.Units.Each[o], request) {
+		return planning.Accept(ctx, s, plan.MakeResync(c, *v, r))
+	}
+	s.CompareAppHashes(ctx, c)
+	mayMiss := gate.MayMiss(ctx, s, v)
+	if c.Signs(*v) {
+		r.MayMiss = max(0, mayMiss)
+	}
+	r.DeleteFirst = r.DeleteFirst || !c.Signs(*v) || c.Halted()
+	if _, err = upgrade.RefuseNear(ctx, s, c); err == nil {
+		err = plan.RefuseResync(s.Network, c, v, mayMiss)
+	}
+	if err == nil {
+		_, err = rs.planTransition(ctx, c, *v, request)
+	}
+	if err != nil {
+		return step.Result{}, err
+	}
+	return planning.Accept(ctx, s, plan.MakeResync(c, *v, r))
+}
+
+// checkRequest refuses invalid parameters before the run has any effect.
+func checkRequest(s *step.Session, source Source, confirmed bool) (request v1alpha1.ResyncRequest, err error) {
+	if len(s.Common.Names) != 1 {
+		return request, fault.New(fault.Config, "a resync takes exactly one validator, not %d", len(s.Common.Names)).Hint("name one validator")
+	}
+	request, err = source.Request()
+	if err != nil {
+		return request, err
+	}
+	if s.Held != nil && !confirmed && !request.KeepOld {
+		return request, fault.New(fault.Config, "a resync deletes the chain data of %s", s.Common.Names[0]).
+			Hint("confirm with --yes, or keep the data with --keep-old (in a workflow: -p yes=true or -p keepOld=true)")
+	}
+	return request, nil
+}

@@ -1,0 +1,154 @@
+package resync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// A pod without rollcall-node cannot return to its previous data or delete it. This file does both
+// with a second Job, for which the pod stops again: a volume may allow only one pod.
+
+// confirmBlocks must be stored on new data: the second block's header confirms the app hash that the
+// node has computed for the first.
+const confirmBlocks = 2
+
+// errNoPeers ends the wait for a node whose data is not at fault: see gate.Gate.Reconnect.
+var errNoPeers = errors.New("the node has no peers")
+
+func (r *jobReplacer) catchUp(ctx context.Context) error {
+	if r.Pending(r.ordinal).Resync.Conclusion == "" {
+		confirmed, err := r.start(ctx)
+		if request := r.Pending(r.ordinal).Resync; err != nil || !request.Revertible || request.KeepOld {
+			return err
+		}
+		if obstacle := r.refuseDiscard(ctx, confirmed); obstacle != nil {
+			r.notePrevious(ctx, obstacle)
+			return nil
+		}
+		if err := r.concludeData(ctx, r.ordinal, nodeapi.Discard); err != nil {
+			return err
+		}
+	}
+	if _, err := r.runConclusion(ctx, "the deletion of the previous chain data of "); !ends(ctx, err) {
+		return err
+	} else if err != nil {
+		r.notePrevious(ctx, err)
+	}
+	err := r.Edit(ctx, roster.Ordinals{r.ordinal}, func(t *v1alpha1.Transition) { t.Resync.Revertible, t.Resync.Conclusion = false, "" })
+	if err == nil {
+		err = r.forgetRunningPod(ctx)
+	}
+	if err == nil {
+		_, err = r.start(ctx)
+	}
+	return err
+}
+
+// forgetRunningPod lets a pod that was not stopped after all count as the new one.
+func (r *jobReplacer) forgetRunningPod(ctx context.Context) error {
+	u, err := r.Units(ctx)
+	if err != nil || !gate.Untouched(u.Each[r.ordinal], r.Pending(r.ordinal)) {
+		return err
+	}
+	return r.Edit(ctx, roster.Ordinals{r.ordinal}, func(t *v1alpha1.Transition) { t.Pod = "" })
+}
+
+// start starts the pod and waits until its node has synced. confirmed is true if the node has also
+// executed blocks, which a halted chain does not allow.
+func (r *jobReplacer) start(ctx context.Context) (confirmed bool, err error) {
+	if err := r.withdraw(ctx); err != nil {
+		return false, err
+	}
+	one, revertible := roster.Ordinals{r.ordinal}, r.Pending(r.ordinal).Resync.Revertible
+	for redials := 0; ; redials++ {
+		var first int64
+		connected := time.Now()
+		err := r.awaitSync(ctx, r.ordinal, func(ctx context.Context, _ *corev1.Pod, p *progress) error {
+			node, responds := r.NodesOf(ctx, nil, one)[r.ordinal]
+			if first == 0 {
+				first = node.Height
+			}
+			confirmed, p.abortable = first > 0 && node.Height >= first+confirmBlocks, revertible
+			if p.done && revertible && !confirmed && !r.Last.Halted() {
+				p.done, p.waiting = false, "its node to execute new blocks"
+			}
+			if !responds || node.Peers > 0 || p.done {
+				connected = time.Now()
+			} else if time.Since(connected) > gate.DNSCacheTime && redials < gate.MaxRedials {
+				p.failure = errNoPeers
+			}
+			return nil
+		})
+		if !errors.Is(err, errNoPeers) {
+			return confirmed, err
+		}
+		r.s.Log.Warn("restarting " + r.s.Order.Name(r.ordinal) + ", which has no peers")
+		if err := r.concludeData(ctx, r.ordinal, ""); err != nil {
+			return false, err
+		}
+		if err := r.Recreate(ctx, one); err != nil {
+			return false, err
+		}
+	}
+}
+
+// refuseDiscard returns why the pod must not stop again.
+func (r *jobReplacer) refuseDiscard(ctx context.Context, confirmed bool) error {
+	if !confirmed {
+		return errors.New("no new block has proven the new data")
+	}
+	c, err := r.Census(ctx, r.ordinal)
+	if err != nil || c.Interval <= 0 {
+		return errors.Join(errors.New("the chain's pace is unknown"), err)
+	}
+	const restarts = 3 // the pod, the Job, and a margin
+	if jail := r.Pending(r.ordinal).JailHeight; jail > 0 && jail-c.Height < restarts*r.RestartBlocks(c) {
+		return errors.New("another restart could get the validator jailed")
+	}
+	return nil
+}
+
+// notePrevious reports previous data that the resync has not deleted.
+func (r *jobReplacer) notePrevious(ctx context.Context, cause error) {
+	text := fmt.Sprintf("the previous chain data of %s remains in %s/old-data: %s; delete that directory to free its space",
+		r.s.Order.Title(r.ordinal), r.Pending(r.ordinal).Resync.Home, step.Line(cause))
+	r.s.Log.Warn(text)
+	r.s.Event(ctx, network.Warning, "PreviousDataKept", text)
+}
+
+func (r *jobReplacer) revert(ctx context.Context) (*nodeapi.Sync, error) {
+	switch report, err := r.runConclusion(ctx, "the previous chain data of "); {
+	case report != nil && (report.Phase == nodeapi.Refused || report.Phase == nodeapi.Replaced):
+		return report, nil
+	case err != nil:
+		return nil, err
+	}
+	return nil, fault.New(fault.TimedOut, "the log of Job %s has no result", r.name())
+}
+
+// runConclusion stops the pod and the first Job, and runs the Job for the recorded conclusion.
+func (r *jobReplacer) runConclusion(ctx context.Context, what string) (*nodeapi.Sync, error) {
+	err := r.deleteJobs(ctx, "")
+	if err == nil {
+		err = r.stop(ctx)
+	}
+	if err == nil {
+		err = r.create(ctx, r.Pending(r.ordinal).Resync.Home, r.job())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return r.await(ctx, what)
+}

@@ -1,0 +1,73 @@
+// Package resync admits, plans, carries out and finishes the replacement of a validator's chain data.
+package resync
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/unjail"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+)
+
+// resyncer carries out the Resync transitions of one run.
+type resyncer struct {
+	*gate.Gate
+	s *step.Session
+}
+
+// Run carries out the recorded plan.
+func Run(ctx context.Context, s *step.Session, source Source, patience readiness.Patience, limits unjail.Limits) (step.Result, error) {
+	p, err := plan.Recorded(s.Network.Status.LastOperation)
+	if err != nil {
+		return step.Result{}, err
+	}
+	if p.Resyncing == nil {
+		return step.Result{Message: "the plan has no data to replace"}, nil
+	}
+	o, rs := p.Subject(s.Order), &resyncer{gate.New(s, patience), s}
+	if !p.Resyncing.Synced {
+		if err := replace(ctx, rs, o, source); err != nil {
+			return step.Result{}, err
+		}
+	}
+	if err := rs.Settle(ctx); err != nil {
+		return step.Result{}, err
+	}
+	state, err := rejoin(ctx, s, rs.Gate, limits, o)
+	return step.Result{Message: "the chain data is replaced; " + state}, err
+}
+
+// rejoin unjails a synced validator where that is allowed. It returns the validator's state for users.
+func rejoin(ctx context.Context, s *step.Session, g *gate.Gate, limits unjail.Limits, ordinal int) (string, error) {
+	c, err := g.Census(ctx, ordinal)
+	if err != nil {
+		return "", err
+	}
+	switch v := c.Get(ordinal); {
+	case v.Record.Status == chain.Jailed && !(s.Network.Spec.Safety.Unjail && s.Wanted.Has(ordinal)):
+		return c.Title(ordinal) + " is synced, but still jailed: kubectl rollcall unjail " + s.Order.Name(ordinal), nil
+	case v.Record.Status == chain.Jailed, v.Record.Status == chain.Bonded && !c.Signs(*v):
+		return unjail.Validator(ctx, s, ordinal, limits)
+	case v.Member == nil:
+		return c.Title(ordinal) + " is synced; it is not in the consensus set", nil
+	}
+	return c.Title(ordinal) + " signs again", nil // the gate has proven it
+}
+
+func replace(ctx context.Context, rs *resyncer, ordinal int, source Source) error {
+	request, err := source.Request()
+	if err != nil {
+		return err
+	}
+	u, err := rs.Pause(ctx)
+	if err == nil && !rs.continues(ordinal, u.Each[ordinal], request) {
+		err = rs.begin(ctx, ordinal, request)
+	}
+	if err != nil {
+		return err
+	}
+	return rs.replaceData(ctx, ordinal)
+}

@@ -1,0 +1,58 @@
+package resync
+
+import (
+	"net/url"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+)
+
+// Source specifies where the new chain data comes from, and what happens to the previous data.
+type Source struct {
+	Snapshot    string `desc:"for a resync: HTTP or HTTPS URL of a snapshot archive; if empty, the node uses state sync"`
+	SHA256      string `desc:"for a resync: SHA-256 of the archive, in hex"`
+	From        string `desc:"for a resync on a halted chain: the validator whose chain data is copied"`
+	DeleteFirst bool   `split_words:"true" desc:"for a resync: if the volume cannot hold both, delete the previous data of a signing validator before the new data works"`
+	KeepOld     bool   `split_words:"true" desc:"for a resync: move the previous chain data to old-data on the volume instead of deleting it"`
+	Home        string `desc:"for a resync of a node without rollcall-node: its home directory, if its command has no --home"`
+}
+
+// The CRD's limits.
+const maxURL, maxHome = 2048, 512
+
+// Request validates the source. Its errors never quote the URL, which may hold credentials.
+func (s Source) Request() (r v1alpha1.ResyncRequest, err error) {
+	r = v1alpha1.ResyncRequest{Snapshot: strings.TrimSpace(s.Snapshot), From: strings.TrimSpace(s.From), KeepOld: s.KeepOld, DeleteFirst: s.DeleteFirst, Home: strings.TrimSpace(s.Home)}
+	if r.SHA256, err = nodeapi.ParseDigest(s.SHA256); err != nil {
+		return r, err
+	}
+	switch u, invalid := url.Parse(r.Snapshot); {
+	case len(r.Home) > maxHome:
+		return r, fault.New(fault.Config, "the home directory is longer than %d characters", maxHome)
+	case r.KeepOld && r.DeleteFirst:
+		return r, fault.New(fault.Config, "--keep-old and --delete-first contradict each other").Hint("omit one of the two flags")
+	case r.From != "" && r.Snapshot != "":
+		return r, fault.New(fault.Config, "a resync has one source").Hint("omit --from or --snapshot")
+	case r.Snapshot == "" && r.SHA256 != "":
+		return r, fault.New(fault.Config, "a SHA-256 applies only to a snapshot archive").Hint("specify the archive with --snapshot URL")
+	case r.Snapshot == "":
+	case invalid != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || len(r.Snapshot) > maxURL:
+		return r, fault.New(fault.Config, "the snapshot must be an HTTP or HTTPS URL of at most %d characters", maxURL).
+			Hint("the node downloads the archive itself, so serve a local file at an address that its pod can reach")
+	}
+	return r, nil
+}
+
+// Describe names the source of a valid request, without credentials.
+func Describe(r v1alpha1.ResyncRequest) string {
+	if r.From != "" {
+		return fault.Clip(r.From, 300)
+	}
+	u, err := url.Parse(r.Snapshot)
+	if err != nil || r.Snapshot == "" {
+		return "its peers by state sync"
+	}
+	return fault.Clip((&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String(), 300)
+}

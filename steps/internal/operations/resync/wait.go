@@ -1,0 +1,199 @@
+package resync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// This file has the waits of a resync, and decides when they end.
+
+// refusal is the error for a request that the node or the Job has refused.
+func refusal(report *nodeapi.Sync) error {
+	if report.DataLost {
+		return fault.New(fault.Refused, "the previous chain data is already deleted: %s", report.Detail)
+	}
+	return intactError{fault.New(fault.Refused, "%s", report.Detail)}
+}
+
+// progress is the result of one poll of a resync.
+type progress struct {
+	done    bool
+	failure error         // ends the wait
+	waiting string        // for users
+	mark    string        // changes whenever the work advances
+	report  *nodeapi.Sync // the last one on the request, if any
+	// abortable is true while the node can return to its previous data, and untouched if nothing has
+	// to be undone for that.
+	abortable, untouched bool
+}
+
+// reported returns the progress that the last report on a request shows.
+func reported(id string, report *nodeapi.Sync) progress {
+	switch {
+	case report == nil || report.ID != id:
+		return progress{waiting: "the first report on the request"}
+	case report.Phase == nodeapi.Refused:
+		return progress{failure: refusal(report), report: report}
+	}
+	return progress{
+		done: report.Phase == nodeapi.Verifying || report.Phase == nodeapi.Replaced, report: report,
+		waiting: report.Detail, mark: fmt.Sprint(report.Phase, report.Detail, report.Bytes),
+		abortable: report.Revertible || !report.DataLost && (report.Phase == nodeapi.WaitingForSnapshot || report.Phase == nodeapi.Downloading),
+	}
+}
+
+// giveUp returns the failure that ends the wait for a cause, with the previous data if that is possible.
+func (p progress) giveUp(cause error) error {
+	switch {
+	case p.untouched:
+		return intactError{cause}
+	case p.abortable && !control.Disabled("resync-revert"):
+		return revertError{cause}
+	}
+	return cause
+}
+
+// longestResync matches the deadline of a run. StartLimit bounds only the time without progress.
+const longestResync = 24 * time.Hour
+
+// follow polls a validator's resync for as long as it advances, and returns the last report. poll
+// gets no census if none is possible.
+func (rs *resyncer) follow(ctx context.Context, ordinal int, what string, poll func(context.Context, workload.Unit, *census.Census) (progress, error)) (*nodeapi.Sync, error) {
+	pods, advanced := gate.NewProof(rs.s, rs.Patience), time.Now()
+	var p progress
+	var mark string
+	err := rs.s.WaitBlocks(ctx, what, step.Limit{Floor: longestResync}, rs.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+		u, err := rs.s.Workload.List(ctx)
+		if err != nil {
+			return false, "", err
+		}
+		c, _ := rs.Census(ctx, ordinal) // the replacement needs no chain
+		unit := u.Each[ordinal]
+		if p, err = poll(ctx, unit, c); err != nil {
+			return false, "", err
+		}
+		stuck := pods.Watch(ctx, u, roster.Ordinals{ordinal})
+		if trouble := pods.Trouble(ordinal); trouble != "" { // a node that starts over reports new progress each time
+			p.waiting = trouble
+		} else if p.mark != mark {
+			mark, advanced = p.mark, time.Now()
+		}
+		if stuck == nil && time.Since(advanced) > rs.StartLimit() {
+			stuck = p.giveUp(fault.New(fault.TimedOut, "no progress for %s", rs.StartLimit()).Because("%s", p.waiting))
+		}
+		if !p.done && p.failure == nil {
+			p.failure = rs.interruption(ctx, c, pulse, ordinal, unit, p, stuck)
+		}
+		if c != nil {
+			p.waiting += gate.Remaining(rs.Pending(ordinal), c.Height)
+		}
+		return p.done || p.failure != nil, p.waiting, nil
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case !errors.Is(p.failure, gate.ErrStrayed):
+		return p.report, p.failure
+	}
+	if err := rs.RestoreRevision(ctx, ordinal); err != nil {
+		return nil, err
+	}
+	return rs.follow(ctx, ordinal, what, poll)
+}
+
+// interruption returns why a wait for unfinished work ends; stuck if there is no more urgent cause.
+func (rs *resyncer) interruption(ctx context.Context, c *census.Census, pulse *step.Pulse, ordinal int, unit workload.Unit, p progress, stuck error) error {
+	switch t, lost := rs.Pending(ordinal), gate.Unreachable(unit.Pod, rs.s.Now()); {
+	case rs.Strayed(ordinal, unit):
+		return gate.ErrStrayed
+	case lost != nil:
+		return fault.New(fault.TimedOut, "%w: %w", gate.ErrInconclusive, lost)
+	case rs.UpgradeWaits(ctx, pulse):
+		return fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", gate.ErrInconclusive)
+	case p.abortable && c != nil && rs.returnIsDue(c, c.Get(ordinal), t) && !control.Disabled("resync-deadline"):
+		return p.giveUp(fault.New(fault.TimedOut, "the new data was not ready in time%s: %s", gate.Remaining(t, c.Height), p.waiting).
+			Hint("use a faster source or a newer snapshot, or replace the validator: kubectl rollcall replace %s", rs.s.Order.Name(ordinal)))
+	}
+	return stuck
+}
+
+// returnIsDue reports whether a validator must return to its previous data now to escape jailing. The
+// return takes a restart, perhaps a Job, and the time to catch up from that data.
+func (rs *resyncer) returnIsDue(c *census.Census, v *census.Validator, t *v1alpha1.Transition) bool {
+	if t.JailHeight == 0 || v == nil || c.Interval <= 0 || c.Streak(v.Identity.Address) > 0 {
+		return false
+	}
+	return rs.JailIsNear(c, v, t) || t.JailHeight-c.Height < min(4*rs.RestartBlocks(c), (t.JailHeight-t.Height)/2)
+}
+
+// awaitSync waits until a validator's node has caught up with its new data. amend adds what the
+// replacer knows about the volume to each poll.
+func (rs *resyncer) awaitSync(ctx context.Context, ordinal int, amend func(context.Context, *corev1.Pod, *progress) error) error {
+	least, starts, one := int64(math.MaxInt64), rs.NewStarts(), roster.Ordinals{ordinal}
+	var started time.Time // when the node was last seen to be starting
+	_, err := rs.follow(ctx, ordinal, rs.s.Order.Title(ordinal)+" to catch up", func(ctx context.Context, unit workload.Unit, c *census.Census) (progress, error) {
+		p, nodes := progress{waiting: "a node that reports the chain's state"}, rs.NodesOf(ctx, c, one)
+		node, responds := nodes[ordinal]
+		if !responds && starts.Progress(&workload.Units{Each: map[int]workload.Unit{ordinal: unit}}, nodes, one) {
+			started = time.Now()
+		}
+		if c != nil {
+			if responds { // a node that is slower than the chain never catches up
+				least = min(least, c.Height-node.Height)
+			}
+			p.waiting, p.done = rs.missingSync(c, ordinal, unit)
+		}
+		p.mark = fmt.Sprint(least, started)
+		if err := amend(ctx, unit.Pod, &p); err != nil {
+			return p, err
+		}
+		if exit := crashesAgain(unit.Pod); exit != nil && p.failure == nil && string(unit.Pod.UID) != rs.Pending(ordinal).Pod && !rs.Strayed(ordinal, unit) {
+			p.failure = p.giveUp(fault.New(fault.Refused, "the node fails on the new data with exit code %d: %s", exit.ExitCode, gate.LastLine(exit.Message)).
+				Hint("see the whole log with kubectl logs -n %s %s --previous, and use another snapshot", unit.Pod.Namespace, unit.Pod.Name))
+		}
+		return p, nil
+	})
+	return err
+}
+
+// missingSync returns what a validator lacks to count as synced.
+func (rs *resyncer) missingSync(c *census.Census, ordinal int, unit workload.Unit) (waiting string, done bool) {
+	v := c.Get(ordinal)
+	// In a large network a census does not query every member's node.
+	if synced, why := c.Synced(v); !synced && (v.Member == nil || v.Node != nil || v.NodeErr != nil) {
+		return "its node, which " + why, false
+	}
+	return "its pod to be ready", workload.Ready(unit.Pod) && string(unit.Pod.UID) != rs.Pending(ordinal).Pod
+}
+
+// crashesAgain returns the exit of a node container that is down after its second failure; otherwise
+// nil. rollcall-node's exit codes for causes that pass do not count.
+func crashesAgain(pod *corev1.Pod) *corev1.ContainerStateTerminated {
+	exit := workload.LastExit(pod)
+	if exit == nil || slices.Contains([]int32{0, int32(fault.Refused), int32(fault.Transient), gate.ExitSettings}, exit.ExitCode) {
+		return nil
+	}
+	name := workload.NodeContainer(pod).Name
+	if !slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.Name == name && c.RestartCount > 0 && c.State.Running == nil
+	}) {
+		return nil
+	}
+	return exit
+}

@@ -1,0 +1,37 @@
+package roll
+
+import (
+	"context"
+	"errors"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// FinishRestart proves the restarts of an earlier run, or rolls them back. It drops a restart whose
+// pod that run has not deleted: the checks that the chain can spare the pod are out of date.
+func FinishRestart(ctx context.Context, _ *step.Session, g *gate.Gate, batch roster.Ordinals, u *workload.Units) error {
+	var started roster.Ordinals
+	for _, o := range batch {
+		switch t := g.Pending(o); {
+		case !gate.Untouched(u.Each[o], t):
+			started = append(started, o)
+		case t.Kind == v1alpha1.TransitionRestart:
+			if err := g.Drop(ctx, o); err != nil {
+				return err
+			}
+		}
+	}
+	if len(started) == 0 {
+		return nil
+	}
+	return g.Conclude(ctx, started, nil)
+}
+
+// FinishRollback continues the rollbacks of an earlier run.
+func FinishRollback(ctx context.Context, _ *step.Session, g *gate.Gate, batch roster.Ordinals, _ *workload.Units) error {
+	return g.RollBack(ctx, batch, errors.New("an earlier run found that the new pod did not sign"))
+}

@@ -1,0 +1,136 @@
+package roll
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+)
+
+// Request has the parameters of a roll, besides the validators' names.
+type Request struct {
+	AtOnce     operation.AtOnce
+	NoRollback bool
+}
+
+// Plan plans the restart of validators.
+func Plan(ctx context.Context, s *step.Session, opts planning.Options, request Request) (step.Result, error) {
+	reverted, err := planning.FinishPending(ctx, s, opts)
+	if err != nil {
+		return step.Result{}, err
+	}
+	before, err := plan.Recorded(s.Network.Status.LastOperation)
+	if err != nil {
+		return step.Result{}, err
+	}
+	continued := s.Common.Resume || before.Rolling != nil && before.Rolling.Run == s.Common.RunUID
+	if continued && reverted != nil {
+		return step.Result{}, reverted
+	}
+	if _, err := gate.New(s, opts.Patience).Units(ctx); err != nil {
+		return step.Result{}, err
+	}
+	c, err := planning.Census(ctx, s)
+	if err != nil {
+		return step.Result{}, err
+	}
+	c, halt, err := upgrade.SetHaltHeight(ctx, s, opts.Patience, c)
+	if err != nil {
+		return step.Result{}, err
+	}
+	r := rolling(s, c, request, before)
+	if s.Common.Resume && len(halt.Pods) > 0 { // spec.upgrades is the request for this roll
+		r = plan.StartRoll(c, s.Wanted, halt.Pods, nil)
+		r.Run = s.Common.RunUID
+	}
+	left := r.Left(c)
+	if r.Fresh && (continued || reverted != nil) && plan.FailedBefore(s.Network, c.Units, left) && !control.Disabled("failed-revisions") {
+		return step.Result{}, cmp.Or[error](reverted, fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
+			Hint("fix the pod template, then run: kubectl rollcall roll"))
+	}
+	if err := refuseRetry(s, c, before.Rolling); err != nil {
+		return step.Result{}, err
+	}
+	if err := admitRestarts(ctx, s, c, left, r.Fresh, halt); err != nil {
+		return step.Result{}, err
+	}
+	planning.ReadZones(ctx, s, c, request.AtOnce)
+	p, err := plan.MakeRoll(s.Network, c, r, request.AtOnce)
+	if err != nil {
+		return step.Result{}, err
+	}
+	p.Predict(c.Placement())
+	return planning.Accept(ctx, s, p)
+}
+
+// refuseRetry checks the plan that an earlier pod of this run has recorded, if there is one.
+func refuseRetry(s *step.Session, c *census.Census, earlier *plan.Rolling) error {
+	if earlier == nil || earlier.Run != s.Common.RunUID {
+		return nil
+	}
+	templateChanged := earlier.Fresh && earlier.Template != c.Units.Templates(earlier.Ordinals)
+	if templateChanged && !s.Common.Resume && !control.Disabled("retry-keeps-template") {
+		return fault.New(fault.Refused, "the pod template was changed after this run was planned, so no further validator is restarted").
+			Hint("to deploy the changed template, run: kubectl rollcall roll")
+	}
+	// That pod may have been killed before it could report this.
+	for _, o := range earlier.Ordinals.Without(earlier.Left(c)) {
+		if err := gate.RejectedSettings(c.Units, o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// admitRestarts refuses a roll shortly before an upgrade, and a restart that the gate would refuse.
+func admitRestarts(ctx context.Context, s *step.Session, c *census.Census, left roster.Ordinals, fresh bool, halt plan.HaltHeightChange) error {
+	if len(left) == 0 {
+		return nil
+	}
+	planned, err := upgrade.RefuseNear(ctx, s, c)
+	if fault.Is(err, fault.Refused) && len(halt.Pods) > 0 && planned.Height == halt.Height {
+		err = nil // that upgrade needs this roll first
+	}
+	for _, o := range left {
+		if v := c.Get(o); err == nil && v != nil {
+			_, err = gate.PlanRestart(ctx, s, c, *v, fresh, planned)
+		}
+	}
+	return err
+}
+
+// rolling decides which validators this run restarts.
+func rolling(s *step.Session, c *census.Census, request Request, before plan.Plan) (r plan.Rolling) {
+	names, b := s.Common.Names, before.Rolling
+	switch resume := s.Common.Resume; {
+	case resume && (s.Network.Spec.Drift.Policy == v1alpha1.DriftReport || b == nil && before.Asked == nil):
+		// Only transitions were left.
+	case resume && b != nil && b.Fresh && b.Template != c.Units.Templates(b.Ordinals):
+		// No user has asked for the template that is there now.
+	case b != nil && (resume || b.Run == s.Common.RunUID):
+		r = b.Rest(c) // another pod of this run may have restarted some already
+	default:
+		if resume {
+			names, request.NoRollback = before.Asked.Names, before.Asked.NoRollback
+		}
+		var named roster.Ordinals
+		for _, name := range names {
+			o, _ := s.Order.Ordinal(name) // Session.Choose has checked the name
+			named = named.And(roster.Ordinals{o})
+		}
+		r = plan.StartRoll(c, s.Wanted, named, b)
+		r.NoRollback = request.NoRollback
+	}
+	r.Run = s.Common.RunUID
+	return r
+}

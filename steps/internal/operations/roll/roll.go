@@ -1,0 +1,272 @@
+// Package roll admits, plans, carries out and finishes the restart of validators on a running chain.
+package roll
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// Limits bound a roll.
+type Limits struct {
+	AtOnce operation.AtOnce
+	// Settle is how long to wait for an unavailable validator before a restart is refused.
+	Settle step.Limit
+}
+
+// Run restarts the validators of a plan.
+func Run(ctx context.Context, s *step.Session, g *gate.Gate, p plan.Rolling, limits Limits) (step.Result, error) {
+	r := roller{s: s, limits: limits, gate: g, Rolling: p, times: map[int]int{}, redialed: map[int]int{}}
+	return r.run(ctx)
+}
+
+// Result is the result of a step whose restarted validators sign again.
+func Result(restarted int, g *gate.Gate) step.Result {
+	msg := fmt.Sprintf("%s restarted and signing again; longest gap between blocks %s", plan.Count(restarted, "validator"), g.Gap.Round(100*time.Millisecond))
+	return step.Result{Message: msg, Outputs: map[string]string{"restarted": strconv.Itoa(restarted)}}
+}
+
+// roller restarts the validators of one plan.
+type roller struct {
+	s      *step.Session
+	limits Limits
+	gate   *gate.Gate
+	plan.Rolling
+	times    map[int]int     // how often this run has restarted a validator
+	redialed map[int]int     // how often it has restarted a validator only so that its node dials its peers again
+	signed   roster.Ordinals // those that this run has seen sign
+	jailed   []string        // restarted validators that cannot sign until they are unjailed
+	tried    bool            // a restarted member has signed
+	pulled   bool            // the new images were pulled in advance
+	halted   bool            // the last batch was chosen on a halted chain
+}
+
+func (r *roller) run(ctx context.Context) (step.Result, error) {
+	if _, err := r.gate.Pause(ctx); err != nil {
+		return step.Result{}, err
+	}
+	for {
+		batch, members, err := r.next(ctx)
+		if errors.Is(err, errRedial) {
+			if err = r.redial(ctx, batch); err == nil {
+				continue
+			}
+		}
+		if err != nil {
+			return step.Result{}, err
+		}
+		if len(batch) == 0 {
+			break
+		}
+		if r.Fresh && !r.halted {
+			if waited, err := r.pullImages(ctx, batch); err != nil {
+				return step.Result{}, err
+			} else if waited {
+				continue
+			}
+		}
+		for o := range batch {
+			r.times[o]++
+		}
+		var more gate.MoreRestarts
+		if r.halted {
+			more = r.failedSince
+		}
+		skipped, err := r.gate.Restart(ctx, batch, more)
+		if err != nil {
+			return step.Result{}, err
+		}
+		for _, o := range skipped {
+			if r.times[o]--; r.times[o] == 0 {
+				delete(r.times, o)
+			}
+		}
+		r.tried = r.tried || members && len(skipped) == 0
+	}
+	restarted := 0
+	for _, times := range r.times {
+		restarted += times
+	}
+	res := Result(restarted, r.gate)
+	if len(r.jailed) > 0 {
+		res.Message = fmt.Sprintf("%s restarted; synced, but still jailed: %s", plan.Count(restarted, "validator"), fault.Several(r.jailed))
+	}
+	return res, r.gate.Settle(ctx)
+}
+
+// attempts is how often one run restarts a validator at most.
+const attempts = 3
+
+// next waits until validators may be restarted, and returns their transitions; none when all are
+// done. members is true when they are in the consensus set.
+func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, members bool, err error) {
+	t := &turn{roller: r}
+	err = r.s.WaitBlocks(ctx, "the next restart", r.limits.Settle, time.Second, t.poll)
+	if fault.Is(err, fault.TimedOut) && t.refusal != nil {
+		return nil, false, t.refusal
+	}
+	if err == nil && t.redials {
+		err = errRedial
+	}
+	return t.batch, t.members, err
+}
+
+// turn is one wait for the next batch.
+type turn struct {
+	*roller
+	first   int64 // the height at the first poll
+	refusal error // why the last poll has chosen no batch; it may pass
+	batch   map[int]*v1alpha1.Transition
+	members bool // the batch is in the consensus set
+	redials bool // the batch only reconnects a node
+}
+
+func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting string, err error) {
+	c, err := t.gate.Decide(ctx)
+	if err != nil {
+		return false, "", err
+	}
+	if c.Units.Unobserved() {
+		return false, "the StatefulSet controller", nil
+	}
+	t.noteSigning(c)
+	if err := t.refuseJailed(c); err != nil {
+		return false, "", err
+	}
+	if t.first == 0 {
+		t.first = c.Height
+	}
+	left := t.Left(c).And(t.fellSilent(c))
+	t.halted = c.Halted() || pulse.HaltSuspected()
+	// The proof of the previous restart has just seen blocks.
+	moves := len(t.times) > 0 || c.Height > t.first || pulse.Idle() || control.Disabled("restart-quorum")
+	var chosen []census.Validator
+	switch {
+	case len(left) == 0:
+		t.batch, t.refusal = nil, t.refuseEnd(c)
+		return t.refusal == nil, lineOf(t.refusal), nil
+	case t.templateChanged(c):
+		return false, "", t.refuseTemplate(ctx)
+	case t.halted && t.s.Common.Resume:
+		return false, "", fault.New(fault.Refused, "the chain is halted at height %d, so the roll is not continued", c.Height).Hint("find the cause with: kubectl rollcall doctor")
+	case t.halted:
+		chosen, t.refusal = plan.RestartsWhileHalted(c, left)
+	case !moves:
+		return false, fmt.Sprintf("a block after height %d", c.Height), nil
+	default:
+		chosen, t.refusal = t.choose(ctx, c, left)
+	}
+	return t.admit(ctx, pulse, c, chosen)
+}
+
+// admit makes the batch from the chosen validators, or from a node that must reconnect before them.
+func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, chosen []census.Validator) (done bool, waiting string, err error) {
+	dependent := plan.Redial(t.s.Network, c, t.refusal, t.redialed, gate.MaxRedials)
+	switch t.redials = dependent != nil; {
+	case t.redials && gate.FreshAddresses(c.Units, t.s.Now(), dependent.Ordinal):
+		pulse.Extend()
+		return false, "DNS caches to expire, before " + c.Title(dependent.Ordinal) + " is restarted to connect to more peers", nil
+	case t.redials:
+		chosen, t.refusal = []census.Validator{*dependent}, nil
+		t.batch, err = t.keepRevision(ctx, c, *dependent)
+	case t.refusal != nil:
+		return false, step.Line(t.refusal), nil //nolint:nilerr // a refusal may pass
+	default:
+		t.batch, err = t.transitions(ctx, c, chosen)
+	}
+	if err != nil {
+		return false, "", err
+	}
+	for _, v := range chosen {
+		t.members = t.members || v.Member != nil
+		if t.refusal == nil && !t.halted {
+			t.refusal = t.gate.CheckJailRisk(ctx, c, v, t.batch[v.Ordinal])
+		}
+	}
+	return t.refusal == nil, lineOf(t.refusal), nil
+}
+
+// failedSince returns the transitions of the roll's other validators whose pods have become unready.
+func (r *roller) failedSince(ctx context.Context) (map[int]*v1alpha1.Transition, error) {
+	batch := map[int]*v1alpha1.Transition{}
+	c, err := r.gate.Census(ctx)
+	if fault.Is(err, fault.Transient) {
+		return batch, nil // the proof polls again
+	}
+	if err != nil || c.Units.Unobserved() || r.templateChanged(c) {
+		return batch, err
+	}
+	left := slices.DeleteFunc(r.Left(c), func(o int) bool { return r.times[o] > 0 })
+	chosen, _ := plan.RestartsWhileHalted(c, left) // it refuses only an empty batch
+	batch, err = r.transitions(ctx, c, chosen)
+	for o := range batch {
+		r.times[o]++
+	}
+	return batch, err
+}
+
+func lineOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	return step.Line(err)
+}
+
+// choose returns the next batch on a running chain. The first member goes alone, as a trial.
+func (r *roller) choose(ctx context.Context, c *census.Census, left roster.Ordinals) ([]census.Validator, error) {
+	atOnce := operation.AtOnce(1)
+	if r.tried {
+		atOnce = r.limits.AtOnce
+	}
+	if atOnce > 1 && plan.NeedsZones(r.s.Network, atOnce) {
+		r.s.ReadZones(ctx, c)
+	}
+	batch, waitFor, err := plan.NextRestart(r.s.Network, c, left, atOnce)
+	if waitFor != "" {
+		return nil, fault.New(fault.Refused, "no validator was restarted: timed out waiting for %s", waitFor).Hint("find the cause with kubectl rollcall status; to restart the unavailable validator, run: kubectl rollcall roll NAME")
+	}
+	return batch, err
+}
+
+// transitions returns what the restart of each validator is to bring.
+func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []census.Validator) (map[int]*v1alpha1.Transition, error) {
+	batch := map[int]*v1alpha1.Transition{}
+	for _, v := range chosen {
+		if r.times[v.Ordinal] >= attempts {
+			return nil, fault.New(fault.Refused, "%s was recreated without the current pod template %d times: another writer resets the StatefulSet's update strategy", c.Title(v.Ordinal), attempts).
+				Hint("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s", hazard.SelfHealAdvice)
+		}
+		t, err := gate.PlanRestart(ctx, r.s, c, v, r.Fresh && r.Ordinals.Has(v.Ordinal), chain.Upgrade{})
+		if err != nil {
+			return nil, err
+		}
+		t.NoRollback, batch[v.Ordinal] = r.NoRollback, t
+		if name := r.s.Order.Name(v.Ordinal); v.Record.Status == chain.Jailed && !slices.Contains(r.jailed, name) {
+			r.jailed = append(r.jailed, name)
+		}
+	}
+	return batch, nil
+}
+
+// refuseEnd returns why a roll that has restarted every validator is no success yet.
+func (r *roller) refuseEnd(c *census.Census) error {
+	if quiet := r.quiet(c); quiet != "" {
+		return fault.New(fault.TimedOut, "%s stopped signing after other validators were restarted", quiet).Hint("check its node's log for peer connections")
+	}
+	return nil
+}

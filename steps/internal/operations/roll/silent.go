@@ -1,0 +1,56 @@
+package roll
+
+import (
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// fellSilent returns the validators that this run has restarted, and that have stopped signing since.
+func (r *roller) fellSilent(c *census.Census) (again roster.Ordinals) {
+	const lately = 3
+	for _, v := range c.Validators {
+		n := len(c.Commits)
+		if r.times[v.Ordinal] == 0 || r.times[v.Ordinal] >= attempts || v.Member == nil || n < lately {
+			continue
+		}
+		if !slices.ContainsFunc(c.Commits[n-lately:], func(k chain.Commit) bool { return k.Signed(v.Identity.Address) }) {
+			again = append(again, v.Ordinal)
+		}
+	}
+	return again
+}
+
+// noteSigning remembers the desired validators that sign.
+func (r *roller) noteSigning(c *census.Census) {
+	for _, v := range c.Validators {
+		if !r.signed.Has(v.Ordinal) && r.s.Wanted.Has(v.Ordinal) && v.Member != nil && c.Alive(v.Identity.Address) {
+			r.signed = r.signed.And(roster.Ordinals{v.Ordinal})
+		}
+	}
+}
+
+// refuseJailed ends a roll during which the chain has jailed a validator that signed. That
+// validator has left the set, so the check for silent members would miss it.
+func (r *roller) refuseJailed(c *census.Census) error {
+	for _, v := range c.Validators {
+		if r.signed.Has(v.Ordinal) && v.Record.Status == chain.Jailed {
+			return fault.New(fault.Refused, "the chain jailed %s during the roll, so no further validator is restarted", c.Title(v.Ordinal)).
+				Hint("check its node's log for peer connections, unjail the validator, then run: kubectl rollcall roll")
+		}
+	}
+	return nil
+}
+
+// quiet names a desired validator that is in the set and does not sign; empty when there is none.
+func (r *roller) quiet(c *census.Census) string {
+	for _, v := range c.Validators {
+		if r.s.Wanted.Has(v.Ordinal) && v.Member != nil && !c.Alive(v.Identity.Address) {
+			return c.Title(v.Ordinal)
+		}
+	}
+	return ""
+}

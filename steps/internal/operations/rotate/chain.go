@@ -1,0 +1,194 @@
+package rotate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/staking"
+)
+
+// changeOnChain has the chain take the new key of a Rotate transition, and returns once the old
+// key has signed its last block. limit bounds the wait for that block. With a remote signer it
+// also waits until a user has swapped the signers.
+func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, limit step.Limit) (message string, err error) {
+	t, title := rot.Pending(ordinal), rot.s.Order.Title(ordinal)
+	message = fmt.Sprintf("the chain has consensus key %s for %s", t.ToKey, title)
+	if err := staking.AwaitTx(ctx, rot.s, ordinal); err != nil {
+		return "", err
+	}
+	if !rot.rotated(ctx, ordinal) {
+		r, err := rot.send(ctx, ordinal)
+		if err != nil || rot.Pending(ordinal) == nil {
+			return "", err
+		}
+		if r.Sent {
+			message = fmt.Sprintf("%s signs with key %s from height %d", title, t.ToKey, r.Effective)
+			rot.s.Event(ctx, network.Normal, "KeyRotated", fmt.Sprintf("%s: the chain uses consensus key %s from height %d (transaction %s)", title, t.ToKey, r.Effective, r.Hash))
+			if err := rot.awaitHeight(ctx, "the old key's last block", r.Effective-1, limit); err != nil {
+				return "", err
+			}
+		}
+	}
+	if err := rot.noteRotated(ctx, ordinal); err != nil {
+		return "", err
+	}
+	// A node with a key of its own does not listen for a signer until it is restarted.
+	if t.RemoteSigner && network.Entry(rot.s.Network, ordinal).RemoteSigner {
+		err = rot.awaitSwap(ctx, ordinal)
+	}
+	return message, err
+}
+
+// noteRotated records that the chain has the new key. The validator's outage starts here, however
+// long the run has waited before, so its deadline is computed again.
+func (rot *rotation) noteRotated(ctx context.Context, ordinal int) error {
+	t := rot.Pending(ordinal)
+	if t.JailHeight > 0 {
+		if height, blocks, err := rot.jailWindow(ctx, ordinal); err != nil {
+			rot.s.Log.Warn("the jail deadline from before the rotation stays", "validator", rot.s.ID(ordinal), "error", step.Line(err))
+		} else if height > t.Height {
+			t.Height, t.JailHeight = height, height+blocks
+		}
+	}
+	return rot.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		network.Ensure(n, ordinal).Address = t.ToKey
+		network.SetTransition(n, ordinal, t)
+	})
+}
+
+// jailWindow returns a height, and how many blocks the validator of a rotation may miss after it.
+// The chain may count the missed blocks under either key.
+func (rot *rotation) jailWindow(ctx context.Context, ordinal int) (height, blocks int64, err error) {
+	jailer, ok := rot.s.Adapter.(chain.Jailer)
+	if !ok {
+		return 0, 0, nil
+	}
+	t, operator := rot.Pending(ordinal), network.Entry(rot.s.Network, ordinal).Operator
+	id := chain.Identity{Operator: operator, Address: t.ToKey}
+	r, errRecord := rot.s.Adapter.Record(ctx, id)
+	withNew, errNew := jailer.MayMiss(ctx, id)
+	withOld, errOld := jailer.MayMiss(ctx, chain.Identity{Operator: operator, Address: t.FromKey})
+	return r.Height, min(withNew, withOld), errors.Join(errRecord, errNew, errOld)
+}
+
+// rotated reports whether the chain is known to have the transition's new key.
+func (rot *rotation) rotated(ctx context.Context, ordinal int) bool {
+	e, t := network.Entry(rot.s.Network, ordinal), rot.Pending(ordinal)
+	if e.Address == t.ToKey {
+		return true
+	}
+	r, err := rot.s.Adapter.Record(ctx, chain.Identity{Operator: e.Operator, Address: e.Address})
+	return err == nil && r.Address == t.ToKey
+}
+
+// inFlight is how many blocks a transaction that an earlier release has sent, and not recorded, may
+// take to show in the record.
+const inFlight = 10
+
+// send sends the transaction. It drops the transition if the key stays as it is.
+func (rot *rotation) send(ctx context.Context, ordinal int) (chain.Receipt, error) {
+	t := rot.Pending(ordinal)
+	_, ok := rot.s.Adapter.(chain.Rotator)
+	key, remote, err := gate.SecretKey(ctx, rot.s, ordinal)
+	if err != nil {
+		return chain.Receipt{}, err
+	}
+	if !ok || key != t.ToKey || remote != t.RemoteSigner || rot.Inherited && (t.RemoteSigner || rot.s.Network.Spec.Keys.Offline) { // no user is there to swap the signers, or to sign
+		return chain.Receipt{}, rot.abandon(ctx, ordinal)
+	}
+	if err := rot.AwaitSpare(ctx, ordinal, func(ctx context.Context) bool { return rot.rotated(ctx, ordinal) }); err != nil {
+		return chain.Receipt{}, err
+	}
+	r, err := transact(ctx, rot.s, ordinal)
+	if fault.Is(err, fault.Chain) || fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) || fault.Is(err, fault.SignatureRequired) {
+		if abandoned := rot.abandon(ctx, ordinal); abandoned != nil || rot.Pending(ordinal) == nil {
+			return r, errors.Join(err, abandoned)
+		}
+		return r, nil // refused because an earlier transaction was effective
+	}
+	return r, err
+}
+
+// transact registers the consensus key in a validator's Secret with a chain that can rotate keys.
+func transact(ctx context.Context, s *step.Session, ordinal int) (chain.Receipt, error) {
+	rotator, ok := s.Adapter.(chain.Rotator)
+	if !ok {
+		return chain.Receipt{}, fault.New(fault.Config, "adapter %s does not support consensus key rotation", s.Network.Spec.Chain.Adapter)
+	}
+	ks, err := s.Keys(ctx, []int{ordinal})
+	if err != nil {
+		return chain.Receipt{}, err
+	}
+	k, err := staking.Signer(ctx, s, ks[ordinal])
+	if err != nil {
+		return chain.Receipt{}, err
+	}
+	x := staking.NewSender(s)
+	r, err := x.Transact(ctx, k, v1alpha1.TxRotate, func(origin chain.Origin) (chain.Receipt, error) {
+		return rotator.Rotate(ctx, chain.UnstakeRequest{Keys: k, Origin: origin})
+	})
+	// A transaction that stays in the roster is settled by the next run, and must not delay the restart.
+	if err := x.Close(ctx, func(*v1alpha1.ValidatorNetwork) bool { return false }); err != nil {
+		s.Log.Warn("cannot record the outcome of the transaction", "validator", s.ID(ordinal), "error", step.Line(err))
+	}
+	return r, err
+}
+
+// abandon drops the transition unless a transaction of an interrupted run takes effect.
+// The transition stalls while such a transaction is pending.
+func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
+	if err := staking.AwaitTx(ctx, rot.s, ordinal); err != nil {
+		return err
+	}
+	if tx := network.InFlight(rot.s.Network, ordinal); tx != nil && tx.Kind == v1alpha1.TxRotate {
+		return rot.Stall(ctx, roster.Ordinals{ordinal}, staking.RefusePending(rot.s, ordinal))
+	}
+	var rotated bool
+	limit := step.Limit{Blocks: 2 * inFlight, Floor: time.Minute}
+	err := rot.s.WaitBlocks(ctx, "a rotation that may have been sent", limit, rot.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+		e, t := network.Entry(rot.s.Network, ordinal), rot.Pending(ordinal)
+		r, err := rot.s.Adapter.Record(ctx, chain.Identity{Operator: e.Operator, Address: e.Address})
+		rotated = r.Address == t.ToKey
+		done := err == nil && (rotated || pulse.Blocks() >= inFlight || pulse.Idle())
+		return done, fmt.Sprintf("%d blocks without it", inFlight), err
+	})
+	if err != nil || rotated {
+		return err
+	}
+	rot.s.Event(ctx, network.Warning, "RotationAbandoned", fmt.Sprintf("the chain still has the previous key of %s; restore that key in its Secret, or run: kubectl rollcall rotate %s", rot.s.Order.Title(ordinal), rot.s.Order.Name(ordinal)))
+	return rot.Drop(ctx, ordinal)
+}
+
+// awaitHeight waits until a node has the block at a height.
+func (rot *rotation) awaitHeight(ctx context.Context, what string, height int64, limit step.Limit) error {
+	return rot.s.WaitBlocks(ctx, what, limit, time.Second, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
+		nodes, _ := rot.s.Nodes(ctx, rot.s.Wanted)
+		for _, n := range nodes {
+			if n.Height >= height {
+				return true, "", nil
+			}
+		}
+		return false, fmt.Sprintf("block %d", height), nil
+	})
+}
+
+// awaitSwap waits until a user has replaced the remote signer with the one that has the new key.
+func (rot *rotation) awaitSwap(ctx context.Context, ordinal int) error {
+	key, title := rot.Pending(ordinal).ToKey, rot.s.Order.Title(ordinal)
+	rot.s.Event(ctx, network.Normal, "SwapSigners", fmt.Sprintf("%s: permanently stop the signer with the old key, and start the signer with key %s", title, key))
+	action := fmt.Sprintf("%s to sign with key %s: permanently stop its old signer, and start the signer with this key", title, key)
+	return rot.AwaitUser(ctx, ordinal, action, func(ctx context.Context) (bool, error) {
+		c, err := rot.Census(ctx, ordinal)
+		// The key of a jailed validator signs nothing; the restart shows which key the node has.
+		return err == nil && (c.Streak(key) > 0 || c.Get(ordinal).Record.Status == chain.Jailed), err
+	})
+}

@@ -1,0 +1,23 @@
+package rotate
+
+import (
+	"context"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// lastBlockLimit is the default of the step's rotateTimeout, for a rotation that another run finishes.
+var lastBlockLimit = step.Limit{Blocks: 10, Floor: time.Minute}
+
+// Finish continues the rotation of an earlier run.
+func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ordinals, _ *workload.Units) error {
+	rot, ordinal := &rotation{g, s}, batch[0]
+	if _, err := rot.changeOnChain(ctx, ordinal, lastBlockLimit); err != nil || g.Pending(ordinal) == nil {
+		return err
+	}
+	return rot.restartPod(ctx, ordinal)
+}

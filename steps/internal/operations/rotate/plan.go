@@ -1,0 +1,91 @@
+package rotate
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+)
+
+// Plan plans a new consensus key for one validator: the one that its Secret holds.
+func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
+	if len(s.Common.Names) != 1 {
+		return step.Result{}, fault.New(fault.Config, "a key rotation takes exactly one validator, not %d", len(s.Common.Names)).Hint("name one validator")
+	}
+	rotator, ok := s.Adapter.(chain.Rotator)
+	if !ok {
+		return step.Result{}, fault.New(fault.Config, "adapter %s does not support consensus key rotation", s.Network.Spec.Chain.Adapter).
+			Hint("restore the old key in the Secret; to switch to a validator with new keys, use kubectl rollcall replace")
+	}
+	o, _ := s.Order.Ordinal(s.Common.Names[0]) // Session.Choose has checked the name
+	ks, err := s.Keys(ctx, []int{o})
+	if err != nil {
+		return step.Result{}, err
+	}
+	key := keys.Address(ks[o].Consensus)
+	if t := network.Transition(s.Network, o); t != nil && t.Kind == v1alpha1.TransitionRotate {
+		return continueRotation(ctx, s, o, key, t)
+	}
+	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	if err != nil {
+		return step.Result{}, err
+	}
+	v := c.Get(o)
+	if v != nil && v.Record.Address == key && v.Node != nil && v.Node.Address == key {
+		return planning.NothingToDo(ctx, s, c.Title(o)+" already uses the key in its Secret; put a new key in the Secret first")
+	}
+	if err := admitRestart(ctx, s, c, o); err != nil {
+		return step.Result{}, err
+	}
+	// A node reports the key that it has started with, and does not start without its signer.
+	if ks[o].Remote {
+		if err := c.RefuseUnobserved(o, c.Title(o)+" signs with its new remote signer"); err != nil {
+			return step.Result{}, err
+		}
+	}
+	if err := rotator.PreflightRotate(ctx, chain.UnstakeRequest{Keys: ks[o]}); err != nil {
+		return step.Result{}, err
+	}
+	mayMiss, err := gate.JailBudget(ctx, s, c, v)
+	if err != nil {
+		return step.Result{}, err
+	}
+	p, err := plan.MakeRotation(s.Network, c, plan.StartRoll(c, s.Wanted, roster.Ordinals{o}, nil).Plain(), key, ks[o].Remote, mayMiss)
+	if err != nil {
+		return step.Result{}, err
+	}
+	return planning.Accept(ctx, s, p)
+}
+
+// continueRotation plans the rest of a rotation that an earlier run has started. The validator may
+// be silent or jailed by now, and its node may be the only one.
+func continueRotation(ctx context.Context, s *step.Session, ordinal int, key string, t *v1alpha1.Transition) (step.Result, error) {
+	if key != t.ToKey {
+		return step.Result{}, fault.New(fault.Refused, "the rotation of %s to key %s is unfinished, but its Secret holds %s", s.Order.Title(ordinal), t.ToKey, key).
+			Hint("put that key into the Secret, and run again")
+	}
+	return planning.Accept(ctx, s, &plan.Plan{
+		Operation: operation.Rotate, Wanted: len(s.Wanted), Replicas: len(s.Wanted), Height: t.Height, Key: key, Rolling: &plan.Rolling{Ordinals: roster.Ordinals{ordinal}},
+		Changes: []plan.Change{{Ordinal: ordinal, Pod: s.Order.Name(ordinal), Address: t.FromKey, State: string(network.Entry(s.Network, ordinal).State), Transaction: "new key"}},
+	})
+}
+
+// admitRestart checks that the validator's pod can be restarted with the key in its Secret.
+func admitRestart(ctx context.Context, s *step.Session, c *census.Census, ordinal int) error {
+	planned, err := upgrade.RefuseNear(ctx, s, c)
+	if err != nil {
+		return err
+	}
+	return gate.RefuseKeyRestart(ctx, s, c, ordinal, planned)
+}

@@ -1,0 +1,45 @@
+package rotate
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/roll"
+)
+
+// Restart gives the pod of a plan the key that the chain has taken.
+func Restart(ctx context.Context, s *step.Session, g *gate.Gate, p plan.Plan) (step.Result, error) {
+	o := p.Subject(s.Order)
+	if g.Pending(o) == nil {
+		return roll.Result(0, g), nil
+	}
+	return roll.Result(1, g), (&rotation{g, s}).restartPod(ctx, o)
+}
+
+// restartPod restarts a validator whose new key the chain has, and waits until that key signs.
+func (rot *rotation) restartPod(ctx context.Context, ordinal int) error {
+	t, one := rot.Pending(ordinal), roster.Ordinals{ordinal}
+	key, _, err := gate.SecretKey(ctx, rot.s, ordinal)
+	if err == nil && key != t.ToKey {
+		err = fault.New(fault.Refused, "the chain has consensus key %s for %s, but its Secret holds %s", t.ToKey, rot.s.Order.Title(ordinal), key).
+			Hint("put the new key into the Secret, then run: kubectl rollcall rotate %s", rot.s.Order.Name(ordinal))
+	}
+	if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
+		return rot.Stall(ctx, one, err)
+	}
+	if err == nil {
+		err = rot.AwaitSpare(ctx, ordinal, rot.NotServing(ordinal))
+	}
+	if err != nil {
+		return err
+	}
+	rot.s.Log.Info("restarting "+rot.Names(one), "key", t.ToKey)
+	if err := rot.Recreate(ctx, one); err != nil {
+		return err
+	}
+	return rot.Conclude(ctx, one, nil)
+}

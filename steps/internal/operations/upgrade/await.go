@@ -1,0 +1,359 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
+)
+
+// action is what a deployment does next.
+type action struct {
+	units   *workload.Units
+	halted  roster.Ordinals // their pods get the new binary
+	early   roster.Ordinals // their pods get the previous binary again
+	passed  roster.Ordinals // their nodes are above the height
+	release roster.Ordinals // their nodes need a handover to continue before they can sync
+	moved   bool            // the height has changed, and with it the limit of the wait
+
+	done     bool
+	signing  int
+	unproven roster.Ordinals // when done
+	missed   []string        // what the desired validators among them lack
+}
+
+// together is how long to wait for the others when the first node has halted. The block at the
+// height reaches all nodes within a moment.
+const together = 5 * time.Second
+
+// waiter is one wait of a deployment for its next action.
+type waiter struct {
+	*deployment
+	next     action
+	withheld roster.Ordinals // halted, but a restart could double-sign
+	failure  error           // ends the wait, although its code is one that a wait retries
+	stopped  bool            // the network's nodes get no blocks
+	first    time.Time       // when a halted node was first seen
+	rest     time.Time       // since when only stragglers are waited for
+	restAt   int64           // and the height then
+
+	unbonded  roster.Ordinals // outside the consensus set, so their slow start is no reason to keep the lock
+	heldBack  string          // why pods have to wait for the pods before them
+	stuck     time.Time       // since when the chain is halted although no node is starting
+	diagnosis string          // the last one of that halt
+}
+
+func (d *deployment) await(ctx context.Context) (action, error) {
+	w := &waiter{deployment: d}
+	what, limit := "upgraded validators to sign", step.Limit{Blocks: int64(3 * d.proof.Blocks), Floor: max(0, time.Until(d.deadline))}
+	if !d.started {
+		f, err := Observe(ctx, d.s)
+		if err != nil && !fault.Is(err, fault.Transient) {
+			return action{}, err
+		}
+		if f != nil {
+			d.head = max(d.head, f.Head)
+		}
+		what, limit = "the upgrade height", step.Limit{Blocks: max(0, d.record.Height-d.head) + census.Window, Floor: d.gate.Patience.ReadyTimeout}
+	}
+	err := d.s.WaitBlocks(ctx, what, limit, d.gate.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+		done, waiting, err := w.poll(ctx, pulse)
+		return done || w.failure != nil, joinNotes(waiting, w.heldBack), err
+	})
+	return w.next, cmp.Or(w.failure, err)
+}
+
+func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting string, err error) {
+	changed, err := w.followEntry(ctx)
+	if err != nil {
+		return false, "", err
+	}
+	f, err := Observe(ctx, w.s)
+	if err != nil {
+		return false, "", err
+	}
+	if f.Units.Unobserved() {
+		return false, "the StatefulSet controller", nil
+	}
+	if w.heldBack, err = w.gate.StartHeldBack(ctx, f.Units); err != nil {
+		return false, "", err
+	}
+	w.next = action{units: f.Units}
+	w.stopped = pulse.HaltSuspected() || f.Head == 0 || f.Outside
+	w.following = slices.DeleteFunc(slices.Clone(w.scope), func(o int) bool {
+		return f.Nodes[o].Height <= w.record.Height || !workload.Ready(f.Units.Each[o].Pod) || w.stopped || control.Disabled("upgrade-keeps-running-pods")
+	})
+	if !w.started {
+		return w.pollBeforeStart(ctx, f)
+	}
+	behind := w.sortOut(ctx, f)
+	if len(w.next.halted)+len(w.next.early) > 0 || changed || w.reverted(f.Units) {
+		return true, "", nil
+	}
+	if w.starts.Progress(f.Units, f.Nodes, transitions(w.s.Network).Without(w.unbonded)) || w.gate.Reconnecting() {
+		pulse.Extend()
+		if extended := time.Now().Add(time.Minute); extended.After(w.deadline) {
+			w.deadline = extended
+		}
+	}
+	return w.prove(ctx, f, behind)
+}
+
+// pollBeforeStart waits until nodes have halted, or the chain has applied the upgrade.
+func (w *waiter) pollBeforeStart(ctx context.Context, f *Facts) (done bool, waiting string, err error) {
+	applied, err := w.followPlan(ctx, f)
+	if err != nil || w.next.moved || w.failure != nil {
+		return err == nil, "", err
+	}
+	behind := w.sortOut(ctx, f)
+	switch {
+	// With the image in its template, a node below the height would not survive a restart.
+	case applied && f.Outside && len(w.next.halted)+len(w.next.passed) == 0 && !control.Disabled("upgrade-own-evidence"):
+		return false, fault.Several(w.describe(f, behind)) + "; the chain has applied the upgrade", nil
+	case applied:
+		return true, "", nil
+	case len(w.next.halted)+len(w.next.early) == 0:
+		return false, w.beforeStart(ctx, f, behind), w.pullImage(ctx, f)
+	}
+	if w.first = cmp.Or(w.first, time.Now()); len(behind) > 0 && time.Since(w.first) <= together {
+		return false, fault.Several(w.describe(f, behind)), nil
+	}
+	err = f.RefuseSplit(ctx, w.upgrade())
+	return err == nil, "", err
+}
+
+// pullImage pulls the image while the chain still runs, for at most half of the time that is left.
+// The upgrade continues after a failure: the registry may recover, or a user may correct the entry.
+func (w *waiter) pullImage(ctx context.Context, f *Facts) error {
+	if w.pulled != nil && *w.pulled == w.record.Image || f.Head == 0 || f.Head >= w.record.Height {
+		return nil
+	}
+	w.pulled = new(w.record.Image)
+	away := Away(w.record.Height, f.Head, chain.Interval(ctx, w.s.Adapter, f.Witness, f.Head))
+	err := imagepull.BeforeHalt(ctx, w.s, f.Units, w.scope, w.record.Image, away/2)
+	if fault.Is(err, fault.Config) {
+		w.s.Event(ctx, network.Warning, v1alpha1.ConditionUpgradeUnprepared, Describe(w.record.Name, w.record.Height)+": "+step.Line(err))
+		return nil
+	}
+	return err
+}
+
+// joinNotes joins the notes that are not empty.
+func joinNotes(notes ...string) string {
+	return strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; ")
+}
+
+// followEntry reads the entry's image again: a user may correct it while the run holds the lock.
+func (w *waiter) followEntry(ctx context.Context) (changed bool, err error) {
+	n, err := w.s.Store.Get(ctx)
+	if err != nil {
+		return false, err
+	}
+	w.s.Network.Spec.Upgrades = n.Spec.Upgrades
+	entry := network.UpgradeEntry(n, w.record.Name)
+	switch {
+	case entry == nil && !w.started && w.s.Common.Resume:
+		return false, fault.New(fault.Config, "upgrade %q was removed from spec.upgrades; no pod was replaced", w.record.Name)
+	case entry == nil || entry.Image == w.record.Image:
+		return false, nil
+	case w.record.Applied && len(transitions(w.s.Network)) == 0: // a later image is deployed by a roll
+		return false, nil
+	}
+	w.record.Image, w.retry = entry.Image, w.started
+	// With --unsafe-skip-upgrades the previous image is the right one.
+	w.record.PreviousImages = slices.DeleteFunc(w.record.PreviousImages, func(image string) bool { return image == entry.Image || entry.Image == "" })
+	return w.started, nil
+}
+
+// followPlan compares the upgrade with the chain's plan. applied is true if the chain has passed
+// it already, as it does with cosmovisor.
+func (w *waiter) followPlan(ctx context.Context, f *Facts) (applied bool, err error) {
+	u := w.upgrade()
+	if f.Head < w.head && f.Head > 0 || f.Head == 0 && f.Planned.Height == 0 || control.Disabled("upgrade-evidence") {
+		return false, nil // the nodes that respond know nothing newer
+	}
+	w.head = max(w.head, f.Head)
+	if f.Planned.Height > 0 && sameName(f.Planned, u) && (u.Name != "" || f.Planned.Height == u.Height) {
+		w.record.Name, w.record.Height, w.next.moved = f.Planned.Name, f.Planned.Height, f.Planned.Height != u.Height
+		if !w.next.moved {
+			return false, nil
+		}
+		w.s.Event(ctx, network.Normal, "UpgradeMoved", fmt.Sprintf("the chain has moved upgrade %q from height %d to %d", u.Name, u.Height, f.Planned.Height))
+		if Away(f.Planned.Height, f.Head, chain.Interval(ctx, w.s.Adapter, f.Witness, f.Head)) > Near {
+			w.failure = fault.New(fault.Refused, "upgrade %q %w to height %d", u.Name, ErrPostponed, f.Planned.Height)
+		}
+		return false, nil
+	}
+	at, err := f.AppliedAt(ctx, u)
+	if err != nil || at > 0 {
+		w.record.Height = cmp.Or(at, u.Height)
+		return at > 0, err
+	}
+	return false, Cancelled(ctx, w.s, u.Name, f.Planned)
+}
+
+// Cancelled is the error for an upgrade that the chain has cancelled, or replaced with another. A run
+// that a user has started removes its entry, which would apply to the next plan with that name.
+func Cancelled(ctx context.Context, s *step.Session, name string, planned chain.Upgrade) error {
+	now := "it has no upgrade planned"
+	if planned.Height > 0 {
+		now = fmt.Sprintf("it plans upgrade %q at height %d instead", planned.Name, planned.Height)
+	}
+	cancelled := fault.New(fault.Config, "the chain has cancelled upgrade %q: %s; no pod was replaced", name, now)
+	if !s.Common.Resume && s.Store.RemoveUpgradeEntry(ctx, name) == nil {
+		return cancelled.Hint("its entry was removed from spec.upgrades; for another plan, run: kubectl rollcall upgrade IMAGE")
+	}
+	return cancelled.Hint("remove the entry from spec.upgrades, or it applies to the next plan with that name: kubectl -n %s edit vnet %s", s.Network.Namespace, s.Network.Name)
+}
+
+// sortOut fills in the pods to replace, and returns the validators that need the new binary but
+// have not halted for it.
+func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind roster.Ordinals) {
+	for _, o := range w.scope {
+		unit := f.Units.Each[o]
+		leaving := unit.Pod == nil || unit.Pod.DeletionTimestamp != nil
+		if f.Nodes[o].Height > w.record.Height {
+			w.next.passed = append(w.next.passed, o)
+		}
+		switch {
+		case !unit.Asked:
+		case leaving && !w.started, !leaving && w.needs(o, unit) && !w.pending(o) && !f.halted(ctx, o, w.upgrade()):
+			behind = append(behind, o)
+		case leaving:
+		// A user has run the command again, so the cause may be fixed. The kubelet would wait for minutes.
+		case w.retry && w.pending(o) && w.onTarget(unit) && workload.CrashLooping(unit.Pod) && !f.early(ctx, o, w.upgrade()) && !holdsSignersKey(ctx, w.s, o):
+			w.next.halted = append(w.next.halted, o)
+		case w.needs(o, unit) && holdsSignersKey(ctx, w.s, o):
+			behind, w.withheld = append(behind, o), w.withheld.And(roster.Ordinals{o})
+		case w.needs(o, unit):
+			w.next.halted = append(w.next.halted, o)
+		case !w.pending(o) && f.early(ctx, o, w.upgrade()) && mayDowngrade(w.record, f.Units, o, w.stopped):
+			w.next.early = append(w.next.early, o)
+		}
+	}
+	return behind
+}
+
+func (w *waiter) describe(f *Facts, behind roster.Ordinals) (all []string) {
+	for _, o := range behind {
+		what := fmt.Sprintf("to stop at height %d", w.record.Height)
+		if _, responds := f.Nodes[o]; !responds {
+			what += " (its node does not respond)"
+		}
+		if w.withheld.Has(o) {
+			what = "to have a Secret without the private key of its remote signer"
+		}
+		all = append(all, f.Units.Order.Title(o)+" "+what)
+	}
+	return all
+}
+
+// beforeStart returns what is waited for while no node has halted with a pod to replace.
+func (w *waiter) beforeStart(ctx context.Context, f *Facts, behind roster.Ordinals) string {
+	if len(behind) > 0 {
+		return fault.Several(w.describe(f, behind))
+	}
+	for _, o := range w.scope {
+		if unit := f.Units.Each[o]; unit.Pod != nil && !unit.Switches && f.halted(ctx, o, w.upgrade()) {
+			w.failure = fault.New(fault.Config, "the chain has halted for upgrade %q, but %w", w.record.Name, nothingStaged(f.Units, o)).
+				Hint("run: kubectl rollcall upgrade IMAGE")
+		}
+	}
+	return fmt.Sprintf("the validators to pass height %d by themselves", w.record.Height)
+}
+
+// reverted reports whether a lost pod would get the previous binary, and that can be corrected.
+func (w *waiter) reverted(u *workload.Units) bool {
+	return !control.Disabled("upgrade-reverted") && slices.ContainsFunc(w.scope, func(o int) bool {
+		unit := u.Each[o]
+		// A tool that reverts each write usually does so while the deleted pods stop.
+		coming := w.pending(o) && unit.Asked && (unit.Pod == nil || unit.Pod.DeletionTimestamp != nil)
+		return (coming || unit.Pod != nil && !w.needs(o, unit)) && fixable(w.s.Network, w.record, unit) && plan.NextPredates(w.s.Network, unit) != nil
+	})
+}
+
+// prove checks the signatures of the upgraded validators. Once the chain runs, validators that
+// are behind or crash are waited for only briefly.
+func (w *waiter) prove(ctx context.Context, f *Facts, behind roster.Ordinals) (done bool, waiting string, err error) {
+	upgraded := slices.DeleteFunc(w.scope.Without(behind), func(o int) bool { return !f.Units.Each[o].Asked })
+	subjects := slices.DeleteFunc(slices.Clone(upgraded), func(o int) bool { return w.late && !w.pending(o) && w.replaced[o] == 0 })
+	stuck := w.proof.Watch(ctx, f.Units, subjects)
+	c, err := w.gate.Census(ctx)
+	if err != nil && !fault.Is(err, fault.Transient) && stuck == nil {
+		return false, "", err
+	}
+	halted := err != nil || c.Height <= w.record.Height+1
+	note, err := w.gate.Reconnect(ctx, f.Units, transitions(w.s.Network), w.stopped && !f.Outside)
+	if err != nil {
+		return false, "", err
+	}
+	if halted {
+		waiting = w.whileHalted(ctx, f, subjects, w.gate.Reconnecting())
+		w.failure = cmp.Or(stuck, w.failure)
+		return false, joinNotes(waiting, note), nil
+	}
+	w.stuck = time.Time{}
+	w.next.release = slices.DeleteFunc(behind.Without(w.released), func(o int) bool { return !w.handovers.AwaitsRelease(o, f.Units.Each[o]) })
+	if len(w.next.release) > 0 {
+		return true, "", nil
+	}
+	done, waiting = w.countSignatures(c, f, subjects, behind)
+	return done, joinNotes(waiting, note), nil
+}
+
+// countSignatures is the part of the proof that needs a running chain.
+func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind roster.Ordinals) (done bool, waiting string) {
+	w.next.unproven, w.next.missed = behind, w.describe(f, slices.DeleteFunc(slices.Clone(behind), func(o int) bool { return w.late || !w.owed(o) }))
+	all, hopeful := w.describe(f, behind), false
+	for _, o := range subjects {
+		v, t := c.Get(o), network.Transition(w.s.Network, o)
+		missing := w.proof.Missing(c, o, "", w.record.Height)
+		if v == nil || v.Member == nil {
+			w.unbonded = w.unbonded.And(roster.Ordinals{o})
+		}
+		if unit := c.Units.Each[o]; missing == "" && w.needs(o, unit) {
+			missing = "to get the new binary"
+		}
+		if missing == "" {
+			if v != nil && v.Member != nil {
+				w.next.signing++
+			}
+			continue
+		}
+		all, w.next.unproven = append(all, c.Title(o)+" "+missing), w.next.unproven.And(roster.Ordinals{o})
+		if w.owed(o) {
+			w.next.missed = append(w.next.missed, all[len(all)-1])
+		}
+		// A migration may take long. A crash, or a signer that is away, needs a user.
+		hopeful = hopeful || w.proof.Trouble(o) == "" && w.owed(o) && (t == nil || w.pending(o))
+	}
+	if hopeful {
+		w.rest = time.Time{}
+	} else if w.rest.IsZero() {
+		w.rest, w.restAt = time.Now(), c.Height
+	}
+	overdue := !hopeful && time.Since(w.rest) >= w.stragglers.Floor && c.Height-w.restAt >= w.stragglers.Blocks
+	w.next.done = len(all) == 0 || overdue || w.late && len(all) == len(behind)
+	return w.next.done, fault.Several(all)
+}
+
+// owed reports whether the upgrade fails without a validator. One whose key has moved to another
+// network signs there.
+func (w *waiter) owed(ordinal int) bool {
+	e := network.Entry(w.s.Network, ordinal)
+	return w.s.Wanted.Has(ordinal) && (e == nil || chain.Status(e.State) != chain.Moved)
+}

@@ -1,0 +1,142 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// upgradeLead is how long before the height reconcile starts an upgrade. It is above the CronJob's
+// period of five minutes, and below the time at which a waiting run takes the lock.
+const upgradeLead = 6 * time.Minute
+
+// Check finds out whether an upgrade needs a run, and maintains the condition
+// UpgradeUnprepared. c is nil when no census could be taken.
+func Check(ctx context.Context, s *step.Session, c *census.Census) (u drift.Upgrades, err error) {
+	a, ok := Upgrader(s)
+	if !ok {
+		return u, nil
+	}
+	var f *Facts
+	var planned chain.Upgrade
+	var away time.Duration
+	switch {
+	case c != nil && len(c.Observers()) > 0 && !Incomplete(s.Network, c.Units): // the usual case costs one query
+		planned, err = a.PlannedUpgradeAt(ctx, census.Endpoint(s.Network, c.Observers()[0]))
+	default:
+		if f, err = Observe(ctx, s); err == nil {
+			planned = f.Planned
+		}
+	}
+	if errors.Is(err, chain.ErrNoUpgrades) {
+		return u, nil
+	}
+	if err != nil {
+		return u, err
+	}
+	if c != nil {
+		away = Away(planned.Height, c.Height, c.Interval)
+	} else if f.Head > 0 {
+		away = Away(planned.Height, f.Head, chain.Interval(ctx, s.Adapter, f.Witness, f.Head))
+	}
+	if f != nil && Incomplete(s.Network, f.Units) {
+		u.Started = Describe(s.Network.Status.Upgrades[0].Name, s.Network.Status.Upgrades[0].Height)
+		u.Remaining, u.Actionable = f.Remaining(ctx, c)
+	}
+	if planned.Height > 0 {
+		u.Planned = Describe(planned.Name, planned.Height)
+	}
+	reason, message, err := judge(ctx, s, c, planned, away, &u)
+	if err != nil {
+		return u, err
+	}
+	if control.Disabled("reconcile-upgrades") {
+		u.Due, u.Actionable = false, false
+	}
+	if c == nil && planned.Height == 0 {
+		return u, nil // unknown
+	}
+	return u, RecordUnprepared(ctx, s, reason, message)
+}
+
+// judge decides whether the planned upgrade is due and whether a halt height may be set. It returns
+// the reason and the message of UpgradeUnprepared.
+func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain.Upgrade, away time.Duration, u *drift.Upgrades) (reason, message string, err error) {
+	if planned.Height > 0 && network.UpgradeRecord(s.Network, planned.Name) == nil {
+		if reason, message, err = checkPlanned(ctx, s, planned, away); err != nil {
+			return "", "", err
+		}
+		u.Due = away <= upgradeLead && (reason == "" || reason == ReasonPreflight && away == 0)
+	}
+	if c == nil {
+		return reason, message, nil
+	}
+	// The roll for a halt height may also precede a plan of the chain.
+	switch plan.NextHaltHeight(s.Network, c.Height) {
+	case 0:
+	case planned.Height:
+		u.HaltRefusal = message
+	default:
+		_, admitted := AdmitHaltHeight(ctx, s, c)
+		if !fault.Is(admitted, fault.Refused) && !fault.Is(admitted, fault.Config) {
+			return reason, message, admitted
+		}
+		u.HaltRefusal = step.Line(admitted)
+		return cmp.Or(reason, ReasonHaltHeight), cmp.Or(message, u.HaltRefusal), nil
+	}
+	return reason, message, nil
+}
+
+// checkPlanned returns why a planned upgrade would not be carried out; no reason if it would.
+func checkPlanned(ctx context.Context, s *step.Session, planned chain.Upgrade, away time.Duration) (reason, message string, err error) {
+	what := Describe(planned.Name, planned.Height)
+	if i := slices.IndexFunc(s.Wanted, s.Order.WatchOnly); i >= 0 {
+		return ReasonNoChange, "the chain plans " + what + ", but Rollcall cannot restart " + s.Order.Title(s.Wanted[i]) + "; deploy the upgrade with the tool that manages the pods", nil
+	}
+	entry := network.UpgradeEntry(s.Network, planned.Name)
+	if entry == nil {
+		return ReasonNoEntry, "the chain plans " + what + ", but spec.upgrades has no entry for it; run: kubectl rollcall upgrade IMAGE", nil
+	}
+	u, err := s.Workload.List(ctx)
+	if err != nil {
+		return "", "", err
+	}
+	up := &plan.Upgrading{Upgrade: planned, Requested: entry.Image}
+	if p, err := plan.MakeUpgrade(&census.Census{Units: u}, Scope(ctx, s, u), planned, false, entry.Image); err == nil {
+		up = p.Rolling.Upgrade
+	} else if !u.Unobserved() {
+		return ReasonNoChange, what + ": " + step.Line(err), nil
+	}
+	var admitted error
+	if away > 0 {
+		_, admitted = Admit(ctx, s, up)
+	} else {
+		admitted = admitAtHeight(ctx, s, up)
+	}
+	return Unprepared(planned.Name, planned.Height, admitted)
+}
+
+// admitAtHeight is the admission on a chain that has halted for the upgrade, where a failed request
+// must not delay the deployment. The deployment checks for a split again.
+func admitAtHeight(ctx context.Context, s *step.Session, up *plan.Upgrading) (err error) {
+	if entry := network.UpgradeEntry(s.Network, up.Name); entry.HaltHeight == 0 {
+		_, err = Admit(ctx, s, up)
+	} else if f, unobserved := Observe(ctx, s); unobserved == nil {
+		err = f.RefuseSplit(ctx, up.Upgrade)
+	}
+	if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,356 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// ErrPostponed is in the error of a run that holds the lock for an upgrade which the chain has
+// moved far ahead. The run waits for it again, without the lock.
+var ErrPostponed = errors.New("was postponed")
+
+var errReverted = errors.New("another writer keeps reverting")
+
+// outcome of a completed upgrade.
+type outcome struct {
+	Upgrade  chain.Upgrade
+	Signing  int             // validators that sign with the new binary
+	Replaced int             // pods
+	Behind   roster.Ordinals // nodes without a stake that keep the previous binary
+}
+
+// deploy waits under the lock until nodes halt for an upgrade, replaces their pods, and proves
+// that they sign above its height.
+func deploy(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handovers, u chain.Upgrade, stragglers step.Limit) (outcome, error) {
+	units, err := g.Units(ctx)
+	if err != nil {
+		return outcome{}, err
+	}
+	d := &deployment{
+		s: s, gate: g, handovers: handovers, stragglers: stragglers, proof: gate.NewProof(s, g.Patience), starts: g.NewStarts(), scope: Scope(ctx, s, units),
+		record: v1alpha1.UpgradeStatus{Name: u.Name, Height: u.Height}, replaced: map[int]int{}, retry: !s.Common.Resume, deadline: time.Now().Add(g.StartLimit()),
+	}
+	if r := network.UpgradeRecord(s.Network, u.Name); r != nil {
+		d.record, d.started, d.late = *r.DeepCopy(), true, r.Applied && s.Common.Resume
+	}
+	for {
+		next, err := d.await(ctx)
+		switch {
+		case err != nil:
+		case next.done:
+			return d.finish(ctx, next)
+		case len(next.release) > 0:
+			d.released = d.released.And(next.release[:1])
+			err = tolerate(ctx, s, handovers.ResumeRelease(ctx, next.release[0]), "the handover of "+s.Order.Name(next.release[0]))
+		case !next.moved:
+			err = d.apply(ctx, next)
+		}
+		if err != nil {
+			return outcome{}, d.fail(ctx, err)
+		}
+	}
+}
+
+// deployment is one run's work on an upgrade.
+type deployment struct {
+	s          *step.Session
+	gate       *gate.Gate
+	handovers  Handovers
+	stragglers step.Limit // how long to wait for nodes that are behind, once the others sign
+	proof      *gate.Proof
+	starts     *gate.Starts
+	scope      roster.Ordinals
+
+	record  v1alpha1.UpgradeStatus
+	started bool // the status has the record
+	late    bool // only what an applied upgrade has left is to be done
+	// retry is true until the first replacement of a run that a user started: a pod that an
+	// earlier run replaced then gets the template as it is now.
+	retry    bool
+	head     int64 // the highest block seen
+	deadline time.Time
+	replaced map[int]int // how often, by validator
+	// following are the validators whose ready nodes follow a running chain above the height.
+	following roster.Ordinals
+	released  roster.Ordinals // whose handovers this run has continued
+	pulled    *string         // the image that this run has pulled in advance; nil before
+	// doubleSignCheck is true once a node has failed to start because it found its own signature.
+	doubleSignCheck bool
+}
+
+func (d *deployment) upgrade() chain.Upgrade {
+	return chain.Upgrade{Name: d.record.Name, Height: d.record.Height}
+}
+
+func (d *deployment) pending(ordinal int) bool {
+	t := network.Transition(d.s.Network, ordinal)
+	return t != nil && t.Kind == v1alpha1.TransitionUpgrade
+}
+
+// onTarget reports whether a pod has its template, and the template has the image.
+func (d *deployment) onTarget(u workload.Unit) bool {
+	return !u.Old && (d.record.Image == "" || u.Image == d.record.Image)
+}
+
+// needs reports whether a validator's pod lacks the new binary.
+func (d *deployment) needs(ordinal int, u workload.Unit) bool {
+	image := workload.NodeContainer(u.Pod).Image
+	switch {
+	case u.Pod == nil:
+		return false
+	case slices.Contains(d.record.PreviousRevisions, u.Revision), slices.Contains(d.record.PreviousImages, image):
+		return true
+	case d.onTarget(u):
+		return false
+	case !d.started:
+		return true
+	case d.following.Has(ordinal): // replacing all such pods at once would halt the chain again
+		return false
+	}
+	reverted := plan.Predates(d.s.Network, u.Template, u.Image) != nil && !control.Disabled("upgrade-keeps-running-pods")
+	return d.pending(ordinal) && (d.retry && !reverted || d.record.Image != "" && image != d.record.Image)
+}
+
+// notePrevious lists what has run up to the height. A pod with cosmovisor, or one whose node has
+// passed the height, can run above it, too.
+func (d *deployment) notePrevious(next action) {
+	add := func(list *[]string, item string) {
+		if item != "" && !slices.Contains(*list, item) {
+			*list = append(*list, item)
+		}
+	}
+	var fit []string
+	for _, o := range next.passed {
+		fit = append(fit, next.units.Each[o].Revision)
+	}
+	for _, o := range d.scope {
+		unit := next.units.Each[o]
+		if unit.Switches || slices.Contains(fit, unit.Revision) {
+			continue
+		}
+		target := cmp.Or(d.record.Image, unit.Image)
+		for _, revision := range []string{unit.Revision, unit.Current, unit.Template} {
+			if revision != unit.Template || unit.Image != target {
+				add(&d.record.PreviousRevisions, revision)
+			}
+		}
+		if unit.Image != target {
+			add(&d.record.PreviousImages, unit.Image)
+		}
+		if image := workload.NodeContainer(unit.Pod).Image; unit.Old && image != target {
+			add(&d.record.PreviousImages, image)
+		}
+	}
+}
+
+// begin records the upgrade and the transitions of the halted validators in one write.
+func (d *deployment) begin(ctx context.Context, next action) error {
+	u, halted := next.units, next.halted
+	if !d.started {
+		d.notePrevious(next)
+	}
+	for _, o := range halted {
+		// A changed template with the previous image is how a user skips an upgrade.
+		if unit := u.Each[o]; d.retry && d.record.Image == "" && !d.record.Applied && !slices.Contains(d.record.PreviousRevisions, unit.Template) {
+			d.record.PreviousImages = slices.DeleteFunc(d.record.PreviousImages, func(image string) bool { return image == unit.Image })
+		}
+	}
+	d.started = true
+	return d.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		if d.record.Name != "" {
+			network.SetUpgradeRecord(n, d.record)
+		}
+		for _, o := range halted {
+			// A key transition or a resync outlives the upgrade; a restart is superseded by it.
+			t := network.Transition(n, o)
+			outlives := t != nil && (t.Kind == v1alpha1.TransitionRotate || t.Kind == v1alpha1.TransitionHandover || t.Kind == v1alpha1.TransitionResync)
+			if !outlives && (u.Set != nil || d.s.Wanted.Has(o) || network.Entry(n, o) != nil) {
+				t = gate.Start(v1alpha1.TransitionUpgrade, d.record.Height, u.Each[o])
+				t.ToRevision, t.NoRollback = "", true
+				network.SetTransition(n, o, t)
+			}
+		}
+	})
+}
+
+// replacements bounds how often one validator's pod is replaced by one run.
+const replacements = 5
+
+// apply records the upgrade, writes the image, and replaces the pods that are due.
+func (d *deployment) apply(ctx context.Context, next action) error {
+	if d.started && time.Now().After(d.deadline) {
+		return fault.New(fault.TimedOut, "%w the pod template", errReverted)
+	}
+	first := !d.started
+	if first {
+		d.deadline = time.Now().Add(d.gate.StartLimit())
+	}
+	if err := d.begin(ctx, next); err != nil {
+		return err
+	}
+	if err := d.prepareTemplates(ctx, next.units, next.halted, first); err != nil {
+		return err
+	}
+	u, err := d.gate.Units(ctx)
+	if err != nil {
+		return err
+	}
+	var pods []workload.Replacement
+	for _, o := range next.halted.And(next.early) {
+		unit, before := u.Each[o], next.units.Each[o].Pod
+		revision := unit.Template
+		switch {
+		case next.early.Has(o):
+			revision = unit.Current
+		case d.record.Image == "" && slices.Contains(d.record.PreviousRevisions, revision):
+			return nothingStaged(u, o)
+		case d.record.Image != "" && unit.Image != d.record.Image && plan.Predates(d.s.Network, "", unit.Image) != nil:
+			continue // reverted again; the next poll sets it again
+		}
+		if d.replaced[o]++; d.replaced[o] > replacements {
+			return fault.New(fault.TimedOut, "%s was recreated with the wrong binary %d times: %w StatefulSet %s", u.Order.Title(o), replacements, errReverted, u.Order.StatefulSet(o))
+		}
+		pods = append(pods, workload.Replacement{Pod: before, Revision: revision})
+	}
+	d.retry = false
+	if len(pods) == 0 {
+		return nil
+	}
+	d.s.Log.Info(fmt.Sprintf("replacing %s at height %d", plan.Count(len(pods), "pod"), d.record.Height))
+	return d.gate.Delete(ctx, pods)
+}
+
+func nothingStaged(u *workload.Units, ordinal int) error {
+	return fault.New(fault.TimedOut, "the pod template of StatefulSet %s still has the binary that has halted", u.Order.StatefulSet(ordinal))
+}
+
+// prepareTemplates writes the image, and makes the previous revision unreachable. A StatefulSet
+// of one validator whose node has not halted must keep creating the previous revision.
+func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, halted roster.Ordinals, first bool) error {
+	var images, pins roster.Ordinals
+	for _, o := range d.scope {
+		unit := u.Each[o]
+		behind := u.Set == nil && unit.Asked && !halted.Has(o) && (unit.Pod == nil && !d.pending(o) || d.needs(o, unit))
+		outdated := !d.record.Applied || d.retry && halted.Has(o) || plan.Predates(d.s.Network, "", unit.Image) != nil
+		if d.record.Image != "" && unit.Image != d.record.Image && outdated && (!behind || unit.Current != "" && unit.Override == "") {
+			images = append(images, o)
+		}
+		if !behind && unit.Asked && (halted.Has(o) || plan.NextPredates(d.s.Network, unit) != nil) {
+			pins = append(pins, o)
+		}
+	}
+	if err := d.dropUnasked(ctx, u, images, first); err != nil {
+		return err
+	}
+	if err := d.s.Workload.SetImage(ctx, images, d.record.Image, d.s.Change()); err != nil {
+		return err
+	}
+	if err := d.clearHaltHeight(ctx, u, images); err != nil {
+		return err
+	}
+	return d.s.Workload.Pin(ctx, pins, d.s.Change())
+}
+
+// dropUnasked restores the running revision where the template has a change from before the halt, or
+// one that has failed. The image would otherwise carry it to every validator at once. A later change
+// is the user's remedy.
+func (d *deployment) dropUnasked(ctx context.Context, u *workload.Units, ordinals roster.Ordinals, first bool) error {
+	seen := map[string]bool{}
+	for _, o := range ordinals {
+		template, running := u.Each[o].Template, plan.RunningRevision(d.s.Network, u, o, d.record.Image)
+		if running == "" || seen[template] {
+			continue
+		}
+		seen[template] = true
+		unasked, err := d.unasked(ctx, u, o, first)
+		if err == nil && unasked {
+			_, err = d.s.Workload.RestoreTemplate(ctx, o, running, d.s.Change())
+		}
+		switch {
+		case fault.Is(err, fault.Config): // the chain stays halted without the image
+			d.s.Log.Warn("the upgrade deploys the pending pod template, because the running revision is unreadable", "error", step.Line(err))
+		case err != nil:
+			return err
+		case first && unasked:
+			d.s.Event(ctx, network.Warning, "TemplateReverted", plan.Discarded(u, o, d.record.Image))
+		}
+	}
+	return nil
+}
+
+func (d *deployment) unasked(ctx context.Context, u *workload.Units, ordinal int, first bool) (bool, error) {
+	switch template := u.Each[ordinal].Template; {
+	case slices.Contains(d.s.Network.Status.FailedRevisions, template):
+		return true, nil
+	case !first:
+		return !d.record.Applied && slices.Contains(d.record.PreviousRevisions, template), nil
+	}
+	unasked, err := UnaskedTemplates(ctx, d.s, u, roster.Ordinals{ordinal}, d.record.Image, true)
+	return len(unasked) > 0, err
+}
+
+// finish clears the proven transitions, and fails if a desired validator was left behind.
+func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
+	d.record.Applied = true
+	err := d.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		if d.record.Name != "" {
+			network.SetUpgradeRecord(n, d.record)
+		}
+		// A validator that a scale-down has removed since is no longer in the scope.
+		for _, o := range transitions(n).Without(last.unproven) {
+			network.CompleteTransition(n, o)
+		}
+	})
+	if err == nil {
+		err = d.gate.ReconnectOthers(ctx)
+	}
+	if err == nil {
+		_, err = d.gate.Pause(ctx)
+	}
+	if err != nil {
+		return outcome{}, err
+	}
+	out := outcome{Upgrade: d.upgrade(), Signing: last.signing, Replaced: len(d.replaced), Behind: last.unproven}
+	if len(last.missed) == 0 {
+		_ = d.gate.Stall(ctx, d.stallable(last.unproven), errors.New("its node has not synced with the new binary; check its log"))
+		return out, nil
+	}
+	return out, d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but the run timed out waiting for %s", d.record.Name, d.record.Height, fault.Several(last.missed)).
+		Hint("fix that node; once it halts at the height, reconcile upgrades it, or run: kubectl rollcall upgrade"))
+}
+
+func (d *deployment) stallable(ordinals roster.Ordinals) roster.Ordinals {
+	return slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !d.pending(o) })
+}
+
+// fail stalls the transitions of an upgrade that has timed out, so that reconcile does not hold
+// the lock for it again and again.
+func (d *deployment) fail(ctx context.Context, cause error) error {
+	if !fault.Is(cause, fault.TimedOut) || ctx.Err() != nil || !d.started {
+		return cause
+	}
+	hint := "nothing is rolled back, because the previous binary cannot continue; fix the cause and run kubectl rollcall upgrade, or, if the image is wrong: kubectl rollcall upgrade IMAGE"
+	switch {
+	case errors.Is(cause, errReverted):
+		hint = "suspend that tool, or " + hazard.SelfHealAdvice + "; then run: kubectl rollcall upgrade"
+	case d.doubleSignCheck:
+		hint = "set double_sign_check_height to 0 in the nodes' settings, then run: kubectl rollcall upgrade"
+	}
+	return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "after upgrade %q at height %d: %w", d.record.Name, d.record.Height, cause).Hint("%s", hint))
+}

@@ -1,0 +1,227 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// Facts are what the pods and nodes show about upgrades at one moment. Unlike a census they need
+// no running chain.
+type Facts struct {
+	Units *workload.Units
+	Nodes map[int]chain.Node
+	// Head is the height of the most advanced synced node, and Witness is its endpoint. Head is 0
+	// when no such node responds. It is a node of the network, unless Outside is true.
+	Head    int64
+	Witness chain.Endpoint
+	// Planned is the witness's plan or, without a witness, one that a crashed node has halted for.
+	Planned chain.Upgrade
+	// Outside is true when Head and Planned come from one of spec.chain.witnesses, because the
+	// network's nodes are down or behind.
+	Outside bool
+
+	s        *step.Session
+	upgrader chain.Upgrader
+	stops    map[int]stop
+}
+
+// Observe gathers the facts. The view of a node that has halted for an upgrade takes precedence
+// over the witnesses, which no longer report the plan once the other validators have applied it.
+func Observe(ctx context.Context, s *step.Session) (*Facts, error) {
+	f, err := observeNodes(ctx, s)
+	if halted := err == nil && f.Planned.Height > 0 && (f.Head == 0 || f.Head >= f.Planned.Height); err != nil || halted {
+		return f, err
+	}
+	return f, f.consultWitnesses(ctx)
+}
+
+// consultWitnesses takes the head and the plan from the most advanced witness that reports a plan,
+// if it is far ahead of the network's nodes.
+func (f *Facts) consultWitnesses(ctx context.Context) error {
+	all, err := f.s.AskWitnesses(ctx)
+	if err != nil {
+		return err
+	}
+	least := f.s.Network.Status.Height - census.RecordedLead
+	if f.Head > 0 {
+		least = max(least, f.Head+census.Window)
+	}
+	all = slices.DeleteFunc(all, func(w census.Witness) bool {
+		return w.Node == nil || w.Node.Height < least || f.pastHaltHeight(w.Node.Height)
+	})
+	slices.SortStableFunc(all, func(a, b census.Witness) int { return cmp.Compare(b.Node.Height, a.Node.Height) })
+	for _, w := range all {
+		if planned, err := f.upgrader.PlannedUpgradeAt(ctx, w.Endpoint); err == nil {
+			f.Head, f.Witness, f.Planned, f.Outside = w.Node.Height, w.Endpoint, planned, true
+			break
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// pastHaltHeight reports whether a height has reached a pending halt height. A witness there does not
+// show whether the other validators have halted for it, because the chain keeps no record of that.
+func (f *Facts) pastHaltHeight(height int64) bool {
+	planner, ok := f.upgrader.(haltPlanner)
+	return ok && slices.ContainsFunc(planner.halts, func(u v1alpha1.UpgradeSpec) bool { return height >= u.HaltHeight })
+}
+
+// observeNodes gathers the facts from the network's own pods and nodes.
+func observeNodes(ctx context.Context, s *step.Session) (*Facts, error) {
+	upgrader, ok := Upgrader(s)
+	if !ok {
+		return nil, fault.New(fault.Config, "adapter %s does not report upgrade plans", s.Network.Spec.Chain.Adapter).
+			Hint("if both versions can run side by side, change the pod template, then run: kubectl rollcall roll")
+	}
+	units, err := s.Workload.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	f := &Facts{Units: units, s: s, upgrader: upgrader, stops: map[int]stop{}}
+	running := slices.Sorted(maps.Keys(units.Pods()))
+	f.Nodes, _ = s.Nodes(ctx, running)
+	f.chooseWitness(running)
+	for _, o := range running {
+		// The nodes that still respond may be the ones that never reached the height.
+		if _, responds := f.Nodes[o]; !responds && !control.Disabled("stale-witness") {
+			if st := f.stop(ctx, o); st.kind == haltedFor && st.Height > f.Head+1 {
+				f.Head, f.Witness = 0, ""
+			}
+		}
+	}
+	if f.Head > 0 {
+		f.Planned, err = upgrader.PlannedUpgradeAt(ctx, f.Witness)
+		return f, err
+	}
+	for _, o := range running {
+		if st := f.stop(ctx, o); st.kind == haltedFor && st.Height > f.Planned.Height {
+			f.Planned = st.Upgrade
+		}
+	}
+	return f, nil
+}
+
+// chooseWitness sets the head. Among the nodes that have it, one with a halt height is preferred:
+// the others execute that block, and then report no plan.
+func (f *Facts) chooseWitness(running []int) {
+	halts := false
+	for _, o := range running {
+		n, responds := f.Nodes[o]
+		set := workload.HaltHeight(workload.NodeContainer(f.Units.Each[o].Pod)) > 0
+		if responds && !n.CatchingUp && (n.Height > f.Head || n.Height == f.Head && set && !halts) {
+			f.Head, f.Witness, halts = n.Height, census.Endpoint(f.s.Network, o), set
+		}
+	}
+}
+
+// AppliedAt returns the height at which the witness applied an upgrade; 0 if it has not.
+func (f *Facts) AppliedAt(ctx context.Context, u chain.Upgrade) (int64, error) {
+	if history, ok := f.upgrader.(chain.UpgradeHistory); ok && u.Name != "" && f.Head > 0 {
+		return history.AppliedUpgrade(ctx, f.Witness, u.Name)
+	}
+	if f.Head > u.Height {
+		return u.Height, nil
+	}
+	return 0, nil
+}
+
+// stopKind is how a binary and a node's data disagree.
+type stopKind int
+
+const (
+	unexplained stopKind = iota
+	haltedFor            // the old binary has reached the upgrade's height
+	outgrown             // the old binary runs on data that is already upgraded
+	premature            // the new binary runs below the height
+)
+
+// stop is why a node has stopped, according to x/upgrade's messages.
+type stop struct {
+	kind stopKind
+	chain.Upgrade
+}
+
+// The messages of x/upgrade's PreBlocker. Loggers may escape the quotes.
+var (
+	neededMessage  = regexp.MustCompile(`UPGRADE \\*"(.+?)\\*" NEEDED at height:? *([0-9]+)`)
+	missingMessage = regexp.MustCompile(`upgrade handler is missing for (.+?) upgrade plan`)
+	earlyMessage   = regexp.MustCompile(`BINARY UPDATED BEFORE TRIGGER! UPGRADE \\*"(.+?)\\*"`)
+)
+
+// parseStop finds the last of x/upgrade's messages in a log.
+func parseStop(log string) (last stop) {
+	for line := range strings.Lines(log) {
+		if m := neededMessage.FindStringSubmatch(line); m != nil {
+			height, _ := strconv.ParseInt(m[2], 10, 64) // 0 on overflow matches no upgrade
+			last = stop{haltedFor, chain.Upgrade{Name: m[1], Height: height}}
+		} else if m := missingMessage.FindStringSubmatch(line); m != nil {
+			last = stop{outgrown, chain.Upgrade{Name: m[1]}}
+		} else if m := earlyMessage.FindStringSubmatch(line); m != nil {
+			last = stop{premature, chain.Upgrade{Name: m[1]}}
+		}
+	}
+	return last
+}
+
+// stop returns why a validator's node does not run, from its termination message or its log.
+func (f *Facts) stop(ctx context.Context, ordinal int) stop {
+	if st, ok := f.stops[ordinal]; ok {
+		return st
+	}
+	var st stop
+	pod := f.Units.Each[ordinal].Pod
+	_, responds := f.Nodes[ordinal]
+	exit := workload.LastExit(pod)
+	if exit != nil && !responds {
+		st = f.explain(exit.Message)
+	}
+	// A node whose consensus has failed keeps running, and is not ready.
+	if st.kind == unexplained && pod != nil && (exit != nil && !responds || responds && !workload.Ready(pod)) {
+		log, _ := workload.LogTail(ctx, f.s.Clients, pod) // without the log there is no evidence
+		st = f.explain(log)
+	}
+	f.stops[ordinal] = st
+	return st
+}
+
+// halted reports whether there is evidence that a validator's node needs the binary of an upgrade.
+func (f *Facts) halted(ctx context.Context, ordinal int, u chain.Upgrade) bool {
+	n, responds := f.Nodes[ordinal]
+	if control.Disabled("upgrade-evidence") {
+		return n.Height == u.Height || !responds && workload.Trouble(f.Units.Each[ordinal].Pod) != ""
+	}
+	if entry := network.UpgradeEntry(f.s.Network, u.Name); entry != nil && entry.HaltHeight > 0 && u.Height > entry.HaltHeight {
+		return f.haltedLate(ctx, ordinal, u)
+	}
+	if responds && n.Height == u.Height {
+		// A chain that merely passes the height has no such plan in its state.
+		if own, err := f.upgrader.PlannedUpgradeAt(ctx, census.Endpoint(f.s.Network, ordinal)); err == nil && own.Height == u.Height && sameName(own, u) {
+			return true
+		}
+	}
+	st := f.stop(ctx, ordinal)
+	return sameName(st.Upgrade, u) && (st.kind == outgrown || st.kind == haltedFor && st.Height == u.Height)
+}
+
+// early reports whether a validator's node has the binary of an upgrade that it has not reached.
+func (f *Facts) early(ctx context.Context, ordinal int, u chain.Upgrade) bool {
+	st := f.stop(ctx, ordinal)
+	return st.kind == premature && sameName(st.Upgrade, u)
+}
+
+// sameName is true for an upgrade that is known only by its height, too.
+func sameName(found, u chain.Upgrade) bool { return u.Name == "" || found.Name == u.Name }

@@ -1,0 +1,261 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// Next is the upgrade that a run is for.
+type Next struct {
+	chain.Upgrade
+	Head     int64         // the highest block; 0 when no node responds
+	Interval time.Duration // between blocks; a second when unknown
+	begun    bool          // by an earlier run
+}
+
+// Away is how long it takes to the height; 0 when the chain is there.
+func (n Next) Away() time.Duration { return Away(n.Height, n.Head, n.Interval) }
+
+func (n Next) String() string {
+	text := fmt.Sprintf("upgrade %q at height %d", n.Name, n.Height)
+	switch left := n.Height - n.Head; {
+	case n.Head == 0 || left == 0:
+		return text + ", which the chain has reached"
+	case left < 0:
+		return text + ", which the chain has passed"
+	default:
+		return text + ", in " + census.Blocks(int(left), n.Interval)
+	}
+}
+
+func (n *Next) see(ctx context.Context, s *step.Session, f *Facts) {
+	if n.Head = f.Head; f.Head > 0 {
+		n.Interval = cmp.Or(chain.Interval(ctx, s.Adapter, f.Witness, f.Head), time.Second)
+	}
+}
+
+var errNoAnswer = fault.New(fault.Transient, "no synced node responds, and none has halted for an upgrade").Hint("check the pods: kubectl rollcall doctor")
+
+// follow updates the height from the chain's plan with the same name.
+func (n *Next) follow(ctx context.Context, s *step.Session) error {
+	f, err := Observe(ctx, s)
+	switch {
+	case err != nil:
+		return err
+	case n.Name == "" || network.UpgradeRecord(s.Network, n.Name) != nil:
+	case f.Head == 0 && f.Planned.Height == 0, f.Head > 0 && f.Head < n.Head: // a node that is behind may not know the plan
+		if s.Common.Resume {
+			break
+		}
+		return errNoAnswer
+	case f.Planned.Name == n.Name:
+		n.Height = f.Planned.Height
+	default:
+		at, err := f.AppliedAt(ctx, n.Upgrade)
+		if err != nil {
+			return err
+		}
+		if at == 0 {
+			return Cancelled(ctx, s, n.Name, f.Planned)
+		}
+		n.Height = at
+	}
+	n.see(ctx, s, f)
+	return nil
+}
+
+// Find returns the upgrade that a run is for. height, unless it is 0, must be that upgrade's.
+func Find(ctx context.Context, s *step.Session, height int64) (Next, error) {
+	f, err := Observe(ctx, s)
+	if err != nil {
+		return Next{}, err
+	}
+	return find(ctx, s, f, Target{Height: int(height)})
+}
+
+func find(ctx context.Context, s *step.Session, f *Facts, t Target) (next Next, err error) {
+	n := s.Network
+	next.see(ctx, s, f)
+	asked := plan.Asked{Height: int64(t.Height), Planned: f.Planned, Head: f.Head}
+	if asked.Unfinished, err = unfinished(n.Status.LastOperation); err != nil {
+		return next, err
+	}
+	if entry := network.UpgradeEntry(n, f.Planned.Name); entry != nil && (s.Held != nil || entry.HaltHeight == asked.Height) {
+		asked.Height = 0 // await-height has checked it, and the plan may have moved since; nodes may halt late
+	}
+	if len(n.Status.Upgrades) > 0 {
+		last := n.Status.Upgrades[0]
+		incomplete := Incomplete(n, f.Units)
+		// Reconcile may have been faster than this run.
+		same := t.Image == last.Image && (t.Image != "" || s.Held != nil) && !registered(n, t.Image)
+		if incomplete || same || asked.Height == last.Height {
+			asked.Unfinished, next.begun = chain.Upgrade{Name: last.Name, Height: last.Height}, incomplete || same
+		}
+		if incomplete && s.Common.Resume && (network.UpgradeEntry(n, f.Planned.Name) == nil || Away(f.Planned.Height, f.Head, next.Interval) > Near) {
+			asked.Planned = chain.Upgrade{}
+		}
+		if incomplete && f.Planned.Height == 0 {
+			asked.Head = 0 // the nodes that respond may be behind
+		}
+	}
+	if f.Head == 0 && f.Planned.Height == 0 && asked.Unfinished.Height == 0 {
+		return next, errNoAnswer
+	}
+	next.Upgrade, err = asked.Next()
+	next.begun = next.Upgrade == asked.Unfinished && (next.begun || network.UpgradeRecord(n, next.Name) == nil)
+	return next, adviseSignalling(ctx, s, f, err)
+}
+
+// registered reports whether an upgrade that has not started has an entry with the image.
+func registered(n *v1alpha1.ValidatorNetwork, image string) bool {
+	return slices.ContainsFunc(plan.FutureUpgrades(n), func(e v1alpha1.UpgradeSpec) bool { return e.Image == image })
+}
+
+// unfinished is the upgrade in the plan of a last run that did not succeed. Earlier releases
+// recorded an upgrade nowhere else.
+func unfinished(last *v1alpha1.Operation) (chain.Upgrade, error) {
+	if last == nil || last.Type != operation.Upgrade || last.Phase == v1alpha1.OperationSucceeded {
+		return chain.Upgrade{}, nil
+	}
+	p, err := plan.Recorded(last)
+	if err != nil || p.Rolling == nil || p.Rolling.Upgrade == nil {
+		return chain.Upgrade{}, err
+	}
+	return p.Rolling.Upgrade.Upgrade, nil
+}
+
+// Draft plans the upgrade from the current facts.
+func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
+	t, err := t.declare(s)
+	if err != nil {
+		return nil, err
+	}
+	f, err := Observe(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	if f.Units.Unobserved() {
+		return nil, fault.New(fault.Transient, "the StatefulSet controller has not observed the last change yet")
+	}
+	next, err := find(ctx, s, f, t)
+	if err != nil {
+		return nil, err
+	}
+	image, err := imageFor(s, next, cmp.Or(t.Image, staged(s, next, f.Units)))
+	if err != nil {
+		return nil, err
+	}
+	scope := Scope(ctx, s, f.Units)
+	if len(scope) == 0 {
+		return nil, fault.New(fault.Config, "the network has no StatefulSet to upgrade")
+	}
+	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	if fault.Is(err, fault.Transient) || err != nil && next.Away() == 0 { // the pods alone show who needs the new binary
+		c, err = &census.Census{Height: cmp.Or(f.Head, next.Height), Interval: next.Interval}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.Units = f.Units
+	p, err := plan.MakeUpgrade(c, scope, next.Upgrade, next.begun, image)
+	if err != nil {
+		return nil, err
+	}
+	p.Rolling.Upgrade.LockSeconds = lockSeconds(ctx, s, c, scope)
+	if !s.Common.Resume {
+		p.Rolling.Upgrade.Warnings = planWarnings(ctx, s, f.Units, p.Rolling.Upgrade, next.Away() == 0)
+	}
+	return p, nil
+}
+
+// planWarnings returns what a user should know before the height.
+func planWarnings(ctx context.Context, s *step.Session, u *workload.Units, up *plan.Upgrading, halted bool) (all []string) {
+	if network.UpgradeRecord(s.Network, up.Name) == nil {
+		unasked, err := UnaskedTemplates(ctx, s, u, u.Asked(), up.Requested, halted)
+		if err != nil {
+			all = append(all, "a pending change of the pod template may be deployed: "+step.Line(err))
+		}
+		for _, o := range slices.Sorted(maps.Keys(unasked)) {
+			all = append(all, plan.Discarded(u, o, up.Requested))
+		}
+	}
+	hazards, err := hazard.OfNetwork(ctx, s.Clients, s.Network, u)
+	if err != nil { // the admission fails on this error before the height
+		return append(all, "the workloads were not checked for hazards: "+step.Line(err))
+	}
+	return append(all, Warnings(hazards)...)
+}
+
+// lockSeconds returns the lock TTL for the run. If it is lost between two deletions, the chain may
+// resume, and the remaining validators miss blocks until another run has the lock.
+func lockSeconds(ctx context.Context, s *step.Session, c *census.Census, scope roster.Ordinals) (seconds int32) {
+	if s.Held == nil || c.Interval <= 0 {
+		return 0
+	}
+	for _, o := range scope {
+		if blocks := gate.MayMiss(ctx, s, c.Get(o)); blocks >= 0 {
+			if ttl := plan.TTLBefore(s.Network, time.Duration(blocks)*c.Interval); ttl > 0 && (seconds == 0 || ttl < seconds) {
+				seconds = ttl
+			}
+		}
+	}
+	return seconds
+}
+
+// staged returns the image that a user has put into the pod template in place of the entry's.
+func staged(s *step.Session, next Next, u *workload.Units) string {
+	entry := network.UpgradeEntry(s.Network, next.Name)
+	if entry == nil || entry.Image == "" || s.Common.Resume {
+		return ""
+	}
+	for _, o := range u.Asked() {
+		if unit := u.Each[o]; unit.Old && unit.Image != workload.NodeContainer(unit.Pod).Image && plan.Predates(s.Network, "", unit.Image) == nil {
+			return unit.Image
+		}
+	}
+	return ""
+}
+
+// imageFor returns the image of a run: its parameter, or else what is recorded for the upgrade.
+func imageFor(s *step.Session, next Next, image string) (string, error) {
+	n := s.Network
+	entry, record := network.UpgradeEntry(n, next.Name), network.UpgradeRecord(n, next.Name)
+	switch {
+	case entry != nil && (image == "" || s.Held != nil):
+		return entry.Image, nil
+	case record != nil && image == "":
+		return record.Image, nil
+	case entry == nil && record == nil && (image != "" || s.Held != nil) && registered(n, image) && next.Name != "":
+		return "", fault.New(fault.Config, "the chain plans upgrade %q, but spec.upgrades has this image for a plan with another name", next.Name).
+			Hint("if the image has a handler for %q, rename its entry: kubectl -n %s edit vnet %s", next.Name, n.Namespace, n.Name)
+	case !s.Common.Resume:
+		return image, nil
+	}
+	before, err := plan.Recorded(n.Status.LastOperation)
+	switch {
+	case err != nil:
+		return "", err
+	case before.Asked != nil && !before.Asked.Entered:
+		return before.Asked.Image, nil
+	case before.Rolling != nil && before.Rolling.Upgrade != nil && before.Rolling.Upgrade.Name == next.Name && !before.Rolling.Upgrade.Entered:
+		return before.Rolling.Upgrade.Image, nil
+	}
+	return "", fault.New(fault.Config, "spec.upgrades has no entry for upgrade %q", next.Name).Hint("run: kubectl rollcall upgrade IMAGE")
+}

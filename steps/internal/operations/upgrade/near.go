@@ -1,0 +1,52 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// Near is how long before the height a waiting run takes the lock.
+const Near = 10 * time.Minute
+
+// Away is the time until the chain reaches a height; 0 when it is there or no node responds.
+func Away(height, head int64, interval time.Duration) time.Duration {
+	if head == 0 {
+		return 0
+	}
+	return time.Duration(max(0, height-head)) * interval
+}
+
+// RefuseNear refuses a change shortly before an upgrade that Rollcall must
+// carry out: the run could still hold the lock at the height. It returns the chain's next upgrade.
+func RefuseNear(ctx context.Context, s *step.Session, c *census.Census) (chain.Upgrade, error) {
+	a, ok := Upgrader(s)
+	sources := s.Sources(c)
+	if !ok || len(plan.FutureUpgrades(s.Network)) == 0 || len(sources) == 0 {
+		return chain.Upgrade{}, nil
+	}
+	u, err := a.PlannedUpgradeAt(ctx, sources[0].Endpoint)
+	// Such a node needs a restart to reach the height at all.
+	broken := func(v census.Validator) bool { return c.Stuck(v) || v.Pod != nil && workload.Trouble(v.Pod) != "" }
+	switch {
+	case errors.Is(err, chain.ErrNoUpgrades):
+		return u, nil
+	case err == nil && u.Height > 0 && plan.PendingHaltHeight(s.Network, c, s.Wanted).Abandoned == u.Height: // it will not take place
+		return u, nil
+	case err == nil && sources[0].Witness > 0 && slices.ContainsFunc(c.Validators, broken):
+		return u, nil
+	case err != nil || network.UpgradeEntry(s.Network, u.Name) == nil || Away(u.Height, c.Height, c.Interval) > Near:
+		return u, err
+	}
+	return u, fault.New(fault.Refused, "upgrade %q is due at height %d, and the chain is at height %d", u.Name, u.Height, c.Height).
+		Hint("run again after the upgrade; follow it with: kubectl rollcall upgrade")
+}

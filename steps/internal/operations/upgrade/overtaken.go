@@ -1,0 +1,75 @@
+package upgrade
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// This file handles transitions that an upgrade's height overtakes. Their nodes are down and below
+// the height, and must reach it with the previous binary before the upgrade can replace their pods.
+
+// Handovers continues the handovers that an upgrade's height overtakes.
+type Handovers interface {
+	// AwaitsRelease reports whether a validator's node cannot sync until its handover continues.
+	AwaitsRelease(ordinal int, unit workload.Unit) bool
+	// ResumeRelease continues such a handover until the new signer may start.
+	ResumeRelease(ctx context.Context, ordinal int) error
+}
+
+// successorLimit bounds how long a rollback may delay an upgrade.
+const successorLimit = time.Minute
+
+// revertFailedTrials rolls back the restarts whose new pods cannot start, and waits until the next
+// pods exist. It must precede an upgrade's first effect, which makes the previous revision
+// unreachable. It returns only errors that end the run: the chain needs the upgrade regardless.
+func revertFailedTrials(ctx context.Context, s *step.Session, g *gate.Gate, upgrade v1alpha1.UpgradeSpec) error {
+	u, err := g.Units(ctx)
+	if err != nil {
+		return err
+	}
+	var trials, failed roster.Ordinals
+	for _, o := range network.InTransition(s.Network) {
+		t, unit := g.Pending(o), u.Each[o]
+		switch {
+		case t.Stalled != "" || workload.Ready(unit.Pod) || control.Disabled("rollback-before-upgrade"):
+		case upgrade.Image == "" && (unit.Current == "" || unit.Override != ""): // a rollback would overwrite the staged template
+		case t.Kind == v1alpha1.TransitionRollback:
+			failed = append(failed, o)
+		case t.Kind == v1alpha1.TransitionRestart && gate.Revertible(t) && unit.Revision == t.ToRevision && workload.Trouble(unit.Pod) != "":
+			trials, failed = append(trials, o), append(failed, o)
+		}
+	}
+	if len(failed) == 0 {
+		return nil
+	}
+	s.Event(ctx, network.Warning, "PutBack", g.Names(failed)+" is rolled back before the upgrade, because its new pod cannot start")
+	if err = g.NoteFailure(ctx, trials, trials); err == nil {
+		err = g.Revert(ctx, failed)
+	}
+	if err == nil {
+		err = s.Wait(ctx, "pods with the previous revision", successorLimit, 500*time.Millisecond, func(ctx context.Context) (bool, string, error) {
+			u, err := s.Workload.List(ctx)
+			return err == nil && !slices.ContainsFunc(failed, func(o int) bool { return u.Each[o].Revision != g.Pending(o).ToRevision }), g.Names(failed), err
+		})
+	}
+	return tolerate(ctx, s, err, "the rollback of "+g.Names(failed))
+}
+
+// tolerate logs the failure of work that a later run can repeat, and returns any other error.
+func tolerate(ctx context.Context, s *step.Session, err error, work string) error {
+	if err == nil || ctx.Err() != nil || fault.Is(err, fault.LockLost) || fault.Is(err, fault.Transient) {
+		return err
+	}
+	s.Log.Warn(work+" is unfinished", "error", step.Line(err))
+	return nil
+}

@@ -1,0 +1,43 @@
+package upgrade
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+)
+
+// Plan plans an upgrade. Under the lock it makes sure that spec.upgrades has its entry.
+func Plan(ctx context.Context, s *step.Session, opts planning.Options, t Target) (step.Result, error) {
+	if s.Held == nil {
+		p, err := Draft(ctx, s, t)
+		if err != nil {
+			return step.Result{}, err
+		}
+		return planning.Show(s, p)
+	}
+	p, err := AdmittedDraft(ctx, s, t)
+	if err != nil {
+		return step.Result{}, err
+	}
+	if u := p.Rolling.Upgrade; u.Name != "" && network.UpgradeEntry(s.Network, u.Name) == nil && network.UpgradeRecord(s.Network, u.Name) == nil {
+		if s.Network, err = s.Store.SetUpgradeEntry(ctx, v1alpha1.UpgradeSpec{Name: u.Name, Image: u.Requested}); err != nil {
+			return step.Result{}, err
+		}
+	}
+	// At the height nothing can be proven any more, and the upgrade replaces the pods anyway.
+	if p.Height != p.Rolling.Upgrade.Height {
+		if _, err := opts.Finishers.Finish(ctx, s, opts.Patience); err != nil {
+			return step.Result{}, err
+		}
+	}
+	if entry := network.UpgradeEntry(s.Network, p.Rolling.Upgrade.Name); entry != nil && network.UpgradeRecord(s.Network, entry.Name) == nil {
+		if err := revertFailedTrials(ctx, s, gate.New(s, opts.Patience), *entry); err != nil {
+			return step.Result{}, err
+		}
+	}
+	return planning.Accept(ctx, s, p)
+}

@@ -1,0 +1,68 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// ErrHaltHeightUnset is in the error of a run whose nodes lack its halt height. A roll sets it.
+var ErrHaltHeightUnset = errors.New("the nodes do not have the halt height yet")
+
+// Target is the image of an upgrade, and its expected height.
+type Target struct {
+	Image      string `desc:"upgrade and recover only: image of the new binary; if empty, the image in the pod template is used"`
+	Height     int    `desc:"upgrade only: height at which the upgrade must be planned when the run starts; if empty, any height is accepted"`
+	HaltHeight int    `split_words:"true" desc:"upgrade only: for an upgrade without a vote, the first block that the new binary executes"`
+}
+
+// declare adds the entry of an upgrade at a halt height to the network in memory, so that it can be
+// planned and checked before it is stored. It returns the target with that height.
+func (t Target) declare(s *step.Session) (Target, error) {
+	if t.HaltHeight == 0 {
+		return t, nil
+	}
+	entry := plan.HaltUpgrade(int64(t.HaltHeight), t.Image)
+	switch other := plan.NextHaltHeight(s.Network, s.Network.Status.Height); {
+	case t.HaltHeight < 0 || t.Image == "" || t.Height != 0:
+		return t, fault.New(fault.Config, "an upgrade without a vote takes an image and a positive halt height, and no expected height").
+			Hint("run: kubectl rollcall upgrade IMAGE --halt-height HEIGHT")
+	case other != 0 && other != entry.HaltHeight:
+		return t, fault.New(fault.Refused, "spec.upgrades already has an upgrade at halt height %d", other).
+			Hint("wait for that upgrade, or remove its entry: kubectl -n %s edit vnet %s", s.Network.Namespace, s.Network.Name)
+	case s.Held == nil && network.UpgradeEntry(s.Network, entry.Name) == nil:
+		s.Network.Spec.Upgrades = append(s.Network.Spec.Upgrades, entry)
+	}
+	t.Height = t.HaltHeight
+	return t, nil
+}
+
+// haltHeightOf returns the halt height of an entry of spec.upgrades; 0 for a plan of the chain.
+func haltHeightOf(s *step.Session, name string) int64 {
+	if entry := network.UpgradeEntry(s.Network, name); entry != nil {
+		return entry.HaltHeight
+	}
+	return 0
+}
+
+// adviseSignalling replaces the error for a missing upgrade plan on a chain that upgrades by signalling.
+func adviseSignalling(ctx context.Context, s *step.Session, f *Facts, cause error) error {
+	signaller, ok := s.Adapter.(chain.Signaller)
+	if !ok || cause == nil || f.Head == 0 || f.Planned.Height > 0 {
+		return cause
+	}
+	signal, err := signaller.SignalledUpgrade(ctx, f.Witness)
+	const advice = "put the new image into the pod template, and deploy it before that height: kubectl rollcall roll"
+	switch {
+	case err != nil:
+		return cause
+	case signal.Height > 0:
+		return fault.New(fault.Config, "the chain upgrades by signalling, without a halt: app version %d takes effect at height %d, and the chain is at height %d", signal.Version, signal.Height, f.Head).Hint(advice)
+	}
+	return fault.New(fault.Config, "the chain upgrades by signalling, without a halt, and has not scheduled a height yet").Hint(advice)
+}

@@ -1,0 +1,67 @@
+package upgrade
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// UnaskedTemplates returns the running revision to which a recovery or an upgrade adds its image, for one
+// validator of each StatefulSet whose pending template it leaves out. A template is part of the remedy if it
+// was written during the halt, or returns to an earlier revision, as the removal of a halt height does.
+func UnaskedTemplates(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string, halted bool) (map[int]string, error) {
+	unasked, seen := map[int]string{}, map[string]bool{}
+	var since time.Time
+	for _, o := range ordinals {
+		template, running := u.Each[o].Template, plan.RunningRevision(s.Network, u, o, image)
+		if running == "" || seen[template] {
+			continue
+		}
+		if seen[template] = true; halted && since.IsZero() {
+			since = haltedAt(ctx, s, u)
+		}
+		written, err := workload.RevisionCreated(ctx, s.Clients, template)
+		if err != nil {
+			return nil, err
+		}
+		deployed, err := workload.RevisionCreated(ctx, s.Clients, running)
+		if err != nil {
+			return nil, err
+		}
+		if !written.Before(deployed) && (!halted || written.Before(since.Truncate(time.Second))) {
+			unasked[o] = running
+		}
+	}
+	return unasked, nil
+}
+
+// haltedAt returns the time of the last block or, if no node responds, when the first pod became unready.
+func haltedAt(ctx context.Context, s *step.Session, u *workload.Units) (at time.Time) {
+	pods := u.Pods()
+	nodes, _ := s.Nodes(ctx, slices.Sorted(maps.Keys(pods)))
+	for _, n := range nodes {
+		if n.BlockTime.After(at) {
+			at = n.BlockTime
+		}
+	}
+	if len(nodes) > 0 {
+		return at
+	}
+	at = s.Now()
+	for _, pod := range pods {
+		for _, c := range pod.Status.Conditions {
+			if c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue && c.LastTransitionTime.Time.Before(at) {
+				at = c.LastTransitionTime.Time
+			}
+		}
+	}
+	return at
+}

@@ -1,0 +1,55 @@
+// Package upgrade admits, plans, carries out and finishes the entries of spec.upgrades.
+//
+// A pod is replaced only on evidence that its own node has halted for the upgrade: the node has
+// the block at the height and its state still holds the plan, or its log shows the halt. The image
+// enters the pod templates at that moment. An upgrade succeeds only on signatures above the
+// height. Nothing is rolled back, because the previous binary cannot run above the height.
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// MigrationLimit is the default of an upgrade's readyTimeout: a migration may take long.
+const MigrationLimit = time.Hour
+
+// Run deploys an upgrade. stragglers is how long to wait for nodes that are behind, once the others sign.
+func Run(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handovers, u chain.Upgrade, stragglers step.Limit) (step.Result, error) {
+	if _, err := g.Pause(ctx); err != nil {
+		return step.Result{}, err
+	}
+	out, err := deploy(ctx, s, g, handovers, u, stragglers)
+	if err != nil {
+		return step.Result{}, err
+	}
+	msg := fmt.Sprintf("%d validators sign with the new binary; longest gap between blocks %s", out.Signing, g.Gap.Round(100*time.Millisecond))
+	for _, o := range out.Behind {
+		msg += "; not upgraded yet: " + s.Order.Name(o)
+	}
+	s.Event(ctx, network.Normal, "Upgraded", fmt.Sprintf("upgrade %q at height %d: %s", out.Upgrade.Name, out.Upgrade.Height, msg))
+	return step.Result{Message: msg, Outputs: map[string]string{"restarted": strconv.Itoa(out.Replaced)}}, nil
+}
+
+// Finish proves the pods that an earlier run has given the new binary. Only an upgrade replaces the
+// other pods, so their transitions stay pending.
+func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ordinals, u *workload.Units) error {
+	replaced := slices.DeleteFunc(slices.Clone(batch), func(o int) bool {
+		return plan.PodPredates(s.Network, u.Each[o]) != nil || gate.Untouched(u.Each[o], g.Pending(o))
+	})
+	if len(replaced) == 0 {
+		return nil
+	}
+	return g.Conclude(ctx, replaced, nil)
+}

@@ -1,0 +1,118 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// Scope returns the validators whose workloads an upgrade changes: all that exist, with or
+// without a stake. A spare node in a StatefulSet of its own is left out if Rollcall may not
+// delete its pod.
+func Scope(ctx context.Context, s *step.Session, u *workload.Units) (scope roster.Ordinals) {
+	for _, o := range slices.Sorted(maps.Keys(u.Each)) {
+		unit := u.Each[o]
+		spare := u.Set == nil && !s.Wanted.Has(o) && network.Entry(s.Network, o) == nil
+		if unit.Image == "" || spare && unit.Pod != nil && s.Workload.MayRestart(ctx, unit.Pod) != nil {
+			continue
+		}
+		scope = append(scope, o)
+	}
+	return scope
+}
+
+// Incomplete reports, from the status and the pods alone, whether the newest started upgrade may
+// have work left.
+func Incomplete(n *v1alpha1.ValidatorNetwork, u *workload.Units) bool {
+	if len(n.Status.Upgrades) == 0 {
+		return false
+	}
+	if !n.Status.Upgrades[0].Applied || len(transitions(n)) > 0 {
+		return true
+	}
+	for _, unit := range u.Each {
+		if unit.Asked && (plan.PodPredates(n, unit) != nil || plan.NextPredates(n, unit) != nil || parseStop(exitMessage(unit)).kind == premature) {
+			return true
+		}
+	}
+	return false
+}
+
+func exitMessage(u workload.Unit) string {
+	if exit := workload.LastExit(u.Pod); exit != nil && !workload.Ready(u.Pod) {
+		return exit.Message
+	}
+	return ""
+}
+
+// transitions returns the validators with an Upgrade transition.
+func transitions(n *v1alpha1.ValidatorNetwork) roster.Ordinals {
+	return slices.DeleteFunc(network.InTransition(n), func(o int) bool { return network.Transition(n, o).Kind != v1alpha1.TransitionUpgrade })
+}
+
+// fixable reports whether a unit's template has the new binary, or gets it with the record's image.
+func fixable(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus, u workload.Unit) bool {
+	return plan.Predates(n, u.Template, u.Image) == nil || record.Image != "" && plan.Predates(n, "", u.Image) != nil
+}
+
+// mayDowngrade reports whether a pod that got the new binary too early may get the previous revision
+// again. Meanwhile a shared StatefulSet would give that revision to every other lost pod, which is
+// acceptable only if the chain has stopped and may need this validator.
+func mayDowngrade(record v1alpha1.UpgradeStatus, u *workload.Units, ordinal int, stopped bool) bool {
+	return slices.Contains(record.PreviousRevisions, u.Each[ordinal].Current) && (u.Set == nil || stopped || control.Disabled("shared-downgrade"))
+}
+
+// Remaining describes what the newest started upgrade still lacks; empty when nothing. actionable
+// is true if a run can do something about it now. c is nil when no census could be taken.
+func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, actionable bool) {
+	n := f.s.Network
+	record, stalled := n.Status.Upgrades[0], false
+	u, entry := chain.Upgrade{Name: record.Name, Height: record.Height}, network.UpgradeEntry(n, record.Name)
+	for _, o := range transitions(n) {
+		t := network.Transition(n, o)
+		if t.Stalled == "" || c != nil && plan.Unblocked(c, o, t) || entry != nil && entry.Image != record.Image {
+			return f.Units.Order.Title(o) + " is not proven to sign with the new binary", true
+		}
+		what, stalled = t.Stalled, true
+	}
+	if !record.Applied && !stalled {
+		return "no upgraded validator has signed a block yet", true
+	}
+	for _, o := range f.Units.Asked() {
+		unit, title := f.Units.Each[o], f.Units.Order.Title(o)
+		t := network.Transition(n, o)
+		switch {
+		case t != nil && t.Kind == v1alpha1.TransitionUpgrade: // stalled
+		case plan.PodPredates(n, unit) != nil && holdsSignersKey(ctx, f.s, o):
+			what = title + " is not restarted while its Secret holds the private key of its remote signer"
+		case plan.PodPredates(n, unit) != nil && f.halted(ctx, o, u):
+			if what = title + " has halted with the previous binary"; fixable(n, record, unit) {
+				return what, true
+			}
+			what += ", and its pod template still has that binary"
+		case unit.Pod != nil && f.early(ctx, o, u) && slices.Contains(record.PreviousRevisions, unit.Current):
+			if what = title + " has the new binary below the height"; mayDowngrade(record, f.Units, o, c == nil || c.Halted() || len(c.Observers()) == 0) {
+				return what, true
+			}
+			what += fmt.Sprintf(", and needs a snapshot from above height %d", record.Height)
+		case plan.NextPredates(n, unit) != nil && (f.Units.Set != nil || plan.PodPredates(n, unit) == nil):
+			if what = "a lost pod of StatefulSet " + f.Units.Order.StatefulSet(o) + " would get the previous binary"; fixable(n, record, unit) {
+				return what, true
+			}
+		case plan.PodPredates(n, unit) != nil && what == "":
+			what = fmt.Sprintf("%s keeps the previous binary until its node reaches height %d", title, record.Height)
+		}
+	}
+	return what, false
+}

@@ -1,0 +1,175 @@
+// Package pending finishes the transitions that earlier runs have left, and decides which of the
+// remaining transitions block an operation.
+package pending
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+)
+
+// Finisher continues a batch of transitions of one kind, which an earlier run has left. u is the
+// state of the paused workloads. A transition that it leaves pending may block the run.
+type Finisher func(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ordinals, u *workload.Units) error
+
+// Finishers has the Finisher of each kind of transition.
+type Finishers map[v1alpha1.TransitionKind]Finisher
+
+// Finish completes or reverts the transitions that earlier runs have left, except those that this
+// run's own steps take over. It refuses the run if a transition remains that blocks it. reverted is
+// the error of a restart that it had to roll back.
+func (f Finishers) Finish(ctx context.Context, s *step.Session, p readiness.Patience) (reverted, err error) {
+	rule := ruleOf(s.Common.Operation)
+	pending := slices.DeleteFunc(network.InTransition(s.Network), func(o int) bool { return rule.takesOver(situationOf(s, nil, o)) })
+	if len(pending) == 0 || control.Disabled("finish-transitions") {
+		return nil, nil
+	}
+	g := gate.New(s, p)
+	g.Inherited = true
+	c, err := g.Census(ctx, pending...)
+	if err != nil && !fault.Is(err, fault.Transient) {
+		return nil, err
+	}
+	failures := map[int]error{}
+	for _, batch := range batches(s.Network, pending) {
+		switch err := f.finishBatch(ctx, s, g, c, batch); {
+		case err == nil:
+		case ctx.Err() != nil || fault.Is(err, fault.LockLost):
+			return nil, err
+		case rule.retriesFirst && fault.Is(err, fault.Transient) && producesBlocks(c):
+			return nil, err
+		case wasReverted(g, batch, err):
+			reverted = err
+		default:
+			for _, o := range batch {
+				failures[o] = err
+			}
+		}
+	}
+	for _, o := range pending {
+		if t := g.Pending(o); t != nil && rule.blocks(situationOf(s, c, o)) {
+			return reverted, obstacle(s, o, t, failures[o])
+		}
+	}
+	return reverted, nil
+}
+
+// wasReverted reports whether a batch has ended with its previous revision or settings.
+func wasReverted(g *gate.Gate, batch roster.Ordinals, err error) bool {
+	reverted := errors.Is(err, gate.ErrRolledBack) || errors.Is(err, gate.ErrPreviousSettings)
+	return reverted && !slices.ContainsFunc(batch, func(o int) bool { return g.Pending(o) != nil })
+}
+
+// FinishOnceRunning finishes the restarts that a halted chain has kept pending, after a scale-up has
+// restored the pods that the chain needs. Their validators miss blocks again from then on.
+func (f Finishers) FinishOnceRunning(ctx context.Context, s *step.Session, p readiness.Patience) error {
+	open := func(o int) bool {
+		t := network.Transition(s.Network, o)
+		return t != nil && t.Stalled == "" && gate.RestartsOnly(t)
+	}
+	if !slices.ContainsFunc(s.Wanted, open) || control.Disabled("finish-after-halt") {
+		return nil
+	}
+	limit := step.Limit{Blocks: 1, Floor: p.ReadyTimeout}
+	err := s.WaitBlocks(ctx, "the chain to resume", limit, p.ReadyPoll, func(_ context.Context, pulse *step.Pulse) (bool, string, error) {
+		return pulse.Blocks() > 0 || pulse.Idle(), "a block", nil
+	})
+	if err == nil {
+		_, err = f.Finish(ctx, s, p)
+	}
+	return err
+}
+
+// batches groups restarts, which share a deadline; every other transition is finished alone.
+func batches(n *v1alpha1.ValidatorNetwork, pending roster.Ordinals) (found []roster.Ordinals) {
+	together := map[v1alpha1.TransitionKind]roster.Ordinals{}
+	for _, o := range pending {
+		if t := network.Transition(n, o); t.Stalled == "" && !gate.ChangesKey(t) && t.Kind != v1alpha1.TransitionResync {
+			together[t.Kind] = append(together[t.Kind], o)
+		} else {
+			found = append(found, roster.Ordinals{o})
+		}
+	}
+	for _, kind := range []v1alpha1.TransitionKind{v1alpha1.TransitionUpgrade, v1alpha1.TransitionRestart, v1alpha1.TransitionRollback, v1alpha1.TransitionRecover} {
+		if len(together[kind]) > 0 {
+			found = slices.Insert(found, 0, together[kind])
+		}
+	}
+	return found
+}
+
+// finishBatch continues transitions of one kind. c is nil when no census could be taken.
+func (f Finishers) finishBatch(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, batch roster.Ordinals) error {
+	first := batch[0]
+	if t := g.Pending(first); t.Stalled != "" {
+		if c == nil || !plan.Unblocked(c, first, t) {
+			return nil
+		}
+		if err := g.Edit(ctx, batch, reopen); err != nil {
+			return err
+		}
+	}
+	u, err := g.Pause(ctx)
+	if err != nil {
+		return err
+	}
+	t := g.Pending(first)
+	s.Log.Info("finishing the "+plan.Noun(t.Kind)+" of "+g.Names(batch), "since", t.Height)
+	if len(batch) == 1 && wasRemoved(s, c, first, u.Each[first], t) {
+		return g.Drop(ctx, first)
+	}
+	finish, known := f[t.Kind]
+	if !known { // a later release has recorded it
+		finish = f[v1alpha1.TransitionRestart]
+	}
+	return finish(ctx, s, g, batch, u)
+}
+
+// reopen prepares a stalled transition whose validator works again for its proof.
+func reopen(t *v1alpha1.Transition) {
+	t.Stalled, t.JailHeight = "", 0
+	switch t.Kind {
+	case v1alpha1.TransitionRollback: // a user has chosen what runs
+		t.Kind, t.NoRollback = v1alpha1.TransitionRestart, true
+	case v1alpha1.TransitionResync: // its request was withdrawn
+		t.Kind, t.Resync, t.FromRevision = v1alpha1.TransitionRestart, nil, t.ToRevision
+	}
+	t.NoRollback = t.NoRollback || gate.ChangesKey(t)
+}
+
+// wasRemoved reports whether the validator of a transition has left the network.
+func wasRemoved(s *step.Session, c *census.Census, ordinal int, unit workload.Unit, t *v1alpha1.Transition) bool {
+	gone := !unit.Asked && unit.Pod == nil
+	stoppedForJob := t.Resync != nil && t.Resync.Home != "" && s.Wanted.Has(ordinal)
+	return gone && !stoppedForJob && c != nil && plan.Unblocked(c, ordinal, t)
+}
+
+// obstacle is the error for a transition that blocks this run.
+func obstacle(s *step.Session, ordinal int, t *v1alpha1.Transition, failure error) error {
+	code := fault.Refused
+	if s.Common.Resume {
+		code = fault.TimedOut
+	}
+	what := plan.Noun(t.Kind) + " of " + s.Order.Title(ordinal)
+	switch {
+	case fault.Is(failure, fault.Transient):
+		return fault.New(fault.Transient, "the %s is unfinished: %w", what, failure)
+	case t.Stalled != "":
+		return fault.New(code, "the %s is unfinished: %s", what, t.Stalled)
+	case failure != nil:
+		return fault.New(code, "the %s is unfinished: %w", what, failure)
+	}
+	return fault.New(code, "the %s is unfinished", what).Hint("run: kubectl rollcall %s", plan.Finisher(t.Kind))
+}

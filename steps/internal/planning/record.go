@@ -1,0 +1,82 @@
+package planning
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// NothingToDo records an empty plan, so that the later steps do not act on an earlier run's.
+func NothingToDo(ctx context.Context, s *step.Session, why string) (res step.Result, err error) {
+	if s.Held != nil {
+		err = Record(ctx, s, &plan.Plan{Operation: string(s.Common.Operation)})
+	}
+	return step.Result{Message: "nothing to do: " + why}, err
+}
+
+// Show prints a plan.
+func Show(s *step.Session, p *plan.Plan) (step.Result, error) {
+	if err := p.Write(s.Out); err != nil {
+		return step.Result{}, fmt.Errorf("write plan: %w", err)
+	}
+	b, err := json.Marshal(p)
+	if err != nil {
+		return step.Result{}, fmt.Errorf("encode plan: %w", err)
+	}
+	return step.Result{Message: p.Summary(), Outputs: map[string]string{"plan": string(b)}}, nil
+}
+
+// Accept prints a plan of restarts. Under the lock it checks the permission to delete each pod,
+// and records the plan.
+func Accept(ctx context.Context, s *step.Session, p *plan.Plan) (step.Result, error) {
+	res, err := Show(s, p)
+	if err != nil || s.Held == nil {
+		return res, err
+	}
+	u, err := s.Workload.List(ctx)
+	if err != nil {
+		return step.Result{}, err
+	}
+	for _, change := range p.Changes {
+		if pod := u.Each[change.Ordinal].Pod; pod != nil && !p.KeepsPods() {
+			if err := s.Workload.MayRestart(ctx, pod); err != nil {
+				return step.Result{}, err
+			}
+		}
+	}
+	if err := Record(ctx, s, p); err != nil {
+		return step.Result{}, err
+	}
+	if !p.Empty() {
+		s.Event(ctx, network.Normal, "Planned", res.Message)
+	}
+	return res, nil
+}
+
+// Record stores the plan in the ValidatorNetwork's status. It omits the details of a plan that
+// is too long.
+func Record(ctx context.Context, s *step.Session, p *plan.Plan) error {
+	short := *p
+	short.Domains = nil
+	b, err := json.Marshal(short)
+	if err == nil && len(b) > plan.MaxRecord {
+		short.Changes, short.Batches, short.Delegations = nil, nil, nil
+		b, err = json.Marshal(short)
+	}
+	if err == nil && len(b) > plan.MaxRecord {
+		short.Added, short.Removed = nil, nil
+		b, err = json.Marshal(short)
+	}
+	if err != nil {
+		return fmt.Errorf("encode plan: %w", err)
+	}
+	s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		return network.Planned(n, s.Common.RunUID, string(b))
+	})
+	return err
+}
