@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/acquirelock"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
 	"github.com/rollcall-dev/rollcall/steps/loadkeys"
 	"github.com/rollcall-dev/rollcall/steps/releaselock"
 	"github.com/rollcall-dev/rollcall/steps/roll"
@@ -59,15 +60,7 @@ func earlierSuccess(ctx context.Context, s *step.Session) (*v1alpha1.Operation, 
 }
 
 // Decision is an operation that a caller has decided upon itself.
-type Decision struct {
-	Operation  step.Operation
-	Wanted     int   // validators
-	AfterToken int64 // that of acquire-lock
-	Reason     string
-	Resume     bool // only to finish what a run that died has begun
-	// ReadyTimeout replaces the default of an upgrade; 0 keeps it.
-	ReadyTimeout time.Duration
-}
+type Decision = reconciler.Decision
 
 // Operate runs an operation's steps in this process.
 func Operate(ctx context.Context, s *step.Session, d Decision) (step.Result, error) {

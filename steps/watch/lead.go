@@ -4,14 +4,15 @@ import (
 	"context"
 
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/reconcile"
+	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
+	"github.com/rollcall-dev/rollcall/steps/run"
 )
 
 // Lead does the work of the leading watcher until ctx ends, without the leader election and the
 // metrics server. The simulator runs the watcher through it.
 func Lead(ctx context.Context, s *step.Session, c Config) error {
-	w := newWatcher(s, c, func(ctx context.Context, o reconcile.Options) (reconcile.Outcome, error) {
-		return reconcile.Once(ctx, s, o)
+	w := newWatcher(s, c, func(ctx context.Context, o reconciler.Options) (reconciler.Outcome, error) {
+		return reconciler.Once(ctx, s, o, run.Operate)
 	})
 	if err := w.await(ctx); err != nil || ctx.Err() != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
-	"github.com/rollcall-dev/rollcall/steps/reconcile"
+	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
 )
 
 // metrics of one watcher.
@@ -128,7 +128,7 @@ func (m *metrics) seen(r result, took time.Duration) {
 	if !r.Waits.IsZero() {
 		m.waits.Set(float64(r.Waits.Unix()))
 	}
-	if r.Ending == reconcile.Busy {
+	if r.Ending == reconciler.Busy {
 		return
 	}
 	m.lastGood.SetToCurrentTime()
@@ -148,7 +148,7 @@ func (m *metrics) seen(r result, took time.Duration) {
 	m.halted.Set(one(count[drift.Halted] > 0 || r.Report.Height == 0))
 	m.judged.Store(true)
 	m.unprepared.Set(one(r.unprepared))
-	if p := r.Report.Repair; p != nil && (r.Ending == reconcile.Repaired || r.Ending == reconcile.Failed) {
+	if p := r.Report.Repair; p != nil && (r.Ending == reconciler.Repaired || r.Ending == reconciler.Failed) {
 		m.repairs.WithLabelValues(p.Operation, string(r.Ending)).Inc()
 	}
 	m.told.Store(true)

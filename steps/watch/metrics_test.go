@@ -8,7 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
-	"github.com/rollcall-dev/rollcall/steps/reconcile"
+	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
 )
 
 // exported are the names of the metrics that /metrics shows.
@@ -30,9 +30,9 @@ func TestOnlyALeaderThatHasLookedTellsOfTheNetwork(t *testing.T) {
 	require.Contains(t, exported(t, m), "rollcall_watch_leader")
 	m.lead(true)
 	require.NotContains(t, exported(t, m), faults, "a leader that hasn't looked yet")
-	m.seen(result{Outcome: reconcile.Outcome{Ending: reconcile.Busy}}, time.Second)
+	m.seen(result{Outcome: reconciler.Outcome{Ending: reconciler.Busy}}, time.Second)
 	require.NotContains(t, exported(t, m), faults, "a run was at work")
-	m.seen(result{Outcome: reconcile.Outcome{Ending: reconcile.AsWanted, Report: drift.Report{Faults: 1}}}, time.Second)
+	m.seen(result{Outcome: reconciler.Outcome{Ending: reconciler.AsWanted, Report: drift.Report{Faults: 1}}}, time.Second)
 	require.Contains(t, exported(t, m), faults)
 	m.lead(false)
 	require.NotContains(t, exported(t, m), faults, "another one leads: what this one knows gets old")
@@ -41,13 +41,13 @@ func TestOnlyALeaderThatHasLookedTellsOfTheNetwork(t *testing.T) {
 func TestADrainThatWaitsIsInTheMetrics(t *testing.T) {
 	t.Parallel()
 	m := newMetrics()
-	since := func(r reconcile.Outcome) int {
+	since := func(r reconciler.Outcome) int {
 		return gaugeAfter(t, m, result{Outcome: r}, "rollcall_drains_wait_timestamp_seconds")
 	}
 	start := time.Unix(1000, 0)
-	require.Zero(t, since(reconcile.Outcome{Ending: reconcile.AsWanted}))
-	require.Equal(t, 1000, since(reconcile.Outcome{Ending: reconcile.Busy, Waits: start}), "also while a run is at work")
-	require.Zero(t, since(reconcile.Outcome{Ending: reconcile.AsWanted}))
+	require.Zero(t, since(reconciler.Outcome{Ending: reconciler.AsWanted}))
+	require.Equal(t, 1000, since(reconciler.Outcome{Ending: reconciler.Busy, Waits: start}), "also while a run is at work")
+	require.Zero(t, since(reconciler.Outcome{Ending: reconciler.AsWanted}))
 }
 
 // gaugeAfter returns the value of a gauge after a reconciliation.
@@ -69,8 +69,8 @@ func TestAHaltAndAnUnpreparedUpgradeAreInTheMetrics(t *testing.T) {
 	t.Parallel()
 	const halted, unprepared = "rollcall_chain_halted", "rollcall_upgrade_unprepared"
 	m := newMetrics()
-	healthy := reconcile.Outcome{Ending: reconcile.AsWanted, Report: drift.Report{Height: 9}}
-	stopped := reconcile.Outcome{Ending: reconcile.Reported, Report: drift.Report{Height: 9, Differences: []drift.Difference{{Kind: drift.Halted}}}}
+	healthy := reconciler.Outcome{Ending: reconciler.AsWanted, Report: drift.Report{Height: 9}}
+	stopped := reconciler.Outcome{Ending: reconciler.Reported, Report: drift.Report{Height: 9, Differences: []drift.Difference{{Kind: drift.Halted}}}}
 	require.Equal(t, 1, gaugeAfter(t, m, result{err: census.ErrNoWitness}, halted), "no node has responded since the start")
 	require.Zero(t, gaugeAfter(t, m, result{Outcome: healthy}, halted))
 	require.Equal(t, 1, gaugeAfter(t, m, result{Outcome: stopped}, halted))

@@ -38,13 +38,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/reconcile"
+	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
+	"github.com/rollcall-dev/rollcall/steps/run"
 )
 
 // Config of the step.
 type Config struct {
 	step.Common
-	reconcile.Settings
+	reconciler.Settings
 	Debounce time.Duration `default:"200ms" desc:"how long to wait after an event to coalesce related events"`
 	Resync   time.Duration `default:"20s" desc:"how often to reconcile when no event arrives"`
 	Listen   string        `default:":8080" desc:"listen address for /metrics, /healthz and /readyz"`
@@ -59,8 +60,8 @@ func watch(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	if c.Debounce <= 0 || c.Resync <= 0 {
 		return step.Result{}, fault.New(fault.Config, "bad configuration: ROLLCALL_DEBOUNCE and ROLLCALL_RESYNC must be greater than 0s")
 	}
-	w := newWatcher(s, c, func(ctx context.Context, o reconcile.Options) (reconcile.Outcome, error) {
-		return reconcile.Once(ctx, s, o)
+	w := newWatcher(s, c, func(ctx context.Context, o reconciler.Options) (reconciler.Outcome, error) {
+		return reconciler.Once(ctx, s, o, run.Operate)
 	})
 	w.metrics.validators.current = newSampler(ctx, s).current
 	stop, err := w.serve(ctx)
@@ -107,7 +108,7 @@ func (w *watcher) await(ctx context.Context) error {
 type watcher struct {
 	c         Config
 	s         *step.Session
-	reconcile func(context.Context, reconcile.Options) (reconcile.Outcome, error) // looks once
+	reconcile func(context.Context, reconciler.Options) (reconciler.Outcome, error) // looks once
 	metrics   *metrics
 	trigger   chan struct{} // holds at most one: something has changed
 	stopped   chan struct{} // the same: a pod has stopped
@@ -116,7 +117,7 @@ type watcher struct {
 	lacks     string // the last reason why node drains aren't guarded that was logged
 }
 
-func newWatcher(s *step.Session, c Config, look func(context.Context, reconcile.Options) (reconcile.Outcome, error)) *watcher {
+func newWatcher(s *step.Session, c Config, look func(context.Context, reconciler.Options) (reconciler.Outcome, error)) *watcher {
 	return &watcher{c: c, s: s, reconcile: look, metrics: newMetrics(), trigger: make(chan struct{}, 1), stopped: make(chan struct{}, 1)}
 }
 
@@ -265,7 +266,7 @@ func (w *watcher) look(ctx context.Context, again *retrying) time.Duration {
 
 // result is one look.
 type result struct {
-	reconcile.Outcome
+	reconciler.Outcome
 	err        error
 	unprepared bool // the condition UpgradeUnprepared
 }
@@ -273,7 +274,7 @@ type result struct {
 // once looks; a repair of the drift that failed before is left out.
 func (w *watcher) once(ctx context.Context, failed string) (r result) {
 	start := time.Now()
-	r.Outcome, r.err = w.reconcile(ctx, reconcile.Options{Settings: w.c.Settings, Skip: failed, Show: w.show})
+	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{Settings: w.c.Settings, Skip: failed, Show: w.show})
 	if n := w.s.Network; n != nil {
 		r.unprepared = meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
 	}
@@ -298,7 +299,7 @@ func (w *watcher) done(ctx context.Context, again *retrying, r result, next time
 		// No node may answer because the chain has halted for an upgrade.
 		next = again.fail("", urgentPause, time.Now())
 		log.Warn("reconciliation failed", "error", step.Line(r.err), "again", next.String())
-	case r.Ending == reconcile.Failed:
+	case r.Ending == reconciler.Failed:
 		limit := maxPause
 		if urgent(r.Report.Repair) {
 			limit = urgentPause
@@ -306,17 +307,17 @@ func (w *watcher) done(ctx context.Context, again *retrying, r result, next time
 		pause := again.fail(r.Report.Summary(), limit, time.Now())
 		log.Warn(r.Message, "again", pause.String())
 		next = min(pause, reportedPause) // only the repair pauses: no event announces an upgrade's height
-	case r.Ending == reconcile.Reported && urgent(r.Report.Repair) && again.left(time.Now()) > urgentPause:
+	case r.Ending == reconciler.Reported && urgent(r.Report.Repair) && again.left(time.Now()) > urgentPause:
 		again.clear() // the pause is that of another repair, for the same differences
 		w.touch()
-	case r.Ending == reconcile.Busy:
+	case r.Ending == reconciler.Busy:
 		next = min(next, busyPause)
 		log.Debug(r.Message)
-	case r.Ending == reconcile.AsWanted:
+	case r.Ending == reconciler.AsWanted:
 		again.clear()
 		w.shown = ""
 		log.Debug(r.Message)
-	case r.Ending == reconcile.Repaired:
+	case r.Ending == reconciler.Repaired:
 		again.clear()
 		w.touch() // is it as wanted now?
 		log.Info(r.Message)

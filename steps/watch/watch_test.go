@@ -14,7 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/reconcile"
+	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
 )
 
 // seen is one look: when it began, and which drift it had to leave alone.
@@ -25,7 +25,7 @@ type seen struct {
 
 // looks runs the watcher for a time of the test's own clock. Each look takes what answer
 // says, and events tells the watcher of changes.
-func looks(t *testing.T, lasts time.Duration, answer func(n int) (reconcile.Outcome, error), events ...time.Duration) []seen {
+func looks(t *testing.T, lasts time.Duration, answer func(n int) (reconciler.Outcome, error), events ...time.Duration) []seen {
 	t.Helper()
 	var all []seen
 	synctest.Test(t, func(t *testing.T) {
@@ -33,11 +33,11 @@ func looks(t *testing.T, lasts time.Duration, answer func(n int) (reconcile.Outc
 		defer cancel()
 		start := time.Now()
 		w := newWatcher(&step.Session{Log: slog.New(slog.DiscardHandler)}, Config{Debounce: 200 * time.Millisecond, Resync: 20 * time.Second},
-			func(_ context.Context, o reconcile.Options) (reconcile.Outcome, error) {
+			func(_ context.Context, o reconciler.Options) (reconciler.Outcome, error) {
 				all = append(all, seen{time.Since(start), o.Skip})
 				out, err := answer(len(all))
 				if o.Skip != "" && o.Skip == out.Report.Summary() {
-					out.Ending = reconcile.Reported
+					out.Ending = reconciler.Reported
 				}
 				return out, err
 			})
@@ -56,8 +56,8 @@ func times(all []seen) (at []time.Duration) {
 	return at
 }
 
-func always(ending reconcile.Ending) func(int) (reconcile.Outcome, error) {
-	return func(int) (reconcile.Outcome, error) { return reconcile.Outcome{Ending: ending}, nil }
+func always(ending reconciler.Ending) func(int) (reconciler.Outcome, error) {
+	return func(int) (reconciler.Outcome, error) { return reconciler.Outcome{Ending: ending}, nil }
 }
 
 const ms = time.Millisecond
@@ -66,40 +66,40 @@ func TestWhenTheWatcherLooks(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		lasts  time.Duration
-		answer func(int) (reconcile.Outcome, error)
+		answer func(int) (reconciler.Outcome, error)
 		events []time.Duration
 		want   []time.Duration
 	}{
 		"all is as wanted: every so often": {
-			lasts: 50 * time.Second, answer: always(reconcile.AsWanted),
+			lasts: 50 * time.Second, answer: always(reconciler.AsWanted),
 			want: []time.Duration{200 * ms, 20_200 * ms, 40_200 * ms},
 		},
 		"events that come together are one look, and put off the next": {
-			lasts: 25 * time.Second, answer: always(reconcile.AsWanted), events: []time.Duration{5000 * ms, 5050 * ms, 5100 * ms, 5190 * ms},
+			lasts: 25 * time.Second, answer: always(reconciler.AsWanted), events: []time.Duration{5000 * ms, 5050 * ms, 5100 * ms, 5190 * ms},
 			want: []time.Duration{200 * ms, 5200 * ms},
 		},
 		"a run is at work: its end may be missed": {
-			lasts: 12 * time.Second, answer: always(reconcile.Busy),
+			lasts: 12 * time.Second, answer: always(reconciler.Busy),
 			want: []time.Duration{200 * ms, 5200 * ms, 10_200 * ms},
 		},
 		"what is only told may mend itself without an event": {
-			lasts: 25 * time.Second, answer: always(reconcile.Reported),
+			lasts: 25 * time.Second, answer: always(reconciler.Reported),
 			want: []time.Duration{200 * ms, 10_200 * ms, 20_200 * ms},
 		},
 		"a repair is looked at again at once": {
-			lasts: 10 * time.Second, answer: func(n int) (reconcile.Outcome, error) {
-				return reconcile.Outcome{Ending: map[bool]reconcile.Ending{true: reconcile.Repaired, false: reconcile.AsWanted}[n == 1]}, nil
+			lasts: 10 * time.Second, answer: func(n int) (reconciler.Outcome, error) {
+				return reconciler.Outcome{Ending: map[bool]reconciler.Ending{true: reconciler.Repaired, false: reconciler.AsWanted}[n == 1]}, nil
 			},
 			want: []time.Duration{200 * ms, 400 * ms},
 		},
 		"drains that wait are looked at more often": {
-			lasts: 15 * time.Second, answer: func(int) (reconcile.Outcome, error) {
-				return reconcile.Outcome{Ending: reconcile.AsWanted, Waits: time.Unix(1, 0)}, nil
+			lasts: 15 * time.Second, answer: func(int) (reconciler.Outcome, error) {
+				return reconciler.Outcome{Ending: reconciler.AsWanted, Waits: time.Unix(1, 0)}, nil
 			},
 			want: []time.Duration{200 * ms, 10_200 * ms},
 		},
 		"nothing answers: after pauses that double up to ten seconds": {
-			lasts: 31 * time.Second, answer: func(int) (reconcile.Outcome, error) { return reconcile.Outcome{}, errors.New("no route to host") },
+			lasts: 31 * time.Second, answer: func(int) (reconciler.Outcome, error) { return reconciler.Outcome{}, errors.New("no route to host") },
 			want: []time.Duration{200 * ms, 2200 * ms, 6200 * ms, 14_200 * ms, 24_200 * ms},
 		},
 	} {
@@ -110,16 +110,16 @@ func TestWhenTheWatcherLooks(t *testing.T) {
 	}
 }
 
-func failed(subject string) reconcile.Outcome {
-	return reconcile.Outcome{Ending: reconcile.Failed, Report: drift.Report{Differences: []drift.Difference{{Kind: drift.Unstaked, Subject: subject, Found: "has no stake"}}}}
+func failed(subject string) reconciler.Outcome {
+	return reconciler.Outcome{Ending: reconciler.Failed, Report: drift.Report{Differences: []drift.Difference{{Kind: drift.Unstaked, Subject: subject, Found: "has no stake"}}}}
 }
 
 func TestAFailedRepairIsTriedAgainAfterItsPauseOnly(t *testing.T) {
 	t.Parallel()
 	one := failed("validator-4").Report.Summary()
-	all := looks(t, 8*time.Second, func(n int) (reconcile.Outcome, error) {
+	all := looks(t, 8*time.Second, func(n int) (reconciler.Outcome, error) {
 		if n == 2 { // the event changes nothing: the same drift is left out
-			return reconcile.Outcome{Ending: reconcile.Reported}, nil
+			return reconciler.Outcome{Ending: reconciler.Reported}, nil
 		}
 		return failed("validator-4"), nil
 	}, time.Second)
@@ -128,7 +128,7 @@ func TestAFailedRepairIsTriedAgainAfterItsPauseOnly(t *testing.T) {
 
 func TestAnotherDriftDoesntWaitForTheFailedOne(t *testing.T) {
 	t.Parallel()
-	all := looks(t, 4*time.Second, func(n int) (reconcile.Outcome, error) {
+	all := looks(t, 4*time.Second, func(n int) (reconciler.Outcome, error) {
 		if n == 1 {
 			return failed("validator-4"), nil
 		}
@@ -162,7 +162,7 @@ func TestPausesAfterFailuresAreBounded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			all := looks(t, 2*time.Hour, func(int) (reconcile.Outcome, error) {
+			all := looks(t, 2*time.Hour, func(int) (reconciler.Outcome, error) {
 				o := failed("validator-4")
 				o.Report.Repair = &c.repair
 				return o, nil
@@ -176,7 +176,7 @@ func TestPausesAfterFailuresAreBounded(t *testing.T) {
 func TestAnUpgradeDoesNotWaitForThePauseOfAnotherRepair(t *testing.T) {
 	t.Parallel()
 	const due = 40 // the reconciliation that finds the upgrade's height near, during a long pause
-	all := looks(t, time.Hour, func(n int) (reconcile.Outcome, error) {
+	all := looks(t, time.Hour, func(n int) (reconciler.Outcome, error) {
 		o := failed("validator-4")
 		o.Report.Repair = &drift.Repair{Operation: operation.ScaleUp}
 		if n >= due {

@@ -1,4 +1,4 @@
-package reconcile
+package reconciler
 
 import (
 	"cmp"
@@ -14,11 +14,24 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
-	"github.com/rollcall-dev/rollcall/steps/run"
 )
 
+// Decision is an operation that runs without a submitted request.
+type Decision struct {
+	Operation  step.Operation
+	Wanted     int   // validators
+	AfterToken int64 // that of acquire-lock
+	Reason     string
+	Resume     bool // only finishes the work of an interrupted run
+	// ReadyTimeout replaces the default of an upgrade; 0 keeps it.
+	ReadyTimeout time.Duration
+}
+
+// Operate runs the steps of an operation in this process.
+type Operate func(context.Context, *step.Session, Decision) (step.Result, error)
+
 // repair runs the operation that the report has chosen, and waits until it has ended.
-func repair(ctx context.Context, s *step.Session, c Settings, o *Outcome) error {
+func repair(ctx context.Context, s *step.Session, c Settings, operate Operate, o *Outcome) error {
 	r, token := *o.Report.Repair, o.token
 	limit := c.RepairTimeout.At(o.Report.Interval)
 	if r.Operation == operation.Upgrade {
@@ -62,7 +75,7 @@ func repair(ctx context.Context, s *step.Session, c Settings, o *Outcome) error 
 	default:
 		return err
 	}
-	return repairHere(ctx, s, c, token, what, reason, o)
+	return repairHere(ctx, s, c, operate, token, what, reason, o)
 }
 
 // repairWith submits a repair, follows it, and records how it ended in o.
@@ -127,12 +140,12 @@ func afterToken(token int64) string {
 }
 
 // repairHere runs the repair's steps in this process.
-func repairHere(ctx context.Context, s *step.Session, c Settings, token int64, what, reason string, o *Outcome) error {
+func repairHere(ctx context.Context, s *step.Session, c Settings, operate Operate, token int64, what, reason string, o *Outcome) error {
 	s.Event(ctx, network.Normal, "Repairing", what+": running in the reconcile process")
 	r := o.Report.Repair
 	repairing := *s
 	repairing.Common.Repair = true
-	_, err := run.Operate(ctx, &repairing, run.Decision{Operation: step.Operation(r.Operation), Wanted: r.Wanted, AfterToken: token, Reason: reason, Resume: r.Resume, ReadyTimeout: c.ReadyTimeout})
+	_, err := operate(ctx, &repairing, Decision{Operation: step.Operation(r.Operation), Wanted: r.Wanted, AfterToken: token, Reason: reason, Resume: r.Resume, ReadyTimeout: c.ReadyTimeout})
 	switch {
 	case fault.Is(err, fault.LockBusy):
 		o.Ending, o.Message = Busy, "nothing done: another run acquired the lock first: "+step.Line(err)

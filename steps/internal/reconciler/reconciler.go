@@ -1,0 +1,197 @@
+// Package reconciler detects drift and starts its repair, for the steps reconcile and watch.
+package reconciler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/state/lock"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/staking"
+)
+
+// Settings are what the CronJob and the watcher share.
+type Settings struct {
+	Budget        int           `default:"4" desc:"maximum number of validators that one repair may start, stop, stake or unstake; a larger repair is only reported"`
+	RepairTimeout step.Limit    `split_words:"true" default:"200 blocks, at least 30m" desc:"how long to wait for a repair; a workflow continues after this timeout"`
+	InstanceID    string        `split_words:"true" desc:"instance ID of the Argo controller for this namespace; if empty, it is detected from the templates' label and earlier workflows"`
+	ReadyTimeout  time.Duration `split_words:"true" desc:"readyTimeout parameter of a repair; if empty, the template's default is used"`
+	TroubleAfter  time.Duration `split_words:"true" desc:"troubleAfter parameter of a repair; if empty, the template's default is used"`
+	Guard         step.Names    `desc:"comma-separated PodDisruptionBudgets that block evictions while the validator set cannot tolerate one; set by the drain-guard component"`
+}
+
+// Options configure one reconciliation.
+type Options struct {
+	Settings
+	// Show receives the differences before they are repaired.
+	Show func(drift.Report) error
+	// Skip is the summary of a drift whose repair has just failed: it is not tried.
+	Skip string
+}
+
+// Ending is how a reconciliation ended.
+type Ending string
+
+// The endings.
+const (
+	AsWanted Ending = "as-wanted"
+	Busy     Ending = "busy"     // a run is in progress
+	Reported Ending = "reported" // there is drift, and nothing may be or needs to be done
+	Repaired Ending = "repaired"
+	Failed   Ending = "failed" // the repair did not succeed
+)
+
+// Outcome is the result of one reconciliation.
+type Outcome struct {
+	Ending   Ending
+	Report   drift.Report
+	Message  string // one line
+	Workflow string // that repaired; empty for a repair in this process
+	Failure  error  // of the repair
+
+	// Waits is since when node drains have to wait; zero when they may take a validator.
+	Waits time.Time
+	// Unguarded is why node drains are not guarded as they should be.
+	Unguarded error
+
+	found *census.Census // nil without a census
+	token int64          // on which the decision is based
+}
+
+// Once compares the network with its desired state, and repairs it if necessary. Node drains must
+// wait during the repair, and for as long as the set can spare no validator.
+func Once(ctx context.Context, s *step.Session, c Options, operate Operate) (Outcome, error) {
+	o, err := compare(ctx, s, c)
+	repairs := err == nil && o.Ending == ""
+	o.guard(ctx, s, c.Guard, repairs)
+	if repairs {
+		err = repair(ctx, s, c.Settings, operate, &o)
+	}
+	return o, err
+}
+
+// compare compares the network with its desired state, and reports the differences. An outcome
+// without an ending needs a repair.
+func compare(ctx context.Context, s *step.Session, c Options) (o Outcome, err error) {
+	before, err := releaseDeadLock(ctx, s, c, &o)
+	if err != nil {
+		return o, err
+	}
+	if before.Busy() {
+		return busy(before.Line()), nil
+	}
+	if err := s.Read(ctx); err != nil {
+		return o, err
+	}
+	if s.Network, err = s.Steady(ctx); err != nil {
+		return o, err
+	}
+	order, err := s.Workload.Order(ctx)
+	if err != nil {
+		return o, err
+	}
+	wanted, _ := order.First(int(network.Target(s.Network, network.Facts{}))) // too few names are reported as drift
+	s.Order, s.Wanted = order, wanted
+	// Before the census, which then shows their effects. A run that has started is noticed below.
+	if err := staking.LearnOutcomes(ctx, s); err != nil && !fault.Is(err, fault.LockLost) {
+		return o, err
+	}
+	o.found, err = s.Take(ctx, census.Options{Wanted: wanted})
+	if err != nil {
+		return withoutCensus(ctx, s, c, o, before, err)
+	}
+	s.CompareAppHashes(ctx, o.found)
+	upgrades, err := upgrade.Check(ctx, s, o.found)
+	if err != nil {
+		return o, err
+	}
+	// A run that worked meanwhile makes what was read a mixture of two states.
+	after, err := lockStanding(ctx, s, s.Network)
+	if err != nil {
+		return o, err
+	}
+	if after.Busy() || after.Info.Token != before.Info.Token || after.Info.Held != before.Info.Held {
+		return busy(after.Line()), nil
+	}
+	o.Report = drift.Find(s.Network, o.found, drift.Options{Budget: c.Budget, Dead: after.Over, Token: after.Info.Token, Upgrades: upgrades})
+	if err := recordDrift(ctx, s, o.found, o.Report, after.Info.Token); err != nil {
+		if fault.Is(err, fault.LockLost) {
+			return busy("it started during this reconciliation"), nil
+		}
+		return o, err
+	}
+	return toRepair(s, c, o, after)
+}
+
+// releaseDeadLock releases the lock of a run that has ended or stopped renewing it, and returns the
+// lock's state.
+func releaseDeadLock(ctx context.Context, s *step.Session, c Options, o *Outcome) (state lock.Standing, err error) {
+	n, err := s.Store.Get(ctx)
+	if err != nil {
+		return state, err
+	}
+	if state, err = lockStanding(ctx, s, n); err != nil {
+		return state, err
+	}
+	switch {
+	case abandoned(s, n, state):
+		if state.Busy() { // the holder may be alive, and the wait lasts a TTL
+			o.guard(ctx, s, c.Guard, true)
+		}
+		return releaseAbandoned(ctx, s, n, state)
+	case silent(s, state):
+		o.guard(ctx, s, c.Guard, true)
+		return releaseSilent(ctx, s, n, state)
+	}
+	return state, nil
+}
+
+// toRepair reports the differences, and decides whether they are repaired now.
+func toRepair(s *step.Session, c Options, o Outcome, is lock.Standing) (Outcome, error) {
+	r := o.Report
+	if len(r.Differences) == 0 {
+		o.Ending, o.Message = AsWanted, r.Summary()
+		return o, nil
+	}
+	if err := c.Show(r); err != nil {
+		return o, err
+	}
+	switch {
+	case c.Skip != "" && r.Summary() == c.Skip:
+		o.Ending, o.Message = Reported, "the repair has just failed and is retried later: "+r.Summary()
+		return o, nil
+	case r.Repair == nil:
+		o.Ending, o.Message = Reported, fmt.Sprintf("%d differences, none repaired", len(r.Differences))
+		if r.Blocked != "" {
+			o.Message += ": " + r.Blocked
+		}
+		return o, nil
+	}
+	o.token = max(is.Info.Token, s.Network.Status.Token, s.Network.Spec.Token)
+	return o, nil
+}
+
+// withoutCensus records that the nodes do not show the chain's state, and finds the accepted work
+// that must continue regardless.
+func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, is lock.Standing, cause error) (Outcome, error) {
+	if err := recordUnreachable(ctx, s, cause); err != nil {
+		return o, errors.Join(cause, err)
+	}
+	upgrades, err := upgrade.Check(ctx, s, nil)
+	if err != nil {
+		s.Log.Warn("the state of upgrades is unknown", "error", step.Line(err))
+	}
+	var resumes bool
+	if o.Report, resumes = drift.Resume(s.Network, drift.Options{Dead: is.Over, Token: is.Info.Token, Upgrades: upgrades}); !resumes {
+		return o, cause
+	}
+	s.Log.Warn("no census could be taken", "error", step.Line(cause))
+	return toRepair(s, c, o, is)
+}
