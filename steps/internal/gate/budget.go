@@ -28,3 +28,18 @@ func JailBudget(ctx context.Context, s *step.Session, c *census.Census, v *censu
 	s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(v.Ordinal), "error", step.Line(err))
 	return -1, nil
 }
+
+// MayMiss returns how many more blocks a validator may miss before it is jailed; negative when
+// that is unknown.
+func MayMiss(ctx context.Context, s *step.Session, v *census.Validator) int64 {
+	a, ok := s.Adapter.(chain.Jailer)
+	if !ok || v == nil || v.Member == nil {
+		return -1
+	}
+	blocks, err := a.MayMiss(ctx, v.Identity)
+	if err != nil {
+		s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(v.Ordinal), "error", step.Line(err))
+		return -1
+	}
+	return blocks
+}

@@ -2,9 +2,7 @@ package gate
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -124,61 +122,4 @@ func Silent(ctx context.Context, s *step.Session, c *census.Census, address stri
 	}
 	commits, err := s.Recent(ctx, c, c.Commits[len(c.Commits)-1].Height, blocks)
 	return err == nil && len(commits) == blocks && !slices.ContainsFunc(commits, func(k chain.Commit) bool { return k.Voted(address) })
-}
-
-// MayMiss returns how many more blocks a validator may miss before it is jailed; negative when
-// that is unknown.
-func MayMiss(ctx context.Context, s *step.Session, v *census.Validator) int64 {
-	a, ok := s.Adapter.(chain.Jailer)
-	if !ok || v == nil || v.Member == nil {
-		return -1
-	}
-	blocks, err := a.MayMiss(ctx, v.Identity)
-	if err != nil {
-		s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(v.Ordinal), "error", step.Line(err))
-		return -1
-	}
-	return blocks
-}
-
-// CheckJailRisk sets the height at which the chain would jail a restarted validator, and refuses
-// the restart of one that signs and cannot miss the blocks of a restart.
-func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
-	signs := c.Alive(v.Identity.Address)
-	// A pod is ready some blocks before its validator signs.
-	starting := v.Pod != nil && workload.Trouble(v.Pod) == "" && (!workload.Ready(v.Pod) || time.Since(workload.Started(v.Pod)) < g.restartTime())
-	// A synced node may have just recovered, and so may a ready pod that does not respond. A rollback
-	// would then save its validator.
-	synced, _ := c.Synced(&v)
-	recovering := (synced || v.NodeErr != nil && workload.Ready(v.Pod)) && Revertible(t) && !control.Disabled("recovering-deadline")
-	if !signs && !starting && !recovering {
-		return nil // the restart is its only chance, however long it takes
-	}
-	blocks, err := JailBudget(ctx, g.s, c, &v)
-	if err != nil {
-		return err
-	}
-	budget := time.Duration(blocks) * c.Interval
-	grace := plan.Grace(g.s.Network, v.Pod, budget)
-	outage := max(g.restartTime(), grace)
-	if blocks < 0 || !signs && !starting && budget < 2*outage {
-		return nil
-	}
-	need, what := outage, "a restart takes"
-	if Revertible(t) {
-		need, what = 2*outage, "a restart and its rollback take"
-	}
-	if signs && budget < need && !control.Disabled("restart-jail-risk") {
-		hint := "run the command again after the validator has signed more blocks"
-		switch {
-		case grace > g.restartTime():
-			hint = fmt.Sprintf("if the node stops well within its grace period of %s, set spec.safety.restartSeconds to the time of a restart; otherwise %s", grace, hint)
-		case outage == g.slowest:
-			hint = "an earlier restart of this run took that long; find out why, then run the command again"
-		}
-		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Interval), what, need.Round(time.Second)).
-			Hint("%s", hint)
-	}
-	t.JailHeight = c.Height + blocks
-	return refuseBlindTrial(c, v.Ordinal, t, blocks)
 }

@@ -122,21 +122,35 @@ func (g *Gate) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, more
 		return g.Stall(ctx, left, fault.New(fault.TimedOut, "%s is jailed and keeps its new pod: %w", g.Names(left), cause).
 			Hint("reconcile completes the restart once the node is synced; follow it with: kubectl rollcall status"))
 	}
-	if t := g.Pending(left[0]); ChangesKey(t) && Revertible(t) { // a key transition is concluded alone
-		u, err := g.Units(ctx)
-		if err != nil {
-			return err
-		}
-		if g.Strayed(left[0], u.Each[left[0]]) {
-			if err := g.NoteFailure(ctx, left, nil); err != nil {
-				return err
-			}
-			if err := g.RestoreRevision(ctx, left[0]); err != nil {
-				return err
-			}
-			return g.proveOrRevert(ctx, left, nil)
-		}
+	switch restored, err := g.restoreStrayed(ctx, left); {
+	case err != nil:
+		return err
+	case restored:
+		return g.proveOrRevert(ctx, left, nil)
 	}
+	return g.revertOrStall(ctx, left, cause, blameless, more != nil)
+}
+
+// restoreStrayed gives the pod of a key transition its previous revision, if an edit of the template
+// has reached it. Such a transition is alone in its batch.
+func (g *Gate) restoreStrayed(ctx context.Context, failed roster.Ordinals) (restored bool, err error) {
+	ordinal := failed[0]
+	if t := g.Pending(ordinal); !ChangesKey(t) || !Revertible(t) {
+		return false, nil
+	}
+	u, err := g.Units(ctx)
+	if err != nil || !g.Strayed(ordinal, u.Each[ordinal]) {
+		return false, err
+	}
+	if err := g.NoteFailure(ctx, failed, nil); err != nil {
+		return false, err
+	}
+	return true, g.RestoreRevision(ctx, ordinal)
+}
+
+// revertOrStall rolls back the failed restarts that allow it, and stalls the others. blameless is true
+// if their pods only found no Kubernetes node, and halted if the batch began on a halted chain.
+func (g *Gate) revertOrStall(ctx context.Context, left roster.Ordinals, cause error, blameless, halted bool) error {
 	var reverting, changed roster.Ordinals
 	for _, o := range left {
 		t := g.Pending(o)
@@ -163,7 +177,7 @@ func (g *Gate) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, more
 	}
 	if stuck := left.Without(reverting); len(stuck) > 0 && ctx.Err() == nil {
 		remedy := g.remedy(stuck, cause, "the cause")
-		if more != nil {
+		if halted {
 			remedy += "; if the chain is still halted, find the cause with kubectl rollcall doctor, then run: kubectl rollcall recover"
 		}
 		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s did not sign after the restart, which cannot be undone: %w", g.Names(stuck), cause).Hint("%s", remedy))

@@ -25,8 +25,10 @@ func (g *Gate) Strayed(ordinal int, unit workload.Unit) bool {
 	t := g.Pending(ordinal)
 	// An interrupted rollback may have restored the template already.
 	fromTemplate := !unit.Old || unit.Next == t.FromRevision
-	return (ChangesKey(t) || t.Kind == v1alpha1.TransitionResync) && !t.NoRollback && t.FromRevision != "" && unit.Pod != nil && unit.Revision != t.FromRevision && fromTemplate &&
-		plan.Predates(g.s.Network, t.FromRevision, "") == nil && !control.Disabled("stray-revision")
+	keepsRevision := (ChangesKey(t) || t.Kind == v1alpha1.TransitionResync) && t.FromRevision != ""
+	changed := unit.Pod != nil && unit.Revision != t.FromRevision && fromTemplate
+	mayRollBack := !t.NoRollback && plan.Predates(g.s.Network, t.FromRevision, "") == nil
+	return keepsRevision && changed && mayRollBack && !control.Disabled("stray-revision")
 }
 
 // RestoreRevision replaces a strayed pod, which does not sign, with a pod of the revision from

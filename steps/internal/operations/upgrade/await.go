@@ -231,11 +231,10 @@ func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind roster.Ordinals)
 		}
 		switch {
 		case !unit.Asked:
-		case leaving && !w.started, !leaving && w.needs(o, unit) && !w.pending(o) && !f.halted(ctx, o, w.upgrade()):
+		case leaving && !w.started, !leaving && w.belowHeight(ctx, f, o):
 			behind = append(behind, o)
 		case leaving:
-		// A user has run the command again, so the cause may be fixed. The kubelet would wait for minutes.
-		case w.retry && w.pending(o) && w.onTarget(unit) && workload.CrashLooping(unit.Pod) && !f.early(ctx, o, w.upgrade()) && !holdsSignersKey(ctx, w.s, o):
+		case w.retriesCrash(ctx, f, o):
 			w.next.halted = append(w.next.halted, o)
 		case w.needs(o, unit) && holdsSignersKey(ctx, w.s, o):
 			behind, w.withheld = append(behind, o), w.withheld.And(roster.Ordinals{o})
@@ -246,6 +245,19 @@ func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind roster.Ordinals)
 		}
 	}
 	return behind
+}
+
+// belowHeight reports whether a validator needs the new binary, and has not halted for it.
+func (w *waiter) belowHeight(ctx context.Context, f *Facts, ordinal int) bool {
+	return w.needs(ordinal, f.Units.Each[ordinal]) && !w.pending(ordinal) && !f.halted(ctx, ordinal, w.upgrade())
+}
+
+// retriesCrash reports whether an upgraded pod that crashes is replaced again. A user has repeated the
+// command, so the cause may be fixed, and the kubelet would wait for minutes.
+func (w *waiter) retriesCrash(ctx context.Context, f *Facts, ordinal int) bool {
+	unit := f.Units.Each[ordinal]
+	crashes := w.pending(ordinal) && w.onTarget(unit) && workload.CrashLooping(unit.Pod)
+	return w.retry && crashes && !f.early(ctx, ordinal, w.upgrade()) && !holdsSignersKey(ctx, w.s, ordinal)
 }
 
 func (w *waiter) describe(f *Facts, behind roster.Ordinals) (all []string) {
@@ -320,7 +332,7 @@ func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind ro
 	w.next.unproven, w.next.missed = behind, w.describe(f, slices.DeleteFunc(slices.Clone(behind), func(o int) bool { return w.late || !w.owed(o) }))
 	all, hopeful := w.describe(f, behind), false
 	for _, o := range subjects {
-		v, t := c.Get(o), network.Transition(w.s.Network, o)
+		v := c.Get(o)
 		missing := w.proof.Missing(c, o, "", w.record.Height)
 		if v == nil || v.Member == nil {
 			w.unbonded = w.unbonded.And(roster.Ordinals{o})
@@ -338,8 +350,7 @@ func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind ro
 		if w.owed(o) {
 			w.next.missed = append(w.next.missed, all[len(all)-1])
 		}
-		// A migration may take long. A crash, or a signer that is away, needs a user.
-		hopeful = hopeful || w.proof.Trouble(o) == "" && w.owed(o) && (t == nil || w.pending(o))
+		hopeful = hopeful || w.mayBeMigrating(o)
 	}
 	if hopeful {
 		w.rest = time.Time{}
@@ -349,6 +360,13 @@ func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind ro
 	overdue := !hopeful && time.Since(w.rest) >= w.stragglers.Floor && c.Height-w.restAt >= w.stragglers.Blocks
 	w.next.done = len(all) == 0 || overdue || w.late && len(all) == len(behind)
 	return w.next.done, fault.Several(all)
+}
+
+// mayBeMigrating reports whether an unproven validator is worth the full wait. A migration may take
+// long, but a crash or a missing signer needs a user.
+func (w *waiter) mayBeMigrating(ordinal int) bool {
+	otherTransition := network.Transition(w.s.Network, ordinal) != nil && !w.pending(ordinal)
+	return w.proof.Trouble(ordinal) == "" && w.owed(ordinal) && !otherTransition
 }
 
 // owed reports whether the upgrade fails without a validator. One whose key has moved to another

@@ -246,9 +246,9 @@ func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, ha
 	var images, pins roster.Ordinals
 	for _, o := range d.scope {
 		unit := u.Each[o]
-		behind := u.Set == nil && unit.Asked && !halted.Has(o) && (unit.Pod == nil && !d.pending(o) || d.needs(o, unit))
-		outdated := !d.record.Applied || d.retry && halted.Has(o) || plan.Predates(d.s.Network, "", unit.Image) != nil
-		if d.record.Image != "" && unit.Image != d.record.Image && outdated && (!behind || unit.Current != "" && unit.Override == "") {
+		behind := u.Set == nil && !halted.Has(o) && d.awaitsHeight(o, unit)
+		keepsPrevious := unit.Current != "" && unit.Override == "" // even with the image in its template
+		if d.lacksImage(unit, halted.Has(o)) && (!behind || keepsPrevious) {
 			images = append(images, o)
 		}
 		if !behind && unit.Asked && (halted.Has(o) || plan.NextPredates(d.s.Network, unit) != nil) {
@@ -265,6 +265,18 @@ func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, ha
 		return err
 	}
 	return d.s.Workload.Pin(ctx, pins, d.s.Change())
+}
+
+// awaitsHeight reports whether a validator's current or next pod still runs the previous binary.
+func (d *deployment) awaitsHeight(ordinal int, unit workload.Unit) bool {
+	return unit.Asked && (unit.Pod == nil && !d.pending(ordinal) || d.needs(ordinal, unit))
+}
+
+// lacksImage reports whether a template must get the upgrade's image. After the upgrade is applied, a
+// later image stays, unless a user retries the upgrade for a halted node.
+func (d *deployment) lacksImage(unit workload.Unit, halted bool) bool {
+	outdated := !d.record.Applied || d.retry && halted || plan.Predates(d.s.Network, "", unit.Image) != nil
+	return d.record.Image != "" && unit.Image != d.record.Image && outdated
 }
 
 // dropUnasked restores the running revision where the template has a change from before the halt, or

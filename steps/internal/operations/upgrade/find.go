@@ -101,19 +101,7 @@ func find(ctx context.Context, s *step.Session, f *Facts, t Target) (next Next, 
 		asked.Height = 0 // await-height has checked it, and the plan may have moved since; nodes may halt late
 	}
 	if len(n.Status.Upgrades) > 0 {
-		last := n.Status.Upgrades[0]
-		incomplete := Incomplete(n, f.Units)
-		// Reconcile may have been faster than this run.
-		same := t.Image == last.Image && (t.Image != "" || s.Held != nil) && !registered(n, t.Image)
-		if incomplete || same || asked.Height == last.Height {
-			asked.Unfinished, next.begun = chain.Upgrade{Name: last.Name, Height: last.Height}, incomplete || same
-		}
-		if incomplete && s.Common.Resume && (network.UpgradeEntry(n, f.Planned.Name) == nil || Away(f.Planned.Height, f.Head, next.Interval) > Near) {
-			asked.Planned = chain.Upgrade{}
-		}
-		if incomplete && f.Planned.Height == 0 {
-			asked.Head = 0 // the nodes that respond may be behind
-		}
+		next.considerStarted(s, f, t, &asked)
 	}
 	if f.Head == 0 && f.Planned.Height == 0 && asked.Unfinished.Height == 0 {
 		return next, errNoAnswer
@@ -121,6 +109,23 @@ func find(ctx context.Context, s *step.Session, f *Facts, t Target) (next Next, 
 	next.Upgrade, err = asked.Next()
 	next.begun = next.Upgrade == asked.Unfinished && (next.begun || network.UpgradeRecord(n, next.Name) == nil)
 	return next, adviseSignalling(ctx, s, f, err)
+}
+
+// considerStarted makes the newest started upgrade a candidate, if it has work left or the target names it.
+func (n *Next) considerStarted(s *step.Session, f *Facts, t Target, asked *plan.Asked) {
+	last := s.Network.Status.Upgrades[0]
+	incomplete := Incomplete(s.Network, f.Units)
+	// Reconcile may have been faster than this run.
+	same := t.Image == last.Image && (t.Image != "" || s.Held != nil) && !registered(s.Network, t.Image)
+	if incomplete || same || asked.Height == last.Height {
+		asked.Unfinished, n.begun = chain.Upgrade{Name: last.Name, Height: last.Height}, incomplete || same
+	}
+	if incomplete && s.Common.Resume && (network.UpgradeEntry(s.Network, f.Planned.Name) == nil || Away(f.Planned.Height, f.Head, n.Interval) > Near) {
+		asked.Planned = chain.Upgrade{}
+	}
+	if incomplete && f.Planned.Height == 0 {
+		asked.Head = 0 // the nodes that respond may be behind
+	}
 }
 
 // registered reports whether an upgrade that has not started has an entry with the image.

@@ -18,29 +18,9 @@ import (
 // fault that needs a user, because the remedy needs the lock. A node that runs and does not respond
 // yet is starting: it executes the upgrade's block, with all migrations, before it opens its RPC port.
 func (w *waiter) whileHalted(ctx context.Context, f *Facts, subjects roster.Ordinals, reconnecting bool) (waiting string) {
-	var starting, crashing roster.Ordinals
-	var troubles []string
-	for _, o := range subjects {
-		pod := f.Units.Each[o].Pod
-		if pod == nil || pod.DeletionTimestamp != nil {
-			starting = append(starting, o)
-			continue
-		}
-		_, responds := f.Nodes[o]
-		trouble := w.proof.Trouble(o)
-		switch {
-		case trouble != "" && workload.LastExit(pod) != nil:
-			crashing = append(crashing, o)
-			w.doubleSignCheck = w.doubleSignCheck || hazard.DoubleSignPanic(trouble)
-		case !responds:
-			starting = append(starting, o)
-		}
-		if trouble != "" {
-			troubles = append(troubles, trouble)
-		}
-	}
+	starting, crashing, troubles := w.classifyPods(f, subjects)
 	waiting = cmp.Or(fault.Several(troubles), fmt.Sprintf("a block above height %d", w.record.Height))
-	if hopeless := len(crashing) > 0 && 3*len(crashing) >= len(subjects); !hopeless && (len(starting) > 0 || reconnecting) {
+	if quorumCrashes := len(crashing) > 0 && 3*len(crashing) >= len(subjects); !quorumCrashes && (len(starting) > 0 || reconnecting) {
 		if w.stuck = (time.Time{}); len(troubles) == 0 && len(starting) > 0 {
 			return fault.Several(f.Units.Order.Names(starting)) + " to start and to run the migrations"
 		}
@@ -64,4 +44,28 @@ func (w *waiter) whileHalted(ctx context.Context, f *Facts, subjects roster.Ordi
 	w.doubleSignCheck = w.doubleSignCheck || d.Cause == census.CauseDoubleSignCheck
 	w.failure = fault.New(fault.TimedOut, "the chain did not resume: %s", fault.Several(append([]string{d.Message}, troubles...)))
 	return waiting
+}
+
+// classifyPods returns the validators that are starting, those that crash, and the troubles of their pods.
+func (w *waiter) classifyPods(f *Facts, subjects roster.Ordinals) (starting, crashing roster.Ordinals, troubles []string) {
+	for _, o := range subjects {
+		pod := f.Units.Each[o].Pod
+		if pod == nil || pod.DeletionTimestamp != nil {
+			starting = append(starting, o)
+			continue
+		}
+		_, responds := f.Nodes[o]
+		trouble := w.proof.Trouble(o)
+		switch {
+		case trouble != "" && workload.LastExit(pod) != nil:
+			crashing = append(crashing, o)
+			w.doubleSignCheck = w.doubleSignCheck || hazard.DoubleSignPanic(trouble)
+		case !responds:
+			starting = append(starting, o)
+		}
+		if trouble != "" {
+			troubles = append(troubles, trouble)
+		}
+	}
+	return starting, crashing, troubles
 }

@@ -78,7 +78,7 @@ func mayDowngrade(record v1alpha1.UpgradeStatus, u *workload.Units, ordinal int,
 func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, actionable bool) {
 	n := f.s.Network
 	record, stalled := n.Status.Upgrades[0], false
-	u, entry := chain.Upgrade{Name: record.Name, Height: record.Height}, network.UpgradeEntry(n, record.Name)
+	entry := network.UpgradeEntry(n, record.Name)
 	for _, o := range transitions(n) {
 		t := network.Transition(n, o)
 		if t.Stalled == "" || c != nil && plan.Unblocked(c, o, t) || entry != nil && entry.Image != record.Image {
@@ -90,29 +90,43 @@ func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, a
 		return "no upgraded validator has signed a block yet", true
 	}
 	for _, o := range f.Units.Asked() {
-		unit, title := f.Units.Each[o], f.Units.Order.Title(o)
-		t := network.Transition(n, o)
-		switch {
-		case t != nil && t.Kind == v1alpha1.TransitionUpgrade: // stalled
-		case plan.PodPredates(n, unit) != nil && holdsSignersKey(ctx, f.s, o):
-			what = title + " is not restarted while its Secret holds the private key of its remote signer"
-		case plan.PodPredates(n, unit) != nil && f.halted(ctx, o, u):
-			if what = title + " has halted with the previous binary"; fixable(n, record, unit) {
-				return what, true
-			}
-			what += ", and its pod template still has that binary"
-		case unit.Pod != nil && f.early(ctx, o, u) && slices.Contains(record.PreviousRevisions, unit.Current):
-			if what = title + " has the new binary below the height"; mayDowngrade(record, f.Units, o, c == nil || c.Halted() || len(c.Observers()) == 0) {
-				return what, true
-			}
-			what += fmt.Sprintf(", and needs a snapshot from above height %d", record.Height)
-		case plan.NextPredates(n, unit) != nil && (f.Units.Set != nil || plan.PodPredates(n, unit) == nil):
-			if what = "a lost pod of StatefulSet " + f.Units.Order.StatefulSet(o) + " would get the previous binary"; fixable(n, record, unit) {
-				return what, true
-			}
-		case plan.PodPredates(n, unit) != nil && what == "":
-			what = fmt.Sprintf("%s keeps the previous binary until its node reaches height %d", title, record.Height)
+		if what, actionable = f.remainingOf(ctx, c, o, what); actionable {
+			return what, true
 		}
 	}
 	return what, false
 }
+
+// remainingOf is Remaining for one validator. It returns what unchanged if it finds nothing more urgent.
+func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what string) (_ string, actionable bool) {
+	n := f.s.Network
+	record := n.Status.Upgrades[0]
+	u := chain.Upgrade{Name: record.Name, Height: record.Height}
+	unit, title := f.Units.Each[o], f.Units.Order.Title(o)
+	t := network.Transition(n, o)
+	switch {
+	case t != nil && t.Kind == v1alpha1.TransitionUpgrade: // stalled
+	case plan.PodPredates(n, unit) != nil && holdsSignersKey(ctx, f.s, o):
+		what = title + " is not restarted while its Secret holds the private key of its remote signer"
+	case plan.PodPredates(n, unit) != nil && f.halted(ctx, o, u):
+		if what = title + " has halted with the previous binary"; fixable(n, record, unit) {
+			return what, true
+		}
+		what += ", and its pod template still has that binary"
+	case unit.Pod != nil && f.early(ctx, o, u) && slices.Contains(record.PreviousRevisions, unit.Current):
+		if what = title + " has the new binary below the height"; mayDowngrade(record, f.Units, o, getsNoBlocks(c)) {
+			return what, true
+		}
+		what += fmt.Sprintf(", and needs a snapshot from above height %d", record.Height)
+	case plan.NextPredates(n, unit) != nil && (f.Units.Set != nil || plan.PodPredates(n, unit) == nil):
+		if what = "a lost pod of StatefulSet " + f.Units.Order.StatefulSet(o) + " would get the previous binary"; fixable(n, record, unit) {
+			return what, true
+		}
+	case plan.PodPredates(n, unit) != nil && what == "":
+		what = fmt.Sprintf("%s keeps the previous binary until its node reaches height %d", title, record.Height)
+	}
+	return what, false
+}
+
+// getsNoBlocks reports whether none of the network's nodes is known to follow a running chain.
+func getsNoBlocks(c *census.Census) bool { return c == nil || c.Halted() || len(c.Observers()) == 0 }

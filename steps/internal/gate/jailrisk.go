@@ -1,0 +1,65 @@
+package gate
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+)
+
+// CheckJailRisk sets the height at which the chain would jail a restarted validator, and refuses
+// the restart of one that signs and cannot miss the blocks of a restart.
+func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
+	signs, starting := c.Alive(v.Identity.Address), isStarting(v.Pod, g.restartTime())
+	recovering := mayHaveRecovered(c, v) && Revertible(t) && !control.Disabled("recovering-deadline")
+	if !signs && !starting && !recovering {
+		return nil // the restart is its only chance, however long it takes
+	}
+	blocks, err := JailBudget(ctx, g.s, c, &v)
+	if err != nil {
+		return err
+	}
+	budget := time.Duration(blocks) * c.Interval
+	grace := plan.Grace(g.s.Network, v.Pod, budget)
+	outage := max(g.restartTime(), grace)
+	if blocks < 0 || !signs && !starting && budget < 2*outage {
+		return nil
+	}
+	need, what := outage, "a restart takes"
+	if Revertible(t) {
+		need, what = 2*outage, "a restart and its rollback take"
+	}
+	if signs && budget < need && !control.Disabled("restart-jail-risk") {
+		hint := "run the command again after the validator has signed more blocks"
+		switch {
+		case grace > g.restartTime():
+			hint = fmt.Sprintf("if the node stops well within its grace period of %s, set spec.safety.restartSeconds to the time of a restart; otherwise %s", grace, hint)
+		case outage == g.slowest:
+			hint = "an earlier restart of this run took that long; find out why, then run the command again"
+		}
+		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Interval), what, need.Round(time.Second)).
+			Hint("%s", hint)
+	}
+	t.JailHeight = c.Height + blocks
+	return refuseBlindTrial(c, v.Ordinal, t, blocks)
+}
+
+// isStarting reports whether a pod's validator may be about to sign. A pod is ready some blocks before that.
+func isStarting(p *corev1.Pod, restartTime time.Duration) bool {
+	return p != nil && workload.Trouble(p) == "" && (!workload.Ready(p) || time.Since(workload.Started(p)) < restartTime)
+}
+
+// mayHaveRecovered reports whether a silent validator's node is synced, or its pod is ready although
+// the node does not respond. A rollback could then save the validator.
+func mayHaveRecovered(c *census.Census, v census.Validator) bool {
+	synced, _ := c.Synced(&v)
+	return synced || v.NodeErr != nil && workload.Ready(v.Pod)
+}
