@@ -15,12 +15,14 @@ linters:
     - bodyclose      # every HTTP answer is closed
     - contextcheck   # a context that came in is the one that goes on
     - copyloopvar
+    - depguard       # imports point one way
     - dupword        # the the
     - durationcheck  # time.Second * time.Second
     - errcheck
     - errorlint      # errors.Is and As, %w
     - forcetypeassert
     - gocritic
+    - gocyclo
     - govet
     - ineffassign
     - intrange
@@ -40,6 +42,82 @@ linters:
     - usetesting     # t.Context, t.TempDir
     - wastedassign
   settings:
+    depguard:
+      # The layers of docs/development/source-layout.md. Each rule keeps the lower layers from
+      # importing one layer. A new package under internal is in the lowest layer until it is listed.
+      rules:
+        api:
+          files: ["${config-path}/api/**", "!$test"]
+          deny:
+            - {pkg: github.com/rollcall-dev/rollcall/internal/, desc: the API has no dependencies}
+        chain:
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{chain,roster,kube,census,state,plan,step,adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          deny:
+            - {pkg: github.com/rollcall-dev/rollcall/internal/chain, desc: a higher layer}
+        roster:
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{roster,kube,census,state,plan,step,adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          deny:
+            - {pkg: github.com/rollcall-dev/rollcall/internal/roster, desc: a higher layer}
+        kube:
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{kube,census,state,plan,step,adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          deny:
+            - {pkg: github.com/rollcall-dev/rollcall/internal/kube, desc: a higher layer}
+        census:
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{census,state,plan,step,adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          deny:
+            - {pkg: github.com/rollcall-dev/rollcall/internal/census, desc: a higher layer}
+        state:
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{state,plan,step,adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          deny:
+            - {pkg: github.com/rollcall-dev/rollcall/internal/state, desc: a higher layer}
+        plan:
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{plan,step,adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          deny:
+            - {pkg: github.com/rollcall-dev/rollcall/internal/plan, desc: a higher layer}
+        step:
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{step,adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          deny:
+            - {pkg: github.com/rollcall-dev/rollcall/internal/step, desc: a higher layer}
+        services:
+          files: ["${config-path}/internal/**", "!${config-path}/internal/{adopt,board,bootstrap,rbac,runs}/**", "!$test"]
+          deny:
+            - {pkg: github.com/rollcall-dev/rollcall/internal/adopt, desc: a higher layer}
+            - {pkg: github.com/rollcall-dev/rollcall/internal/board, desc: a higher layer}
+            - {pkg: github.com/rollcall-dev/rollcall/internal/bootstrap, desc: a higher layer}
+            - {pkg: github.com/rollcall-dev/rollcall/internal/rbac, desc: a higher layer}
+            - {pkg: github.com/rollcall-dev/rollcall/internal/runs, desc: a higher layer}
+        pending:
+          files: ["${config-path}/steps/internal/**", "!${config-path}/steps/internal/{pending,planning,operations,reconciler}/**", "!$test"]
+          deny:
+            - {pkg: github.com/rollcall-dev/rollcall/steps/internal/pending, desc: a higher layer}
+            - {pkg: github.com/rollcall-dev/rollcall/steps/internal/planning, desc: a higher layer}
+        operations:
+          files: ["${config-path}/steps/internal/**", "!${config-path}/steps/internal/{operations,reconciler}/**", "!$test"]
+          deny:
+            - {pkg: github.com/rollcall-dev/rollcall/steps/internal/operations, desc: the shared packages know no operation}
+        reconciler:
+          files: ["${config-path}/steps/internal/**", "!$test"]
+          deny:
+            - {pkg: github.com/rollcall-dev/rollcall/steps/internal/reconciler, desc: a higher layer}
+            - {pkg: github.com/rollcall-dev/rollcall/steps/run, desc: a higher layer}
+        steps:
+          files: ["${config-path}/{api,internal}/**", "!$test"]
+          deny:
+            - {pkg: github.com/rollcall-dev/rollcall/steps, desc: a higher layer}
+        steps-are-not-libraries:
+          list-mode: lax
+          files: ["${config-path}/steps/*/**", "!${config-path}/steps/run/**", "!$test"]
+          allow:
+            - github.com/rollcall-dev/rollcall/steps/internal/
+            - github.com/rollcall-dev/rollcall/steps/run$
+          deny:
+            - {pkg: github.com/rollcall-dev/rollcall/steps/, desc: move shared code to steps/internal}
+        commands:
+          files: ["${config-path}/{api,internal,steps}/**", "!$test"]
+          deny:
+            - {pkg: github.com/rollcall-dev/rollcall/cmd/, desc: a higher layer}
+    gocyclo:
+      min-complexity: 20
     errcheck:
       check-type-assertions: false
       exclude-functions:
@@ -105,6 +183,30 @@ linters:
       # missing() gets its pairs from the lines right above.
       - path: internal/chain/comet/parse\.go
         linters: [forcetypeassert]
+      # A test is a list of cases, whose length is no complexity.
+      - path: _test\.go
+        linters: [gocyclo]
+      # Functions that are above the limit. Split one when you change it, and add none.
+      - {linters: [gocyclo], path: internal/bootstrap/devnet/devnet\.go, text: '[`.]Complete`'}
+      - {linters: [gocyclo], path: internal/bootstrap/node/node\.go, text: '[`.]start`'}
+      - {linters: [gocyclo], path: internal/bootstrap/node/verification\.go, text: '[`.]observe`'}
+      - {linters: [gocyclo], path: internal/census/consensus\.go, text: '[`.]testify`'}
+      - {linters: [gocyclo], path: internal/chain/cosmos/plan\.go, text: '[`.]planUnstake`'}
+      - {linters: [gocyclo], path: internal/chain/exec/run\.go, text: '[`.]call`'}
+      - {linters: [gocyclo], path: internal/chain/pocket/standin/standin\.go, text: '[`.]serve`'}
+      - {linters: [gocyclo], path: internal/plan/roll\.go, text: '[`.]NextRestart`'}
+      - {linters: [gocyclo], path: internal/plan/upgrade\.go, text: '[`.]MakeUpgrade`'}
+      - {linters: [gocyclo], path: internal/state/lock/acquire\.go, text: '[`.]take`'}
+      - {linters: [gocyclo], path: internal/state/network/copies\.go, text: '[`.]write`'}
+      - {linters: [gocyclo], path: internal/step/wait\.go, text: '[`.]wait`'}
+      - {linters: [gocyclo], path: steps/makegenesis/maker\.go, text: '[`.]create`'}
+      - {linters: [gocyclo], path: steps/restorestate/restorestate\.go, text: '[`.]Restore`'}
+      - {linters: [gocyclo], path: steps/verifyconsensus/verifyconsensus\.go, text: '[`.]verify`'}
+      - {linters: [gocyclo], path: test/history/generate\.go, text: '[`.]Generate`'}
+      - {linters: [gocyclo], path: test/sim/blame\.go, text: '[`.]blameStart`'}
+      - {linters: [gocyclo], path: test/sim/chainmodel/tx\.go, text: '[`.]check`'}
+      - {linters: [gocyclo], path: test/sim/resync\.go, text: '[`.]replaceData`'}
+      - {linters: [gocyclo], path: test/sim/user\.go, text: '[`.]edit`'}
 formatters:
   enable: [gofmt]
 issues:
