@@ -3,10 +3,10 @@ package census
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
@@ -96,11 +96,10 @@ func (r nodeReport) state() NodeState {
 	return s
 }
 
-// Messages of the Cosmos SDK and CometBFT. Loggers may escape the quotes.
-var (
-	upgradeNeeded = regexp.MustCompile(`UPGRADE \\*"([^"\\]{1,253})\\*" NEEDED at|upgrade handler is missing for (\S{1,253})`)
-	haltReached   = regexp.MustCompile(`halt(?:ing node)? per configuration`)
-)
+// missedUpgrade returns the upgrade whose binary a node lacks according to its log; empty if none.
+func missedUpgrade(log string) string {
+	return nodelog.Last(log, nodelog.UpgradeNeeded, nodelog.BinaryTooOld).Upgrade
+}
 
 // problem returns why a node cannot vote for the next block; no cause if it seems able to.
 // responding is how many nodes of the network respond.
@@ -128,21 +127,21 @@ func (r nodeReport) problem(responding int) (cause Cause, detail string) {
 
 // symptom returns the cause that a node's state or log shows; no cause if they show none.
 func (r nodeReport) symptom() (cause Cause, detail string) {
-	upgrade := upgradeNeeded.FindStringSubmatch(r.log)
+	upgrade := missedUpgrade(r.log)
 	switch {
-	case r.node == nil && hazard.DoubleSignPanic(r.log):
+	case r.node == nil && nodelog.DoubleSignPanic(r.log):
 		return CauseDoubleSignCheck, ""
 	case r.unexecuted() && r.planned.Height == r.node.Height:
 		return CauseMissedUpgrade, r.planned.Name
-	case upgrade != nil:
-		return CauseMissedUpgrade, upgrade[1] + upgrade[2]
-	case haltReached.MatchString(r.log):
+	case upgrade != "":
+		return CauseMissedUpgrade, upgrade
+	case nodelog.Last(r.log, nodelog.HaltReached).Kind != nodelog.None:
 		return CauseHaltHeight, ""
-	case r.divergence != "", reportsWrongAppHash(r.log):
+	case r.divergence != "", nodelog.WrongAppHash(r.log):
 		return CauseAppHash, r.divergence
 	case r.unexecuted():
 		return CauseBinaryFails, fmt.Sprintf("block %d is stored but not executed", r.node.Height)
-	case strings.Contains(r.log, "CONSENSUS FAILURE"):
+	case nodelog.ConsensusFailed(r.log):
 		return CauseBinaryFails, cmp.Or(workload.Trouble(r.pod), "the log reports CONSENSUS FAILURE")
 	}
 	return "", ""

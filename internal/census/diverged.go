@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -32,15 +32,10 @@ func (t *Taker) CompareAppHashes(ctx context.Context, c *Census) {
 	for i := range c.Validators {
 		v := &c.Validators[i]
 		v.Divergence = found[v.Ordinal]
-		if exit := workload.LastExit(v.Pod); v.NodeErr != nil && exit != nil && reportsWrongAppHash(exit.Message) {
+		if exit := workload.LastExit(v.Pod); v.NodeErr != nil && exit != nil && nodelog.WrongAppHash(exit.Message) {
 			v.Divergence = "the node has exited because its app hash differs from the chain's"
 		}
 	}
-}
-
-// reportsWrongAppHash finds CometBFT's messages from block validation and from the replay at startup.
-func reportsWrongAppHash(log string) bool {
-	return strings.Contains(log, "wrong Block.Header.AppHash") || strings.Contains(log, "AppHash does not match AppHash after replay")
 }
 
 // inspect returns the inspections of the nodes that respond.

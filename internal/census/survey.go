@@ -5,12 +5,12 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -78,10 +78,8 @@ func (r *nodeReport) readLogs(tail string, now time.Time) {
 		return
 	}
 	// Cosmovisor starts the new binary in the same container, so the log still has the halt.
-	migration := strings.LastIndex(tail, "applying upgrade")
-	if migration >= 0 {
-		r.log = tail[migration:]
-	}
+	var migrating bool
+	r.log, migrating = nodelog.SinceMigration(tail)
 	since, runs := runningSince(r.pod)
 	exit := workload.LastExit(r.pod)
 	if r.starting = runs; exit == nil {
@@ -89,7 +87,7 @@ func (r *nodeReport) readLogs(tail string, now time.Time) {
 	}
 	// A container in a crash loop also runs for a while, but no longer than the last time.
 	outlasts := now.Sub(since) > exit.FinishedAt.Sub(exit.StartedAt.Time)+startMargin
-	if r.starting = runs && (outlasts || migration >= 0 && upgradeNeeded.MatchString(exit.Message)); !r.starting {
+	if r.starting = runs && (outlasts || migrating && missedUpgrade(exit.Message) != ""); !r.starting {
 		r.log = exit.Message + "\n" + r.log
 	}
 }

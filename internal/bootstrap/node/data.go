@@ -103,7 +103,7 @@ func (d supplier) replace(ctx context.Context, r nodeapi.Resync, keepAs string) 
 // backends returns the database backends that the node's settings specify; none if an argument or a
 // variable may override them.
 func (d supplier) backends(ctx context.Context) (join.Backends, error) {
-	if overrides := strings.ToLower(strings.Join(slices.Concat(d.c.Start, os.Environ()), " ")); containsAny(overrides, []string{"db_backend", "db-backend"}) {
+	if overrides := strings.ToLower(strings.Join(slices.Concat(d.c.Start, os.Environ()), " ")); strings.Contains(overrides, "db_backend") || strings.Contains(overrides, "db-backend") {
 		return join.Backends{}, nil
 	}
 	if err := d.c.makeDefaults(ctx, d.program, d.peers.chainID, nil); err != nil {

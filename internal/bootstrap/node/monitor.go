@@ -3,8 +3,6 @@ package node
 import (
 	"context"
 	"log/slog"
-	"regexp"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
 	chains "github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -68,7 +67,7 @@ func (m *monitor) run(ctx context.Context, stop func()) {
 		if n, err := client.Status(ctx, m.rpc); err == nil {
 			s.own = &n
 			switch {
-			case seen.kind == causeNone && !seen.migrating:
+			case seen.kind == nodelog.None && !seen.migrating:
 			case symptomsAt == 0:
 				symptomsAt = n.Height
 			case n.Height > symptomsAt+1:
@@ -117,7 +116,7 @@ func (m *monitor) checkData(ctx context.Context, s sample, seen symptoms) error 
 // outdated returns why a node that has failed or stalled at a height needs a state sync; nil if it
 // does not. The data of a node on a live network is replaced only on request.
 func (m *monitor) outdated(ctx context.Context, height int64, seen symptoms) *outdatedError {
-	if m.trial.c.Join.ChainID != "" || seen.migrating || seen.kind == causeHalt || seen.kind == causeSigner {
+	if m.trial.c.Join.ChainID != "" || seen.migrating || seen.kind == nodelog.HaltReached || seen.kind == nodelog.SignerMissing {
 		return nil
 	}
 	return m.peers.history(ctx).outdates(height)
@@ -141,7 +140,7 @@ func (m *monitor) outdatedAfter(ctx context.Context, e exit) *outdatedError {
 
 // planned reports whether the daemon has halted at the height that the pod specifies.
 func (m *monitor) planned(seen symptoms) bool {
-	return seen.kind == causeHalt && m.trial.c.HaltHeight > 0
+	return seen.kind == nodelog.HaltReached && m.trial.c.HaltHeight > 0
 }
 
 // noteHalt records a planned halt for siblings that start later.
@@ -225,22 +224,17 @@ func (m *monitor) healthy() bool {
 	return m.proven && own != nil && !own.CatchingUp && m.head-own.Height <= syncedLag
 }
 
-var haltHeight = regexp.MustCompile(`halt per configuration height (\d+)`)
-
 // unrelated reports whether a failure has a known cause other than the settings. The caller
 // holds mu.
 func (m *monitor) unrelated(seen symptoms) bool {
 	if m.planned(seen) {
 		return true
 	}
-	if seen.kind == causeHalt { // a halt is intended unless the chain has continued
-		var height int64
-		if match := haltHeight.FindStringSubmatch(seen.cause); match != nil {
-			height, _ = strconv.ParseInt(match[1], 10, 64)
-		}
-		return m.head <= max(height, m.progress.height)+syncedLag || height == 0 && m.progress.height == 0
+	if seen.kind == nodelog.HaltReached { // a halt is intended unless the chain has continued
+		return m.head <= max(seen.height, m.progress.height)+syncedLag || seen.height == 0 && m.progress.height == 0
 	}
-	return seen.kind == causeUpgrade || seen.kind == causeWrongBinary || seen.kind == causeSigner && m.remote
+	wrongBinary := seen.kind == nodelog.BinaryTooOld || seen.kind == nodelog.BinaryTooNew
+	return seen.kind == nodelog.UpgradeNeeded || wrongBinary || seen.kind == nodelog.SignerMissing && m.remote
 }
 
 // verdict returns the failure that counts against the settings after the daemon has exited;
@@ -260,7 +254,7 @@ func (m *monitor) verdict(e exit) string {
 // unready returns why a node that answers RPC is not ready; empty if it is. A node that has
 // halted for an upgrade stays ready until its peers continue, so that Services still reach it.
 func (m *monitor) unready() string {
-	if seen := m.output.symptoms(); seen.consensusFailed && seen.kind != causeUpgrade && !m.planned(seen) {
+	if seen := m.output.symptoms(); seen.consensusFailed && seen.kind != nodelog.UpgradeNeeded && !m.planned(seen) {
 		return "consensus has failed: " + seen.cause
 	}
 	if m.unverified.Load() {

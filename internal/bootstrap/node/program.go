@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -160,7 +161,7 @@ func supervise(ctx context.Context, program string, args []string, out *output) 
 	e.code, e.signaled, e.cause = cmd.ProcessState.ExitCode(), forwarded.Load(), out.symptoms().explain()
 	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		e.code, e.signaled = 128+int(status.Signal()), e.signaled || status.Signal() == syscall.SIGKILL
-		if out.symptoms().kind == causeNone {
+		if out.symptoms().kind == nodelog.None {
 			e.cause = "signal: " + status.Signal().String()
 		}
 	}

@@ -2,34 +2,13 @@ package node
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
-
-// syncEvents are what CometBFT has logged about a state sync. Its RPC shows only height 0.
-type syncEvents struct {
-	searching bool // it has accepted no snapshot since it last began to search
-	offered   bool // a peer has offered a snapshot
-	chunks    int  // applied of the accepted snapshot
-}
-
-func (e *syncEvents) scan(line string) {
-	switch {
-	case !strings.Contains(line, "napshot"):
-	case strings.Contains(line, "Discovering snapshots"):
-		e.searching, e.chunks = true, 0
-	case strings.Contains(line, "Discovered new snapshot"):
-		e.offered = true
-	case strings.Contains(line, "Snapshot accepted"):
-		e.searching = false
-	case strings.Contains(line, "Applied snapshot chunk"):
-		e.searching, e.chunks = false, e.chunks+1
-	}
-}
 
 // stateSync follows a chain binary that restores a peer's snapshot.
 type stateSync struct {
@@ -47,26 +26,26 @@ func (y *stateSync) observe(s sample, seen symptoms, name string) (done bool, er
 	if s.own != nil && s.own.Height > 0 {
 		return true, y.volume.Synced()
 	}
-	if seen.kind == causeStateSync {
+	if seen.kind == nodelog.StateSyncFailure {
 		hint := "the next start deletes the partial data and tries again"
 		if y.volume.Revertible() {
 			hint = "use an archive: kubectl rollcall resync " + name + " --snapshot URL"
 		}
 		return false, fault.New(fault.Transient, "%s", seen.cause).Hint("%s", hint)
 	}
-	detail := fmt.Sprintf("restoring a snapshot: %d chunks applied", seen.sync.chunks)
+	detail := fmt.Sprintf("restoring a snapshot: %d chunks applied", seen.sync.Chunks)
 	switch {
-	case !seen.sync.searching:
+	case !seen.sync.Searching:
 		y.searchingSince = time.Time{}
 	case y.searchingSince.IsZero():
 		y.searchingSince = s.at
 	}
-	if seen.sync.searching || seen.sync == (syncEvents{}) {
+	if seen.sync.Searching || seen.sync == (nodelog.StateSync{}) {
 		detail = "waiting for a peer to offer a snapshot"
 	}
-	if seen.sync.searching && s.at.Sub(y.searchingSince) > y.patience {
+	if seen.sync.Searching && s.at.Sub(y.searchingSince) > y.patience {
 		what := "a state sync snapshot"
-		if seen.sync.offered {
+		if seen.sync.Offered {
 			what += " that this node can verify and restore"
 		}
 		return false, fault.New(fault.Transient, "no peer has offered %s within %s", what, y.patience).

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
@@ -75,7 +76,7 @@ func (y *verification) report(now time.Time, requested func() bool) {
 
 // blamesData reports whether chain data can be the cause of a failure with these symptoms.
 func blamesData(seen symptoms) bool {
-	return seen.kind != causeSigner && seen.kind != causeHalt && seen.kind != causeUpgrade
+	return seen.kind != nodelog.SignerMissing && seen.kind != nodelog.HaltReached && seen.kind != nodelog.UpgradeNeeded
 }
 
 // verifyData passes a sample to the verification, and deletes the previous data after the proof.

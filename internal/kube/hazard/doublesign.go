@@ -14,13 +14,8 @@ var doubleSignSetting = regexp.MustCompile(`(?i)double[_-]sign[_-]check[_-]heigh
 
 const doubleSignEffect = "a validator that restarts while the chain is halted then finds its own signature and cannot start"
 
-// DoubleSignAdvice is the fix for a node whose log shows the DoubleSignPanic.
+// DoubleSignAdvice is the fix for a node whose log shows nodelog.DoubleSignPanic.
 const DoubleSignAdvice = "remove consensus.double_sign_check_height from the nodes' settings"
-
-// DoubleSignPanic reports whether a node's log shows that double_sign_check_height has stopped it.
-func DoubleSignPanic(log string) bool {
-	return strings.Contains(log, "found signature from the same key")
-}
 
 // doubleSignCheck reports CometBFT's consensus.double_sign_check_height. CometBFT searches that
 // many of the latest commits for the node's key, and a halted chain has no newer commits.

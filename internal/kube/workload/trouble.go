@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -14,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 
-	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
@@ -93,7 +92,7 @@ func container(c corev1.ContainerStatus) (reason, why string, outlook Outlook) {
 	}
 	why = w.Message
 	if t := c.LastTerminationState.Terminated; t != nil && t.Message != "" {
-		why = crashCause(t.Message)
+		why = nodelog.CrashCause(t.Message)
 	}
 	switch w.Reason {
 	case "", "ContainerCreating", "PodInitializing":
@@ -119,54 +118,6 @@ func container(c corev1.ContainerStatus) (reason, why string, outlook Outlook) {
 		return w.Reason, why, Passing
 	}
 	return w.Reason, why, Lasting
-}
-
-var (
-	terminalColor = regexp.MustCompile(`\x1b\[[0-9;]*m`)
-	// fatalLines find the cause of a crash wherever it is in the log, the most specific first.
-	fatalLines = []*regexp.Regexp{
-		regexp.MustCompile(`BINARY UPDATED BEFORE TRIGGER.*|UPGRADE \\?".*" NEEDED.*`),
-		regexp.MustCompile(`(?m)^(panic|fatal error): .*`),
-		regexp.MustCompile(`CONSENSUS FAILURE.*`),
-	}
-	// routineLine matches what is never a cause: usage text, stack frames and informational logs.
-	routineLine = regexp.MustCompile(`^\s|^$|^(Usage|Flags|Global Flags|Aliases):$|^goroutine \d|^created by |^[\w./@*()\[\]-]+\(.*\)$|\b(INF|DBG)\b|^[ID]\[|(?i:"level":"(info|debug)")`)
-)
-
-// maxCause is the longest cause of a crash, in bytes: it must fit into a step's termination message.
-const maxCause = 400
-
-// crashCause returns the line of a container's termination message that names why it exited. With
-// the policy FallbackToLogsOnError that message is the end of the log, and mostly noise.
-func crashCause(message string) string {
-	message = strings.TrimSpace(terminalColor.ReplaceAllString(message, ""))
-	lines := strings.Split(message, "\n")
-	if len(lines) == 1 && len(message) <= maxCause {
-		return message
-	}
-	for _, fatal := range fatalLines {
-		if found := fatal.FindString(message); found != "" {
-			return fault.Clip(unquoteRest(found), maxCause)
-		}
-	}
-	for _, line := range slices.Backward(lines) {
-		if !routineLine.MatchString(line) {
-			return fault.Clip(strings.TrimSpace(line), maxCause)
-		}
-	}
-	return fault.Clip(strings.TrimSpace(lines[len(lines)-1]), maxCause)
-}
-
-// unquoteRest decodes text that begins inside a quoted log attribute, and drops what follows the
-// attribute. Any other text is returned unchanged.
-func unquoteRest(text string) string {
-	quoted, err := strconv.QuotedPrefix(`"` + text)
-	if err != nil || !strings.Contains(quoted, `\"`) {
-		return text
-	}
-	value, _ := strconv.Unquote(quoted) // QuotedPrefix has validated it
-	line, _, _ := strings.Cut(value, "\n")
-	return line
 }
 
 var bareBackOff = regexp.MustCompile(`^Back-off pulling image "[^"]*"$`)

@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -155,26 +153,20 @@ type stop struct {
 	chain.Upgrade
 }
 
-// The messages of x/upgrade's PreBlocker. Loggers may escape the quotes.
-var (
-	neededMessage  = regexp.MustCompile(`UPGRADE \\*"(.+?)\\*" NEEDED at height:? *([0-9]+)`)
-	missingMessage = regexp.MustCompile(`upgrade handler is missing for (.+?) upgrade plan`)
-	earlyMessage   = regexp.MustCompile(`BINARY UPDATED BEFORE TRIGGER! UPGRADE \\*"(.+?)\\*"`)
-)
-
 // parseStop finds the last of x/upgrade's messages in a log.
-func parseStop(log string) (last stop) {
-	for line := range strings.Lines(log) {
-		if m := neededMessage.FindStringSubmatch(line); m != nil {
-			height, _ := strconv.ParseInt(m[2], 10, 64) // 0 on overflow matches no upgrade
-			last = stop{haltedFor, chain.Upgrade{Name: m[1], Height: height}}
-		} else if m := missingMessage.FindStringSubmatch(line); m != nil {
-			last = stop{outgrown, chain.Upgrade{Name: m[1]}}
-		} else if m := earlyMessage.FindStringSubmatch(line); m != nil {
-			last = stop{premature, chain.Upgrade{Name: m[1]}}
-		}
+func parseStop(log string) stop {
+	m := nodelog.Last(log, nodelog.UpgradeNeeded, nodelog.BinaryTooOld, nodelog.BinaryTooNew)
+	u := chain.Upgrade{Name: m.Upgrade, Height: m.Height}
+	switch {
+	case m.Upgrade == "": // a truncated message is no evidence
+	case m.Kind == nodelog.UpgradeNeeded && m.Height > 0:
+		return stop{haltedFor, u}
+	case m.Kind == nodelog.BinaryTooOld:
+		return stop{outgrown, u}
+	case m.Kind == nodelog.BinaryTooNew:
+		return stop{premature, u}
 	}
-	return last
+	return stop{}
 }
 
 // stop returns why a validator's node does not run, from its termination message or its log.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -59,7 +59,7 @@ func (w *waiter) classifyPods(f *Facts, subjects roster.Ordinals) (starting, cra
 		switch {
 		case trouble != "" && workload.LastExit(pod) != nil:
 			crashing = append(crashing, o)
-			w.doubleSignCheck = w.doubleSignCheck || hazard.DoubleSignPanic(trouble)
+			w.doubleSignCheck = w.doubleSignCheck || nodelog.DoubleSignPanic(trouble)
 		case !responds:
 			starting = append(starting, o)
 		}

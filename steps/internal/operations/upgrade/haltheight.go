@@ -4,12 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"regexp"
 	"slices"
-	"strconv"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -92,15 +91,11 @@ func (h haltPlanner) AppliedUpgrade(ctx context.Context, e chain.Endpoint, name 
 	return 0, nil
 }
 
-// haltMessage is the error of baseapp's checkHalt.
-var haltMessage = regexp.MustCompile(`halt per configuration height ([0-9]+)`)
-
 // explain finds why a node has stopped in its log: for x/upgrade, or at a halt height of spec.upgrades.
 func (f *Facts) explain(log string) stop {
-	if m := haltMessage.FindStringSubmatch(log); m != nil {
-		height, _ := strconv.ParseInt(m[1], 10, 64) // 0 for a halt time
+	if height := nodelog.Last(log, nodelog.HaltReached).Height; height > 0 { // 0 for a halt time
 		for _, entry := range f.s.Network.Spec.Upgrades {
-			if height > 0 && entry.HaltHeight == height {
+			if entry.HaltHeight == height {
 				return stop{haltedFor, chain.Upgrade{Name: entry.Name, Height: height}}
 			}
 		}

@@ -1,0 +1,127 @@
+// Package nodelog parses the logs and the termination messages of chain nodes. It is the only package
+// that knows the wording of CometBFT and the Cosmos SDK in them.
+package nodelog
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Kind classifies a log line. A higher kind explains a failure better.
+type Kind int
+
+// The kinds of log lines.
+const (
+	None Kind = iota
+	Error
+	Panic
+	ConsensusFailure // consensus has stopped, but the process continues
+	StateSyncFailure // state sync has failed, but the process continues
+	SignerMissing    // the remote signer did not connect
+	HaltReached      // halt-height or halt-time
+	BinaryTooOld     // the data is already upgraded
+	BinaryTooNew     // the node has not reached the upgrade's height
+	UpgradeNeeded    // the node has halted at an upgrade's height
+)
+
+// forms are the messages of the Go runtime, CometBFT and the Cosmos SDK. Loggers may escape the quotes.
+var forms = [...]*regexp.Regexp{
+	Error:            regexp.MustCompile(`^Error: `),
+	Panic:            regexp.MustCompile(`^(?:panic|fatal error): `),
+	ConsensusFailure: regexp.MustCompile(consensusFailure),
+	StateSyncFailure: regexp.MustCompile(`State sync failed|Failed to (?:bootstrap node with new state|store last seen commit|switch to block sync)`),
+	SignerMissing:    regexp.MustCompile(`can't get pubkey|error with private validator socket client`),
+	// The second wording is from before Cosmos SDK 0.50, whose nodes execute the halt height's block.
+	// Its height is therefore no evidence for an upgrade.
+	HaltReached:   regexp.MustCompile(`halt per configuration(?: height (?P<height>\d+))?|halting node per configuration`),
+	BinaryTooOld:  regexp.MustCompile(`(?:wrong app version \d+, )?upgrade handler is missing(?: for (?P<upgrade>.+?) upgrade plan)?`),
+	BinaryTooNew:  regexp.MustCompile(`BINARY UPDATED BEFORE TRIGGER(?:! UPGRADE \\*"(?P<upgrade>.+?)\\*")?`),
+	UpgradeNeeded: regexp.MustCompile(`UPGRADE \\*"(?P<upgrade>.+?)\\*" NEEDED at(?: height:? *(?P<height>\d+))?`),
+}
+
+// keywords has a part of every form. It spares the regular expressions for nearly all lines of a busy node.
+var keywords = []string{"UPGRADE", "BINARY", "upgrade", "per configuration", "pubkey", "socket client", "FAILURE", "sync failed", "Failed to ", "panic: ", "fatal error: ", "Error: "}
+
+// Message is a known message in a log line.
+type Message struct {
+	Kind    Kind
+	Upgrade string // the name of the upgrade plan, if the message has one
+	Height  int64  // 0 if the message has none
+	Offset  int    // of the message in its line, in bytes
+}
+
+// Parse returns the message of the highest kind in a line; the zero value if there is none.
+func Parse(line string) Message {
+	if !containsAny(line, keywords) {
+		return Message{}
+	}
+	for kind := UpgradeNeeded; kind > None; kind-- {
+		if m := match(kind, line); m.Kind != None {
+			return m
+		}
+	}
+	return Message{}
+}
+
+// Last returns the last message of one of the kinds in a log; the zero value if there is none.
+func Last(log string, kinds ...Kind) (last Message) {
+	for line := range strings.Lines(log) {
+		if m := Parse(line); slices.Contains(kinds, m.Kind) {
+			last = m
+		}
+	}
+	return last
+}
+
+func match(kind Kind, line string) Message {
+	form := forms[kind]
+	at := form.FindStringSubmatchIndex(line)
+	if at == nil {
+		return Message{}
+	}
+	group := func(name string) string { return string(form.ExpandString(nil, "$"+name, line, at)) }
+	m := Message{Kind: kind, Upgrade: group("upgrade"), Offset: at[0]}
+	if height, err := strconv.ParseInt(group("height"), 10, 64); err == nil {
+		m.Height = height
+	}
+	return m
+}
+
+const (
+	consensusFailure = "CONSENSUS FAILURE"
+	migrationStart   = "applying upgrade"
+)
+
+// ConsensusFailed reports whether CometBFT has stopped its consensus routine, for any cause.
+func ConsensusFailed(log string) bool { return strings.Contains(log, consensusFailure) }
+
+// Migrating reports whether x/upgrade has started an upgrade handler.
+func Migrating(log string) bool { return strings.Contains(log, migrationStart) }
+
+// SinceMigration returns a log from the start of its last upgrade handler on, or the whole log if it
+// shows none.
+func SinceMigration(log string) (rest string, found bool) {
+	at := strings.LastIndex(log, migrationStart)
+	return log[max(0, at):], at >= 0
+}
+
+// WrongAppHash finds CometBFT's messages from block validation and from the replay at startup.
+func WrongAppHash(log string) bool {
+	return strings.Contains(log, "wrong Block.Header.AppHash") || strings.Contains(log, "AppHash does not match AppHash after replay")
+}
+
+// DoubleSignPanic reports whether a node's log shows that double_sign_check_height has stopped it.
+func DoubleSignPanic(log string) bool {
+	return strings.Contains(log, "found signature from the same key")
+}
+
+// Routine reports whether a line is a debug or info message, in the JSON or the plain format.
+func Routine(line string) bool {
+	return containsAny(line[:min(len(line), 40)], []string{`"level":"info"`, `"level":"debug"`, "INF ", "DBG ", "INF\x1b", "DBG\x1b"})
+}
+
+func containsAny(line string, words []string) bool {
+	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(line, word) })
+}
