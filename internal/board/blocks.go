@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/halt"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -78,10 +79,18 @@ func (b *blocks) look(ctx context.Context) (Chain, time.Duration) {
 	}
 	b.errs[b.at], b.found.Errs, b.found.HeardAt = nil, nil, now
 	if n.Height <= before || b.seen.For(now) > trustedClock {
-		b.found.Stands = b.seen.Stands(ctx, b.nodes, b.endpoints[b.at], 0)
+		suspected := b.seen.Stands(ctx, b.nodes, b.endpoints[b.at], 0)
 		b.found.Idle = b.seen.Idle()
+		b.found.Stands = suspected && (b.found.Idle || b.haltConfirmed(now))
 	}
 	return b.found, b.pause(n.Height > before)
+}
+
+// haltConfirmed applies the threshold of a census, so that the board and the status agree on a halt.
+func (b *blocks) haltConfirmed(now time.Time) bool {
+	_, phased := b.nodes.(chain.Phased)
+	recent := b.found.Commits[max(0, len(b.found.Commits)-census.Window):]
+	return b.seen.For(now) > halt.Confirmed.After(chain.MedianInterval(recent), phased)
 }
 
 // failed is a look without a sound answer. Why that is so is told when all nodes were asked.

@@ -218,7 +218,9 @@ func TestAHaltIsSeen(t *testing.T) {
 			w.change(func() { w.halted = time.Now() })
 			time.Sleep(9 * time.Second)
 			require.Equal(t, Fine, Say(b.now()).Severity, "a pause is no halt")
-			time.Sleep(6 * time.Second)
+			time.Sleep(19 * time.Second)
+			require.Equal(t, Fine, Say(b.now()).Severity, "the status reports no halt yet")
+			time.Sleep(7 * time.Second)
 			p := Say(b.now())
 			require.Equal(t, "The chain is halted", p.Headline)
 			require.Equal(t, "Recover 2 of validator-2, validator-3 and validator-4", p.Advice[0].What)
@@ -227,7 +229,7 @@ func TestAHaltIsSeen(t *testing.T) {
 			asked := w.taken()
 			require.LessOrEqual(t, asked["cluster"]+2*asked["pods"], 150)
 		})
-		// Whoever comes later needn't wait ten seconds to see it.
+		// A board that starts later shows the halt immediately.
 		time.Sleep(time.Minute)
 		ctx, stop := context.WithTimeout(t.Context(), 2*time.Second)
 		defer stop()

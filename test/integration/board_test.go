@@ -104,7 +104,7 @@ func TestBoard(t *testing.T) {
 
 	n.StopNode(2, syscall.SIGKILL)
 	w.declareUnready(t, 2)
-	v.awaits(40, "The chain is halted")
+	v.awaits(60, "The chain is halted")
 	v.Until(20, `document.getElementById("advice").textContent.includes("Recover validator-2 or validator-3: one is enough")`)
 	v.photograph("the chain stands still")
 

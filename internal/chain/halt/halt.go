@@ -1,8 +1,9 @@
 // Package halt defines after how long without a block a chain counts as halted.
 //
 // A halt is first suspected, and then confirmed. Waits react to a suspected halt, which one node can
-// show. A census confirms a halt with several nodes. A chain whose nodes pause between two blocks or
-// wait for a transaction is not halted, however long that takes.
+// show. The status and the board report only a confirmed halt, for which a census also queries several
+// nodes. A chain whose nodes pause between two blocks or wait
+// for a transaction is not halted, however long that takes.
 package halt
 
 import "time"
