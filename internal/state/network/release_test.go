@@ -10,28 +10,56 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
+
+// openWhole decodes a stored object, and requires that its spec and status lose no field.
+func openWhole[T v1alpha1.ValidatorNetwork | v1alpha1.DeploymentLock](t *testing.T, file string, o *T) {
+	t.Helper()
+	raw, err := os.ReadFile(filepath.Join("testdata", file))
+	require.NoError(t, err)
+	require.NoError(t, yaml.UnmarshalStrict(raw, o))
+	again, err := json.Marshal(o)
+	require.NoError(t, err)
+	var was, is map[string]any
+	require.NoError(t, yaml.Unmarshal(raw, &was))
+	require.NoError(t, json.Unmarshal(again, &is))
+	for _, part := range []string{"spec", "status"} {
+		require.Subset(t, is[part], was[part], "%s of %s", part, file)
+	}
+}
+
+// Release e28d76e left these networks on a cluster when its run was killed in the middle of an operation.
+func TestUnfinishedOperationsOfReleaseE28d76eOpenWhole(t *testing.T) {
+	t.Parallel()
+	for name, kind := range map[string]v1alpha1.TransitionKind{
+		"roll": v1alpha1.TransitionRestart, "resync": v1alpha1.TransitionResync, "upgrade": v1alpha1.TransitionUpgrade,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := &v1alpha1.ValidatorNetwork{}
+			openWhole(t, "stored-e28d76e-"+name+".yaml", n)
+			pending := network.InTransition(n)
+			require.NotEmpty(t, pending)
+			require.Equal(t, kind, network.Transition(n, pending[0]).Kind)
+			p, err := plan.Recorded(n.Status.LastOperation)
+			require.NoError(t, err)
+			require.Equal(t, name, p.Operation)
+			require.Equal(t, pending[0], p.Changes[0].Ordinal)
+			require.Nil(t, network.DesiredFor(n, network.Facts{}).New)
+		})
+	}
+}
 
 // The objects are those that release 4080499 left on a cluster after a scale-up from 4 to
 // 5: every field of them is known, stays, and means the same.
 func TestObjectsOfTheLastReleaseOpenWhole(t *testing.T) {
 	t.Parallel()
 	n, l := &v1alpha1.ValidatorNetwork{}, &v1alpha1.DeploymentLock{}
-	for file, o := range map[string]any{"stored-network.yaml": n, "stored-lock.yaml": l} {
-		raw, err := os.ReadFile(filepath.Join("testdata", file))
-		require.NoError(t, err)
-		require.NoError(t, yaml.UnmarshalStrict(raw, o))
-		again, err := json.Marshal(o)
-		require.NoError(t, err)
-		var was, is map[string]any
-		require.NoError(t, yaml.Unmarshal(raw, &was))
-		require.NoError(t, json.Unmarshal(again, &is))
-		for _, part := range []string{"spec", "status"} {
-			require.Subset(t, is[part], was[part], "%s of %s", part, file)
-		}
-	}
+	openWhole(t, "stored-network.yaml", n)
+	openWhole(t, "stored-lock.yaml", l)
 	w := network.DesiredFor(n, network.Facts{Runs: 5, Token: l.Spec.Token})
 	require.EqualValues(t, 5, w.Wanted)
 	require.Nil(t, w.New, "nothing is to be done")
