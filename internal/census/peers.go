@@ -7,6 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census/mesh"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -17,6 +18,9 @@ func (t *Taker) Mesh(ctx context.Context, ordinals []int) mesh.Mesh {
 		defer cancel()
 		if linked, ok := t.Adapter.(chain.Linked); ok {
 			links, err := linked.Links(ctx, t.endpoint(o))
+			if err != nil && control.Disabled("unknown-peers") {
+				return mesh.Node{Unlisted: true}, nil
+			}
 			return mesh.Node{Links: links}, err
 		}
 		n, err := t.Adapter.Node(ctx, t.endpoint(o))

@@ -46,7 +46,7 @@ func strongestGroup(c *census.Census, assume mesh.Assumption, stopped roster.Ord
 		}
 	}
 	best := reach{Power: quorum.Power{Total: c.Power.Total, Live: external}}
-	for _, g := range c.Mesh.Groups(assume, stopped...) {
+	for _, g := range knownMesh(c, stopped).Groups(assume, stopped...) {
 		var power int64
 		if g.Outside {
 			power = external
@@ -59,6 +59,23 @@ func strongestGroup(c *census.Census, assume mesh.Assumption, stopped roster.Ord
 		}
 	}
 	return best
+}
+
+// knownMesh returns the connections on which a restart may rely. The peers of a node that has not
+// reported its ID list it like an outside node, which would seem to stay when that node stops.
+func knownMesh(c *census.Census, stopped roster.Ordinals) mesh.Mesh {
+	if slices.ContainsFunc(c.Validators, func(v census.Validator) bool { return unidentified(c, v, stopped) }) {
+		return c.Mesh.Identified()
+	}
+	return c.Mesh
+}
+
+// unidentified reports whether a node runs and is missing from the mesh. A node that neither signs
+// nor responds counts as down, because a restart is its remedy.
+func unidentified(c *census.Census, v census.Validator, stopped roster.Ordinals) bool {
+	_, reported := c.Mesh[v.Ordinal]
+	signs := v.Member != nil && !v.Elsewhere() && c.Alive(v.Identity.Address)
+	return !reported && v.Pod != nil && (signs || stopped.Has(v.Ordinal) && v.Node != nil)
 }
 
 // connectedWithout returns the strongest group without some validators. The outside is assumed to be
@@ -105,6 +122,8 @@ func refuseDisconnect(c *census.Census, v census.Validator) error {
 	var dependents, unknown roster.Ordinals
 	for _, other := range c.Validators {
 		switch _, reported := c.Mesh[other.Ordinal]; {
+		case unidentified(c, other, roster.Ordinals{v.Ordinal}):
+			unknown = append(unknown, other.Ordinal)
 		case other.Ordinal == v.Ordinal || other.Member == nil || !c.Alive(other.Identity.Address) || left.ordinals.Has(other.Ordinal):
 		case reported:
 			dependents = append(dependents, other.Ordinal)

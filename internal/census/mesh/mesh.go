@@ -75,6 +75,19 @@ func (m Mesh) Groups(assume Assumption, without ...int) (groups []Group) {
 	return groups
 }
 
+// Identified returns the mesh without the peers that are not in it.
+func (m Mesh) Identified() Mesh {
+	index, identified := m.index(), make(Mesh, len(m))
+	for o, n := range m {
+		n.Peers = slices.DeleteFunc(slices.Clone(n.Peers), func(p chain.Peer) bool {
+			_, own := index[p.ID]
+			return !own
+		})
+		identified[o] = n
+	}
+	return identified
+}
+
 // index returns the ordinals by node ID.
 func (m Mesh) index() map[string]int {
 	index := make(map[string]int, len(m))

@@ -81,7 +81,7 @@ func (g *Gate) Reconnect(ctx context.Context, u *workload.Units, restarted roste
 	pods := u.Pods()
 	maps.DeleteFunc(pods, func(_ int, p *corev1.Pod) bool { return p.DeletionTimestamp != nil })
 	m := g.s.Mesh(ctx, slices.Sorted(maps.Keys(pods)))
-	groups := g.cutOff(m, halted)
+	groups := slices.DeleteFunc(g.cutOff(m, halted), func(group roster.Ordinals) bool { return !halted && slices.ContainsFunc(group, g.signsNow) })
 	r.noteCutOff(u, slices.Concat(groups...))
 	if len(groups) == 0 || control.Disabled("reconnect") {
 		return "", nil
@@ -102,6 +102,16 @@ func (g *Gate) Reconnect(ctx context.Context, u *workload.Units, restarted roste
 		return note + ", and is restarted once DNS caches have expired", nil
 	}
 	return note, g.redial(ctx, u, victim)
+}
+
+// signsNow reports whether a current census shows a validator's vote, which proves a connection
+// whatever the nodes report.
+func (g *Gate) signsNow(ordinal int) bool {
+	if g.Last == nil || time.Since(g.Last.Taken) > decisionLife {
+		return false
+	}
+	v := g.Last.Get(ordinal)
+	return v != nil && g.Last.Streak(v.Identity.Address) > 0 && g.Last.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
 }
 
 // dialing returns a test for a validator whose restart may still connect the others.
@@ -137,7 +147,9 @@ func (g *Gate) cutOff(m mesh.Mesh, halted bool) []roster.Ordinals {
 	}
 	if c := g.Last; c != nil {
 		for _, v := range c.Validators {
-			power[v.Ordinal] = v.Power()
+			if power[v.Ordinal] = v.Power(); v.Elsewhere() { // it is among the external validators
+				power[v.Ordinal] = 0
+			}
 		}
 		external := chain.Set{Members: c.External()}.Power()
 		reachable = quorum.Power{Total: external, Live: external}
