@@ -1,7 +1,10 @@
 package census
 
 import (
+	"slices"
 	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
 // streak is the number of latest consecutive signatures that prove a validator
@@ -43,6 +46,13 @@ func (c *Census) Joined(address string) bool {
 	_, before := c.Commits[0].Votes[address]
 	_, now := c.Set.Find(address)
 	return now && !before
+}
+
+// SignedLately reports whether a member has signed any of the last few commits. It is true for a
+// validator that misses too many votes to be Alive, which an outage could still get jailed.
+func (c *Census) SignedLately(address string) bool {
+	const few = 5
+	return c.Alive(address) || slices.ContainsFunc(c.Commits[max(0, len(c.Commits)-few):], func(k chain.Commit) bool { return k.Signed(address) })
 }
 
 // Streak returns how many of the latest commits in a row a validator signed.

@@ -64,7 +64,7 @@ func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old 
 	}
 	after := c.Power
 	if c.Alive(v.Identity.Address) && m.Floor == 0 {
-		if err := mayBeSilent(n, c, v, old.MayMiss, int64(Silence+max(signerStart, n.Spec.Safety.SignedBlocks)), "a handover"); err != nil {
+		if err := mayBeSilent(n, c, v, old.MayMiss, handoverBlocks(n, c), "a handover"); err != nil {
 			return nil, err
 		}
 		after.Live -= v.Power()
@@ -77,6 +77,15 @@ func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old 
 	p.change(c, *v, "new signer", v.Power())
 	p.batch(c, []census.Validator{*v}, c.Power, quorum.Power{Total: after.Total, Live: after.Live}, c.Power)
 	return p, nil
+}
+
+// handoverBlocks is how many blocks a handover costs. A node loads its data only once it has its signer.
+func handoverBlocks(n *v1alpha1.ValidatorNetwork, c *census.Census) int64 {
+	start := int64(max(signerStart, n.Spec.Safety.SignedBlocks))
+	if c.Interval > 0 {
+		start = max(start, int64(time.Duration(n.Spec.Safety.RestartSeconds)*time.Second/c.Interval))
+	}
+	return Silence + start
 }
 
 // MakeArrival plans what the new one of two networks does: to run a node without the key or,

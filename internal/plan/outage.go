@@ -31,8 +31,8 @@ func OwnGrace(p *corev1.Pod) time.Duration {
 }
 
 // Grace is the grace period with which a pod is deleted if its validator is jailed after an outage of
-// untilJail. It is shortened to half of that time, unless the pod seems to need it and
-// spec.safety.restartSeconds does not state otherwise.
+// untilJail. It is shortened so that the stop and a restart take half of that time, unless the pod
+// seems to need it and spec.safety.restartSeconds does not state otherwise.
 func Grace(n *v1alpha1.ValidatorNetwork, p *corev1.Pod, untilJail time.Duration) time.Duration {
 	own, hooks := OwnGrace(p), workload.NodeContainer(p).Lifecycle
 	switch needed := own > usualGrace || hooks != nil && hooks.PreStop != nil; {
@@ -41,7 +41,7 @@ func Grace(n *v1alpha1.ValidatorNetwork, p *corev1.Pod, untilJail time.Duration)
 	case needed && n.Spec.Safety.RestartSeconds == 0:
 		return own
 	}
-	return min(own, max(RestartTime(n), untilJail/2))
+	return min(own, max(RestartTime(n), untilJail/2-RestartTime(n)))
 }
 
 // LeastOutage is the outage that a validator must be able to afford for the restart of its pod.

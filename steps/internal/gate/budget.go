@@ -5,6 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -21,7 +22,7 @@ func JailBudget(ctx context.Context, s *step.Session, c *census.Census, v *censu
 	switch unanswered := chain.Elsewhere(err) || fault.Is(err, fault.TimedOut); {
 	case err == nil:
 		return blocks, nil
-	case unanswered && c.Alive(v.Identity.Address):
+	case unanswered && c.SignedLately(v.Identity.Address) && !control.Disabled("unknown-jail-budget"):
 		return -1, fault.New(fault.Transient, "the number of blocks that %s may miss is unknown", c.Title(v.Ordinal)).Because("%w", err).
 			Hint("check the nodes with kubectl rollcall doctor, and run again")
 	}

@@ -89,8 +89,8 @@ func TestTheExpectedOutageFitsTheCluster(t *testing.T) {
 		refused                         string
 		shortened                       int64
 	}{
-		"a short grace period":                 {grace: 20},
-		"a usual grace period is shortened":    {grace: 60, shortened: 25},
+		"a short grace period":                 {grace: 10},
+		"a usual grace period is shortened":    {grace: 60, shortened: 15},
 		"a long grace period":                  {grace: 300, refused: "a restart takes up to 5m0s"},
 		"a grace period for a hook":            {grace: 60, preStop: true, refused: "a restart takes up to 1m0s"},
 		"a long grace period that is not used": {grace: 300, configured: 30, shortened: 30},

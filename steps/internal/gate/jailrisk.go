@@ -18,7 +18,7 @@ import (
 // CheckJailRisk sets the height at which the chain would jail a restarted validator, and refuses
 // the restart of one that signs and cannot miss the blocks of a restart.
 func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
-	signs, starting := c.Alive(v.Identity.Address), isStarting(v.Pod, g.restartTime())
+	signs, starting := c.SignedLately(v.Identity.Address), isStarting(v.Pod, g.restartTime())
 	recovering := mayHaveRecovered(c, v) && Revertible(t) && !control.Disabled("recovering-deadline")
 	if !signs && !starting && !recovering {
 		return nil // the restart is its only chance, however long it takes
@@ -38,7 +38,10 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 		need, what = 2*outage, "a restart and its rollback take"
 	}
 	if signs && budget < need && !control.Disabled("restart-jail-risk") {
-		hint := "run the command again after the validator has signed more blocks"
+		hint := "run the command again after the validator has signed more blocks; if it has missed none, lower spec.safety.restartSeconds"
+		if budget >= outage {
+			hint += ", or give up the rollback with --no-rollback"
+		}
 		switch {
 		case grace > g.restartTime():
 			hint = fmt.Sprintf("if the node stops well within its grace period of %s, set spec.safety.restartSeconds to the time of a restart; otherwise %s", grace, hint)

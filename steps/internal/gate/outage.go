@@ -32,15 +32,23 @@ func untilJail(c *census.Census, t *v1alpha1.Transition) time.Duration {
 	return time.Duration(t.JailHeight-t.Height) * c.Interval
 }
 
+// leastGrace is the shortest grace period of a rollback.
+const leastGrace = 2 * time.Second
+
 // graceSeconds returns the grace period for the deletion of a transition's pod; 0 for the pod's own.
 func (g *Gate) graceSeconds(p *corev1.Pod, t *v1alpha1.Transition) int64 {
 	if t.JailHeight == 0 || g.Last == nil || g.Last.Interval <= 0 {
 		return 0
 	}
-	if grace := plan.Grace(g.s.Network, p, untilJail(g.Last, t)); grace < plan.OwnGrace(p) {
-		return int64(grace / time.Second)
+	grace := plan.Grace(g.s.Network, p, untilJail(g.Last, t))
+	if grace >= plan.OwnGrace(p) {
+		return 0
 	}
-	return 0
+	if t.Kind == v1alpha1.TransitionRollback { // its pod has failed, and the previous one needs the rest of the time
+		left := time.Duration(t.JailHeight-g.Last.Height) * g.Last.Interval
+		grace = min(grace, max(leastGrace, left-g.restartTime()))
+	}
+	return int64(grace / time.Second)
 }
 
 // JailIsNear reports whether a validator has missed so many blocks that only the time for a
