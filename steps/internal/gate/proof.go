@@ -161,7 +161,10 @@ func (g *Gate) Prove(ctx context.Context, ordinals roster.Ordinals, options Proo
 	limit := step.Limit{Blocks: int64(3 * p.Blocks), Floor: g.StartLimit()}
 	err = g.s.WaitBlocks(ctx, "restarted validators to sign again", limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		waiting, err := p.poll(ctx, pulse)
-		return p.failure != nil || len(p.left) == 0, waiting, err
+		if p.failure != nil { // the wait would retry after the error of a census
+			return true, waiting, nil
+		}
+		return len(p.left) == 0, waiting, err
 	})
 	switch {
 	case p.failure != nil:
@@ -367,7 +370,7 @@ func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
 	case p.stuck.IsZero():
 		p.stuck = time.Now()
 	// A roll that began on a halted chain may have left no node that could report the halt.
-	case (pulse.HaltSuspected() || p.options.More != nil) && time.Since(p.stuck) > p.Patience.TroubleAfter:
+	case time.Since(p.stuck) > p.Patience.TroubleAfter && (pulse.HaltSuspected() || p.options.More != nil || p.UpgradeWaits(ctx, pulse)):
 		return fault.New(fault.TimedOut, "%s", trouble)
 	}
 	return nil

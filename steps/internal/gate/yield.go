@@ -2,9 +2,13 @@ package gate
 
 import (
 	"context"
+	"slices"
+	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -14,13 +18,41 @@ import (
 
 // This file ends the waits that would keep the lock from an upgrade.
 
+// unobservedFor is the time without a census after which the pods are searched for a halt.
+const unobservedFor = 10 * time.Second
+
 // UpgradeWaits reports whether the chain is halted and an upgrade may need the lock to resume it.
 func (g *Gate) UpgradeWaits(ctx context.Context, pulse *step.Pulse) bool {
-	if !pulse.HaltSuspected() {
+	if !pulse.HaltSuspected() && g.Last != nil && time.Since(g.Last.Taken) < unobservedFor {
 		return false
 	}
 	n, err := g.s.Store.Get(ctx)
-	return err == nil && len(plan.FutureUpgrades(n)) > 0
+	if err != nil || len(plan.FutureUpgrades(n)) == 0 {
+		return false
+	}
+	return pulse.HaltSuspected() || g.exitedFor(ctx, plan.FutureUpgrades(n))
+}
+
+// exitedFor reports whether a node has exited at the height of one of the upgrades. Such nodes
+// cannot report that the chain is halted.
+func (g *Gate) exitedFor(ctx context.Context, upgrades []v1alpha1.UpgradeSpec) bool {
+	u, err := g.s.Workload.List(ctx)
+	if err != nil || control.Disabled("yield-to-exited-nodes") {
+		return false
+	}
+	for _, pod := range u.Pods() {
+		exit := workload.LastExit(pod)
+		if exit == nil || workload.Ready(pod) {
+			continue
+		}
+		m := nodelog.Last(exit.Message, nodelog.UpgradeNeeded, nodelog.HaltReached)
+		if slices.ContainsFunc(upgrades, func(u v1alpha1.UpgradeSpec) bool {
+			return m.Kind == nodelog.UpgradeNeeded && m.Upgrade == u.Name || m.Kind == nodelog.HaltReached && u.HaltHeight > 0 && m.Height == u.HaltHeight
+		}) {
+			return true
+		}
+	}
+	return false
 }
 
 // Overtaken returns an error if the external validators have applied an entry of spec.upgrades
