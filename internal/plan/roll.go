@@ -236,10 +236,25 @@ func mayStop(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Va
 	return c.Power.StopBatch(powers, others, Budget(n.Spec.Safety))
 }
 
+// RefuseIndispensable refuses to start restarts that include a signing validator with a third of the
+// voting power. No recovery of the other validators would let them finish.
+func RefuseIndispensable(c *census.Census, ordinals roster.Ordinals) error {
+	for _, v := range c.Validators {
+		if ordinals.Has(v.Ordinal) && v.Member != nil && c.Alive(v.Identity.Address) && indispensable(c.Power, v) {
+			return refuseStop(c.Power, v, c)
+		}
+	}
+	return nil
+}
+
+func indispensable(p quorum.Power, v census.Validator) bool {
+	return !quorum.Power{Total: p.Total, Live: p.Total - v.Power()}.OK()
+}
+
 func refuseStop(p quorum.Power, v census.Validator, c *census.Census) error {
 	text := fmt.Sprintf("restarting %s (power %d) would halt the chain: without it %d of %d power signs, and more than %d is needed",
 		c.Title(v.Ordinal), v.Power(), p.Live-v.Power(), p.Total, 2*p.Total/3)
-	if healthy := (quorum.Power{Total: p.Total, Live: p.Total - v.Power()}); !healthy.OK() {
+	if indispensable(p, v) {
 		return fault.New(fault.Refused, "%s", text).Because("%s has a third of the voting power or more", c.Title(v.Ordinal)).
 			Hint("add validators until the total power exceeds %d: kubectl rollcall scale N; to restart only the others, run: kubectl rollcall roll NAME", 3*v.Power())
 	}
@@ -268,6 +283,9 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce 
 		}
 		p.batch(c, batch, c.Power, c.Power, c.Power)
 		return p, nil
+	}
+	if err := RefuseIndispensable(c, left); err != nil {
+		return nil, err
 	}
 	for most := operation.AtOnce(1); len(left) > 0; most = atOnce {
 		batch, waitFor, err := NextRestart(n, c, left, most)

@@ -27,8 +27,11 @@ func (r haltRefusal) Unwrap() error { return r.error }
 func AdmitHaltHeight(ctx context.Context, s *step.Session, c *census.Census) (plan.HaltHeightChange, error) {
 	h := plan.PendingHaltHeight(s.Network, c, s.Wanted)
 	err := h.RefuseLate(s.Network, c)
+	if err == nil && h.Height > 0 {
+		err = plan.RefuseIndispensable(c, h.Pods)
+	}
 	// The logs are large, and the height may be weeks away.
-	if h.Height > 0 && (!h.Empty() || Away(h.Height, c.Height, c.Interval) <= Near) {
+	if err == nil && h.Height > 0 && (!h.Empty() || Away(h.Height, c.Height, c.Interval) <= Near) {
 		for _, o := range plan.Covered(c, s.Wanted) {
 			if err = checkNode(ctx, s, c, o, h); err != nil {
 				break
