@@ -146,8 +146,9 @@ func admitStakedKey(ctx context.Context, s *step.Session, k keys.Validator, id c
 		m.Pod = "" // it has the key
 		return m, err
 	}
-	if since := min(sinceFloor(c, m.Floor), freshBlocks); !gate.Silent(ctx, s, c, id.Address, since) {
-		return m, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign", title, m.Floor).
+	// A release ends with a silence of its own, so a key that has voted more recently was not released.
+	if since := min(max(sinceFloor(c, m.Floor), plan.Silence), freshBlocks); !gate.Silent(ctx, s, c, id.Address, since) {
+		return m, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign", title, max(1, min(m.Floor, c.Height-plan.Silence))).
 			Hint("stop the process that signs, then get a new minimum signing height in the source network: kubectl rollcall handover NAME --out")
 	}
 	return m, err
