@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
@@ -87,6 +88,10 @@ func refuseRetry(s *step.Session, c *census.Census, earlier *plan.Rolling) error
 	for _, o := range earlier.Ordinals.Without(earlier.Left(c)) {
 		if err := gate.RejectedSettings(c.Units, o); err != nil {
 			return err
+		}
+		if t := network.Transition(s.Network, o); t != nil && !s.Common.Resume {
+			return fault.New(fault.TimedOut, "%s has not signed since its restart: %s", c.Title(o), cmp.Or(t.Stalled, "the restart is not proven yet")).
+				Hint("find the cause with: kubectl rollcall doctor")
 		}
 	}
 	return nil
