@@ -11,10 +11,14 @@ import (
 // RefuseStake explains with numbers why power may not join now.
 func RefuseStake(p quorum.Power, power int64, ordinal int, c *census.Census) error {
 	largest := max(0, (3*p.Live-1)/2-p.Total)
+	hint := "fix the validators that are not signing, or lower spec.stake.amount"
+	if p.Live == p.Total {
+		hint = "lower spec.stake.amount to that power, then run again"
+	}
 	return fault.New(fault.Refused,
 		"staking %s (power %d) could halt the chain: the live power of %d must be more than two thirds of %d, but 3*%d = %d is not above 2*%d = %d; not signing: %s; the largest power that may join now is %d",
 		c.Title(ordinal), power, p.Live, p.Total+power, p.Live, 3*p.Live, p.Total+power, 2*(p.Total+power), silent(c), largest).
-		Hint("fix the validators that are not signing, or stake less")
+		Hint("%s", hint)
 }
 
 // RefuseUnstake explains with numbers why a validator may not leave now.

@@ -98,9 +98,11 @@ func (d *deployment) upgrade() chain.Upgrade {
 	return chain.Upgrade{Name: d.record.Name, Height: d.record.Height}
 }
 
+// pending reports whether a validator has a transition of this upgrade. One that an earlier upgrade
+// has left is no evidence that its node has halted again.
 func (d *deployment) pending(ordinal int) bool {
 	t := network.Transition(d.s.Network, ordinal)
-	return t != nil && t.Kind == v1alpha1.TransitionUpgrade
+	return t != nil && t.Kind == v1alpha1.TransitionUpgrade && t.Height >= d.record.Height
 }
 
 // onTarget reports whether a pod has its template, and the template has the image.
@@ -340,7 +342,8 @@ func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
 	}
 	out := outcome{Upgrade: d.upgrade(), Signing: last.signing, Replaced: len(d.replaced), Behind: last.unproven}
 	if len(last.missed) == 0 {
-		_ = d.gate.Stall(ctx, d.stallable(last.unproven), errors.New("its node has not synced with the new binary; check its log"))
+		_ = d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "the node of %s has not synced with the new binary", d.gate.Names(last.unproven)).
+			Hint("fix the cause in its log, then run: kubectl rollcall upgrade"))
 		return out, nil
 	}
 	return out, d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but the run timed out waiting for %s", d.record.Name, d.record.Height, fault.Several(last.missed)).
