@@ -23,12 +23,12 @@ var (
 
 // IsCommand reports whether the kind runs an operation.
 func (k Kind) IsCommand() bool {
-	return slices.Contains(commands, k) || slices.Contains(operatorCommands, k) || slices.Contains(recoveryCommands, k) || k.IsUpgrade() || k == RollMigrating
+	return slices.Contains(commands, k) || slices.Contains(operatorCommands, k) || slices.Contains(recoveryCommands, k) || slices.Contains(worldCommands, k)
 }
 
 // IsFault reports whether the kind is a fault, and not an action of the user.
 func (k Kind) IsFault() bool {
-	return slices.Contains(faults, k) || k.IsLiveFault() || k.IsRecoveryFault() || k.IsNodeFault() || k == ForceUnlock || k == StraySigner
+	return slices.Contains(faults, k) || k.IsLiveFault() || k.IsRecoveryFault() || k.IsNodeFault() || slices.Contains(worldFaults, k)
 }
 
 // MustFail reports whether the kind is a command that cannot succeed.
@@ -39,7 +39,8 @@ func (k Kind) MustFail() bool {
 // Kinds returns the kinds that the generators draw from.
 func Kinds() []Kind {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(
-		commands, edits, votes, faults, soleFaults, witnessFaults, operatorCommands, recoveryCommands, recoveryFaults, []Kind{Sign, LoseRun, Cordon}, worldKinds,
+		commands, edits, votes, faults, soleFaults, witnessFaults, operatorCommands, recoveryCommands, recoveryFaults, []Kind{Sign, LoseRun, Cordon},
+		worldCommands, worldEdits, worldFaults,
 	))))
 }
 
@@ -51,7 +52,9 @@ func Commands() []Kind { return slices.Compact(slices.Clone(commands)) }
 
 func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
 
-// Generate returns the random history of a seed.
+func init() { Families["uniform"] = Generate }
+
+// Generate returns a random history of five equal validators that start within seconds.
 func Generate(seed uint64) History {
 	r := rand.New(rand.NewPCG(seed, 0))
 	oneIn := func(n int) bool { return r.IntN(n) == 0 }

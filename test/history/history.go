@@ -46,6 +46,9 @@ type Setup struct {
 	LateHalt    bool // a node executes the block at its halt height, as with Cosmos SDK 0.50.0 to 0.50.9
 	LateTx      bool // a transaction waits 15 blocks in the mempool
 	LostTx      bool // the first broadcast is lost
+	FullSet     bool // max_validators is the number with which the chain starts
+	Survive     bool // spec.safety.survive: a zone if there are Zones, and otherwise a Kubernetes node
+	Arriving    bool // the last validator runs in another network, and can move into this one
 
 	World
 }
@@ -59,8 +62,12 @@ func (s *Setup) Options() []Option {
 		{"node-status", &s.NodeStatus}, {"node-reader", &s.NodeReader}, {"slow-stop", &s.SlowStop},
 		{"keyless", &s.Keyless}, {"offline", &s.Offline}, {"protected", &s.Protected}, {"resyncs", &s.Resyncs}, {"large", &s.Large},
 		{"ordered-ready", &s.Ordered}, {"block-probe", &s.BlockProbe}, {"late-halt", &s.LateHalt}, {"late-tx", &s.LateTx}, {"lost-tx", &s.LostTx},
+		{"full-set", &s.FullSet}, {"survive", &s.Survive}, {"arriving", &s.Arriving},
 	}
 }
+
+// ResyncsByJob reports whether a Job replaces the data of a validator.
+func (s Setup) ResyncsByJob() bool { return s.Resyncs && s.Unguarded && s.Each }
 
 // Option is one field of a Setup.
 type Option struct {

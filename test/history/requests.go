@@ -45,6 +45,12 @@ func (r *Requests) RequestReturn(name string) {
 	r.highest++
 }
 
+// RequestMember records that a restored backup has the validator as a member.
+func (r *Requests) RequestMember(name string) { r.returned = append(r.returned, name) }
+
+// RequestNonMember records that a restored backup lacks the validator.
+func (r *Requests) RequestNonMember(name string) { r.removed = append(r.removed, name) }
+
 // AllowsStake reports whether the user has asked to stake a validator, and uses up the request.
 func (r *Requests) AllowsStake(name string) bool {
 	if !slices.Contains(r.returned, name) {

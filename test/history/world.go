@@ -18,6 +18,9 @@ type Topology string
 const (
 	Star Topology = "star" // validator-0 is the only peer of every other node
 	Line Topology = "line" // the peers of a node are those with the adjacent ordinals
+	// PodNames is a full mesh by pod DNS names. A node resolves them once, at its start, and gets the
+	// address of a peer's previous pod for as long as a DNS cache may have it.
+	PodNames Topology = "pod-names"
 )
 
 // World holds the quantities of a Setup. A field with the zero value is as in the demo.
@@ -30,6 +33,21 @@ type World struct {
 	RestartSeconds int
 	// Window is the slashing window in blocks, 120 by default. A validator may miss half of it.
 	Window int
+	// BlockSeconds is the time between two blocks, 1 by default.
+	BlockSeconds int
+	// AttachSeconds is how long the volume of a new pod takes to attach.
+	AttachSeconds int
+	// Zones is the number of zones, which get the Kubernetes nodes in turn. By default no zone is known.
+	Zones int
+	// UnbondingBlocks is how long an unbonding takes. By default it does not end.
+	UnbondingBlocks int
+
+	// The rates of faults in percent. They last until the last command has ended.
+	FailedReads   int // of the Kubernetes API
+	SlowReads     int // of the Kubernetes API
+	FailedQueries int // of nodes
+	SlowQueries   int // of nodes
+	MissedVotes   int // that come too late for a block which has a quorum without them
 }
 
 // Powers returns the voting power of each validator with which the network starts.
@@ -48,7 +66,12 @@ type Quantity struct {
 
 // Quantities returns the numbers of a world with their names.
 func (w *World) Quantities() []Quantity {
-	return []Quantity{{"start-seconds", &w.StartSeconds}, {"restart-seconds", &w.RestartSeconds}, {"window", &w.Window}}
+	return []Quantity{
+		{"start-seconds", &w.StartSeconds}, {"restart-seconds", &w.RestartSeconds}, {"window", &w.Window}, {"block-seconds", &w.BlockSeconds},
+		{"attach-seconds", &w.AttachSeconds}, {"failed-reads", &w.FailedReads}, {"failed-queries", &w.FailedQueries},
+		{"slow-queries", &w.SlowQueries}, {"missed-votes", &w.MissedVotes}, {"slow-reads", &w.SlowReads}, {"zones", &w.Zones},
+		{"unbonding-blocks", &w.UnbondingBlocks},
+	}
 }
 
 func (w World) describe() string {

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 )
 
@@ -37,6 +38,10 @@ type blame struct {
 	stranded bool
 	// missed and unattended count the blocks of the outage, and those without a process of Rollcall.
 	missed, unattended int
+	// missedInFault counts those during which a fault has lasted.
+	missedInFault int
+	// unattendedAt is the time of the last of those.
+	unattendedAt time.Time
 	// visibleAt is when Rollcall can know of the fault, and faultEnds when the fault is over.
 	visibleAt, faultEnds time.Time
 	lastFault            time.Time
@@ -133,7 +138,7 @@ func (w *world) checkEviction(v *validator) {
 	hidden := slices.ContainsFunc(w.validators, func(other *validator) bool {
 		p := w.cluster.Pod(other.pod)
 		return other.faulted && other.container != nil && p != nil && other.container.pod.UID == p.UID && other.faultEnds.After(other.lastFault) &&
-			time.Since(other.lastFault) < resync
+			time.Since(other.lastFault) < resync+4*(w.blockTime()-time.Second)
 	})
 	if w.watcher != nil && !w.watcher.ended && !hidden {
 		w.checkStop(v, "the drain guard allows the eviction of")
@@ -145,13 +150,16 @@ const resync = 20*time.Second + visibleOnChain
 
 // stoppedByFault records a fault that lasts for length, and that Rollcall can know of after visible.
 func (w *world) stoppedByFault(v *validator, length, visible time.Duration) {
+	if visible == visibleOnChain {
+		visible += 4 * (w.blockTime() - time.Second)
+	}
 	if w.available(v, w.chain.Validator(v.operator).Key) {
-		v.visibleAt = time.Now().Add(visible)
+		v.visibleAt = time.Now().Add(visible + w.answerAge())
 	}
 	v.extendFault(time.Now().Add(length))
 	// A pod that is deleted or crashes comes back within seconds. That excuses a jailing only in
 	// the middle of another outage; otherwise the pod must come back able to sign.
-	v.faulted = v.faulted || length > 0 || v.missed > 0 || v.byRollcall
+	v.faulted = v.faulted || length > 0 || v.missed > 0 || w.startTime()+w.stopTime() > 0 || v.byRollcall
 	v.byRollcall, v.lastFault, v.stoppedAt = false, time.Now(), w.chain.Height()
 	w.extendFaults(length)
 }
@@ -165,7 +173,7 @@ func (b *blame) extendFault(end time.Time) {
 // exempt counts the use of an exemption, once for each history.
 func (w *world) exempt(what string) {
 	if w.Statistics[exemptionTable][what] == nil {
-		w.count(exemptionTable, what, "histories")
+		w.count(exemptionTable, what, histories)
 	}
 }
 
@@ -204,14 +212,13 @@ func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool
 	case !v.byRollcall && w.exposed(w.setName(v.index)) && (broken(&p.Spec) || w.reverted && version(&p.Spec) < w.currentVersion()):
 	// A StatefulSet has one template, so it cannot recreate the pod of a node that was down at the
 	// upgrade height with the old binary, and those of the others with the new one.
-	case !v.byRollcall && behind:
+	case !v.byRollcall && behind && !w.Each:
+	// The documentation requires --no-rollback for a binary that migrates the data.
+	case editOf(&p.Spec) < v.format && !w.migrationIsKept(v):
 	// --no-rollback keeps a broken template on request.
 	case broken(&p.Spec) && w.kept(&p.Spec):
-	// An upgrade deploys the template as the user left it, and no earlier revision can run
-	// afterwards. Rollcall knows that a template is broken only once it has rolled it back.
-	case broken(&p.Spec) && upgrade > 0 && v.disk.Executed < upgrade && !w.rolledBack:
-	// So does a recovery, because no block can show that a template is broken.
-	case broken(&p.Spec) && w.recovering(v) && !w.rolledBack:
+	// An upgrade or a recovery deploys a template without a trial if the user has asked for it.
+	case broken(&p.Spec) && (upgrade > 0 && v.disk.Executed < upgrade || w.recovering(v)) && slices.Contains(w.requested, editOf(&p.Spec)):
 	default:
 		return
 	}
@@ -229,7 +236,8 @@ func (w *world) account(produced bool) {
 	}
 	commit := w.chain.Commit(w.chain.Height())
 	attended := !w.abandoned || slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && !j.process.killed && !j.process.returned })
-	attended = attended && !w.holderIsLost() // the lock's TTL delays the successor of such a process
+	// The lock's TTL delays the successor of a lost process, except in an upgrade.
+	attended = attended && (!w.holderIsLost() || w.holder().common.Operation == operation.Upgrade)
 	for _, r := range w.chain.Validators() {
 		switch v := w.operatedBy(r.Operator); {
 		case commit.Signed(r.Key):
@@ -241,8 +249,11 @@ func (w *world) account(produced bool) {
 				v.blame = blame{lastFault: v.lastFault}
 			}
 		case commit.Votes[r.Key] == chain.Absent:
+			if time.Now().Before(v.faultEnds) {
+				v.missedInFault++
+			}
 			if v.missed++; !attended {
-				v.unattended++
+				v.unattended, v.unattendedAt = v.unattended+1, time.Now()
 			}
 		}
 	}
@@ -255,10 +266,11 @@ func (w *world) jailed(r chainmodel.Validator) {
 	switch {
 	case v.stranded:
 		w.exempt("jailing: the user or damaged data has stranded the validator")
-	case v.faulted && (time.Since(v.faultEnds) < comeback+w.startTime() || v.container != nil && v.container.node.Failure == diskFull):
+	case v.faulted && (time.Since(v.faultEnds) < comeback+w.stopTime()+w.startTime()+2*(w.blockTime()-time.Second) || v.container != nil && v.container.node.Failure == diskFull):
 		w.exempt("jailing: a fault of the validator lasts, or has just ended")
-	case v.unattended > unattendedLimit:
-		w.exempt("jailing: no process of Rollcall has run during the outage")
+	// A successor needs the time for a rollback.
+	case v.unattended > unattendedLimit && time.Since(v.unattendedAt) < 2*comeback+w.stopTime()+w.startTime()+4*w.blockTime():
+		w.exempt("jailing: no process of Rollcall has run until it was too late")
 	// External validators have continued after an upgrade for which Rollcall has accepted no image.
 	case w.Sole && v.disk.Executed < w.chain.Upgraded().Height && !w.upgradeAccepted():
 		w.exempt("jailing: the user has given no image for the upgrade")
@@ -266,6 +278,8 @@ func (w *world) jailed(r chainmodel.Validator) {
 	// stopped it, or the upgrade did.
 	case int64(v.missed) < w.chain.MaxMissed()/2 && (!v.byRollcall || w.chain.Height() < w.chain.Upgraded().Height+w.chain.MaxMissed()/2):
 		w.exempt("jailing: earlier outages have used half of the window")
+	case int64(v.missedInFault) > w.chain.MaxMissed()/2:
+		w.exempt("jailing: a fault has used half of the window in this outage")
 	default:
 		w.violate(NoJail, "%s is jailed after %d blocks without a signature", v.name, v.missed)
 	}

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -51,31 +50,40 @@ func guards(t *testing.T) (names []string) {
 // TestControls disables each guard in a process of its own, and requires a history that fails
 // without the guard and passes with it.
 func TestControls(t *testing.T) {
-	for i, guard := range guards(t) {
+	if os.Getenv(control.Variable) != "" {
+		search(t)
+		return
+	}
+	all := guards(t)
+	if *only != "" {
+		require.Subset(t, all, strings.Split(*only, ","), "GUARDS has an unknown name")
+	}
+	for i, guard := range all {
 		if i%*shards != *shard || *only != "" && !slices.Contains(strings.Split(*only, ","), guard) {
 			continue
 		}
-		search := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSearch$", "-shrink=false", "-failures=1", fmt.Sprint("-seeds=", *seeds))
-		search.Env = append(os.Environ(), control.Variable+"="+guard)
-		output, _ := search.CombinedOutput() // it fails when it finds a violation
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestControls$", "-shrink=false", "-failures=1", fmt.Sprint("-seeds=", *seeds))
+		child.Env = append(os.Environ(), control.Variable+"="+guard)
+		output, _ := child.CombinedOutput() // it fails when it finds a violation
 		match := caught.FindStringSubmatch(string(output))
 		if !assert.NotNil(t, match, "%s is MISSED:\n%s", guard, output) {
 			continue
 		}
-		if assert.Nil(t, play(t, named(t, match[1]), false).Violation, "%s: SEED=%s fails with the guard, too", guard, match[1]) {
+		if assert.Nil(t, judge(t, named(t, match[1])).Violation, "%s: SEED=%s fails with the guard, too", guard, match[1]) {
 			fmt.Printf("%-30s SEED=%-30s %s\n", guard, match[1], match[2])
 		}
 	}
 }
 
-// TestSearch plays the disabled guard's own scenario, the other scenarios, and random histories.
-func TestSearch(t *testing.T) {
+// search plays the disabled guard's own scenario, the other scenarios, and random histories.
+func search(t *testing.T) {
+	t.Helper()
 	names := slices.Sorted(maps.Keys(scenarios))
 	if i := slices.Index(names, os.Getenv(control.Variable)); i > 0 {
 		names[0], names[i] = names[i], names[0]
 	}
 	for seed := range *seeds {
-		names = append(names, strconv.FormatUint(*firstSeed+seed, 10))
+		names = append(names, fmt.Sprint("uniform-", *firstSeed+seed))
 	}
 	s := suite{t: t}
 	for _, name := range names {

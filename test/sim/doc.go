@@ -4,6 +4,5 @@
 // A History is a list of commands, edits and faults. Run plays it, lets the network settle, and
 // returns the first Violation. The same history always gives the same trace. run.sh runs the suites.
 //
-// The simulator contains no decision of Rollcall. It does not run the plugin, Argo, the chain
-// adapters, rollcall-node, backups or several clusters, and reads take no time.
+// The simulator does not run the plugin, Argo, the chain adapters or several clusters.
 package sim

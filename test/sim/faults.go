@@ -24,7 +24,7 @@ func (w *world) inject(a history.Action, v *validator) {
 }
 
 func (w *world) injectKind(a history.Action, v *validator) {
-	p, length := w.cluster.Pod(v.pod), time.Duration(a.N)*time.Second
+	length := time.Duration(a.N) * time.Second
 	switch {
 	case a.Kind.IsLiveFault():
 		w.injectLive(a, v)
@@ -40,6 +40,21 @@ func (w *world) injectKind(a history.Action, v *validator) {
 		w.forceUnlock()
 	case a.Kind == history.StraySigner:
 		v.standby.takeover = length
+	case a.Kind == history.LoseZone:
+		w.loseZone(v, length)
+	case a.Kind == history.HidePeers, a.Kind == history.HideJailWindow:
+		w.hide(a.Kind, length)
+	case a.Kind == history.RevertWrites:
+		w.revertsUntil = time.Now().Add(length)
+		w.extendFaults(length)
+	default:
+		w.injectPodFault(a, v)
+	}
+}
+
+func (w *world) injectPodFault(a history.Action, v *validator) {
+	p, length := w.cluster.Pod(v.pod), time.Duration(a.N)*time.Second
+	switch {
 	case a.Kind == history.Drain:
 		w.drain([]*validator{v, w.validators[(v.index+1)%w.genesis()]}, time.Now().Add(drainLimit))
 	case p == nil:
@@ -53,13 +68,17 @@ func (w *world) injectKind(a history.Action, v *validator) {
 		w.stoppedByFault(v, length, visibleOnChain)
 		v.isolatedUntil = time.Now().Add(length)
 	case a.Kind == history.LoseNode && p.Spec.NodeName != "":
-		for _, other := range w.cluster.AllPods() {
-			if other.Spec.NodeName == p.Spec.NodeName {
-				w.stoppedByFault(w.owner(other.Name), length, visibleOnChain)
-			}
-		}
-		w.cluster.LoseNode(p.Spec.NodeName, length)
+		w.loseNode(p.Spec.NodeName, length)
 	}
+}
+
+func (w *world) loseNode(node string, length time.Duration) {
+	for _, p := range w.cluster.AllPods() {
+		if p.Spec.NodeName == node {
+			w.stoppedByFault(w.owner(p.Name), length, visibleOnChain)
+		}
+	}
+	w.cluster.LoseNode(node, length)
 }
 
 // drain evicts the pods of the validators one after another, as soon as the budget allows.

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
@@ -95,6 +96,11 @@ func (w *world) checkTransaction(tx chainmodel.Tx, before, after []chainmodel.Va
 	if w.quorum(before, up) && !w.quorum(after, up) {
 		w.violate(NoHalt, "Rollcall sends %s for %s, after which the chain has no quorum", tx.Message, v.name)
 	}
+	for i, r := range before {
+		if displaced := w.operatedBy(r.Operator); r.Status == chain.Bonded && after[i].Status == chain.Waiting && displaced.elsewhere == nil {
+			w.violate(OnRequest, "Rollcall sends %s for %s, which takes the place of %s", tx.Message, v.name, displaced.name)
+		}
+	}
 	w.checkMargin(tx, v, after)
 	w.checkOperatorTransaction(tx, v, up(v, tx.Key))
 	if tx.Message == chainmodel.Stake {
@@ -120,6 +126,12 @@ func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undistur
 	if a.Kind.IsUpgrade() {
 		w.checkUpgraded(j, a)
 	}
+	if j.common.Side == step.In {
+		w.checkArrival(j, a)
+	}
+	if undisturbed {
+		w.checkSurvival(j, a)
+	}
 	w.checkOperatorSuccess(j, began)
 	w.checkRecovered(j, a, began)
 	if problem := w.unmet(j, a, began); problem != "" && !undisturbed {
@@ -136,7 +148,7 @@ func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undistur
 func (w *world) mustSign(v *validator) bool {
 	r := w.chain.Validator(v.operator)
 	_, member := w.chain.Set(w.chain.Height() - 1).Find(r.Key)
-	return r.Status == chain.Bonded && member && v.elsewhere == nil
+	return r.Status == chain.Bonded && member && v.elsewhere == nil && !v.arriving
 }
 
 // unmet returns how the network differs from the request of a command.
@@ -153,7 +165,7 @@ func (w *world) unmet(j *job, a history.Action, began time.Time) string {
 		return v.name + " is not staked"
 	case a.Kind == history.Rotate && record.Power > 0 && (record.Key != key.address || v.container.node.Key != key.address):
 		return v.name + " does not run with the key of its Secret"
-	case j.common.Operation == operation.Handover && v.container.running() && v.container.key == record.Key:
+	case j.common.Operation == operation.Handover && j.common.Side != step.In && v.container.running() && v.container.key == record.Key:
 		return "the pod of " + v.name + " still holds the key"
 	case a.Kind == history.RecoverImage:
 		return w.unfixed(j)
@@ -165,7 +177,7 @@ func (w *world) unmet(j *job, a history.Action, began time.Time) string {
 
 // staked returns the number of staked validators. It is not exact once a key is in another network.
 func (w *world) staked() (n int, exact bool) {
-	return count(w.chain.Validators()), !slices.ContainsFunc(w.validators, func(v *validator) bool { return v.elsewhere != nil })
+	return count(w.chain.Validators()), !slices.ContainsFunc(w.validators, func(v *validator) bool { return v.elsewhere != nil || v.arriving })
 }
 
 // count returns the number of records with a stake.
@@ -225,7 +237,7 @@ func readiness(o cluster.Object) (height int64, ready bool) {
 
 // checkHealthy checks what Ready=True claims.
 func (w *world) checkHealthy() {
-	if time.Since(w.lastBlock) > haltVisible {
+	if time.Since(w.lastBlock) > max(haltVisible, 11*w.blockTime()) {
 		w.violate(Proven, "Ready is true on a halted chain")
 	}
 	for _, v := range w.validators {
@@ -239,6 +251,7 @@ func (w *world) checkHealthy() {
 func (w *world) checkCreated(p *corev1.Pod) {
 	v, upgrade := w.owner(p.Name), w.chain.Upgraded().Height
 	r := v.restart
+	v.restartedWithoutRollback = r != nil && r.job.variables["NoRollback"] == true
 	if v.restart = nil; r == nil {
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -47,11 +48,17 @@ type job struct {
 	work      func(context.Context, *step.Session) error
 	// finished is called when the last pod has ended.
 	finished func()
+	// action is the one that has started a command.
+	action history.Action
 	// file is the signed transaction that it submits, or nil.
 	file *signedFile
 
 	interruption history.Interruption
 	at           int
+
+	began time.Time
+	// inherited is true if a transition was pending at its start, and survived if the rule of spec.safety.survive held.
+	inherited, survived bool
 
 	process    *process
 	pods       int
@@ -82,6 +89,8 @@ func (w *world) start(name string, j *job) *job {
 	j.name = fmt.Sprintf("%s-%d", name, len(w.jobs))
 	j.common.Network, j.common.Namespace, j.common.User, j.common.Host = networkName, cluster.Namespace, "user", "node"
 	j.common.RunKind, j.common.RunName, j.common.RunUID = "Job", j.name, j.name
+	j.began, j.survived = time.Now(), w.survives() && w.condition(v1alpha1.ConditionReady) && !w.condition(v1alpha1.ConditionDrifted)
+	j.inherited = slices.ContainsFunc(w.network().Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.Transition != nil })
 	object := &unstructured.Unstructured{}
 	object.SetKind("Job")
 	object.SetName(j.name)
@@ -131,6 +140,7 @@ func (p *process) end(err error) {
 	w.abandoned = w.abandoned || p.killed || p.terminated
 	transient := j.interruption != history.Terminated && fault.Is(err, fault.Transient)
 	if err != nil && (p.retry || transient) && j.pods <= retries && j.common.Operation != "" {
+		w.abandoned = true
 		w.clock.After(retryDelay, func() {
 			if !j.ended {
 				w.startPod(j)
@@ -168,6 +178,16 @@ func (w *world) shutDown() {
 
 // Read implements cluster.Caller.
 func (p *process) Read(ctx context.Context, serve func() error) error {
+	return p.request(ctx, func() error {
+		if p.w.noise.hits(failedRead, p.w.FailedReads, p.job.name) {
+			return apierrors.NewServiceUnavailable("the server is currently unable to handle the request")
+		}
+		return serve()
+	})
+}
+
+// request serves a request that is no effect.
+func (p *process) request(ctx context.Context, serve func() error) error {
 	if err := p.reach(ctx); err != nil {
 		return err
 	}
@@ -194,14 +214,14 @@ func (p *process) Read(ctx context.Context, serve func() error) error {
 func (p *process) Write(ctx context.Context, w cluster.Write, serve func() error) error {
 	// The lock is renewed under a mutex, on which a goroutine cannot wait in virtual time.
 	if !w.Effect {
-		return p.Read(ctx, serve)
+		return p.request(ctx, serve)
 	}
 	what := fmt.Sprintf("%s %s/%s", w.Verb, w.Resource, w.Name)
 	return p.effect(ctx, what, func() error {
 		if p.w.verbose && w.Patch != nil {
 			p.w.tracef("    %s", summarize(w.Patch))
 		}
-		if w.Resource == cluster.Pods || w.Resource == cluster.StatefulSets || w.Resource == cluster.ConfigMaps {
+		if w.Resource == cluster.Pods || w.Resource == cluster.StatefulSets || w.Resource == cluster.ConfigMaps || w.Resource == cluster.Jobs {
 			p.w.checkLock(p.job, what)
 		}
 		p.job.locked = p.job.locked || w.Resource == cluster.Locks
@@ -219,7 +239,7 @@ func summarize(patch []byte) string {
 
 // effect serves a write as an event, and interrupts the job if that is due.
 func (p *process) effect(ctx context.Context, what string, serve func() error) (err error) {
-	if err := p.Read(ctx, func() error { return nil }); err != nil {
+	if err := p.request(ctx, func() error { return nil }); err != nil {
 		return err
 	}
 	w, j := p.w, p.job
@@ -272,7 +292,13 @@ func (p *process) query(ctx context.Context, e chain.Endpoint, q chainmodel.Quer
 	if q.Method == chainmodel.MethodBroadcast {
 		return p.broadcast(ctx, e, q)
 	}
-	err = p.Read(ctx, func() (err error) {
+	if err := p.delay(ctx, slowQuery, p.w.SlowQueries, string(e)); err != nil {
+		return a, err
+	}
+	err = p.request(ctx, func() (err error) {
+		if p.w.isHidden(q.Method) || p.w.noise.hits(failedQuery, p.w.FailedQueries, string(e)) {
+			return errLostReply
+		}
 		a, err = p.w.serve(e, q)
 		return err
 	})

@@ -34,6 +34,9 @@ func (w *world) managed() int {
 	if w.Sole {
 		return 1
 	}
+	if w.Arriving {
+		return w.genesis() - 1
+	}
 	return w.genesis()
 }
 
@@ -41,7 +44,9 @@ func (w *world) managed() int {
 func (w *world) startStrangers() {
 	for _, v := range w.validators[w.managed():w.genesis()] {
 		v.elsewhere = &chainmodel.Node{Key: v.diskKey, Version: 1, Disk: &v.disk}
-		w.chain.Start(v.elsewhere)
+		if w.chain.Start(v.elsewhere); w.Arriving {
+			w.prepareArrival(v)
+		}
 	}
 }
 
@@ -55,7 +60,7 @@ func (w *world) addLiveSpec(spec map[string]any) {
 		return
 	}
 	safety, _ := spec["safety"].(map[string]any)
-	spec["validators"], safety["minValidators"] = int64(1), int64(1)
+	safety["minValidators"] = int64(1)
 	if workload, ok := spec["workload"].(map[string]any); ok {
 		workload["names"] = []any{validatorName(0)}
 	}

@@ -76,7 +76,7 @@ type consensusKey struct {
 
 // consensusKeys are the validators' first keys, followed by keys for rotations.
 var consensusKeys = sync.OnceValue(func() (all []consensusKey) {
-	for i := range 2 * history.MaxValidators {
+	for i := range 3 * history.MaxValidators {
 		private := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i)}, ed25519.SeedSize))
 		public := ed25519.PublicKey(private[ed25519.SeedSize:])
 		k := consensusKey{address: keys.Address(public)}
@@ -142,7 +142,10 @@ func (w *world) containers(set string, t template) []corev1.Container {
 	if !w.Unguarded {
 		node.Command = []string{"rollcall-node"}
 	}
-	if w.Resyncs {
+	if w.ResyncsByJob() {
+		node.Args, node.VolumeMounts = []string{"start", "--home", dataMount}, []corev1.VolumeMount{{Name: "data", MountPath: dataMount}}
+		node.SecurityContext = &corev1.SecurityContext{RunAsUser: new(int64(1000))}
+	} else if w.Resyncs {
 		node.VolumeMounts = []corev1.VolumeMount{{Name: "settings", MountPath: "/settings"}}
 	}
 	if !w.Sidecar {
@@ -211,8 +214,11 @@ func (w *world) networkManifest(names []string) *unstructured.Unstructured {
 	if w.genesis() < initialValidators-1 {
 		safety["minValidators"] = int64(w.genesis())
 	}
+	if w.Survive {
+		safety["survive"] = w.surviveKind()
+	}
 	spec := map[string]any{
-		"validators": int64(w.genesis()),
+		"validators": int64(w.managed()),
 		"chain":      map[string]any{"chainID": chainID, "rpc": "http://{pod}"},
 		"stake":      map[string]any{"amount": fmt.Sprintf("%d000000stake", stakePower)},
 		"safety":     safety,

@@ -12,7 +12,7 @@ func (w *world) checkFormats() {
 		if w.Each {
 			ordinal = 0
 		}
-		if v.format == 0 || w.cluster.Pod(v.pod) == nil || w.reappliedAt.After(v.migratedAt) {
+		if v.format == 0 || w.cluster.Pod(v.pod) == nil || !w.migrationIsKept(v) {
 			continue
 		}
 		if t := w.cluster.NextTemplate(w.cluster.StatefulSet(set), ordinal); t != nil && editOf(&t.Spec) < v.format {
@@ -21,11 +21,17 @@ func (w *world) checkFormats() {
 	}
 }
 
+// migrationIsKept reports whether the user has told Rollcall to keep the binary that has migrated a
+// volume, and has not undone that with a manifest.
+func (w *world) migrationIsKept(v *validator) bool {
+	return v.keepsFormat && !w.reappliedAt.After(v.migratedAt)
+}
+
 // migrate lets a container open its volume, and reports whether it can.
 func (c *container) migrate() bool {
 	v, edit := c.w.owner(c.pod.Name), editOf(&c.pod.Spec)
 	if behavior(&c.pod.Spec) == migrates && edit > v.format {
-		v.format, v.migratedAt = edit, time.Now()
+		v.format, v.migratedAt, v.keepsFormat = edit, time.Now(), v.restartedWithoutRollback
 	}
 	return edit >= v.format
 }

@@ -45,7 +45,7 @@ func (w *world) addOperatorSpec(spec map[string]any) {
 	}
 	if w.Offline {
 		var profiles []any
-		for _, v := range w.validators[initialValidators:] {
+		for _, v := range w.validators[w.genesis():] {
 			profiles = append(profiles, map[string]any{"name": v.name, "operator": v.operator})
 		}
 		set("keys", "offline", true)
@@ -81,6 +81,8 @@ func (w *world) prepareSubmission(kind history.Kind) bool {
 		if !w.sign() {
 			return false
 		}
+	case history.Restore:
+		return w.backups.written
 	case history.SubmitAgain:
 		if w.signed == nil {
 			return false

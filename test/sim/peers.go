@@ -8,10 +8,6 @@ import (
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 )
 
-// podNames is a full mesh by pod DNS names. A node resolves them once, at its start, and gets the
-// address of a peer's previous pod for as long as a DNS cache may have it.
-const podNames history.Topology = "pod-names"
-
 const dnsCache = 30 * time.Second
 
 // resolved reports whether a validator's node has got the address of a peer's current pod.
@@ -33,7 +29,7 @@ func (w *world) linked(a, b *chainmodel.Node) bool {
 	if a.Host == "" || b.Host == "" {
 		return true
 	}
-	if w.Topology == podNames {
+	if w.Topology == history.PodNames {
 		return w.resolved(w.owner(a.Host), w.owner(b.Host)) || w.resolved(w.owner(b.Host), w.owner(a.Host))
 	}
 	i, j := w.owner(a.Host).index, w.owner(b.Host).index

@@ -49,11 +49,15 @@ func runStep(s step.Step) func(context.Context, *step.Session) error {
 // adoptions are the objects that the first reconcile leaves, by the options of the network's manifest.
 var adoptions = map[history.Setup]adoption{}
 
+// maxAdoptions bounds the memory of a long run, in which most networks occur once.
+const maxAdoptions = 500
+
 type adoption struct{ network, lock cluster.Object }
 
 func manifestOptions(s history.Setup) history.Setup {
 	return history.Setup{Each: s.Each, DriftRoll: s.DriftRoll, Unjail: s.Unjail, ByOrdinal: s.ByOrdinal, Sole: s.Sole, Witnesses: s.Witnesses,
-		Keyless: s.Keyless, Offline: s.Offline, Protected: s.Protected, Large: s.Large, World: history.World{Stakes: s.Stakes, RestartSeconds: s.RestartSeconds}}
+		Keyless: s.Keyless, Offline: s.Offline, Protected: s.Protected, Large: s.Large, Survive: s.Survive, Arriving: s.Arriving,
+		World: history.World{Stakes: s.Stakes, RestartSeconds: s.RestartSeconds, BlockSeconds: s.BlockSeconds, Zones: s.Zones}}
 }
 
 // Prepare lets reconcile adopt a network with the setup, once for all histories that start from
@@ -62,6 +66,9 @@ func Prepare(s history.Setup) error {
 	s = manifestOptions(s)
 	if _, ok := adoptions[s]; ok {
 		return nil
+	}
+	if len(adoptions) == maxAdoptions {
+		clear(adoptions)
 	}
 	w := newWorld(history.History{Setup: s}, false)
 	w.install()

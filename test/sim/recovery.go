@@ -73,10 +73,7 @@ func (w *world) recoveryCommand(j *job, a history.Action, v *validator) {
 	}
 	j.common.Operation, w.mayRoll = operation.Recover, true
 	if a.Kind == history.RecoverImage {
-		j.variables["Image"] = oldImage + fixedTag
-		if w.chain.Upgraded().Height > 0 {
-			j.variables["Image"] = newImage + fixedTag
-		}
+		j.variables["Image"] = w.currentImage() + fixedTag
 	}
 }
 

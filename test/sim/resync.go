@@ -35,7 +35,7 @@ const (
 	slowestSource = 3 * chainmodel.MaxMissed / 2 * time.Second
 )
 
-var archives = map[history.Kind]string{history.ResyncArchive: goodArchive, history.ResyncSlow: slowArchive}
+var archives = map[history.Kind]string{history.ResyncArchive: goodArchive, history.ResyncByJob: goodArchive, history.ResyncSlow: slowArchive}
 
 // flawedArchives are those of history.ResyncDamaged, by the action's N.
 var flawedArchives = [history.ArchiveFlaws]string{damagedArchive, brokenArchive, oldArchive, largeArchive}
@@ -56,6 +56,8 @@ type volume struct {
 	// resyncRequested is true once the user has asked for new data.
 	resyncRequested bool
 	replacedAt      time.Time
+	// restoredHeight is the height of the data that a Job has put in place.
+	restoredHeight int64
 	// current is the request that has set previous aside, and verifying is true once its data is complete.
 	current   nodeapi.Resync
 	previous  chainmodel.Disk
@@ -106,6 +108,10 @@ func (w *world) preparedFields(r nodeapi.Resync) string {
 
 // prepareData launches the chain binary, after the request if the volume has not carried that out yet.
 func (c *container) prepareData(v *validator, r nodeapi.Resync, launch func()) {
+	if c.w.Unguarded {
+		c.launchOnJobData(v, launch)
+		return
+	}
 	if v.current.ID != "" && v.current.ID != r.ID {
 		c.w.revertData(v, "the request was withdrawn")
 	}

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the simulator (see doc.go). It needs neither a cluster nor root.
 #
-#   run.sh            1,000 random histories, 200 of each family, and all pairs of operations
+#   run.sh            1,000 histories whose seed chooses the network, 200 of each family, and all pairs of operations
 #   run.sh ci         fixed seeds and a sample of the pairs
 #   run.sh controls   disables each safety guard in turn; the simulator must notice (GUARDS=a,b: only these)
 #   run.sh bench      the time of the default suites against their target
@@ -19,18 +19,22 @@ cd "$(dirname "$0")"
 
 mode=${1:-all}
 jobs=${JOBS:-$(getconf _NPROCESSORS_ONLN)}
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-
 tags=sim
+[[ $mode != bench ]] || tags=sim,bench
 if [[ $mode == controls || -n ${GUARD:-} ]]; then
 	tags=sim,controls
 fi
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
 # jitter_test.go says why the linker needs the flag.
-CGO_ENABLED=0 go test -c -vet=off -tags "$tags" -ldflags='-checklinkname=0 -s -w' -o "$work/sim" .
+[[ -n ${SELECTION:-} ]] || CGO_ENABLED=0 go test -c -vet=off -tags "$tags" -ldflags='-checklinkname=0 -s -w' -o "$work/sim" .
 
-# One history uses one core.
+# simulate SELECTION FLAGS... runs tests. One history uses one core.
 simulate() {
+	if [[ -n ${SELECTION:-} ]]; then
+		../gotest.sh test/sim -tags "$tags" "$1" .
+		return
+	fi
 	GOMAXPROCS=1 GOGC=400 ROLLCALL_DISABLED_GUARD=${GUARD:-} "$work/sim" -test.timeout=0 -shrink="${SHRINK:-true}" "$@"
 }
 
@@ -50,8 +54,8 @@ sharded() {
 
 # Every test that no mode selects by name, so that a new test runs without an entry here.
 check_simulator() {
-	CGO_ENABLED=0 go test -vet=off ./chainmodel
-	simulate -test.skip='^Test(Scenarios|RandomHistories|Families|Pairs|Replay|Bench|Controls|Search|Statistics)$' "$@"
+	../gotest.sh test/sim -vet=off ./...
+	simulate -test.skip='^Test(Scenarios|RandomHistories|Families|Pairs|Controls|Statistics)$' "$@"
 }
 
 # With -complete, it fails if a kind of command, edit, fault or interruption has never occurred.
@@ -85,7 +89,7 @@ controls)
 	;;
 bench)
 	SECONDS=0
-	sharded 'RandomHistories|Pairs'
+	sharded 'Families|Pairs' -family=uniform
 	simulate -test.run='^TestBench$' -took="$SECONDS"
 	;;
 *)

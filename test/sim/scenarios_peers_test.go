@@ -16,7 +16,7 @@ import (
 var (
 	fourEqual = history.Stakes{100, 100, 100, 100}
 	// plain is a network whose pods start the daemon themselves, with peers by pod DNS name.
-	plain = history.Setup{Unguarded: true, World: history.World{Stakes: fourEqual, Topology: podNames, Window: 600}}
+	plain = history.Setup{Unguarded: true, World: history.World{Stakes: fourEqual, Topology: history.PodNames, Window: 600}}
 	// slowStart is a network whose nodes need several times the readyTimeout of a run to start.
 	slowStart = history.World{Stakes: fourEqual, StartSeconds: 420, Window: 6000}
 )

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
 
@@ -29,6 +30,7 @@ const (
 // settle lets the commands and faults end, runs reconcile until it has nothing to do, and checks the result.
 func (w *world) settle() {
 	w.await("a command does not end", func() bool { return !w.commandRuns() })
+	w.do(w.stopNoise)
 	w.tracef("> reconcile until the network has settled")
 	deadline, failures, repairs := time.Now().Add(settleLimit+w.slowness()), 0, 0
 	for pause := 3 * time.Second; w.Violation == nil; pause = min(pause+time.Second, 15*time.Second) {
@@ -83,7 +85,7 @@ func (w *world) calm() bool {
 	if time.Now().Before(w.faultsUntil) {
 		return false
 	}
-	if since := time.Since(w.lastBlock); since > time.Second {
+	if since := time.Since(w.lastBlock); since > w.blockTime() {
 		return min(since, time.Since(w.faultsUntil)) > haltedFor+w.startTime()
 	}
 	// A bonded validator that does not sign comes back or is jailed.
@@ -133,11 +135,20 @@ func (w *world) checkHalt() {
 		w.exempt("halt: the user has given no image for the upgrade")
 		return
 	}
+	if !w.advised && !w.revertsUntil.IsZero() && w.haltIsPlanned() && w.condition(v1alpha1.ConditionStalled) {
+		w.exempt("halt: a tool has reverted an upgrade, until the user follows the advice")
+		return
+	}
 	if w.chain.Split(time.Now()) {
 		w.violate(NoHalt, "the validators are split between two binaries at height %d", w.chain.Height())
 	}
-	stranded := func(v *validator, key string) bool { return v.stranded || w.available(v, key) }
-	if !w.quorum(w.chain.Validators(), stranded) {
+	// A stranded node may be the only connection of others.
+	relays := (w.Topology == history.Star || w.Topology == history.Line) && slices.ContainsFunc(w.validators, func(v *validator) bool { return v.stranded })
+	keyless := !w.quorum(w.chain.Validators(), func(v *validator, _ string) bool { return !w.lacksKey(v) || v.elsewhere != nil })
+	upOrExcused := func(v *validator, key string) bool {
+		return v.stranded || w.available(v, key) || relays && v.container.running() && v.container.node.Failure == ""
+	}
+	if !keyless && !w.quorum(w.chain.Validators(), upOrExcused) {
 		w.violate(NoHalt, "the chain stays halted at height %d", w.chain.Height())
 	}
 	w.exempt("halt: the user or damaged data has stranded a third of the power")

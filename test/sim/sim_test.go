@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -31,7 +32,7 @@ var (
 	shards    = flag.Int("shards", 1, "number of processes that share the histories")
 	failures  = flag.Int("failures", 3, "stop a suite after this many violations")
 	shrink    = flag.Bool("shrink", true, "shrink the history of a violation")
-	replay    = flag.String("replay", "1", "seed, pair or scenario whose trace is printed")
+	replay    = flag.String("replay", "", "seed, pair or scenario whose trace is printed")
 )
 
 func TestMain(m *testing.M) {
@@ -46,7 +47,18 @@ func TestMain(m *testing.M) {
 }
 
 // play runs a history in a bubble of its own.
-func play(t *testing.T, h history.History, verbose bool) (r Result) {
+func play(t *testing.T, h history.History, verbose bool) Result {
+	t.Helper()
+	return playWith(t, h, Options{Verbose: verbose})
+}
+
+// judge plays a history, and then checks that the user can make progress.
+func judge(t *testing.T, h history.History) Result {
+	t.Helper()
+	return playWith(t, h, Options{Progress: true})
+}
+
+func playWith(t *testing.T, h history.History, o Options) (r Result) {
 	t.Helper()
 	// The steps print their plans.
 	discard, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
@@ -61,7 +73,7 @@ func play(t *testing.T, h history.History, verbose bool) (r Result) {
 	synctest.Test(t, func(*testing.T) { err = Prepare(h.Setup) })
 	require.NoError(t, err)
 	seedJitter(h.Seed)
-	synctest.Test(t, func(*testing.T) { r = Run(h, verbose) })
+	synctest.Test(t, func(*testing.T) { r = Run(h, o) })
 	return r
 }
 
@@ -81,7 +93,7 @@ func (s *suite) check(name string, h history.History) {
 	if s.played++; s.played%100 == 0 {
 		fmt.Printf("%s: %d histories so far\n", s.t.Name(), s.played)
 	}
-	r := play(s.t, h, false)
+	r := judge(s.t, h)
 	s.storeDigest(name, r.Trace)
 	r.Statistics.Add(s.statistics)
 	if s.statistics = r.Statistics; r.Violation == nil {
@@ -90,7 +102,7 @@ func (s *suite) check(name string, h history.History) {
 	v := r.Violation
 	if *shrink {
 		h = shrunk(s.t, h, v.Invariant)
-		v = play(s.t, h, false).Violation
+		v = judge(s.t, h).Violation
 	}
 	fmt.Printf("SEED=%s violates %s\n%s\n", name, v, h)
 	if s.violations++; s.violations >= *failures {
@@ -100,6 +112,7 @@ func (s *suite) check(name string, h history.History) {
 
 func (s *suite) finish() {
 	s.t.Helper()
+	require.Positive(s.t, s.offered, "no history is selected")
 	fmt.Printf("%s: %d histories, %d violations\n", s.t.Name(), s.played, s.violations)
 	s.storeStatistics()
 	if s.violations > 0 {
@@ -110,7 +123,7 @@ func (s *suite) finish() {
 func shrunk(t *testing.T, h history.History, i Invariant) history.History {
 	t.Helper()
 	return Shrink(h, func(h history.History) bool {
-		v := play(t, h, false).Violation
+		v := judge(t, h).Violation
 		return v != nil && v.Invariant == i
 	})
 }
@@ -118,7 +131,7 @@ func shrunk(t *testing.T, h history.History, i Invariant) history.History {
 func TestRandomHistories(t *testing.T) {
 	s := suite{t: t}
 	for seed := range *seeds {
-		s.check(fmt.Sprint(*firstSeed+seed), history.Generate(*firstSeed+seed))
+		s.check(fmt.Sprint(*firstSeed+seed), history.Worlds(*firstSeed+seed))
 	}
 	s.finish()
 }
@@ -194,8 +207,8 @@ func TestEachCommandAlone(t *testing.T) {
 
 func TestSameSeedGivesSameTrace(t *testing.T) {
 	for seed := range min(*seeds, 40) {
-		h := history.Generate(*firstSeed + seed)
-		require.Equal(t, h, history.Generate(h.Seed))
+		h := history.Worlds(*firstSeed + seed)
+		require.Equal(t, h, history.Worlds(h.Seed))
 		first, second := play(t, h, false), play(t, h, false)
 		require.Equal(t, first.Trace, second.Trace, "seed %d", h.Seed)
 	}
@@ -211,7 +224,7 @@ func named(t *testing.T, name string) history.History {
 	if h, ok := scenarios[name]; ok {
 		return h
 	}
-	generate := history.Generate
+	generate := history.Worlds
 	if prefix, number, _ := strings.Cut(name, "-"); history.Families[prefix] != nil {
 		generate, name = history.Families[prefix], number
 	}
@@ -220,13 +233,18 @@ func named(t *testing.T, name string) history.History {
 	return generate(seed)
 }
 
-// TestReplay prints the trace of the history that -replay names. A history with a violation is shrunk first.
+// TestReplay prints the trace of the history that -replay names. A history with a violation is shrunk
+// first. Without the flag, it checks that Rollcall's log does not change a history.
 func TestReplay(t *testing.T) {
-	h := named(t, *replay)
-	if v := play(t, h, false).Violation; v != nil && *shrink {
+	h := named(t, cmp.Or(*replay, "rollback"))
+	if v := judge(t, h).Violation; v != nil && *shrink {
 		h = shrunk(t, h, v.Invariant)
 	}
-	r := play(t, h, true)
-	fmt.Printf("%s\n%s\n", strings.Join(r.Trace, "\n"), h)
+	r := playWith(t, h, Options{Verbose: true, Progress: true})
+	if *replay == "" {
+		require.Subset(t, r.Trace, judge(t, h).Trace)
+	} else {
+		fmt.Printf("%s\n%s\n", strings.Join(r.Trace, "\n"), h)
+	}
 	require.Nil(t, r.Violation)
 }

@@ -24,11 +24,15 @@ const (
 	commandTable      Table = "command"
 	editTable         Table = "edit"
 	faultTable        Table = "fault"
+	noiseTable        Table = "event"
+	worldTable        Table = "network"
 	interruptionTable Table = "interruption"
 	exemptionTable    Table = "exemption"
-	endTable          Table = "state after reconcile"
-	adviceTable       Table = "advice that the user has followed"
+	endTable          Table = "state of the network"
+	adviceTable       Table = "command after the history"
 )
+
+const ready = "ready"
 
 // The columns that Missing requires.
 const (
@@ -36,9 +40,10 @@ const (
 	failed    = "failed"
 	occurred  = "occurred"
 	planned   = "planned"
+	histories = "histories"
 )
 
-var tables = []Table{commandTable, editTable, faultTable, interruptionTable, exemptionTable, endTable, adviceTable}
+var tables = []Table{worldTable, commandTable, editTable, faultTable, noiseTable, interruptionTable, exemptionTable, endTable, adviceTable}
 
 func (s Statistics) add(t Table, row, column string, n int) {
 	if s[t] == nil {
@@ -75,6 +80,16 @@ func (s Statistics) Missing() (missing []string) {
 		}
 		if s[t][string(k)][column] == 0 {
 			missing = append(missing, fmt.Sprintf("the %s %q has never %s", t, k, column))
+		}
+	}
+	for _, row := range noiseRows {
+		if s[noiseTable][row][occurred] == 0 {
+			missing = append(missing, fmt.Sprintf("the event %q has never occurred", row))
+		}
+	}
+	for _, trait := range slices.Sorted(maps.Keys(traits(history.Setup{}))) {
+		if s[worldTable][trait][histories] == 0 {
+			missing = append(missing, fmt.Sprintf("no network has had the trait %q", trait))
 		}
 	}
 	for _, i := range history.Interruptions() {
@@ -118,6 +133,37 @@ func (s Statistics) String() string {
 
 func (w *world) count(t Table, row, column string) { w.Statistics.add(t, row, column, 1) }
 
+// traits returns the properties that a network can have, and whether it has them.
+func traits(s history.Setup) map[string]bool {
+	powers, total := s.Powers(), int64(0)
+	for _, power := range powers {
+		total += power
+	}
+	all := map[string]bool{
+		"1 to 3 validators": len(powers) < 4, "8 or more validators": len(powers) >= 8, "unequal stake": slices.Min(powers) < slices.Max(powers),
+		"a validator with exactly one third": 3*slices.Max(powers) == total, "a validator with exactly two thirds": 3*slices.Max(powers) == 2*total,
+		"starts of half an hour": s.StartSeconds >= 1800,
+	}
+	for _, topology := range []history.Topology{history.Star, history.Line, history.PodNames} {
+		all["topology "+string(topology)] = s.Topology == topology
+	}
+	for _, o := range s.Options() {
+		all[o.Name] = *o.On
+	}
+	for _, q := range s.Quantities() {
+		all[q.Name] = *q.Value != 0
+	}
+	return all
+}
+
+func (w *world) countWorld() {
+	for trait, has := range traits(w.Setup) {
+		if has {
+			w.count(worldTable, trait, histories)
+		}
+	}
+}
+
 // outcome classifies the end of a command.
 func (j *job) outcome() string {
 	switch code := fault.CodeOf(j.err); {
@@ -135,9 +181,9 @@ func (j *job) outcome() string {
 	return failed
 }
 
-// countEnd counts the state in which reconcile has left the network.
-func (w *world) countEnd() {
-	state := "ready"
+// state describes the network after reconcile.
+func (w *world) state() string {
+	state := ready
 	switch {
 	case w.halted():
 		state = "halted"
@@ -148,5 +194,5 @@ func (w *world) countEnd() {
 	case w.condition(v1alpha1.ConditionDrifted):
 		state = "ready, with drift"
 	}
-	w.count(endTable, state, occurred)
+	return state
 }

@@ -21,6 +21,8 @@ var allSubjects = []subject{members, templates, secrets}
 
 func subjectsOf(k history.Kind) []subject {
 	switch k {
+	case history.Backup:
+		return nil
 	case history.Scale, history.Remove, history.RemoveConfirmed, history.Replace, history.Reinstate, history.ScaleNetwork, history.ScaleSet, history.ClearRetired:
 		return []subject{members}
 	case history.Roll, history.RollOne, history.RollTemplate, history.RollCrashing, history.RollSilent, history.RollUnpullable, history.RollNoRollback,

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
@@ -60,7 +61,7 @@ func (w *world) editUpgrades(a history.Action) {
 	case history.Upgrade, history.DeclareUpgrade, history.StageUpgrade:
 		w.planUpgrade(a.Kind, 2)
 	case history.UpgradeAgain, history.DeclareUpgradeAgain:
-		if w.currentVersion() > 1 {
+		if w.chain.Version(w.chain.Height()-1) > 1 {
 			w.planUpgrade(a.Kind, 3)
 		}
 	case history.PostponeUpgrade:
@@ -83,6 +84,10 @@ func (w *world) editUpgrades(a history.Action) {
 }
 
 func (w *world) planUpgrade(kind history.Kind, version int) {
+	if version < w.plannedVersion {
+		return
+	}
+	w.plannedVersion = version
 	name := fmt.Sprint("v", version)
 	if w.chain.Plan().Height == 0 {
 		w.chain.Vote(chain.Upgrade{Name: name, Height: w.chain.Height() + upgradeNotice})
@@ -111,11 +116,8 @@ func (w *world) setUpgrades(entries []v1alpha1.UpgradeSpec) {
 
 // upgradeCommand makes a job run upgrade.
 func (w *world) upgradeCommand(j *job, a history.Action) {
-	j.common.Operation, j.variables["Image"] = operation.Upgrade, newImage
-	switch a.Kind {
-	case history.UpgradeAgain:
-		j.variables["Image"] = imageOf(3)
-	case history.UpgradeAtHeight:
+	j.common.Operation, j.variables["Image"] = operation.Upgrade, imageOf(w.plannedVersion)
+	if a.Kind == history.UpgradeAtHeight {
 		j.variables["Image"], j.variables["HaltHeight"] = imageOf(w.currentVersion())+forkTag, int(w.chain.ForkHeight)
 	}
 }
@@ -142,6 +144,10 @@ func (w *world) checkForkImages(set *appsv1.StatefulSet) {
 		return
 	}
 	for ordinal := range int(*set.Spec.Replicas) {
+		// A node without a stake in a StatefulSet of its own gets no halt height, and the upgrade reports it.
+		if w.Each && w.chain.Validator(w.owner(roster.PodName(set.Name, ordinal)).operator).Power == 0 {
+			continue
+		}
 		if t := w.cluster.NextTemplate(set, ordinal); t != nil && (!forked(&t.Spec) || w.haltHeightOf(&t.Spec) == w.chain.ForkHeight) {
 			w.violate(Restartable, "pod %d of StatefulSet %s would come back with %s", ordinal, set.Name, describe(&t.Spec))
 		}

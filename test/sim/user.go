@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -43,6 +44,9 @@ type user struct {
 	reverted bool
 	// noRollback are the edits of the template that the user has asked to keep, even if they are broken.
 	noRollback []int
+	// requested are the edits that an upgrade or a recovery may deploy: those with a new image, and
+	// those that are made during a halt.
+	requested []int
 	// editedOnDelete are the StatefulSets that have had OnDelete since the last edit of the template.
 	editedOnDelete map[string]bool
 	editedAt       time.Time
@@ -52,11 +56,17 @@ type user struct {
 	triedEdit int
 	// rolledBack is true once Rollcall has reported the rollback of the current template.
 	rolledBack bool
+	// following is true once the user only follows advice, and advised once no advice is left.
+	following, advised bool
+	// plannedVersion is the version of the binary for the last upgrade that the user has voted for.
+	plannedVersion int
+	// lastUpgrade is the command for the upgrade that the user has planned last.
+	lastUpgrade history.Kind
 	history.Requests
 }
 
 func newUser(validators, maxValidators int) user {
-	u := user{template: template{image: oldImage}, Requests: history.RequestsOf(validators), editedOnDelete: map[string]bool{}}
+	u := user{lastUpgrade: history.Upgrade, plannedVersion: 2, template: template{image: oldImage}, Requests: history.RequestsOf(validators), editedOnDelete: map[string]bool{}}
 	for i := range maxValidators {
 		u.names = append(u.names, validatorName(i))
 	}
@@ -89,11 +99,11 @@ func (w *world) perform(a history.Action) (j *job) {
 		w.edit(a, v)
 		runs = w.prepareSubmission(a.Kind) && runs
 	})
-	if !runs {
+	if !runs || a.Kind == history.TakeKey && !w.releaseKey(a, v) {
 		return nil
 	}
 	// A vote needs a block, and the StatefulSet controller sees an edit before a Job starts.
-	w.sleep(1300 * time.Millisecond)
+	w.sleep(w.blockTime() + 300*time.Millisecond)
 	w.do(func() { j = w.command(a, v) })
 	return j
 }
@@ -126,6 +136,9 @@ func (w *world) edit(a history.Action, v *validator) {
 			w.cluster.Remove(cluster.Secrets, secretName(v.index))
 		}
 	case history.ScaleNetwork:
+		if a.N < int(w.network().Spec.Safety.MinValidators) { // the API server rejects it
+			return
+		}
 		w.RequestCount(a.N)
 		w.patch(cluster.Networks, networkName, scaling, `{"spec":{"wanted":%d}}`, a.N)
 	case history.ScaleSet:
@@ -150,6 +163,9 @@ func (w *world) edit(a history.Action, v *validator) {
 		w.applyManifests()
 	default:
 		w.editUpgrades(a)
+		if w.chain.ForkHeight > 0 {
+			w.lastUpgrade = history.UpgradeAtHeight
+		}
 	}
 }
 
@@ -189,6 +205,9 @@ func (w *world) editTemplate(behavior, tag string) {
 }
 
 func (w *world) setTemplate(t template) {
+	if version := imageOf(w.currentVersion()); !strings.HasPrefix(t.image, version) || strings.Contains(t.image, forkTag) || w.needsNewBinary() {
+		w.requested = append(w.requested, t.edits)
+	}
 	w.template, w.rolledBack = t, false
 	w.mayRoll = slices.ContainsFunc(w.jobs, func(j *job) bool {
 		return j.common.Operation == operation.Roll && len(j.restarted) == 0 || j.common.Operation == operation.Recover
@@ -205,6 +224,12 @@ func (w *world) setTemplate(t template) {
 		}
 		w.patch(cluster.StatefulSets, set.Name, cluster.Options{Manager: "kubectl-edit"}, `{"spec":{"template":{"spec":{"containers":%s}}}}`, containers)
 	}
+}
+
+// needsNewBinary reports whether the chain has stopped, or a node has yet to get an upgrade's binary.
+func (w *world) needsNewBinary() bool {
+	return time.Since(w.lastBlock) > w.blockTime() || w.chain.PanicHeight > 0 && w.chain.Height() == w.chain.PanicHeight ||
+		slices.ContainsFunc(w.validators, func(v *validator) bool { return v.container != nil && v.disk.Executed < w.chain.Upgraded().Height })
 }
 
 // putNewKey puts a new key into a Secret, unless an earlier rotation is unfinished.
@@ -224,7 +249,7 @@ func (w *world) replaceSecret(v *validator, entry string, key []byte) {
 
 // command starts the Job that the plugin would submit.
 func (w *world) command(a history.Action, v *validator) *job {
-	j := &job{work: runStep(run.Step), interruption: a.Interruption, at: a.At, variables: map[string]any{}}
+	j := &job{work: runStep(run.Step), action: a, interruption: a.Interruption, at: a.At, variables: map[string]any{}}
 	c := &j.common
 	if strings.Contains(string(a.Kind), "NAME") {
 		c.Names = step.Names{v.name}
@@ -255,8 +280,12 @@ func (w *world) command(a history.Action, v *validator) *job {
 		w.upgradeCommand(j, a)
 	case history.Rotate:
 		c.Operation = operation.Rotate
-	case history.Resync, history.ResyncArchive, history.ResyncDamaged, history.ResyncSlow, history.Recover, history.RecoverImage:
+	case history.Resync, history.ResyncArchive, history.ResyncDamaged, history.ResyncSlow, history.ResyncByJob, history.Recover, history.RecoverImage:
 		w.recoveryCommand(j, a, v)
+	case history.HandoverIn, history.TakeKey:
+		w.arrivalCommand(j, a, v)
+	case history.Backup, history.Restore:
+		w.backupCommand(j, a)
 	case history.Handover, history.HandoverOut:
 		if c.Operation, v.handover = operation.Handover, true; a.Kind == history.HandoverOut {
 			c.Side = step.Out
@@ -276,13 +305,19 @@ func (w *world) command(a history.Action, v *validator) *job {
 		w.count(interruptionTable, string(a.Interruption), planned)
 	}
 	j.finished = func() {
-		w.count(commandTable, string(a.Kind), j.outcome())
+		if w.following {
+			w.count(adviceTable, string(c.Operation), j.outcome())
+		} else {
+			w.count(commandTable, string(a.Kind), j.outcome())
+		}
+		w.checkRefusal(j)
 		if w.Commands[index] = (Command{j.effects, j.err}); j.err == nil {
+			w.backups.written = w.backups.written || a.Kind == history.Backup
 			w.checkSuccess(j, a, began, w.undisturbed(a.Kind, edits))
 		}
 		w.followHint(j)
 	}
-	return w.start(string(c.Operation), j)
+	return w.start(cmp.Or(string(c.Operation), strings.Fields(string(a.Kind))[0]), j)
 }
 
 // scalesDown chooses the direction of a scale as the plugin does.
@@ -322,6 +357,9 @@ func (w *world) readEvent(e *eventsv1.Event) {
 // readRoster starts the new signer of a handover as soon as the roster shows that the key is released.
 func (w *world) readRoster() {
 	for _, v := range w.validators {
+		if v.arriving {
+			w.noteArrival(v)
+		}
 		if !v.handover || v.signerKey != "" || v.elsewhere != nil {
 			continue
 		}

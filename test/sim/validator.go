@@ -46,10 +46,15 @@ type validator struct {
 	signerKey string           // of the remote signer, once the user has started it
 	elsewhere *chainmodel.Node // in another network
 
+	// arriving is true until Rollcall has accepted its key from another network.
+	arriving, destinationSynced bool
+
 	standby standby
 	// format is the edit of the template whose binary has last migrated the data.
 	format     int
 	migratedAt time.Time
+	// restartedWithoutRollback is true if a roll with --no-rollback has created its pod, and keepsFormat if that pod has migrated the data.
+	restartedWithoutRollback, keepsFormat bool
 	// signatures counts the blocks that it has signed since its last stake.
 	signatures int
 
@@ -124,11 +129,11 @@ func broken(p *corev1.PodSpec) bool {
 
 // Place implements cluster.Runtime.
 func (w *world) Place(p *corev1.Pod) (string, time.Duration) {
-	node := w.owner(p.Name).index
-	if w.Immutable || w.Large {
-		node /= 2
+	wait := w.delay(2500)
+	if w.installed {
+		wait += time.Duration(w.AttachSeconds) * time.Second
 	}
-	return "node-" + strconv.Itoa(node), w.delay(2500)
+	return w.nodeOf(w.owner(p.Name)), wait
 }
 
 // delay returns a random time of up to so many milliseconds; none while the network is installed.
@@ -217,7 +222,7 @@ func (c *container) start(key string) {
 	c.waiting, c.node.Key = false, key
 	loaded := time.Now()
 	if c.w.StartSeconds > 0 && c.w.installed {
-		loaded = loaded.Add(c.w.startTime())
+		loaded = loaded.Add(time.Duration(c.w.StartSeconds) * time.Second)
 		c.node.ListensAt = loaded
 	}
 	c.node.SyncsAt = loaded.Add(c.w.delay(1500))

@@ -69,8 +69,14 @@ type world struct {
 	witnesses  [2]witness
 	user
 	operator
-	jobs    []*job
-	watcher *job
+	noise   noise
+	backups backups
+	// hidden are the methods that no node answers.
+	hidden map[chainmodel.Method]outage
+	// revertsUntil is when the GitOps tool stops healing.
+	revertsUntil time.Time
+	jobs         []*job
+	watcher      *job
 	// writer is the job whose write is being served; nil for every other change.
 	writer *job
 	// abandoned is true from the kill or termination of a process until another one starts.
@@ -91,22 +97,32 @@ type world struct {
 
 func newWorld(h history.History, verbose bool) *world {
 	w := &world{Setup: h.Setup, clock: clock.New(), random: rand.New(rand.NewPCG(h.Seed, 1)), began: time.Now(), verbose: verbose}
-	w.Statistics = Statistics{}
+	w.Statistics, w.hidden = Statistics{}, map[chainmodel.Method]outage{}
 	if w.log = slog.New(slog.DiscardHandler); verbose {
 		w.log = slog.New(slog.NewTextHandler(traceWriter{w}, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
 	}
 	return w
 }
 
+// Options are the options of Run.
+type Options struct {
+	// Verbose adds Rollcall's log to the trace.
+	Verbose bool
+	// Progress continues after the history: the user follows the advice of Stalled, and after every
+	// fourth seed restarts a validator of a healthy network.
+	Progress bool
+}
+
 // Run plays a history. It must be called in a testing/synctest bubble, after cluster.LoadCRDs and Prepare.
-func Run(h history.History, verbose bool) Result {
-	w := newWorld(h, verbose)
+func Run(h history.History, o Options) Result {
+	w := newWorld(h, o.Verbose)
 	w.install()
 	w.adopt()
 	if w.Watcher {
 		w.do(w.startWatcher)
 		w.sleep(time.Second)
 	}
+	w.startNoise(h.Seed)
 	var last *job
 	for _, a := range h.Actions {
 		if last != nil {
@@ -120,9 +136,19 @@ func Run(h history.History, verbose bool) Result {
 		}
 	}
 	w.settle()
-	w.countEnd()
+	w.count(endTable, w.state(), "after reconcile")
+	if o.Progress {
+		w.repairDamage()
+		w.followAdvice()
+		w.count(endTable, w.state(), "after the advice")
+		if h.Seed%4 == 1 {
+			w.requestRestart()
+		}
+	}
 	w.Duration, w.Ready = time.Since(w.began), w.condition(v1alpha1.ConditionReady)
 	w.shutDown()
+	w.removeBackup()
+	w.countWorld()
 	return w.Result
 }
 
@@ -137,15 +163,25 @@ func (w *world) await(what string, done func() bool) {
 	}
 }
 
-// startTime is how long a node loads its data.
-func (w *world) startTime() time.Duration { return time.Duration(w.StartSeconds) * time.Second }
+// startTime is how much longer than in the demo a new pod takes until it signs.
+func (w *world) startTime() time.Duration {
+	return time.Duration(w.StartSeconds+w.AttachSeconds) * time.Second
+}
+
+// stopTime is how much longer than in the demo a deleted pod takes to disappear.
+func (w *world) stopTime() time.Duration {
+	if w.SlowStop {
+		return time.Minute
+	}
+	return 0
+}
 
 // blockTime is the time between two blocks.
-func (w *world) blockTime() time.Duration { return time.Second }
+func (w *world) blockTime() time.Duration { return time.Duration(max(1, w.BlockSeconds)) * time.Second }
 
 // slowness is how much longer than in the demo an operation may take: two starts of every node, and a slashing window.
 func (w *world) slowness() time.Duration {
-	return time.Duration(2*w.maxValidators())*w.startTime() + time.Duration(w.Window)*time.Second
+	return time.Duration(2*w.maxValidators())*(w.startTime()+w.stopTime()) + time.Duration(max(w.Window, chainmodel.Window))*w.blockTime()
 }
 
 func (w *world) sleep(d time.Duration) {
@@ -178,9 +214,13 @@ func (w *world) install() {
 		w.validators = append(w.validators, v)
 		w.cluster.Put(cluster.Secrets, w.secret(i, privateEntry, key.private))
 	}
-	w.chain = chainmodel.New(chainID, genesis, initialHeight, w.began)
+	w.chain = chainmodel.New(chainID, genesis, initialHeight, w.began, w.blockTime())
 	w.chain.Jailed, w.chain.DoubleSigned = w.jailed, w.doubleSigned
 	w.chain.Window = cmp.Or(int64(w.Window), w.chain.Window)
+	w.chain.UnbondingBlocks, w.chain.Unbonded = int64(w.UnbondingBlocks), func(chainmodel.Validator) { w.count(noiseTable, endedUnbonding, occurred) }
+	if w.FullSet {
+		w.chain.MaxValidators = w.genesis()
+	}
 	if w.LateTx {
 		w.chain.Mempool.Delay = lateBlocks
 	}
@@ -197,7 +237,7 @@ func (w *world) install() {
 			`{"metadata":{"annotations":{%q:"%d"}},"spec":{"replicas":%[2]d}}`, workload.OrderAnnotation, w.managed())
 	}
 	w.clock.Every(time.Second, w.tick)
-	w.sleep(4*time.Second + time.Second/2)
+	w.sleep(4*w.blockTime() + time.Second/2)
 	// A node is ready only with a peer, so the first pods start together and in a full mesh.
 	w.installed = true
 	w.connect()
@@ -211,7 +251,12 @@ func (w *world) install() {
 // tick produces the next block, if there is a quorum.
 func (w *world) tick() {
 	w.runSigners()
-	produced := w.chain.Advance(time.Now())
+	produced := false
+	if time.Since(w.lastBlock) < w.blockTime() {
+		w.chain.Follow(time.Now())
+	} else {
+		produced = w.chain.Advance(time.Now())
+	}
 	if produced {
 		w.lastBlock = time.Now()
 	}
@@ -232,9 +277,11 @@ func (w *world) changed(c cluster.Change) {
 			w.blameUnscheduled(o)
 			w.checkCreated(o)
 		} else if old.DeletionTimestamp == nil && o.DeletionTimestamp != nil && w.writer != nil {
+			w.checkKnown(w.writer, w.owner(o.Name))
 			w.writer.restarted = append(w.writer.restarted, w.owner(o.Name))
 			w.owner(o.Name).restart = &restart{w.writer, o, time.Now()}
 			w.stoppedByRollcall(w.owner(o.Name), "deletes")
+			w.readRoster()
 		}
 	case *appsv1.StatefulSet:
 		if old, ok := c.Old.(*appsv1.StatefulSet); ok && *old.Spec.Replicas != *o.Spec.Replicas {
@@ -242,6 +289,9 @@ func (w *world) changed(c cluster.Change) {
 			if w.Each && *o.Spec.Replicas == 0 {
 				w.owner(roster.PodName(o.Name, 0)).shelved = true
 			}
+		}
+		if c.Old != nil && c.Old.GetGeneration() != o.Generation {
+			w.revertWrite()
 		}
 		w.editedOnDelete[o.Name] = w.editedOnDelete[o.Name] && onDelete(o)
 		w.checkNextImages(false)

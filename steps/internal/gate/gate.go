@@ -14,6 +14,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -110,6 +111,9 @@ func (g *Gate) Edit(ctx context.Context, ordinals roster.Ordinals, change func(*
 func (g *Gate) Stall(ctx context.Context, ordinals roster.Ordinals, cause error) error {
 	if len(ordinals) == 0 {
 		return cause
+	}
+	if control.Disabled("stalled-advice") {
+		cause = fault.New(fault.CodeOf(cause), "the transition has stalled")
 	}
 	if err := g.Edit(ctx, ordinals, func(t *v1alpha1.Transition) { t.Stalled = step.Line(cause) }); err != nil {
 		return err

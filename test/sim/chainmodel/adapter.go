@@ -139,7 +139,7 @@ func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, 
 
 // MayMiss implements chain.Jailer.
 func (a *Adapter) MayMiss(ctx context.Context, id chain.Identity) (int64, error) {
-	r, err := a.queryAny(ctx, Query{Method: methodRecord, Tx: Tx{Operator: id.Operator}})
+	r, err := a.queryAny(ctx, Query{Method: MethodMayMiss, Tx: Tx{Operator: id.Operator}})
 	return r.MayMiss, err
 }
 
@@ -172,8 +172,13 @@ func newTx(m Message, k keys.Validator) Tx {
 
 // Preflight implements chain.Adapter.
 func (a *Adapter) Preflight(ctx context.Context, r chain.StakeRequest) error {
-	_, err := a.simulate(ctx, newTx(Stake, r.Keys))
-	return err
+	tx := newTx(Stake, r.Keys)
+	tx.Power, _ = a.Power(r.Amount) // Stake reports an invalid amount
+	answer, err := a.simulate(ctx, tx)
+	if err != nil {
+		return err
+	}
+	return refuseFullSet(tx, answer.Loser, r.Displace)
 }
 
 // PreflightRotate implements chain.Rotator.
@@ -188,22 +193,22 @@ func (a *Adapter) Stake(ctx context.Context, r chain.StakeRequest) (_ chain.Rece
 	if tx.Power, err = a.Power(r.Amount); err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.send(ctx, tx, r.Keys, r.Origin)
+	return a.send(ctx, tx, r.Keys, r.Origin, r.Displace)
 }
 
 // Unstake implements chain.Adapter.
 func (a *Adapter) Unstake(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
-	return a.send(ctx, newTx(Unstake, r.Keys), r.Keys, r.Origin)
+	return a.send(ctx, newTx(Unstake, r.Keys), r.Keys, r.Origin, nil)
 }
 
 // Unjail implements chain.Adapter.
 func (a *Adapter) Unjail(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
-	return a.send(ctx, newTx(Unjail, r.Keys), r.Keys, r.Origin)
+	return a.send(ctx, newTx(Unjail, r.Keys), r.Keys, r.Origin, r.Displace)
 }
 
 // Rotate implements chain.Rotator.
 func (a *Adapter) Rotate(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
-	return a.send(ctx, newTx(Rotate, r.Keys), r.Keys, r.Origin)
+	return a.send(ctx, newTx(Rotate, r.Keys), r.Keys, r.Origin, nil)
 }
 
 // simulate checks a transaction against the state. It waits for the end of a jail time.
@@ -222,10 +227,13 @@ func (a *Adapter) simulate(ctx context.Context, tx Tx) (Answer, error) {
 	}
 }
 
-func (a *Adapter) send(ctx context.Context, tx Tx, k keys.Validator, origin chain.Origin) (chain.Receipt, error) {
+func (a *Adapter) send(ctx context.Context, tx Tx, k keys.Validator, origin chain.Origin, displace chain.Displace) (chain.Receipt, error) {
 	before, err := a.simulate(ctx, tx)
 	if err != nil || before.Done {
 		return chain.Receipt{Detail: before.Refusal}, err
+	}
+	if err := refuseFullSet(tx, before.Loser, displace); err != nil {
+		return chain.Receipt{}, err
 	}
 	if err := authorize(tx, k, before.Sequence, origin); err != nil {
 		return chain.Receipt{}, err
@@ -233,13 +241,16 @@ func (a *Adapter) send(ctx context.Context, tx Tx, k keys.Validator, origin chai
 	// The sequence makes two concurrent requests for the same change one transaction.
 	tx.Hash = fmt.Sprintf("%.8X", sha256.Sum256(fmt.Append(nil, tx, before.Sequence)))
 	until := before.Node.Height + txBlocks
-	if tx.Sequence = before.Sequence; origin.Offline == nil {
+	if tx.Sequence, tx.Displaces = before.Sequence, before.Loser; origin.Offline == nil {
 		tx.Timeout = until
 	}
 	receipt, err := chain.Deliver(ctx, a, chain.Delivery{
 		InFlight: chain.InFlight{Hash: tx.Hash, Account: tx.Operator, Sequence: uint64(tx.Sequence), From: before.Node.Height, Until: until, Expires: tx.Timeout > 0},
 		Offer: func(e chain.Endpoint) (bool, error) {
-			_, err := a.query(ctx, e, Query{Method: MethodBroadcast, Tx: tx})
+			r, err := a.query(ctx, e, Query{Method: MethodBroadcast, Tx: tx})
+			if r.Loser != "" {
+				return false, refuseFullSet(Tx{}, r.Loser, nil)
+			}
 			return true, err
 		},
 		Find: func(e chain.Endpoint, _ int64) (*chain.Fate, error) {

@@ -1,6 +1,6 @@
 // Package chainmodel is a model of a Cosmos SDK chain, its nodes, and a chain.Adapter for it.
 //
-// It models quorum, set changes that take effect two blocks later, jailing for downtime,
+// It models quorum, a full active set, unbonding, set changes that take effect two blocks later, jailing for downtime,
 // tombstoning, key rotation, upgrades of x/upgrade and at a halt height, the peer topology, and nodes
 // that lag. It does not model balances, fees, delegators or rounds.
 package chainmodel
@@ -31,6 +31,7 @@ type Validator struct {
 	JailedUntil time.Time
 	Missed      int64 // in the window
 	sequence    int64
+	unstakedAt  int64
 	countedFrom int64 // first height whose missed block counts
 }
 
@@ -70,6 +71,11 @@ type Chain struct {
 	ID string
 	// Jailed and DoubleSigned are called when the chain punishes a validator.
 	Jailed, DoubleSigned func(Validator)
+	// Unbonded is called when an unbonding ends.
+	Unbonded func(Validator)
+	// MaxValidators is the size of the active set, and UnbondingBlocks the length of an unbonding; 0 for no limit.
+	MaxValidators   int
+	UnbondingBlocks int64
 	// PanicHeight is the block that only a fixed binary can execute; 0 for none.
 	PanicHeight int64
 	// ForkHeight is the first block for which a forked binary computes another app hash; 0 for none.
@@ -77,7 +83,9 @@ type Chain struct {
 	// Window is the number of blocks in which missed blocks are counted. A validator may miss half of them.
 	Window int64
 	// Linked reports whether two nodes are peers; nil for a full mesh.
-	Linked  func(a, b *Node) bool
+	Linked func(a, b *Node) bool
+	// Late reports whether a vote is left out of a block that has a quorum without it; nil for never.
+	Late    func() bool
 	Mempool Mempool
 
 	blocks   []block          // by height; index 0 is the genesis
@@ -88,8 +96,8 @@ type Chain struct {
 	upgrades []chain.Upgrade // the plans whose blocks are decided
 }
 
-// New returns a chain on which the validators have signed the given number of blocks, one each second until now.
-func New(id string, validators []Validator, height int64, now time.Time) *Chain {
+// New returns a chain on which the validators have signed the given number of blocks, one each interval until now.
+func New(id string, validators []Validator, height int64, now time.Time, interval time.Duration) *Chain {
 	genesis := state{validators: validators}
 	c := &Chain{ID: id, blocks: []block{{state: genesis}}, Window: Window, results: map[string]result{}, Jailed: func(Validator) {}, DoubleSigned: func(Validator) {}}
 	set, votes := genesis.members(), map[string]chain.Vote{}
@@ -98,7 +106,7 @@ func New(id string, validators []Validator, height int64, now time.Time) *Chain 
 	}
 	c.sets = append(c.sets, nil, set, set)
 	for h := int64(1); h <= height; h++ {
-		c.blocks = append(c.blocks, block{Commit: chain.Commit{Height: h, Time: now.Add(time.Duration(h-height) * time.Second), Votes: votes}, state: genesis})
+		c.blocks = append(c.blocks, block{Commit: chain.Commit{Height: h, Time: now.Add(time.Duration(h-height) * interval), Votes: votes}, state: genesis})
 		c.sets = append(c.sets, set)
 	}
 	return c
@@ -163,7 +171,7 @@ func (c *Chain) Version(height int64) int {
 // Advance lets the nodes catch up, and decides the next block if more than two thirds of the
 // power vote. It reports whether there is a new block.
 func (c *Chain) Advance(now time.Time) bool {
-	c.follow(now)
+	c.Follow(now)
 	height := c.Height() + 1
 	set := c.Set(height)
 	votes := make(map[string]chain.Vote, len(set.Members))
@@ -186,8 +194,13 @@ func (c *Chain) Advance(now time.Time) bool {
 	if 3*power <= 2*set.Power() {
 		return false
 	}
+	for _, m := range set.Members {
+		if c.Late != nil && votes[m.Address] == chain.ForBlock && 3*(power-m.Power) > 2*set.Power() && c.Late() {
+			votes[m.Address], power = chain.Absent, power-m.Power
+		}
+	}
 	c.commit(chain.Commit{Height: height, Time: now, Votes: votes}, twice, forked)
-	c.follow(now)
+	c.Follow(now)
 	return true
 }
 
@@ -201,6 +214,8 @@ func (c *Chain) commit(commit chain.Commit, twice []string, forked bool) {
 		c.execute(&b)
 	}
 	c.punish(&b, twice)
+	c.seat(&b.state)
+	c.endUnbondings(&b)
 	c.blocks = append(c.blocks, b)
 	c.sets = append(c.sets, b.members())
 }

@@ -65,7 +65,7 @@ func TestModelConforms(t *testing.T) {
 		defer mu.Unlock()
 		f()
 	}
-	c := chainmodel.New(id, genesis, height, time.Now())
+	c := chainmodel.New(id, genesis, height, time.Now(), time.Second)
 	var nodes []*chainmodel.Node
 	var endpoints []chain.Endpoint
 	for i, k := range all {

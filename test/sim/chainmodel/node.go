@@ -108,14 +108,14 @@ func (c *Chain) mismatch(n *Node) string {
 	return fmt.Sprintf(`UPGRADE %q NEEDED at height: %d: `, u.Name, u.Height)
 }
 
-// follow lets every node that has a peer execute the decided blocks.
-func (c *Chain) follow(now time.Time) {
+// Follow lets every node that has a peer execute the decided blocks.
+func (c *Chain) Follow(now time.Time) {
 	for _, n := range c.nodes {
 		n.loading = now.Before(n.ListensAt)
 	}
 	c.partition()
 	for _, n := range c.nodes {
-		if n.Failure != "" || now.Before(n.SyncsAt) || n.cutOff || len(c.Peers(n)) == 0 {
+		if n.Failure != "" || now.Before(n.SyncsAt) || n.cutOff || len(c.Peers(n)) == 0 && !c.onlyValidator(n) {
 			continue
 		}
 		d := n.Disk
@@ -129,6 +129,12 @@ func (c *Chain) follow(now time.Time) {
 		n.Synced = true
 	}
 	c.nodes = slices.DeleteFunc(c.nodes, func(n *Node) bool { return n.Exited })
+}
+
+// onlyValidator reports whether a node has the only key of the set. CometBFT then waits for no peer.
+func (c *Chain) onlyValidator(n *Node) bool {
+	set := c.sets[c.Height()+1]
+	return len(set) == 1 && set[0].Address == n.Key
 }
 
 // executeNext lets a node execute its next block, or fail on it.

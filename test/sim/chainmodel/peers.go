@@ -62,7 +62,7 @@ func (c *Chain) partition() {
 
 // Links implements chain.Linked. A node's host is its ID, and nodes outside the cluster share one.
 func (a *Adapter) Links(ctx context.Context, e chain.Endpoint) (chain.Links, error) {
-	r, err := a.query(ctx, e, Query{Method: methodPeers})
+	r, err := a.query(ctx, e, Query{Method: MethodPeers})
 	links := chain.Links{ID: strings.TrimPrefix(string(e), "http://")}
 	for _, host := range r.Peers {
 		links.Peers = append(links.Peers, chain.Peer{ID: cmp.Or(host, "outside")})

@@ -19,9 +19,11 @@ const (
 	methodPlan    Method = "plan"
 	methodApplied Method = "applied"
 	methodInspect Method = "abci_info"
-	methodPeers   Method = "net_info"
 	methodCheck   Method = "simulate"
 	methodResult  Method = "tx"
+	// MethodPeers lists the peers, and MethodMayMiss reads the missed blocks of a validator.
+	MethodPeers   Method = "net_info"
+	MethodMayMiss Method = "signing_info"
 	// MethodBroadcast is the only method that changes the chain.
 	MethodBroadcast Method = "broadcast"
 )
@@ -73,7 +75,7 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 	case methodStatus:
 		m, _ := c.Set(d.Stored + 1).Find(n.Key)
 		a.Node.VotingPower = m.Power
-	case methodPeers:
+	case MethodPeers:
 		for _, peer := range peers {
 			a.Peers = append(a.Peers, peer.Host)
 		}
@@ -91,13 +93,13 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 				a.Commits = append(a.Commits, c.blocks[h].Commit)
 			}
 		}
-	case methodRecord:
+	case methodRecord, MethodMayMiss:
 		a.Record = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: d.Executed}
 		if i := slices.IndexFunc(app.validators, func(v Validator) bool { return v.Key == q.Tx.Key }); q.Tx.Operator == "" && i >= 0 {
 			q.Tx.Operator = app.validators[i].Operator
 		}
 		a.MayMiss = c.MaxMissed()
-		if v := app.validator(q.Tx.Operator); v != nil {
+		if v := app.validator(q.Tx.Operator); v != nil && v.Status != chain.Unstaked {
 			a.MayMiss -= v.Missed
 			a.Record = chain.Record{
 				Status: v.Status, Tokens: strconv.FormatInt(v.Power*powerReduction, 10), Power: v.Power,

@@ -27,7 +27,9 @@ type Tx struct {
 	Key      string // consensus address
 	Power    int64  // of a stake
 	Sequence int64  // of the operator's account
-	Timeout  int64  // the last block that may include it; 0 for none
+	// Displaces is the key of the validator whose place the sender knows that it takes.
+	Displaces string
+	Timeout   int64 // the last block that may include it; 0 for none
 }
 
 type result struct {
@@ -48,7 +50,7 @@ func (s *state) check(tx Tx, now time.Time) error {
 	switch {
 	case tx.Message == Unstake && !staked:
 		return errDone
-	case v != nil && v.Key != tx.Key && tx.Message != Rotate:
+	case v != nil && v.Status != chain.Unstaked && v.Key != tx.Key && tx.Message != Rotate:
 		return errors.New("the operator's validator has another consensus key")
 	case tx.Message == Unstake:
 		return nil
@@ -86,9 +88,9 @@ func (s *state) apply(tx Tx, height int64, now time.Time) error {
 	v.sequence++
 	switch tx.Message {
 	case Stake:
-		v.Status, v.Power, v.Missed, v.countedFrom = chain.Bonded, tx.Power, 0, height
+		v.Status, v.Key, v.Power, v.Missed, v.countedFrom = chain.Bonded, tx.Key, tx.Power, 0, height
 	case Unstake:
-		if v.Power = 0; v.Status != chain.Tombstoned {
+		if v.Power, v.unstakedAt = 0, height; v.Status != chain.Tombstoned {
 			v.Status = chain.Unstaking
 		}
 	case Unjail:

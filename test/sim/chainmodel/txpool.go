@@ -78,5 +78,6 @@ func (c *Chain) Prospect(now time.Time) []Validator {
 			_ = s.apply(w.Tx, height, now) // a transaction that fails changes nothing
 		}
 	}
+	c.seat(&s)
 	return s.validators
 }

@@ -10,6 +10,8 @@ type TxAnswer struct {
 	// Done, Early and Refusal are the outcomes of a simulated transaction that has no effect.
 	Done, Early bool
 	Refusal     string
+	// Loser is the key of the validator that would lack a place in the active set.
+	Loser string
 }
 
 // answerTx answers a query about a transaction.
@@ -21,13 +23,18 @@ func (c *Chain) answerTx(n *Node, q Query, a *Answer) {
 		a.Done, a.Early, a.Sequence = errors.Is(err, errDone), errors.Is(err, errTooEarly), app.sequence(q.Tx.Operator)
 		if err != nil {
 			a.Refusal = err.Error()
+		} else if loser := c.loser(q.Tx); loser != nil {
+			a.Loser = loser.Key
 		}
 	case methodResult:
 		if r := c.results[q.Tx.Hash]; r.Height <= n.Disk.Executed {
 			a.Result = r
 		}
 	case MethodBroadcast:
-		if !n.Isolated {
+		// This stands for the adapter's reservation of places for concurrent stakes.
+		if loser := c.loser(q.Tx); loser != nil && loser.Key != q.Tx.Displaces {
+			a.Loser = loser.Key
+		} else if !n.Isolated {
 			c.Broadcast(q.Tx)
 		}
 	}

@@ -40,6 +40,9 @@ func (c *Cluster) get(r Resource, name string) (Object, error) {
 	if o := c.Get(r, name); o != nil {
 		return o, nil
 	}
+	if p := c.runnerPod(name); r == Pods && p != nil {
+		return p, nil
+	}
 	return nil, apierrors.NewNotFound(r.group(), name)
 }
 

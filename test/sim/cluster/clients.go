@@ -36,6 +36,8 @@ type Write struct {
 type Caller interface {
 	Read(ctx context.Context, serve func() error) error
 	Write(ctx context.Context, w Write, serve func() error) error
+	// Deliver returns when the answer to a read has arrived.
+	Deliver(ctx context.Context, r Resource) error
 }
 
 // connection connects one caller to the cluster.
@@ -88,6 +90,9 @@ func (c *connection) get(ctx context.Context, r Resource, name string) (o Object
 		o, err = c.cluster.get(r, name)
 		return err
 	})
+	if err == nil {
+		err = c.caller.Deliver(ctx, r)
+	}
 	return o, err
 }
 
@@ -108,6 +113,9 @@ func items[T any](ctx context.Context, c *connection, r Resource, opts metav1.Li
 		}
 		return nil
 	})
+	if err == nil {
+		err = c.caller.Deliver(ctx, r)
+	}
 	return list, err
 }
 
@@ -226,6 +234,9 @@ func (p podClient) Get(ctx context.Context, name string, _ metav1.GetOptions) (*
 
 // List implements PodInterface.
 func (p podClient) List(ctx context.Context, opts metav1.ListOptions) (*corev1.PodList, error) {
+	if list, ofJob, err := p.c.jobPods(ctx, opts.LabelSelector); ofJob {
+		return list, err
+	}
 	list, err := items[corev1.Pod](ctx, p.c, Pods, opts)
 	return &corev1.PodList{Items: list}, err
 }

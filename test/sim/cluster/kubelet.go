@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
@@ -32,6 +33,11 @@ type Runtime interface {
 	// Run starts a container with the Secrets that the kubelet has. It returns nil when the image
 	// cannot be pulled.
 	Run(p *corev1.Pod, secrets map[string]*corev1.Secret) Container
+	// Zone returns the zone of a Kubernetes node; empty if it is unknown.
+	Zone(node string) string
+	// AttachTime returns the time until the pod of a Job starts, and RunJob starts its container.
+	AttachTime() time.Duration
+	RunJob(*batchv1.Job) Container
 }
 
 // Container is a started container.
@@ -62,6 +68,7 @@ type kubelet struct {
 	c       *Cluster
 	runtime Runtime
 	workers []*podWorker
+	jobs    []*volumeJob
 	lost    map[string]bool
 	// cordoned is until when a node accepts no pod.
 	cordoned map[string]time.Time
@@ -97,6 +104,9 @@ func (k *kubelet) after(w *podWorker, d time.Duration, step func(*podWorker)) {
 // schedule assigns a pod that is about to be stored to a node.
 func (k *kubelet) schedule(p *corev1.Pod) {
 	node, delay := k.runtime.Place(p)
+	if zone := k.runtime.Zone(node); zone != "" { // as since Kubernetes 1.35
+		p.Labels[corev1.LabelTopologyZone] = zone
+	}
 	c := Main(&p.Spec)
 	w := &podWorker{name: p.Name, node: node, status: corev1.ContainerStatus{
 		Name: c.Name, Image: c.Image, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ContainerCreating"}},
@@ -299,7 +309,9 @@ func (k *kubelet) Lost(node string) bool { return k.lost[node] }
 
 func (k *kubelet) log(pod string, previous bool) (string, error) {
 	w := k.worker(pod)
-	switch {
+	switch job := k.findJob(func(j *volumeJob) bool { return j.podName() == pod && j.running != nil }); {
+	case job != nil:
+		return job.running.Log(), nil
 	case w == nil:
 		return "", apierrors.NewNotFound(Pods.group(), pod)
 	case k.lost[w.node]:

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
@@ -214,7 +215,7 @@ func (rs *resyncer) staysHalted(ctx context.Context, c *census.Census) bool {
 func (rs *resyncer) request(ordinal int) nodeapi.Resync {
 	t := rs.Pending(ordinal)
 	r := nodeapi.Resync{ID: t.Resync.ID, Snapshot: t.Resync.Snapshot, SHA256: t.Resync.SHA256, KeepOld: t.Resync.KeepOld, MinSigningHeight: t.MinSigningHeight}
-	r.DeleteFirst = t.Resync.DeleteFirst || t.MinSigningHeight > 0 // a key that is silent has nothing to lose
+	r.DeleteFirst = t.Resync.DeleteFirst || t.MinSigningHeight > 0 || control.Disabled("resync-consent") // a key that is silent has nothing to lose
 	if upgrades := rs.s.Network.Status.Upgrades; len(upgrades) > 0 {
 		r.UpgradeHeight = upgrades[0].Height
 	}

@@ -1,0 +1,324 @@
+package sim
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/test/history"
+	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
+	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+)
+
+// This file checks progress (I10). Once the faults have ended, the user does what Stalled advises.
+
+// maxAdvice is the number of different messages after which a network must have settled.
+const maxAdvice = 5
+
+var (
+	commandLine = regexp.MustCompile(`kubectl rollcall (roll|scale|remove|replace|reinstate|upgrade|rotate|handover|unjail|resync|recover)\b((?: (?:validator-\d+|NAME|\d+|--[a-z-]+))*)`)
+	again       = regexp.MustCompile(`run (the command )?again`)
+	// repair matches a demand to remove a cause that Rollcall cannot remove.
+	repair = regexp.MustCompile(`\b(fix|revert|restore|find the cause|check|put) `)
+	// otherAdvice matches an edit or a command that the simulated user does not know.
+	otherAdvice = regexp.MustCompile(`kubectl |spec\.|--[a-z]+|Secret|snapshot`)
+	// modelRefusal matches an error that the model of the adapter has worded.
+	modelRefusal = regexp.MustCompile(`(stake|unjail|rotate) valoper\w+: `)
+	// otherEdit matches an edit that precedes a command, and that the simulated user does not know.
+	otherEdit        = regexp.MustCompile(`spec\.\w+|p2p\.\w+`)
+	largestPower     = regexp.MustCompile(`the largest power that may join now is ([1-9]\d*)`)
+	restoreKey       = regexp.MustCompile(`restore the (staked|private) key`)
+	waitForReconcile = regexp.MustCompile(`reconcile (continues|completes)`)
+	numbers          = regexp.MustCompile(`\d+`)
+
+	verbs = map[string]history.Kind{
+		"roll": history.Roll, "scale": history.Scale, "remove": history.Remove, "replace": history.Replace, "reinstate": history.Reinstate,
+		"upgrade": history.Upgrade, "rotate": history.Rotate, "handover": history.Handover, "unjail": history.Unjail, "resync": history.Resync,
+		"recover": history.Recover,
+	}
+)
+
+// checkRefusal checks that a refusal advises something.
+func (w *world) checkRefusal(j *job) {
+	if !fault.Is(j.err, fault.Refused) || modelRefusal.MatchString(j.err.Error()) {
+		return
+	}
+	if fault.Describe(j.err).Next == "" && !strings.Contains(j.err.Error(), "kubectl ") { // the text of a stalled transition includes its advice
+		w.violate(NoDeadEnd, "%s is refused without advice: %v", j.name, j.err)
+	}
+}
+
+// repairDamage runs the documented remedies of faults that no restart ends, which must work.
+func (w *world) repairDamage() {
+	w.following = true
+	if w.Violation != nil || w.hasMistake() || w.badSettings || w.Sole {
+		return
+	}
+	if w.halted() && w.chain.Height() == w.chain.PanicHeight && !w.hasOtherDamage() {
+		w.mustSucceed(history.Action{Kind: history.RecoverImage}, "the binary panics")
+	}
+	damaged := slices.DeleteFunc(slices.Clone(w.validators), func(v *validator) bool { return v.disk.Damage == "" || w.cluster.Pod(v.pod) == nil })
+	if len(damaged) != 1 || !w.Resyncs || w.halted() || w.Unguarded && !w.ResyncsByJob() || w.lacksKey(damaged[0]) || w.chain.Validator(damaged[0].operator).Power == 0 {
+		return
+	}
+	w.mustSucceed(history.Action{Kind: history.ResyncArchive, Validator: damaged[0].index}, "the data of "+damaged[0].name+" is damaged")
+}
+
+// hasOtherDamage reports whether a validator lacks its key, its pod or its data.
+func (w *world) hasOtherDamage() bool {
+	return slices.ContainsFunc(w.validators, func(v *validator) bool {
+		return w.mustSign(v) && (w.lacksKey(v) || v.disk.Damage != "" || v.lostState > v.disk.Signed || w.cluster.Pod(v.pod) == nil)
+	})
+}
+
+func (w *world) lacksKey(v *validator) bool {
+	key, private := keyIn(w.cluster.Secret(secretName(v.index)))
+	return key.address != w.chain.Validator(v.operator).Key || !private && v.signerKey == ""
+}
+
+// mustSucceed types a command, and lets the network settle.
+func (w *world) mustSucceed(a history.Action, situation string) {
+	if w.Violation != nil {
+		return
+	}
+	j := w.typeCommand(a, "")
+	if w.await("a command does not end", func() bool { return j.ended }); j.err != nil {
+		w.violate(NoDeadEnd, "%s, but %s fails: %s", situation, j.name, step.Line(j.err))
+	}
+	w.settle()
+}
+
+// followAdvice follows the messages of Stalled until the condition is gone.
+func (w *world) followAdvice() {
+	var seen []string
+	for w.Violation == nil && w.condition(v1alpha1.ConditionStalled) {
+		message := meta.FindStatusCondition(w.network().Status.Conditions, v1alpha1.ConditionStalled).Message
+		gist := numbers.ReplaceAllString(message, "")
+		stuck := slices.Contains(seen, gist) || len(seen) == maxAdvice
+		// Messages that name each other's commands also offer to undo the edit of a Secret.
+		if stuck && slices.ContainsFunc(seen, restoreKey.MatchString) && w.restoreKeys() {
+			seen, stuck = nil, false
+		}
+		if seen = append(seen, gist); stuck || !w.follow(message) {
+			w.giveUp(message, stuck)
+			return
+		}
+		w.settle()
+	}
+	if w.advised = true; w.halted() {
+		w.checkHalt()
+	}
+}
+
+// follow does what a message advises, and reports false if the user does not know how.
+func (w *world) follow(message string) bool {
+	edited := false
+	w.do(func() { edited = w.advisedEdit(message) })
+	a, known := w.advisedCommand(message)
+	switch {
+	case known:
+		w.typeCommand(a, message)
+	case repair.MatchString(message) && w.hasMistake():
+		w.do(func() { w.correct(message) })
+	case edited:
+		w.repeatLastCommand(message)
+	case waitForReconcile.MatchString(message):
+		w.sleep(10 * time.Minute)
+	default:
+		return false
+	}
+	return true
+}
+
+// restoreKeys puts the staked keys back into the Secrets that have others, and reports whether there were any.
+func (w *world) restoreKeys() (restored bool) {
+	w.do(func() {
+		for _, v := range w.validators {
+			staked := w.chain.Validator(v.operator)
+			if key, private := keyIn(w.cluster.Secret(secretName(v.index))); staked.Power > 0 && private && key.address != staked.Key && !v.arriving {
+				w.tracef("> restore the staked key of %s", v.name)
+				w.edited()
+				w.putKey(v, staked.Key)
+				restored = true
+			}
+		}
+	})
+	return restored
+}
+
+// giveUp judges a message that the user cannot follow, or has followed in vain.
+func (w *world) giveUp(message string, stuck bool) {
+	switch {
+	case (repair.MatchString(message) || modelRefusal.MatchString(message)) && w.needsRepair():
+		w.exempt("advice: it needs a repair of data, a Secret or a binary by the user")
+	case !stuck && otherAdvice.MatchString(message), stuck && otherEdit.MatchString(message):
+		w.exempt("advice: the simulated user does not know the edit or the command")
+	case stuck:
+		w.violate(NoDeadEnd, "the user has followed the advice, and the network is stalled again: %s", message)
+	default:
+		w.violate(NoDeadEnd, "Stalled names no command: %s", message)
+	}
+}
+
+// advisedEdit makes the edits of the chain and of the network that a message names, and reports whether there are any.
+func (w *world) advisedEdit(message string) bool {
+	byHand := cluster.Options{Manager: "kubectl-patch"}
+	switch power := largestPower.FindStringSubmatch(message); {
+	case strings.Contains(message, "raise the staking parameter max_validators"):
+		w.chain.MaxValidators = w.maxValidators()
+	case strings.Contains(message, "remove spec.safety.survive"):
+		w.Survive = false
+		w.patch(cluster.Networks, networkName, byHand, `{"spec":{"safety":{"survive":null}}}`)
+	case power != nil && strings.Contains(message, "spec.stake.amount"):
+		w.patch(cluster.Networks, networkName, byHand, `{"spec":{"stake":{"amount":"%s000000stake"}}}`, power[1])
+	default:
+		return false
+	}
+	w.tracef("> the edit that Stalled advises")
+	w.edited()
+	return true
+}
+
+// repeatLastCommand runs the command of the last operation again, unless reconcile has started that.
+func (w *world) repeatLastCommand(message string) {
+	if a, found := w.lastCommand(); found {
+		w.typeCommand(a, message)
+	}
+}
+
+func (w *world) lastCommand() (history.Action, bool) {
+	op := w.network().Status.LastOperation
+	for _, j := range slices.Backward(w.jobs) {
+		if op != nil && string(j.common.Operation) == op.Type && j.action.Kind != "" {
+			return history.Action{Kind: j.action.Kind, Validator: j.action.Validator, N: j.action.N}, true
+		}
+	}
+	return history.Action{}, false
+}
+
+// needsRepair reports whether a validator is down for a cause that the simulated user cannot remove.
+func (w *world) needsRepair() bool {
+	return slices.ContainsFunc(w.validators, func(v *validator) bool {
+		r := w.chain.Validator(v.operator)
+		return r.Power > 0 && v.elsewhere == nil && (w.lacksKey(v) || (v.stranded || v.disk.Damage != "") && !w.available(v, r.Key))
+	})
+}
+
+// advisedCommand returns the last command that a message names, or else the one to run again.
+func (w *world) advisedCommand(message string) (a history.Action, known bool) {
+	matches := commandLine.FindAllStringSubmatch(message, -1)
+	if len(matches) == 0 {
+		a, known = w.lastCommand()
+		return a, known && again.MatchString(message)
+	}
+	if strings.Contains(message, "kubectl rollcall scale N") { // the user would have to choose the count
+		return a, false
+	}
+	match := matches[len(matches)-1]
+	a.Kind = verbs[match[1]]
+	if a.Kind == history.Upgrade {
+		a.Kind = w.lastUpgrade
+	}
+	named := false
+	for word := range strings.FieldsSeq(match[2]) {
+		switch n, err := strconv.Atoi(word); {
+		case err == nil:
+			a.N = n
+		case word == "NAME":
+			a.Validator, named = w.firstUnavailable(), true
+		case word == "--out":
+			a.Kind = history.HandoverOut
+		case word == "--image":
+			a.Kind = history.RecoverImage
+		case strings.HasPrefix(word, "--"):
+			return a, false
+		default:
+			a.Validator, named = w.named(word).index, true
+		}
+	}
+	if a.Kind == history.Roll && named {
+		a.Kind = history.RollOne
+	}
+	return a, named == strings.Contains(string(a.Kind), "NAME") && (a.Kind != history.Scale || a.N > 0)
+}
+
+func (w *world) firstUnavailable() int {
+	return max(0, slices.IndexFunc(w.validators, func(v *validator) bool {
+		r := w.chain.Validator(v.operator)
+		return r.Power > 0 && !w.available(v, r.Key)
+	}))
+}
+
+// typeCommand runs a command without the edits of its kind, after the corrections that a message demands.
+func (w *world) typeCommand(a history.Action, message string) (j *job) {
+	// A validator that has just missed blocks is restarted again only after it has signed some.
+	if slices.ContainsFunc(w.chain.Validators(), w.lowOnBlocks) && !w.halted() {
+		w.sleep(time.Duration(w.chain.Window) * w.blockTime())
+	}
+	w.do(func() {
+		w.tracef("> as advised, without an edit: %s", a)
+		w.edited()
+		if repair.MatchString(message) {
+			w.correct(message)
+		}
+	})
+	w.sleep(time.Second)
+	w.do(func() { j = w.command(a, w.validators[a.Validator]) })
+	return j
+}
+
+// hasMistake reports whether the user's template is broken, or predates an upgrade.
+func (w *world) hasMistake() bool {
+	t := w.template
+	return w.lacksFix() || t.behavior == crashes || t.behavior == staysSilent || strings.HasSuffix(t.image, missingTag) || w.reverted && !strings.HasPrefix(t.image, w.currentImage())
+}
+
+// lacksFix reports whether a new node would get the binary that panics at a past height.
+func (w *world) lacksFix() bool {
+	return w.chain.PanicHeight > 0 && w.chain.Height() > w.chain.PanicHeight && !strings.Contains(w.template.image, fixedTag)
+}
+
+// correct corrects the settings and the template. It deletes a broken pod if the message asks to fix it.
+func (w *world) correct(message string) {
+	w.edited()
+	if w.badSettings = false; w.hasMistake() {
+		w.editTemplate("", "")
+	}
+	if w.lacksFix() {
+		w.setTemplate(template{image: w.template.image + fixedTag, edits: w.template.edits + 1})
+	}
+	for _, p := range w.cluster.AllPods() {
+		if strings.Contains(message, "fix the pod and") && broken(&p.Spec) {
+			w.stoppedByFault(w.owner(p.Name), 0, visibleInAPI)
+			w.cluster.Evict(p)
+		}
+	}
+}
+
+// requestRestart restarts the weakest validator of a healthy network that can spare it, which must succeed.
+func (w *world) requestRestart() {
+	records := w.chain.Validators()
+	if w.Violation != nil || w.state() != ready || w.Sole || w.Topology != "" || w.badSettings || w.hasMistake() || w.needsRepair() ||
+		w.chain.MaxMissed() < 4*int64(w.RestartSeconds) || w.SlowStop {
+		return
+	}
+	for _, v := range w.validators {
+		if !w.mustSign(v) || !w.quorum(records, func(other *validator, _ string) bool { return other != v }) {
+			continue
+		}
+		w.mustSucceed(history.Action{Kind: history.RollOne, Validator: v.index}, "the network is healthy and can spare "+v.name)
+		return
+	}
+}
+
+func (w *world) lowOnBlocks(r chainmodel.Validator) bool {
+	return r.Status == chain.Bonded && r.Missed > w.chain.MaxMissed()/4
+}

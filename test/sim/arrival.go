@@ -1,0 +1,83 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/test/history"
+	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
+)
+
+// This file models the source of a validator that moves into the network with handover --in.
+
+// prepareArrival gives the external validator that will move an empty volume and a temporary key.
+func (w *world) prepareArrival(v *validator) {
+	v.elsewhere.Disk = new(v.disk)
+	v.disk, v.diskKey, v.arriving = chainmodel.Disk{}, "", true
+	w.replaceSecret(v, privateEntry, consensusKeys()[len(consensusKeys())-1].private)
+}
+
+// releaseKey stops the source's node once the destination has synced, and waits as handover --out
+// does. It reports false if the user has no reason to continue.
+func (w *world) releaseKey(a history.Action, v *validator) (continues bool) {
+	mistaken, height := a.N == 1, w.chain.Height()
+	w.do(func() {
+		continues = v.arriving && v.destinationSynced && v.elsewhere != nil
+		if continues && !mistaken {
+			// The source's own restart gate would refuse a stop that halts the chain.
+			continues = w.quorum(w.chain.Validators(), func(other *validator, key string) bool { return other != v && w.available(other, key) })
+		}
+		if continues && !mistaken {
+			w.tracef("the source stops the node of %s", v.name)
+			w.stoppedByFault(v, 0, visibleOnChain)
+			w.chain.Stop(v.elsewhere)
+			v.elsewhere, v.stranded = nil, true // until Rollcall has accepted the key
+		}
+	})
+	if !continues {
+		return false
+	}
+	if !mistaken {
+		w.await("the chain does not continue", func() bool { return w.chain.Height() > height+silentBlocks+1 || w.halted() })
+	}
+	w.do(func() { w.replaceSecret(v, privateEntry, consensusKeys()[v.index].private) })
+	return true
+}
+
+// arrivalCommand makes a job run handover --in.
+func (w *world) arrivalCommand(j *job, a history.Action, v *validator) {
+	j.common.Operation, j.common.Side = operation.Handover, step.In
+	w.RequestReturn(v.name)
+	if a.Kind == history.TakeKey {
+		j.variables["Floor"] = int(w.chain.Height())
+	}
+}
+
+// noteArrival ends the user's responsibility for a released key once Rollcall has restarted its pod.
+func (w *world) noteArrival(v *validator) {
+	accepted := slices.ContainsFunc(w.network().Status.Roster, func(e v1alpha1.RosterEntry) bool {
+		return e.Operator == v.operator && e.Transition != nil && e.Transition.Side == string(step.In)
+	})
+	if accepted && v.elsewhere != nil {
+		w.violate(OneSigner, "Rollcall accepts the key of %s, which signs at its source", v.name)
+	}
+	if accepted && v.restart != nil { // a run that ends earlier leaves the restart to the user
+		// The source has chosen the time of the outage, and the pod with the temporary key must stop first.
+		v.arriving, v.stranded, v.faulted = false, false, true
+		v.extendFault(time.Now().Add(w.stopTime()))
+	}
+}
+
+// checkArrival checks a handover --in that has exited 0.
+func (w *world) checkArrival(j *job, a history.Action) {
+	v := w.validators[a.Validator]
+	switch {
+	case a.Kind == history.HandoverIn:
+		v.destinationSynced = true
+	case w.mustSign(v) && !v.container.signed:
+		w.violate(Proven, "%s exits 0, but %s has not signed in this network", j.name, v.name)
+	}
+}

@@ -1,0 +1,140 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+)
+
+// dataMount is the home directory of a node whose data a Job replaces.
+const dataMount = "/data"
+
+// restoreJob is a model of the Job that replaces the data of a node without rollcall-node.
+type restoreJob struct {
+	nodeapi.Resync
+	w               *world
+	v               *validator
+	began           time.Time
+	sync            nodeapi.Sync
+	exited, stopped bool
+}
+
+// AttachTime implements cluster.Runtime.
+func (w *world) AttachTime() time.Duration {
+	return w.delay(2500) + time.Duration(w.AttachSeconds)*time.Second
+}
+
+// RunJob implements cluster.Runtime.
+func (w *world) RunJob(job *batchv1.Job) cluster.Container {
+	pod := &job.Spec.Template.Spec
+	request, err := nodeapi.ParseResync(variable(pod, nodeapi.ResyncVariable))
+	w.must(err)
+	v := w.owner(strings.TrimPrefix(pod.Volumes[0].PersistentVolumeClaim.ClaimName, "data-"))
+	j := &restoreJob{Resync: request, w: w, v: v, began: time.Now()}
+	j.advance()
+	return j
+}
+
+func (j *restoreJob) advance() {
+	if j.stopped {
+		return
+	}
+	v := j.v
+	if v.container.running() {
+		j.w.violate(DataKept, "the node of %s runs while a Job uses its volume", v.name)
+		return
+	}
+	switch {
+	case j.Conclude == nodeapi.Revert:
+		j.revert()
+	case j.Conclude == nodeapi.Discard:
+		j.discard()
+	case v.result.ID == j.ID:
+		j.end(v.result.Phase, v.result.Detail)
+	default:
+		j.download(time.Since(j.began))
+	}
+	if !j.exited {
+		j.w.clock.After(time.Second, j.advance)
+	}
+}
+
+func (j *restoreJob) download(elapsed time.Duration) {
+	v := j.v
+	j.sync = nodeapi.Sync{ID: j.ID, Phase: nodeapi.Downloading, Detail: "restoring", Bytes: elapsed.Milliseconds()}
+	switch stateLost := v.lostState > v.disk.Signed; {
+	case stateLost && j.MinSigningHeight == 0:
+		j.end(nodeapi.Refused, "the signing state is lost")
+	case stateLost && j.MinSigningHeight < v.lostState:
+		j.w.violate(OneSigner, "%s may sign above height %d, but its lost volume has signed height %d", v.name, j.MinSigningHeight, v.lostState)
+	case elapsed < snapshotWait:
+	case j.Snapshot == damagedArchive:
+		j.end(nodeapi.Refused, "the archive is damaged")
+	case j.Snapshot == largeArchive && !j.DeleteFirst:
+		j.end(nodeapi.Refused, "the archive does not fit beside the previous data")
+	case elapsed >= slowestSource || elapsed >= restoreTime && j.Snapshot != slowArchive:
+		ahead := slices.MaxFunc(j.w.validators, func(a, b *validator) int { return int(a.disk.Executed - b.disk.Executed) })
+		j.w.setData(v, j.Resync, ahead.disk.Executed)
+		if v.replacedAt, v.restoredHeight = time.Now(), v.disk.Executed; j.Snapshot == largeArchive {
+			v.current = nodeapi.Resync{}
+		}
+		j.end(nodeapi.Replaced, "")
+	}
+}
+
+func (j *restoreJob) revert() {
+	const cause = "the request was withdrawn"
+	if j.v.current.ID == j.ID {
+		j.w.revertData(j.v, cause)
+	}
+	if j.v.result.ID != j.ID {
+		j.v.result = nodeapi.Sync{ID: j.ID, Phase: nodeapi.Refused, Detail: cause}
+	}
+	j.end(j.v.result.Phase, j.v.result.Detail)
+}
+
+func (j *restoreJob) discard() {
+	v := j.v
+	if v.current.ID == j.ID && v.disk.Executed <= v.restoredHeight {
+		j.w.violate(DataKept, "the previous data of %s is deleted before its node has executed a block on the new data", v.name)
+	}
+	v.current = nodeapi.Resync{}
+	j.end(nodeapi.Replaced, "")
+}
+
+func (j *restoreJob) end(phase nodeapi.Phase, detail string) {
+	j.w.tracef("the Job for the volume of %s ends: %s %s %s", j.v.name, j.Conclude, phase, detail)
+	j.sync = nodeapi.Sync{ID: j.ID, Phase: phase, Detail: detail, DataLost: phase == nodeapi.Replaced && j.Snapshot == largeArchive}
+	j.v.result, j.exited = j.sync, true
+}
+
+// Ready implements cluster.Container.
+func (j *restoreJob) Ready() bool { return false }
+
+// Exited implements cluster.Container.
+func (j *restoreJob) Exited() (int32, bool) {
+	if j.sync.Phase == nodeapi.Refused {
+		return int32(fault.Refused), j.exited
+	}
+	return 0, j.exited
+}
+
+// Log implements cluster.Container.
+func (j *restoreJob) Log() string { return (&container{w: j.w, sync: j.sync}).syncLine() }
+
+// Stop implements cluster.Container.
+func (j *restoreJob) Stop() { j.stopped = true }
+
+// launchOnJobData starts a node without rollcall-node on whatever its volume holds.
+func (c *container) launchOnJobData(v *validator, launch func()) {
+	if launch(); v.current.Snapshot == oldArchive {
+		c.node.SyncsAt = time.Now().Add(24 * time.Hour)
+		c.node.VotesAt = c.node.SyncsAt
+	}
+}

@@ -1,0 +1,33 @@
+//go:build sim
+
+package sim
+
+import (
+	"time"
+
+	"github.com/rollcall-dev/rollcall/test/history"
+)
+
+// heavy is a network in which validator-3 has more than a third of the power.
+var heavy = history.World{Stakes: history.Stakes{102, 84, 66, 138}}
+
+var _ = addScenarios(map[string]history.History{
+	"yield-to-exited-nodes": history.Generate(953),
+	"unreleased-key":        scenario(history.Setup{Arriving: true}, on(history.HandoverIn, 4), action{Kind: history.TakeKey, Validator: 4, N: 1}),
+	"halt-height-of-an-indispensable-validator": scenario(history.Setup{Resyncs: true, Watcher: true, Each: true, World: heavy},
+		action{Kind: history.UpgradeAtHeight, N: 150}, nodeFault(history.LoseNode, 2, 25)),
+	"second-upgrade-of-a-straggler": scenario(history.Setup{Each: true, Watcher: true},
+		nodeFault(history.Cordon, 0, 420), on(history.Upgrade, 0), on(history.DeclareUpgradeAgain, 0).after(10*time.Second)),
+	"unidentified-hub":        history.Worlds(227),
+	"rollback-of-a-slow-stop": scenario(history.Setup{SlowStop: true}, on(history.RollSilent, 0)),
+	"handover-of-a-slow-node": scenario(in(history.World{StartSeconds: 90, RestartSeconds: 105, Window: 200}), on(history.Handover, 1)),
+	"trial-with-missed-votes": history.Worlds(386),
+	"retry-of-a-stalled-roll": history.Worlds(251),
+	"redial-of-a-signer":      history.Worlds(387),
+	"stake-above-half":        scenario(in(history.World{Stakes: history.Stakes{104}}), scaleTo(2)),
+
+	"unknown-jail-budget": scenario(history.Setup{}, action{Kind: history.HideJailWindow, N: 25}, on(history.RollOne, 2)),
+	"unknown-peers":       scenario(history.Setup{}, action{Kind: history.HidePeers, N: 25}, on(history.RollOne, 2)),
+	"resync-consent":      scenario(resyncing, action{Kind: history.ResyncDamaged, Validator: 2, N: 3}),
+	"stalled-advice":      scenario(history.Setup{}, on(history.RollNoRollback, 0)),
+})
