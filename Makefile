@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
-GO ?= go
+export GO ?= go
 # The flags of test/demo/demo.sh: packages that two programs share are then compiled once.
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -buildvcs=false -gcflags=all=-dwarf=false
@@ -22,7 +22,8 @@ help-all: ## list all targets, with the single suites and the long ones
 	$(call targets,2$(comma)3)
 comma := ,
 
-# Only these two targets prefer a prebuilt Kubernetes. The suites test the newest, built from source.
+# These two targets and `make test` prefer a prebuilt Kubernetes. The other suites test the newest,
+# built from source.
 demo: ## start the embedded cluster with a chain of 4 validators and scale it to 5; CHAIN=cosmos, cometbft or exec; WORKLOADS=each; NODES=4
 	@KUBERNETES=$${KUBERNETES:-auto} test/demo/demo.sh demo
 
@@ -40,24 +41,49 @@ build: ## build programs and images into bin/ and out/
 
 # Suites are selected by package and build tag: none (unit), integration (API servers), chain
 # (chains on loopback) and e2e (the embedded cluster). The tag long adds what CI has no time for.
+# test/suites checks that these four lists reach every test.
+QUICK_SUITES = test-unit docs-check test-sim-ci prepare-quick test-api test-steps-quick
 # The suites that need a responsive API server or chain run alone, one after another.
-test: prepare ## the tests that every change needs: unit, integration and end to end
-	@$(MAKE) --no-print-directory test-lock-timing test-steps test-chain
-	$(call say,end to end; beside it: the other tests one after another)
-	@BESIDE="$(MAKE) --no-print-directory test-api test-unit docs-check test-lock-sample" test/e2e/run.sh
+CI_SUITES = test-lock-timing test-steps-slow test-chain test-e2e-ci test-interactions-sample
+CI_BESIDE = lint-static test-fuzz
+LONG_SUITES = test-race test-sim test-sim-controls test-mutants test-chains test-lock test-steps-long test-e2e-all test-names \
+	test-interactions test-live test-recovery test-adopt test-foreign test-nodes test-soak test-soak-nodes test-fuzz \
+	test-browser test-keys test-daemons test-versions
+
+test: ## the tests for every change, cheapest first: unit tests, the documentation, the simulator, real API servers and a real chain
+	@KUBERNETES=$${KUBERNETES:-auto} test/phases.sh $(QUICK_SUITES)
+
+test-ci: ## what CI runs: make test, the embedded cluster, samples of the long suites, and the linters
+	@test/phases.sh prepare
+	@KUBERNETES=$${KUBERNETES:-source} test/ci.sh "test $(CI_SUITES)" "$(CI_BESIDE)"
+
+test-long: ## every other suite, as the nightly workflow runs them; takes many hours
+	@test/phases.sh --keep-going $(LONG_SUITES)
+
+list-long-suites:
+	@printf '%s\n' $(LONG_SUITES)
+
+list-suites: list-long-suites
+	@printf '%s\n' $(QUICK_SUITES) $(CI_SUITES) test-installation test-lock-sample
 
 prepare: ### build what the tests need (Kubernetes, Argo, the demo chain); quick when cached
 	@test/demo/demo.sh prepare
 
+prepare-quick:
+	@test/demo/demo.sh control-plane
+
 MODULES = . images/build images/demo-chain test/argo test/cluster
+# $(call in_modules,MODULES,FLAGS) tests all packages of these modules.
+in_modules = $(foreach module,$(1),test/gotest.sh $(module) $(2) ./... &&) true
 test-unit: ## unit tests of every module
 	$(call say,unit tests)
-	@for m in $(MODULES); do echo "--- $$m"; $(GO) -C $$m test ./...; done
+	@$(call in_modules,$(MODULES))
 
+test-race: export CGO_ENABLED := 1
 test-race: ### unit tests with the race detector
 	$(call say,unit tests with the race detector)
 	$(call need,gcc,gcc libc6-dev)
-	@for m in $(filter-out images/demo-chain,$(MODULES)); do echo "--- $$m"; CGO_ENABLED=1 $(GO) -C $$m test -race ./...; done
+	@$(call in_modules,$(filter-out images/demo-chain,$(MODULES)),-race)
 
 test-sim: ## the simulator: random histories and all pairs of operations; SEED=N replays one
 	$(call say,the simulator)
@@ -71,14 +97,22 @@ test-sim-controls: ### disable each safety guard in turn; the simulator must not
 	$(call say,the simulator with each guard disabled)
 	@test/sim/run.sh controls
 
+test-mutants: ### mutation tests of the safety code; ONLY=ID,ID reruns single mutants
+	$(call say,mutation testing)
+	@$(GO) run ./tools/mutants
+
 SCENARIOS ?=
 test-interactions: ## operations that are interrupted or combined, on the embedded cluster; SCENARIOS selects some
 	$(call say,interactions on the embedded cluster)
 	@test/interactions/run.sh $(SCENARIOS)
 
+test-interactions-sample:
+	$(call say,a sample of the interactions)
+	@test/interactions/run.sh sample
+
 test-chart: ### the chart with real Helm 3 and 4: values, equality with kustomize, install and uninstall on an API server
 	$(call say,the Helm chart)
-	@$(GO) test -tags adopt -count=1 -timeout 30m ./tools/chart
+	@test/gotest.sh . -tags adopt -count=1 -timeout 30m ./tools/chart
 
 test-live: ## one validator on a chain that others run, with its operator key outside the cluster; ONLY=REGEXP selects tests
 	$(call say,a validator among strangers on the embedded cluster)
@@ -105,35 +139,49 @@ test-soak: ### the simulator's random histories on the embedded cluster, from SE
 	$(call say,random histories on the embedded cluster)
 	@SEED=$(SEED) SOAK=$(SOAK) test/interactions/run.sh soak
 
-test-long: ## the suites that take hours: all long tests, the simulator, interactions, soak and race detector
-	@$(MAKE) --no-print-directory test-race test-sim test-sim-controls test-chains test-lock
-	@$(MAKE) --no-print-directory test-steps TAGS=long
-	@$(MAKE) --no-print-directory test-e2e-all test-names test-interactions test-soak test-live test-recovery test-adopt test-foreign test-nodes
+test-soak-nodes:
 	@NODES=4 $(MAKE) --no-print-directory test-soak
 
-test-integration: test-lock-timing test-api test-steps ## the tests on real API servers
+test-integration: test-lock-timing test-api test-installation test-steps ### the tests on real API servers
 
 # A lock that is renewed in time needs an API server that answers in time, and a
-# validator that signs every block a processor: `make test` leaves the machine to
+# validator that signs every block a processor: `make test-ci` leaves the machine to
 # these and to test-steps.
 test-lock-timing:
 	$(call say,the lock: renewals and expiry and takeovers)
-	@$(GO) test -tags integration -count=1 -timeout 20m ./internal/state/lock
+	@test/gotest.sh . -tags integration -count=1 -timeout 20m ./internal/state/lock
 
 test-api:
 	$(call say,integration tests on real API servers)
-	@$(GO) test -tags integration -count=1 -p 2 -timeout 20m \
-		$(filter-out ./internal/state/lock ./test/integration ./test/lock,$(call tagged,integration))
+	@test/gotest.sh . -tags integration -count=1 -p 2 -timeout 20m \
+		$(filter-out ./internal/state/lock ./test/integration ./test/lock ./tools/dist,$(call tagged,integration))
+
+test-installation:
+	$(call say,the release's manifests on a real API server)
+	@test/gotest.sh . -tags integration -count=1 -timeout 20m ./tools/dist
 
 # PARALLEL is how many tests, each with its own chain, run at once. Two chains saturate two cores.
 PARALLEL ?= 1
 test-steps:
 	$(call say,the steps as processes on a real API server and a real chain: every operation)
-	@$(GO) test -tags integration$(TAGS:%=,%) -count=1 -parallel $(PARALLEL) -timeout 60m ./test/integration
+	@test/gotest.sh . -tags integration$(TAGS:%=,%) -count=1 -parallel $(PARALLEL) -timeout 60m ./test/integration
+
+# Each of these has a chain of its own. TestStepsOnARealChain is the one that `make test` keeps.
+SLOW_STEPS = ^Test(EveryViewOfANetworkHasTheSameVerdict|RemoteSigners|ValidatorsByName|AKeyMovesToAnotherNetwork|ARetryOfARunThatHasSucceededDoesNotUndoTheNextRun|ADisturbedRoll|Roll|Upgrade)$$
+test-steps-quick:
+	$(call say,the steps as processes on a real API server and a real chain: scaling and reconcile)
+	@test/gotest.sh . -tags integration -count=1 -parallel 2 -timeout 20m -skip '$(SLOW_STEPS)' ./test/integration
+
+test-steps-slow:
+	$(call say,the steps as processes on a real API server and a real chain: the other operations)
+	@test/gotest.sh . -tags integration -count=1 -parallel $(PARALLEL) -timeout 60m -run '$(SLOW_STEPS)' ./test/integration
+
+test-steps-long:
+	@$(MAKE) --no-print-directory test-steps TAGS=long
 
 test-chain: ### the chain adapters on real chains; of the conformance suite only CometBFT's run
 	$(call say,chain adapters on real chains)
-	@$(GO) test -tags chain -count=1 -p 1 -parallel 3 -timeout 20m $(call tagged,chain)
+	@test/gotest.sh . -tags chain -count=1 -p 1 -parallel 3 -timeout 20m $(call tagged,chain)
 
 test-chains: ### the conformance suite on every adapter: a table of cases and adapters
 	$(call say,conformance of every chain adapter)
@@ -143,17 +191,16 @@ test-browser: ### the board's page in a browser, on a real chain; pictures of it
 	$(call say,the board in a browser)
 	$(call need,chromium,chromium fonts-dejavu-core)
 	@rm -rf out/board
-	@$(GO) test -tags browser -count=1 -timeout 10m -run 'TestThePage' ./internal/board
-	@$(GO) test -tags integration,browser -count=1 -timeout 15m -run '^TestBoard$$' ./test/integration
+	@test/gotest.sh . -tags browser -count=1 -timeout 10m -run 'Test(HowFast)?ThePage' ./internal/board
+	@test/gotest.sh . -tags integration,browser -count=1 -timeout 15m -run '^TestBoard$$' ./test/integration
 
 DAEMONS ?=
 test-daemons: ### chains that others wrote, such as pocketd: the conformance suite, a scale-up and a scale-down on each, then test-devnet; builds them the first time, 5 to 30 minutes each
 	$(call say,building the daemons)
 	$(call need,gcc,gcc libc6-dev)
 	@$(GO) run ./test/daemons/cmd/daemon-binary $(DAEMONS) || echo "the table will say which is missing"
-	@mkdir -p bin && $(GO) test -c -tags integration,daemons -o bin/daemons.test ./test/integration
 	$(call say,the daemons$(and $(DAEMONS),: $(DAEMONS)))
-	@cd test/integration && $(CURDIR)/bin/daemons.test -test.run 'TestDaemons/($(subst $(EMPTY) ,|,$(strip $(DAEMONS))))' -test.parallel 16 -test.timeout 90m
+	@test/gotest.sh . -tags integration,daemons -count=1 -v -run 'TestDaemons/($(subst $(EMPTY) ,|,$(strip $(DAEMONS))))' -parallel 16 -timeout 90m ./test/integration
 	@$(if $(CHAINS),$(MAKE) --no-print-directory test-devnet)
 
 # These need no library of the machine, which an image with nothing else hasn't got.
@@ -168,25 +215,29 @@ test-wasmd: ### test-daemons with wasmd alone
 
 test-lock: ### lock histories in full: at least 10,000 operations, checked for linearizability
 	$(call say,lock histories in full)
-	@LOCK_OPS=10000 $(GO) test -tags integration -timeout 120m -count=1 -v ./test/lock/... ./internal/state/lock/...
+	@LOCK_OPS=10000 test/gotest.sh . -tags integration -timeout 120m -count=1 -v ./test/lock/... ./internal/state/lock/...
 
 test-lock-sample:
 	$(call say,a sample of the lock histories)
-	@$(GO) test -tags integration -count=1 -timeout 20m ./test/lock/...
+	@test/gotest.sh . -tags integration -count=1 -timeout 20m ./test/lock/...
 
 test-e2e: ## the demo and its scenarios on the embedded cluster
 	$(call say,end to end on the embedded cluster)
 	@$(if $(ONLY),TAGS=long) test/e2e/run.sh $(if $(ONLY),-run '$(ONLY)')
 
+test-e2e-ci:
+	$(call say,end to end; beside it: the release's manifests and a sample of the lock histories)
+	@BESIDE="make --no-print-directory test-installation test-lock-sample" test/e2e/run.sh
+
 test-e2e-all: ### all end-to-end tests but those of test-names, and the embedded cluster's own tests
 	$(call say,end to end on the embedded cluster: all tests)
 	@TAGS=long test/e2e/run.sh -whole -test.skip '^TestNames$$' -test.timeout 5h
-	@$(GO) -C test/cluster test -tags e2e -count=1 -timeout 30m ./e2e
+	@test/gotest.sh test/cluster -tags e2e -count=1 -timeout 30m ./e2e
 
 # The targets from here to test-pace are shortcuts to the tests of one topic, or of other versions.
 test-state: ### the state: CRDs, conflicts, kills, member clusters, upgrades, backup and restore
 	$(call say,the state on real API servers)
-	@$(GO) test -tags integration,long -count=1 -timeout 40m ./api/... ./internal/state/network/... ./internal/state/backup/... ./test/integration
+	@test/gotest.sh . -tags integration,long -count=1 -timeout 40m ./api/... ./internal/state/network/... ./internal/state/backup/... ./test/integration
 	$(call say,the loss of the namespace on the embedded cluster)
 	@TAGS=long test/e2e/run.sh -run TestSurvival -whole
 
@@ -204,37 +255,37 @@ test-crash: ### every step killed at its start and after its effect, by SIGKILL 
 
 test-safety: ### who may be staked, unstaked, started and stopped: rules, plans, and refusals with their numbers on a real chain
 	$(call say,safety: the rules)
-	@$(GO) test -count=1 -v ./internal/chain/... ./internal/plan ./internal/census ./internal/step ./internal/keys ./steps/...
+	@test/gotest.sh . -count=1 -v ./internal/chain/... ./internal/plan ./internal/census ./internal/step ./internal/keys ./steps/...
 	$(call say,safety: on a real chain)
-	@$(GO) test -tags chain -count=1 -p 1 -parallel 3 -timeout 20m -v ./internal/chain/cosmos ./test/localnet
-	@$(GO) test -tags integration,long -count=1 -timeout 20m -v -run 'TestStepsOnARealChain|TestOnlyRollcall' ./test/integration ./test/manifests
+	@test/gotest.sh . -tags chain -count=1 -p 1 -parallel 3 -timeout 20m -v ./internal/chain/cosmos ./test/localnet
+	@test/gotest.sh . -tags integration,long -count=1 -timeout 20m -v -run 'TestStepsOnARealChain|TestOnlyRollcall' ./test/integration ./test/manifests
 
 test-names: ### validators by name: a workload for each, remove and replace, on a real chain
 	$(call say,validators by name)
-	@$(GO) test -tags integration,long -count=1 -timeout 20m -v -run 'TestValidatorsByName|TestAWorkloadIsDeleted' ./test/integration ./test/manifests
+	@test/gotest.sh . -tags integration,long -count=1 -timeout 20m -v -run 'TestValidatorsByName|TestAWorkloadIsDeleted' ./test/integration ./test/manifests
 	@WORKLOADS=each TAGS=long test/e2e/run.sh -run '^TestNames$$'
 
 test-roll: ### restarts and upgrades with proof, on a real chain: killed in between, a template that doesn't sign, a vote
 	$(call say,restarts with proof)
-	@$(GO) test -tags integration,long -count=1 -timeout 20m -v -run '^Test(WhichTemplateARestartedPodGets|ANewImageComesToNoPodByItself)$$' ./internal/kube/workload
-	@$(GO) test -tags chain -count=1 -timeout 10m -v -run '^TestUpgrade$$' ./test/localnet
-	@$(GO) test -tags integration,long -count=1 -timeout 30m -v -run '^Test(Roll|ADisturbedRoll|Upgrade)$$' ./test/integration
+	@test/gotest.sh . -tags integration,long -count=1 -timeout 20m -v -run '^Test(WhichTemplateARestartedPodGets|ANewImageComesToNoPodByItself)$$' ./internal/kube/workload
+	@test/gotest.sh . -tags chain -count=1 -timeout 10m -v -run '^TestUpgrade$$' ./test/localnet
+	@test/gotest.sh . -tags integration,long -count=1 -timeout 30m -v -run '^Test(Roll|ADisturbedRoll|Upgrade)$$' ./test/integration
 	$(call say,restarts and two node drains and an upgrade by a vote on the embedded cluster)
 	@TAGS=long test/e2e/run.sh -run '^Test(Guard|Roll|Upgrade)$$'
 
 test-keys: ### keys with CometBFT's remote signer and new ones, on real chains: stake, hand over, rotate, killed in between; no double signature
 	$(call say,keys with remote signers)
-	@$(GO) test -count=1 ./internal/keys ./steps/loadkeys ./steps/handover
-	@$(GO) test -tags integration,long -count=1 -timeout 20m -v -run '^Test(RemoteSigners|AKeyMovesToAnotherNetwork)$$' ./test/integration
+	@test/gotest.sh . -count=1 ./internal/keys ./steps/loadkeys ./steps/internal/operations/handover
+	@test/gotest.sh . -tags integration,long -count=1 -timeout 20m -v -run '^Test(RemoteSigners|AKeyMovesToAnotherNetwork)$$' ./test/integration
 	$(call say,the chain on an SDK that changes keys and one with Ethereum accounts; they take 10 minutes to build the first time)
 	$(call need,gcc,gcc libc6-dev)
 	@$(GO) run ./test/daemons/cmd/daemon-binary demo-chain evmd
-	@$(GO) test -tags integration,daemons -count=1 -timeout 20m -v -run '^Test(Rotate|TheChainsOwnToolMakesTheSameAddresses)$$|^TestDaemons$$/^evmd$$' ./test/integration
+	@test/gotest.sh . -tags integration,daemons -count=1 -timeout 20m -v -run '^Test(Rotate|TheChainsOwnToolMakesTheSameAddresses)$$|^TestDaemons$$/^evmd$$' ./test/integration
 
 PACE ?= 1m
 test-pace: ### a scale-up on a real chain that makes a block in PACE (1m), without a setting that says so
 	$(call say,a chain with $(PACE) between blocks)
-	@PACE=$(PACE) $(GO) test -tags integration,long -count=1 -timeout 60m -v -run '^TestPace$$' ./test/integration
+	@PACE=$(PACE) test/gotest.sh . -tags integration,long -count=1 -timeout 60m -v -run '^TestPace$$' ./test/integration
 
 ROUNDS ?= 1
 bench: ## measure times, counts and sizes against their goals; over an hour; ONLY=speed selects the speed targets
@@ -243,7 +294,7 @@ bench: ## measure times, counts and sizes against their goals; over an hour; ONL
 
 bench-snapshot: ### of make bench, only the unpacking of a 2 GiB lz4 snapshot; needs 5 GiB in TMPDIR
 	$(call need,lz4,lz4)
-	@$(GO) test -tags bench -count=1 -timeout 30m -v -run '^TestSnapshot$$' ./test/bench
+	@test/gotest.sh . -tags bench -count=1 -timeout 30m -v -run '^TestSnapshot$$' ./test/bench
 
 bench-cold: ### a first `make demo` with empty caches, with prebuilt Kubernetes and from source: the phases and the ratio; about 20 minutes
 	@test/bench-cold.sh
@@ -274,7 +325,7 @@ docs-check: ### check that the reference is current, that links resolve, and tha
 	@$(GO) run ./tools/doclint
 
 lint: docs-check lint-static ## all linters, and the overlays against a real API server
-	@$(GO) test -tags integration -count=1 ./test/manifests
+	@test/gotest.sh . -tags integration -count=1 ./test/manifests
 
 lint-actions: ### actionlint on the GitHub workflows
 	$(call need,shellcheck,shellcheck)
@@ -289,8 +340,8 @@ lint-static: ### gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lint
 	@$(GO) vet -tags controls ./internal/control
 	@mkdir -p bin && $(GO) -C tools/lint build -o $(CURDIR)/bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 	@bin/golangci-lint run ./...
-	@$(GO) -C test/sim vet -tags sim,controls ./...
-	@cd test/sim && $(CURDIR)/bin/golangci-lint run --build-tags sim,controls ./...
+	@$(GO) -C test/sim vet -tags sim,controls,bench ./...
+	@cd test/sim && $(CURDIR)/bin/golangci-lint run --build-tags sim,controls,bench ./...
 	$(call need,shellcheck,shellcheck)
 	$(call need,yamllint,yamllint)
 	@shellcheck $$(git ls-files '*.sh' .ci/run)

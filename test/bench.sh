@@ -47,7 +47,7 @@ trap report EXIT
 
 if selected packages; then
 	echo "==> packages that a first make demo compiles"
-	go test -count=1 -v ./test/demo
+	test/gotest.sh . -count=1 -v ./test/demo
 fi
 if selected snapshot; then
 	echo "==> snapshots"
@@ -58,11 +58,11 @@ if [ -n "$subtests" ]; then
 	echo "==> on a real API server: $subtests"
 	test/demo/demo.sh prepare
 	test/demo/demo.sh build
-	INTEGRATION_PROGRAM=$PWD/bin/rollcall CGO_ENABLED=0 go test -tags integration,bench,long -count=1 -timeout 30m -v -run "^TestBench\$/^($subtests)\$" ./test/integration
+	INTEGRATION_PROGRAM=$PWD/bin/rollcall test/gotest.sh . -tags integration,bench,long -count=1 -timeout 30m -v -run "^TestBench\$/^($subtests)\$" ./test/integration
 fi
 if selected page && command -v chromium >/dev/null; then
 	echo "==> the board's page in a browser"
-	CGO_ENABLED=0 go test -tags browser -count=1 -v -run '^TestHowFastThePageIs$' ./internal/board
+	test/gotest.sh . -tags browser -count=1 -v -run '^TestHowFastThePageIs$' ./internal/board
 fi
 if selected simulator; then
 	echo "==> the simulator"

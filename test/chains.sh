@@ -3,12 +3,14 @@
 # stand-in), and what came of it: a table of cases and adapters.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+tests=(. -tags 'chain,long' -count=1 -p 2 -timeout 30m "$@" -run 'TestConformance|TestChangesThatWouldStop'
+	./internal/chain/cosmos ./internal/chain/cometbft ./internal/chain/exec ./internal/chain/pocket)
+[ -z "${SELECTION:-}" ] || exec test/gotest.sh "${tests[@]}"
 ROLLCALL_CONFORMANCE=$(mktemp)
 export ROLLCALL_CONFORMANCE
 trap 'rm -f "$ROLLCALL_CONFORMANCE"' EXIT
 code=0
-CGO_ENABLED=0 go test -tags chain,long -count=1 -p 2 -timeout 30m "$@" -run 'TestConformance|TestChangesThatWouldStop' \
-	./internal/chain/cosmos ./internal/chain/cometbft ./internal/chain/exec ./internal/chain/pocket || code=$?
+test/gotest.sh "${tests[@]}" || code=$?
 echo
 awk -F'\t' '
 	!($1 in column) { column[$1] = ++columns; name[columns] = $1 }

@@ -8,7 +8,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 if [ $# = 1 ]; then
-	grep -rn --include='*_test.go' '^func Fuzz' internal | sed -E 's,^(.*)/[^/]*:[0-9]+:func (Fuzz[A-Za-z]*).*,\1 \2,' |
+	grep -rn --include='*_test.go' '^func Fuzz' api cmd internal steps | sed -E 's,^(.*)/[^/]*:[0-9]+:func (Fuzz[A-Za-z]*).*,\1 \2,' |
 		xargs -L 1 "$0" "$1"
 	exit
 fi

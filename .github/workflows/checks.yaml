@@ -17,7 +17,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: {persist-credentials: false}
-      # .ci/run is make test, the linters, and samples of the long suites.
+      # .ci/run is make test-ci.
       - uses: ./.github/actions/run-as-root
         with: {command: .ci/run}
   packaging:

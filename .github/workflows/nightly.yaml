@@ -7,31 +7,25 @@ name: Nightly
 permissions:
   contents: read
 jobs:
+  list:
+    runs-on: ubuntu-24.04
+    outputs:
+      targets: ${{ steps.list.outputs.targets }}
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - id: list
+        run: |
+          targets=$(make --silent list-long-suites | jq --raw-input . | jq --slurp --compact-output .)
+          echo "targets=$targets" >>"$GITHUB_OUTPUT"
   suite:
+    needs: list
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     strategy:
       fail-fast: false
       matrix:
-        target:
-          - test-adopt
-          - test-foreign
-          - test-chains
-          - test-e2e-all
-          - test-fuzz
-          - test-interactions
-          - test-live
-          - test-lock
-          - test-names
-          - test-nodes
-          - test-race
-          - test-recovery
-          - test-sim
-          - test-sim-controls
-          - test-soak
-          - test-soak NODES=4
-          - test-steps TAGS=long
-          - test-versions
+        target: ${{ fromJSON(needs.list.outputs.targets) }}
     steps:
       - uses: actions/checkout@v5
         with: {persist-credentials: false}

@@ -29,6 +29,8 @@ usage() {
 Usage: test/demo/demo.sh COMMAND
 
   prepare  install packages; build Kubernetes, Argo and the demo chain
+  control-plane
+           build only an API server and the demo chain, as make test needs them
   build    build the binaries and the images
   up       start the cluster, Argo, a chain of 4 validators and Rollcall
   run      scale from 4 to 5 validators and show which validators sign
@@ -47,7 +49,7 @@ Variables:
   KUBERNETES        release for a new embedded cluster: source (1.37, built from its Go
                     modules), 1.30 to 1.34 or prebuilt (from conda-forge, with micromamba),
                     or auto (prebuilt if it can be installed, otherwise source); the
-                    default is auto for make demo and make up, and source elsewhere
+                    default is auto for make demo, make up and make test, and source elsewhere
   ARGO              release for a new embedded cluster: 3.7, 3.6 or 4.1 (default: a lean
                     build of 3.7); an existing cluster keeps both of its releases
   NODES             number of worker nodes of a new embedded cluster (default: one node
@@ -78,7 +80,8 @@ from_source() {
 	[ "$asked" = source ] || grep -qF "k8s.io/kubernetes v${asked#v}" test/cluster/cmd/kube/go.mod
 }
 
-# install_kubernetes installs a prebuilt release, and replaces KUBERNETES=auto by what is available.
+# install_kubernetes [FLAG] installs a prebuilt release, and replaces KUBERNETES=auto by what is available.
+# shellcheck disable=SC2120 # most callers have no flag
 install_kubernetes() {
 	local asked=${KUBERNETES:-}
 	if [ "$asked" = auto ]; then
@@ -90,7 +93,7 @@ install_kubernetes() {
 	fi
 	! from_source || return 0
 	phase "installing Kubernetes from conda-forge" "first run: about 30 s"
-	cluster build && return
+	cluster build "$@" && return
 	[ "$asked" = auto ] || exit 1
 	KUBERNETES=source
 	note "the installation failed${log_file:+ (see $log_file)}, so Kubernetes is built from source"
@@ -142,6 +145,20 @@ prepare() {
 	fi
 	build_argo
 	build_chain
+}
+
+# control_plane builds what the tests on API servers and chains need, and writes the release of
+# Kubernetes to out/kubernetes.
+control_plane() {
+	phase "building the test cluster's tool" "first run: about 1 min"
+	compile test/cluster ./cmd/cluster
+	install_kubernetes --control-plane
+	if from_source; then
+		phase "building Kubernetes" "first run: about 8 min"
+		cluster build --control-plane
+	fi
+	build_chain
+	echo "${KUBERNETES:-source}" >out/kubernetes
 }
 
 build() {
@@ -408,6 +425,7 @@ trap 'exit 130' INT TERM
 
 case "${1:-}" in
 prepare | build | run | down) "$1" ;;
+control-plane) control_plane ;;
 up)
 	up
 	suggest 5

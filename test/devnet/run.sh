@@ -7,6 +7,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export CGO_ENABLED=0 GOGC=400 GOFLAGS="-trimpath -buildvcs=false -gcflags=all=-dwarf=false"
+[ -z "${SELECTION:-}" ] || exec test/gotest.sh . -tags e2e -run "${ONLY:-.}" ./test/devnet
 name=${ROLLCALL_CLUSTER:-rollcall-devnet}
 [ "$#" -gt 0 ] || set -- pocket
 
@@ -48,4 +49,5 @@ bin/cluster --name "$name" up
 eval "$(bin/cluster --name "$name" env)"
 export PATH=$PWD/bin:$PATH
 bin/cluster --name "$name" load "$out"/*.tar
-(cd test/devnet && ROLLCALL_CLUSTER=$name CHAINS=$chains "$out/devnet.test" -test.v -test.run "${ONLY:-.}" -test.timeout 90m)
+(cd test/devnet && ROLLCALL_CLUSTER=$name CHAINS=$chains "$out/devnet.test" -test.v -test.run "${ONLY:-.}" -test.timeout 90m) | tee "$out/log"
+! grep -q 'no tests to run' "$out/log" || { echo "run.sh: no test matches ${ONLY:-.}" >&2; exit 2; }

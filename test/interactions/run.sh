@@ -27,6 +27,9 @@ for name in "$@"; do
 	grep -qxF -- "$name" <<<"$known" || { echo "run.sh: unknown scenario $name; choose from: sample ${known//$'\n'/ }" >&2; exit 2; }
 done
 selected=${*:-${known//$'\n'/ }}
+flags=(-test.timeout 90m -test.parallel "${NETWORKS:-2}" -test.run "/^(${selected// /|})\$")
+[ -z "$suite" ] || flags+=(-test.run "$pattern")
+[ -z "${SELECTION:-}" ] || exec test/gotest.sh . -tags "e2e${suite:+,$suite}" "${flags[@]}" ./test/interactions
 
 out=$(mktemp -d)
 cluster() { bin/cluster --name "$ROLLCALL_CLUSTER" "$@"; }
@@ -57,7 +60,6 @@ eval "$(test/demo/demo.sh env)"
 cluster load $(bin/argo-testbed --kubeconfig "$KUBECONFIG" images) out/rollcall.tar out/demo-chain.tar
 bin/argo-testbed --kubeconfig "$KUBECONFIG" install
 kubectl apply --server-side -k manifests/crds
-flags=(-test.timeout 90m -test.parallel "${NETWORKS:-2}" -test.run "/^(${selected// /|})\$")
-[ -z "$suite" ] || flags+=(-test.run "$pattern")
 [ "$suite" != soak ] || flags+=(-test.timeout 0 -seed "${SEED:-1}" -duration "${SOAK:-20m}")
-(cd test/interactions && "$out/interactions.test" -test.v "${flags[@]}")
+(cd test/interactions && "$out/interactions.test" -test.v "${flags[@]}") | tee "$out/log"
+! grep -q 'no tests to run' "$out/log" || { echo "run.sh: no test matches $pattern" >&2; exit 2; }

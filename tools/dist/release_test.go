@@ -31,14 +31,14 @@ func TestTheGitHubWorkflowsCallExistingTargets(t *testing.T) {
 	workflows, err := filepath.Glob("../../.github/workflows/*.yaml")
 	require.NoError(t, err)
 	require.NotEmpty(t, workflows)
-	calls := regexp.MustCompile(`(?m)^[^#\n]*\bmake (?:--silent )?([a-z0-9 -]+)|^ +- (test-[a-z0-9-]+)`)
+	calls := regexp.MustCompile(`(?m)^[^#\n]*\bmake (?:--silent )?([a-z0-9 -]+)`)
 	for _, path := range workflows {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)
 		matches := calls.FindAllStringSubmatch(string(text), -1)
 		require.NotEmpty(t, matches, path)
 		for _, match := range matches {
-			for target := range strings.FieldsSeq(match[1] + match[2]) {
+			for target := range strings.FieldsSeq(match[1]) {
 				require.Contains(t, string(makefile), "\n"+target+":", "%s calls make %s", path, target)
 			}
 		}
