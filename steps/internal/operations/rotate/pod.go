@@ -17,7 +17,8 @@ func Restart(ctx context.Context, s *step.Session, g *gate.Gate, p plan.Plan) (s
 	if g.Pending(o) == nil {
 		return roll.Result(0, g), nil
 	}
-	return roll.Result(1, g), (&rotation{g, s}).restartPod(ctx, o)
+	err := (&rotation{g, s}).restartPod(ctx, o)
+	return roll.Result(1, g), err // only now has the gate seen the gaps between blocks
 }
 
 // restartPod restarts a validator whose new key the chain has, and waits until that key signs.
