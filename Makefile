@@ -255,7 +255,7 @@ test-crash: ### every step killed at its start and after its effect, by SIGKILL 
 
 test-safety: ### who may be staked, unstaked, started and stopped: rules, plans, and refusals with their numbers on a real chain
 	$(call say,safety: the rules)
-	@test/gotest.sh . -count=1 -v ./internal/chain/... ./internal/plan ./internal/census ./internal/step ./internal/keys ./steps/...
+	@test/gotest.sh . -count=1 -v ./internal/chain/... ./internal/plan ./internal/census ./internal/roster ./internal/step ./internal/keys ./steps/...
 	$(call say,safety: on a real chain)
 	@test/gotest.sh . -tags chain -count=1 -p 1 -parallel 3 -timeout 20m -v ./internal/chain/cosmos ./test/localnet
 	@test/gotest.sh . -tags integration,long -count=1 -timeout 20m -v -run 'TestStepsOnARealChain|TestOnlyRollcall' ./test/integration ./test/manifests
@@ -275,7 +275,7 @@ test-roll: ### restarts and upgrades with proof, on a real chain: killed in betw
 
 test-keys: ### keys with CometBFT's remote signer and new ones, on real chains: stake, hand over, rotate, killed in between; no double signature
 	$(call say,keys with remote signers)
-	@test/gotest.sh . -count=1 ./internal/keys ./steps/loadkeys ./steps/internal/operations/handover
+	@test/gotest.sh . -count=1 ./internal/keys ./steps/loadkeys ./steps/internal/operations/handover ./steps/internal/operations/rotate
 	@test/gotest.sh . -tags integration,long -count=1 -timeout 20m -v -run '^Test(RemoteSigners|AKeyMovesToAnotherNetwork)$$' ./test/integration
 	$(call say,the chain on an SDK that changes keys and one with Ethereum accounts; they take 10 minutes to build the first time)
 	$(call need,gcc,gcc libc6-dev)

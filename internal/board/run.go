@@ -46,7 +46,7 @@ func (r running) takes(ordinal int) bool {
 
 // mayTake is takes for a plan that was too long to be recorded with its changes, too.
 func (r running) mayTake(ordinal int) bool {
-	long := r.Operation != nil && len(r.plan.Changes) == 0 && r.Type != operation.ScaleUp && !operation.Of(r.Type).Restarts
+	long := r.Operation != nil && len(r.plan.Changes) == 0 && !operation.Of(r.Type).OnlyStakes() && !operation.Of(r.Type).Restarts
 	return long || r.takes(ordinal)
 }
 

@@ -54,9 +54,9 @@ func (r *roll) does() string {
 	switch activity := operation.Of(r.run.Type).Activity; {
 	case activity != "":
 		return activity
-	case r.run.Type == operation.Replace && len(goes) > 0:
+	case operation.Of(r.run.Type).Replaces() && len(goes) > 0:
 		return "replaces " + list(goes, "and")
-	case r.run.Type == operation.Remove && len(goes) > 0:
+	case operation.Of(r.run.Type).Removes() && len(goes) > 0:
 		return "removes " + list(goes, "and")
 	case from > 0 && from != to:
 		return fmt.Sprintf("scales the network from %d to %d validators", from, to)

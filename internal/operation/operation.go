@@ -47,6 +47,16 @@ type Operation struct {
 	Command Command
 	Retry   RetrySource
 
+	// Stakes is true if the operation stakes the desired validators that lack a stake, and Unstakes if it
+	// unstakes the validators that are not desired.
+	Stakes, Unstakes bool
+	// Unjails is true if it may unjail the named validator.
+	Unjails bool
+	// ChangesKey is true if it changes the key or the signer of the named validator, and RegistersKey if
+	// it sends that key to the chain.
+	ChangesKey, RegistersKey bool
+	// SelectsPods is true if its plan decides which validators a run without names restarts.
+	SelectsPods bool
 	// Restarts is true if the operation restarts validators or changes their signer, and moves no
 	// stake. Only its recorded plan shows how far it has come.
 	Restarts bool

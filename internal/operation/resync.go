@@ -31,5 +31,5 @@ is unjailed if spec.safety.unjail is set.`,
   kubectl rollcall resync validator-2 --from validator-0 --keep-old`,
 	},
 	// Reconcile only finishes a resync that a user has started.
-	Restarts: true, Repairs: true,
+	Restarts: true, Unjails: true, Repairs: true,
 }

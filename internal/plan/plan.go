@@ -183,10 +183,10 @@ func Replacing(c *census.Census, wanted roster.Ordinals) bool {
 // so it may stake a replacement although surplus pods are running.
 func Direction(op string, c *census.Census, wanted roster.Ordinals) error {
 	switch count, running := len(wanted), c.Running(); {
-	case op == operation.ScaleUp && count < running && !Replacing(c, wanted):
+	case operation.Of(op).OnlyStakes() && count < running && !Replacing(c, wanted):
 		return fault.New(fault.Config, "scale-up to %d: %d validators are already running", count, running).
 			Hint("use scale-down to lower the number")
-	case op == operation.ScaleDown && count > running:
+	case operation.Of(op).ScalesDown() && count > running:
 		return fault.New(fault.Config, "scale-down to %d: only %d validators are running", count, running).
 			Hint("use scale-up to raise the number")
 	}
@@ -207,7 +207,7 @@ func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted rost
 	}
 	p.pods(c, wanted)
 	now, stay := c.Power, []int64(nil)
-	if op == operation.ScaleUp || op == operation.Replace {
+	if operation.Of(op).Stakes {
 		joining := Joining(c, wanted)
 		for _, v := range joining {
 			tx, err := Admit(n, v)
@@ -222,7 +222,7 @@ func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted rost
 			return p, err
 		}
 	}
-	if op != operation.ScaleUp {
+	if !operation.Of(op).OnlyStakes() {
 		leaving := Leaving(c, wanted)
 		for _, v := range leaving {
 			p.change(c, v, "unstake", v.Power())
@@ -253,7 +253,7 @@ func (p *Plan) pods(c *census.Census, wanted roster.Ordinals) {
 	for _, o := range after.Without(asked) {
 		p.Added = append(p.Added, order.Name(o))
 	}
-	if p.Operation != operation.ScaleUp { // which stops no pod
+	if !operation.Of(p.Operation).OnlyStakes() { // which stops no pod
 		for _, o := range asked.Without(after) {
 			p.Removed = append(p.Removed, order.Name(o))
 		}

@@ -24,7 +24,7 @@ func (r Request) Record(name string) string {
 	if !operation.Of(name).Resumes {
 		return ""
 	}
-	r.Entered = name == operation.Upgrade
+	r.Entered = operation.Of(name).WaitsForHeight
 	b, err := json.Marshal(Plan{Operation: name, Asked: &r})
 	if err != nil || len(b) > MaxRecord {
 		return ""

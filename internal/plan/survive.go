@@ -31,7 +31,7 @@ func (m Membership) Newcomers() []census.Validator {
 }
 
 func (m Membership) joining() []census.Validator {
-	if m.Operation == operation.ScaleDown || m.Operation == operation.Remove { // they stake nothing
+	if operation.Of(m.Operation).OnlyUnstakes() {
 		return nil
 	}
 	return Joining(m.Census, m.Wanted)
@@ -83,7 +83,7 @@ func (m Membership) Judged() bool {
 				return true
 			}
 		// A tombstoned record stays for ever, and must not excuse every later scale-up.
-		case v.Record.Status != chain.Tombstoned || m.Operation == operation.Replace:
+		case v.Record.Status != chain.Tombstoned || operation.Of(m.Operation).Replaces():
 			failed++
 		}
 	}
@@ -96,7 +96,7 @@ func (m Membership) RefusePlan() error {
 	repairs := func(v census.Validator) bool {
 		return m.Wanted.Has(v.Ordinal) && (v.Member != nil && v.Pod == nil || v.Member == nil && m.returns(v))
 	}
-	if !m.Judged() || m.Operation == operation.ScaleUp && slices.ContainsFunc(m.Census.Validators, repairs) {
+	if !m.Judged() || operation.Of(m.Operation).OnlyStakes() && slices.ContainsFunc(m.Census.Validators, repairs) {
 		return nil
 	}
 	after := m.After()

@@ -30,7 +30,7 @@ type Jobs struct {
 func (j Jobs) Submit(ctx context.Context, r Request) (Run, error) {
 	cronJobs := j.Kube.BatchV1().CronJobs(j.Namespace)
 	c, err := cronJobs.Get(ctx, r.Template, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) && (r.Template == operation.Handover || r.Template == operation.Rotate) {
+	if apierrors.IsNotFound(err) && operation.Of(r.Template).ChangesKey {
 		// The first release runs these operations, but has no CronJobs for them.
 		parameters := map[string]string{operation.ParamOperation: r.Template}
 		maps.Copy(parameters, r.Parameters)

@@ -29,10 +29,15 @@ func (s *Session) Choose(ctx context.Context, f network.Facts) error {
 	if s.Wanted, err = s.Order.First(count); err == nil {
 		err = s.refuseRestarts()
 	}
-	if err != nil || s.Common.Operation != operation.Handover || s.Common.Side != In {
+	if err != nil || !s.Common.Arrives() {
 		return err
 	}
 	return s.arrive(count)
+}
+
+// Arrives reports whether the run is the destination of a move between networks.
+func (c Common) Arrives() bool {
+	return c.Side == In && operation.Of(c.Operation).Accepts(operation.ParamSide)
 }
 
 // retires reports whether the run retires the validators that it names.
@@ -69,7 +74,7 @@ func (s *Session) count(f network.Facts, before roster.Order) int {
 		return count
 	}
 	count := int(network.DesiredFor(s.Network, f).Wanted)
-	if s.Common.Operation == operation.Remove {
+	if operation.Of(s.Common.Operation).Removes() {
 		members, _ := before.First(count) // Choose reports too few names
 		for _, o := range members {
 			if s.Order.IsRetired(o) {

@@ -11,8 +11,8 @@ import (
 // refuseRestarts refuses an operation that would restart a pod or change a key that Rollcall does
 // not control. A run that resumes has only accepted work left.
 func (s *Session) refuseRestarts() (err error) {
-	op := s.Common.Operation
-	if !operation.Of(op).Restarts || s.Common.Resume {
+	op := operation.Of(s.Common.Operation)
+	if !op.Restarts || s.Common.Resume {
 		return nil
 	}
 	var subjects roster.Ordinals
@@ -23,13 +23,13 @@ func (s *Session) refuseRestarts() (err error) {
 	if len(subjects) == 0 {
 		subjects = s.Wanted
 		// A roll may concern only the StatefulSets with a new template. Its plan decides.
-		if op == operation.Roll && slices.ContainsFunc(subjects, func(o int) bool { return !s.Order.WatchOnly(o) }) {
+		if op.SelectsPods && slices.ContainsFunc(subjects, func(o int) bool { return !s.Order.WatchOnly(o) }) {
 			return nil
 		}
 	}
 	for _, o := range subjects {
 		err = cmp.Or(err, s.Order.RefuseRestart(o))
-		if op == operation.Rotate || op == operation.Handover {
+		if op.ChangesKey {
 			err = cmp.Or(err, s.Order.RefuseKeyChange(o))
 		}
 	}

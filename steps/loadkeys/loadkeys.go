@@ -98,7 +98,7 @@ func remote(s *step.Session, ks map[int]keys.Validator, anew roster.Ordinals) ma
 	all, first := map[int]bool{}, firstRun(s.Network)
 	for o, k := range ks {
 		e := network.Entry(s.Network, o)
-		named := (s.Common.Operation == operation.Handover || s.Common.Operation == operation.Rotate) && slices.Contains(s.Common.Names, s.Order.Name(o))
+		named := operation.Of(s.Common.Operation).ChangesKey && slices.Contains(s.Common.Names, s.Order.Name(o))
 		switch {
 		case arrives(s, o) || movesKey(e): // the plan or the transition records it
 		case e == nil || e.Address == "" || anew.Has(o):
@@ -207,7 +207,7 @@ func successor(ctx context.Context, s *step.Session, k keys.Validator, e *v1alph
 
 // arrives reports whether this run takes a validator's key from another network.
 func arrives(s *step.Session, ordinal int) bool {
-	return s.Common.Operation == operation.Handover && s.Common.Side == step.In && slices.Contains(s.Common.Names, s.Order.Name(ordinal))
+	return s.Common.Arrives() && slices.Contains(s.Common.Names, s.Order.Name(ordinal))
 }
 
 // load reads the keys of every validator that runs, is a member or has a stake. A validator
@@ -259,14 +259,14 @@ func hasLeft(s *step.Session, order roster.Order, ordinal int) bool {
 	}
 	state := chain.Status(e.State)
 	// Runs that unstake also withdraw what remains of a tombstoned validator's stake.
-	unstakes := s.Common.Operation == operation.ScaleDown || operation.Of(s.Common.Operation).Retires
+	unstakes := operation.Of(s.Common.Operation).Unstakes
 	return state == chain.Unstaked || state == chain.Unstaking || state == chain.Tombstoned && !unstakes
 }
 
 // changes reports whether this run is to have a validator take another key. Until that has
 // happened its roster entry keeps the old one.
 func changes(s *step.Session, ordinal int) bool {
-	return arrives(s, ordinal) || s.Common.Operation == operation.Rotate && slices.Contains(s.Common.Names, s.Order.Name(ordinal))
+	return arrives(s, ordinal) || operation.Of(s.Common.Operation).RegistersKey && slices.Contains(s.Common.Names, s.Order.Name(ordinal))
 }
 
 // compare finds the validators whose staked key was changed on the chain by other means, and

@@ -67,17 +67,13 @@ func sends(s *step.Session, ordinal int, status chain.Status) bool {
 	named := slices.Contains(s.Common.Names, s.Order.Name(ordinal))
 	joins := s.Wanted.Has(ordinal) && (status == chain.Unstaked || status == chain.Unstaking || status == chain.Jailed && s.Network.Spec.Safety.Unjail)
 	leaves := !s.Wanted.Has(ordinal) && keeps(status)
-	switch s.Common.Operation {
-	case operation.ScaleUp:
-		return joins
-	case operation.ScaleDown, operation.Remove:
-		return leaves
-	case operation.Replace:
-		return joins || leaves
-	case operation.Unjail:
-		return named && status == chain.Jailed
-	case operation.Rotate:
+	switch op := operation.Of(s.Common.Operation); {
+	case op.Stakes || op.Unstakes:
+		return op.Stakes && joins || op.Unstakes && leaves
+	case op.RegistersKey:
 		return named && keeps(status)
+	case op.Unjails && !op.Restarts: // a restart is of use even without the transaction
+		return named && status == chain.Jailed
 	}
 	return false
 }

@@ -69,7 +69,7 @@ func Operate(ctx context.Context, s *step.Session, d Decision) (step.Result, err
 		if steps[i].Name() == acquirelock.Step.Name() {
 			steps[i] = acquirelock.Step.With(acquirelock.Config{AfterToken: d.AfterToken})
 		}
-		if steps[i].Name() == roll.Step.Name() && d.Operation == operation.Upgrade && d.ReadyTimeout > 0 {
+		if steps[i].Name() == roll.Step.Name() && operation.Of(d.Operation).WaitsForHeight && d.ReadyTimeout > 0 {
 			steps[i] = roll.WithReadyTimeout(d.ReadyTimeout)
 		}
 	}

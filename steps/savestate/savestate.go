@@ -57,7 +57,7 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 // refuseSurplus returns an error if a user's scale-up leaves more validators staked than it was
 // asked for. Reconcile follows its own scale-up with a scale-down.
 func refuseSurplus(s *step.Session, c *census.Census) error {
-	if s.Common.Operation != operation.ScaleUp || s.Common.Repair || control.Disabled("surplus-stake") {
+	if !operation.Of(s.Common.Operation).OnlyStakes() || s.Common.Repair || control.Disabled("surplus-stake") {
 		return nil
 	}
 	var names []string

@@ -75,11 +75,11 @@ func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 			if v.Elsewhere() {
 				continue
 			}
-			if s.Part() == operation.ScaleDown && wanted.Has(v.Ordinal) && (v.Member == nil || v.Signed == 0) {
+			if operation.Of(s.Part()).ScalesDown() && wanted.Has(v.Ordinal) && (v.Member == nil || v.Signed == 0) {
 				silent = append(silent, fmt.Sprintf("%s (%s)", found.Title(v.Ordinal), v.Record.Status))
 				continue
 			}
-			if s.Part() == operation.ScaleUp && !wanted.Has(v.Ordinal) && v.Staked() {
+			if operation.Of(s.Part()).OnlyStakes() && !wanted.Has(v.Ordinal) && v.Staked() {
 				continue // it leaves afterwards, if it does
 			}
 			if hopeless = cantJoin(stakeless, found, v, wanted); hopeless != nil {

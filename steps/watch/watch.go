@@ -359,7 +359,9 @@ const (
 )
 
 // urgent reports whether a repair deploys an upgrade, or completes or reverts unfinished work.
-func urgent(r *drift.Repair) bool { return r != nil && (r.Resume || r.Operation == operation.Upgrade) }
+func urgent(r *drift.Repair) bool {
+	return r != nil && (r.Resume || operation.Of(r.Operation).WaitsForHeight)
+}
 
 func (r *retrying) fail(what string, limit time.Duration, now time.Time) time.Duration {
 	if what != r.failed {

@@ -45,7 +45,7 @@ func (o *options) operationCommand(operations []operation.Operation) *cobra.Comm
 		if t.parameter != "" {
 			values[t.parameter] = t.value
 		}
-		if op.Name == operation.Resync {
+		if op.Accepts(operation.ParamYes) {
 			if err := confirmResync(cmd, t.value, values); err != nil {
 				return err
 			}

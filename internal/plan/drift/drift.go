@@ -115,7 +115,7 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 	accepted := f.accepted()
 	f.decide()
 	// Accepted work comes first. A halted chain may need its pods back before anything can be proven.
-	if accepted != nil && (f.Repair == nil || !c.Halted() || accepted.Operation == operation.Upgrade) {
+	if accepted != nil && (f.Repair == nil || !c.Halted() || operation.Of(accepted.Operation).WaitsForHeight) {
 		f.Repair, f.Blocked = accepted, ""
 	}
 	// Last: a network with only these differences works as it should, and the first one is the reason.
@@ -191,7 +191,7 @@ func resumes(op *v1alpha1.Operation) bool { return network.Died(op) && operation
 // ok is false when there is none.
 func Resume(n *v1alpha1.ValidatorNetwork, o Options) (r Report, ok bool) {
 	f := &finder{n: n, o: o, Report: Report{Target: int(network.Target(n, network.Facts{}))}}
-	if op := n.Status.LastOperation; resumes(op) && op.Type == operation.Upgrade && n.Spec.Drift.Policy != v1alpha1.DriftReport {
+	if op := n.Status.LastOperation; resumes(op) && operation.Of(op.Type).WaitsForHeight && n.Spec.Drift.Policy != v1alpha1.DriftReport {
 		f.died(op)
 		f.Repair = rest(op)
 	}
@@ -224,7 +224,7 @@ func (f *finder) decide() {
 	switch {
 	case f.n.Spec.Drift.Policy == v1alpha1.DriftReport:
 		f.Blocked = "the drift policy is report"
-	case r.Operation == operation.ScaleUp && len(f.stops) > 0:
+	case operation.Of(r.Operation).OnlyStakes() && len(f.stops) > 0:
 		f.Blocked = strings.Join(f.stops, "; ")
 	case is > f.Target && network.PodsRestored(f.n, f.Target):
 		f.Blocked = fmt.Sprintf("the chain halted when the surplus pods were last stopped: find the cause, then run kubectl rollcall scale %d", f.Target)

@@ -38,8 +38,8 @@ func (r Repair) String() string {
 	if r.Resume {
 		return "resumption of an unfinished " + r.Operation
 	}
-	if r.Operation == operation.Roll {
-		return "roll of " + plan.Count(r.Changes, "validator")
+	if operation.Of(r.Operation).SelectsPods {
+		return r.Operation + " of " + plan.Count(r.Changes, "validator")
 	}
 	return fmt.Sprintf("%s to %d", r.Operation, r.Wanted)
 }

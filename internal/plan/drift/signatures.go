@@ -12,11 +12,11 @@ import (
 func (f *finder) needsUser(r *Repair) string {
 	changing := plan.Leaving(f.c, f.wanted)
 	switch {
-	case r.Operation == operation.ScaleDown && plan.ProtectDelegations(f.n, f.c, f.wanted, false) != nil:
+	case operation.Of(r.Operation).ScalesDown() && plan.ProtectDelegations(f.n, f.c, f.wanted, false) != nil:
 		return fmt.Sprintf("spec.safety.protectDelegations is set: run kubectl rollcall scale %d --abandon-delegations", r.Wanted)
-	case r.Operation == operation.ScaleUp && f.c.Running() < r.Wanted:
+	case operation.Of(r.Operation).OnlyStakes() && f.c.Running() < r.Wanted:
 		return "" // starting pods needs no signature
-	case r.Operation == operation.ScaleUp:
+	case operation.Of(r.Operation).OnlyStakes():
 		changing = plan.Joining(f.c, f.wanted)
 	}
 	for _, v := range changing {

@@ -34,7 +34,7 @@ type Operate func(context.Context, *step.Session, Decision) (step.Result, error)
 func repair(ctx context.Context, s *step.Session, c Settings, operate Operate, o *Outcome) error {
 	r, token := *o.Report.Repair, o.token
 	limit := c.RepairTimeout.At(o.Report.Interval)
-	if r.Operation == operation.Upgrade {
+	if operation.Of(r.Operation).WaitsForHeight {
 		c.ReadyTimeout = cmp.Or(c.ReadyTimeout, upgrade.MigrationLimit)
 		limit = max(limit, upgrade.Near+c.ReadyTimeout)
 	}

@@ -195,18 +195,18 @@ func isDown(ctx context.Context, s *step.Session) bool {
 // repeats reports whether the run asks for the same change as a validator's transaction in flight.
 // It may then send that change again: the chain accepts it only once.
 func repeats(s *step.Session, ordinal int) bool {
-	op, wanted := s.Common.Operation, s.Wanted.Has(ordinal)
+	op, wanted := operation.Of(s.Common.Operation), s.Wanted.Has(ordinal)
 	named := slices.Contains(s.Common.Names, s.Order.Name(ordinal))
-	joins := wanted && (op == operation.ScaleUp || op == operation.Replace)
+	joins := wanted && op.Stakes
 	switch network.InFlight(s.Network, ordinal).Kind {
 	case v1alpha1.TxStake:
 		return joins
 	case v1alpha1.TxUnstake:
-		return !wanted && (op == operation.ScaleDown || operation.Of(op).Retires)
+		return !wanted && op.Unstakes
 	case v1alpha1.TxUnjail:
-		return joins || named && (op == operation.Unjail || op == operation.Resync)
+		return joins || named && op.Unjails
 	case v1alpha1.TxRotate:
-		return named && op == operation.Rotate
+		return named && op.RegistersKey
 	}
 	return false
 }

@@ -30,7 +30,7 @@ func AwaitScale(ctx context.Context, s *step.Session, patience readiness.Patienc
 	if err != nil {
 		return step.Result{}, err
 	}
-	if s.Part() == operation.ScaleDown {
+	if operation.Of(s.Part()).ScalesDown() {
 		return awaitRemoval(ctx, s, patience, p)
 	}
 	var joining []int
@@ -157,7 +157,7 @@ func several(missing map[int]string) string {
 // replacement was planned. Its scale-up leaves them alone.
 func plannedSurplus(s *step.Session, running int) bool {
 	p, err := plan.Recorded(s.Network.Status.LastOperation)
-	return err == nil && s.Part() == operation.ScaleUp && len(s.Wanted) < running && running <= p.Replicas
+	return err == nil && operation.Of(s.Part()).OnlyStakes() && len(s.Wanted) < running && running <= p.Replicas
 }
 
 // listUnits returns the workloads, and refuses a scale that another client has changed during the run.
@@ -299,7 +299,7 @@ func address(s *step.Session, ordinal int) string {
 // rollBack takes away the stuck new pod and those above it, if none of them
 // ever had a stake, and lowers the desired count accordingly.
 func rollBack(ctx context.Context, s *step.Session, ordinal int) error {
-	if s.Common.Operation != operation.ScaleUp {
+	if !operation.Of(s.Common.Operation).OnlyStakes() {
 		return nil
 	}
 	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})

@@ -70,7 +70,7 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 		return step.Result{}, err
 	}
 	res, err := planning.Show(s, p)
-	if err == nil && s.Common.Operation != operation.ScaleUp { // after the plan, which shows the delegations
+	if err == nil && !operation.Of(s.Common.Operation).OnlyStakes() { // after the plan, which shows the delegations
 		err = plan.ProtectDelegations(s.Network, c, s.Wanted, abandonDelegations)
 	}
 	if err != nil || s.Held == nil {
@@ -106,7 +106,7 @@ func RecordMembers(ctx context.Context, s *step.Session) (err error) {
 	// A manual change reaches one cluster's copy; the run's token makes it the newest everywhere.
 	manual := s.Network.Spec.Clusters != nil && s.Network.Spec.Token != s.Held.Token()
 	m := network.MembershipOf(s.Order, s.Wanted)
-	if s.Common.Operation == operation.Remove && s.Order.HasMembers() {
+	if operation.Of(s.Common.Operation).Removes() && s.Order.HasMembers() {
 		// SetWanted writes the spec before the status. If the run died between the two, and the
 		// name were then cleared from spec.retired, the lower count would drop another member.
 		s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
@@ -144,7 +144,7 @@ func checkOperators(ctx context.Context, s *step.Session, c *census.Census) erro
 // first starts the members that the roster records.
 func censusOrRestore(ctx context.Context, s *step.Session, opts planning.Options) (*census.Census, error) {
 	c, cause := planning.Census(ctx, s)
-	if !errors.Is(cause, census.ErrNoWitness) || !fault.Is(cause, fault.Transient) || s.Common.Operation != operation.ScaleUp {
+	if !errors.Is(cause, census.ErrNoWitness) || !fault.Is(cause, fault.Transient) || !operation.Of(s.Common.Operation).OnlyStakes() {
 		return c, cause
 	}
 	u, err := s.Workload.List(ctx)

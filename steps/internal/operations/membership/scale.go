@@ -33,7 +33,7 @@ func Scale(ctx context.Context, s *step.Session, finishers pending.Finishers, pa
 		return step.Result{Message: "the validators' pods are managed by another tool"}, nil
 	}
 	pods := c.Units.After(s.Wanted)
-	if s.Part() == operation.ScaleUp { // leaving pods are stopped later
+	if operation.Of(s.Part()).OnlyStakes() { // leaving pods are stopped later
 		pods = pods.And(c.Units.Asked())
 	}
 	if err := mayStop(c, pods); err != nil {
@@ -62,7 +62,7 @@ func Scale(ctx context.Context, s *step.Session, finishers pending.Finishers, pa
 		msg = fmt.Sprintf("scaled to %d validator pods at height %d, from %d", len(pods), c.Height, from)
 	}
 	s.Event(ctx, network.Normal, "Scaled", msg)
-	if s.Part() == operation.ScaleUp {
+	if operation.Of(s.Part()).OnlyStakes() {
 		err = finishers.FinishOnceRunning(ctx, s, patience)
 	}
 	return step.Result{Message: msg}, err
@@ -74,7 +74,7 @@ func direction(s *step.Session, c *census.Census) error {
 	switch {
 	case err == nil || s.Part() == s.Common.Operation:
 		return err
-	case s.Part() == operation.ScaleUp: // a later step of the replacement stops the surplus pods
+	case operation.Of(s.Part()).OnlyStakes(): // a later step of the replacement stops the surplus pods
 		return nil
 	}
 	return fault.New(fault.Config, "%s needs %d running validators, but only %d are running", s.Common.Operation, len(s.Wanted), c.Running()).
