@@ -9,9 +9,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"k8s.io/apimachinery/pkg/api/meta"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -79,10 +77,6 @@ func TestRecoveryOfAnEvenAppHashSplit(t *testing.T) {
 
 	typeAdvice("AppHashMismatch", "--without-argo")
 	require.Greater(t, n.height(t), int64(height))
-	n.reconcileUntil(t, "the drift of the remaining node", func() bool {
-		c := meta.FindStatusCondition(n.resource(t).Status.Conditions, v1alpha1.ConditionDrifted)
-		return c != nil && strings.Contains(c.Message, "resync "+validator(3))
-	})
 	typeAdvice("resync "+validator(3), "--without-argo", "--yes")
 	recoveryRequireRebuilt(t, n, 2)
 	recoveryRequireRebuilt(t, n, 3)

@@ -110,10 +110,17 @@ func (x *examination) consensus(c *census.Census) {
 	if chain.State == census.Down {
 		problems = append(problems, chain.Message)
 	}
+	fix := x.plugin("status") + ", and read the logs of the validators that are not signing"
 	for _, v := range c.Validators {
-		if h := c.Health(v); slices.Contains(x.ordinals(), v.Ordinal) && live.NeedsAttention(h) {
-			problems = append(problems, x.order.Name(v.Ordinal)+" is not signing: "+h.Message)
+		h, name := c.Health(v), x.order.Name(v.Ordinal)
+		if !slices.Contains(x.ordinals(), v.Ordinal) || !live.NeedsAttention(h) {
+			continue
+		}
+		problems = append(problems, name+" is not signing: "+h.Message)
+		// On a halted chain no block shows which side is right, and the diagnosis has the remedy.
+		if h.Reason == census.ReasonDiverged && !c.Halted() {
+			fix = "compare its binary and settings with the other nodes', then replace its data: " + x.plugin("resync %s", name)
 		}
 	}
-	x.addProblems(checkConsensus, chain.Message, x.plugin("status")+", and read the logs of the validators that are not signing", problems)
+	x.addProblems(checkConsensus, chain.Message, fix, problems)
 }
