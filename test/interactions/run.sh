@@ -46,7 +46,7 @@ trap 'exit 130' INT TERM
 test/demo/demo.sh prepare
 test/demo/demo.sh build
 go test -tags "e2e${suite:+,$suite}" -c -o "$out/interactions.test" ./test/interactions
-if [ -n "$suite" ] && ! "$out/interactions.test" -test.list "${pattern%%/*}" | grep -q '^Test'; then
+if [ -n "$suite" ] && ! "$out/interactions.test" -test.list "${pattern%%/*}" | grep '^Test' >/dev/null; then
 	echo "run.sh: no test of the suite $suite matches $pattern" >&2
 	exit 2
 fi
