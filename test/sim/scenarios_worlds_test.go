@@ -24,6 +24,7 @@ var _ = addScenarios(map[string]history.History{
 	"trial-with-missed-votes": history.Worlds(386),
 	"retry-of-a-stalled-roll": history.Worlds(251),
 	"redial-of-a-signer":      history.Worlds(387),
+	"upgrade-during-a-trial":  history.Generate(12),
 	"stake-above-half":        scenario(in(history.World{Stakes: history.Stakes{104}}), scaleTo(2)),
 
 	"unknown-jail-budget": scenario(history.Setup{}, action{Kind: history.HideJailWindow, N: 25}, on(history.RollOne, 2)),

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -37,6 +38,9 @@ func revertFailedTrials(ctx context.Context, s *step.Session, g *gate.Gate, upgr
 	if err != nil {
 		return err
 	}
+	if err := withdrawReadyTrials(ctx, s, g, u, upgrade.Image); err != nil {
+		return tolerate(ctx, s, err, "the withdrawal of an unproven pod template")
+	}
 	var trials, failed roster.Ordinals
 	for _, o := range network.InTransition(s.Network) {
 		t, unit := g.Pending(o), u.Each[o]
@@ -63,6 +67,26 @@ func revertFailedTrials(ctx context.Context, s *step.Session, g *gate.Gate, upgr
 		})
 	}
 	return tolerate(ctx, s, err, "the rollback of "+g.Names(failed))
+}
+
+// withdrawReadyTrials restores the proven template of each validator with a StatefulSet of its own whose
+// trial is unfinished. Its ready pod would otherwise pass for the running revision, and get the image.
+func withdrawReadyTrials(ctx context.Context, s *step.Session, g *gate.Gate, u *workload.Units, image string) error {
+	if u.Set != nil || image == "" {
+		return nil
+	}
+	for _, o := range network.InTransition(s.Network) {
+		t, unit := g.Pending(o), u.Each[o]
+		onTrial := t.Kind == v1alpha1.TransitionRestart && t.Stalled == "" && gate.Revertible(t) && unit.Template == t.ToRevision
+		if !onTrial || !workload.Ready(unit.Pod) {
+			continue
+		}
+		if _, err := s.Workload.RestoreTemplate(ctx, o, t.FromRevision, s.Change()); err != nil {
+			return err
+		}
+		s.Event(ctx, network.Warning, "TemplateReverted", plan.Discarded(u, o, image))
+	}
+	return nil
 }
 
 // tolerate logs the failure of work that a later run can repeat, and returns any other error.
