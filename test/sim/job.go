@@ -212,8 +212,10 @@ func (p *process) request(ctx context.Context, serve func() error) error {
 
 // Write implements cluster.Caller.
 func (p *process) Write(ctx context.Context, w cluster.Write, serve func() error) error {
-	// The lock is renewed under a mutex, on which a goroutine cannot wait in virtual time.
 	if !w.Effect {
+		if w.Resource == cluster.Locks { // a renewal would otherwise race with the end of its step
+			p.w.clock.Yield(p.job.name)
+		}
 		return p.request(ctx, serve)
 	}
 	what := fmt.Sprintf("%s %s/%s", w.Verb, w.Resource, w.Name)

@@ -78,8 +78,7 @@ func (w *world) stopNoise() {
 	w.noise.on, w.noise.hit, w.chain.Late = false, nil, nil
 }
 
-// Deliver implements cluster.Caller. The state and the lock are read under a mutex, on which a
-// goroutine cannot wait in virtual time.
+// Deliver implements cluster.Caller. Only reads of the workloads and their Secrets are slow.
 func (p *process) Deliver(ctx context.Context, r cluster.Resource) error {
 	if r == cluster.Locks || r == cluster.Networks || r == cluster.Jobs {
 		return nil

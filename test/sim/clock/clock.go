@@ -32,8 +32,9 @@ type event struct {
 }
 
 type submission struct {
-	key string
-	do  func()
+	key   string
+	after time.Duration
+	do    func()
 }
 
 // New returns an empty clock. It must be called in the bubble.
@@ -69,10 +70,15 @@ func (c *Clock) Every(d time.Duration, do func()) {
 }
 
 // Submit runs do as an event and waits for it. Simultaneous submissions run in the order of their keys.
-func (c *Clock) Submit(key string, do func()) {
+func (c *Clock) Submit(key string, do func()) { c.submit(key, latency, do) }
+
+// Yield returns, without any time passing, once every other goroutine is blocked.
+func (c *Clock) Yield(key string) { c.submit(key, 0, func() {}) }
+
+func (c *Clock) submit(key string, after time.Duration, do func()) {
 	done := make(chan struct{})
 	c.Lock()
-	c.submitted = append(c.submitted, submission{key, func() { do(); close(done) }})
+	c.submitted = append(c.submitted, submission{key, after, func() { do(); close(done) }})
 	c.Unlock()
 	c.interrupt()
 	<-done
@@ -89,7 +95,7 @@ func (c *Clock) RunUntil(limit time.Duration, done func() bool) bool {
 		c.waiting = false
 		slices.SortStableFunc(c.submitted, func(a, b submission) int { return cmp.Compare(a.key, b.key) })
 		for _, s := range c.submitted {
-			c.insert(event{time.Now().Add(latency), s.do, true})
+			c.insert(event{time.Now().Add(s.after), s.do, true})
 		}
 		c.submitted = c.submitted[:0]
 		if finished := done(); finished || expired {
