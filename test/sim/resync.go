@@ -170,9 +170,7 @@ func (c *container) replaceData() {
 	stateLost := v.lostState > v.disk.Signed
 	c.sync = nodeapi.Sync{ID: r.ID, Phase: nodeapi.Downloading, Detail: "restoring", Bytes: elapsed.Milliseconds()}
 	switch hasPeer := len(c.w.chain.Nodes()) > 0 && !time.Now().Before(v.isolatedUntil); {
-	case stateLost && r.MinSigningHeight == 0:
-		c.conclude(nodeapi.Refused, "the signing state is lost")
-	case stateLost && r.MinSigningHeight < v.lostState:
+	case stateLost && r.MinSigningHeight > 0 && r.MinSigningHeight < v.lostState:
 		c.w.violate(OneSigner, "%s may sign above height %d, but its lost volume has signed height %d", v.name, r.MinSigningHeight, v.lostState)
 	case r.Snapshot == damagedArchive && elapsed >= snapshotWait:
 		c.conclude(nodeapi.Refused, "the archive is damaged")
@@ -208,7 +206,7 @@ func (w *world) setData(v *validator, r nodeapi.Resync, height int64) {
 	if v.current.ID != r.ID {
 		v.current, v.previous = r, v.disk
 	}
-	v.disk = chainmodel.Disk{Stored: height, Executed: height, Signed: max(v.disk.Signed, r.MinSigningHeight)}
+	v.disk = chainmodel.Disk{Stored: height, Executed: height, Signed: w.raisedHeight(v, r.MinSigningHeight)}
 	if r.Snapshot == "" {
 		v.disk.Earliest = height
 	}

@@ -19,9 +19,8 @@ const (
 	exitFailure     = 1
 	exitConfig      = 2
 	exitRefused     = 5
+	exitTransient   = 75
 	exitBadSettings = 78
-	// guardCommits is the number of commits in which rollcall-node searches for another signer.
-	guardCommits = 20
 )
 
 // validator is a volume, the container that uses it, and the signers outside the cluster.
@@ -31,7 +30,7 @@ type validator struct {
 
 	disk     chainmodel.Disk
 	diskKey  string // that the volume belongs to
-	released bool   // the volume has run without its private key
+	released release
 	// container is the running container, or the last one.
 	container      *container
 	isolatedUntil  time.Time
@@ -163,15 +162,15 @@ func (w *world) Run(p *corev1.Pod, secrets map[string]*corev1.Secret) cluster.Co
 	}}
 	c.fellBack = w.badSettings && v.container != nil && v.container.pod.UID == p.UID
 	v.container = c
-	switch refusal := w.refuseKey(v, key.address); {
+	switch code, refusal := w.refuseKey(v, key.address); {
 	case secret == nil:
 		return c.exit(exitConfig, "no key for "+v.name)
 	case private && refusal != "":
-		return c.exit(exitRefused, refusal)
+		return c.exit(code, refusal)
 	case private:
-		c.key, v.diskKey = key.address, key.address
+		c.key, v.diskKey, v.released = key.address, key.address, release{}
 	default:
-		v.released = true
+		v.noteRelease()
 	}
 	request := w.request(v)
 	c.prepareData(v, request, func() { c.launch(private, w.preparedFields(request)) })
@@ -198,24 +197,6 @@ func (c *container) launch(private bool, fields string) {
 	default:
 		c.waiting = true
 	}
-}
-
-// refuseKey models the checks of rollcall-node before it starts with a private key.
-func (w *world) refuseKey(v *validator, key string) string {
-	switch {
-	case w.Unguarded:
-		return ""
-	case v.diskKey != "" && v.diskKey != key && w.chain.Validator(v.operator).Key != key:
-		return "the volume belongs to another consensus key"
-	case v.released && v.diskKey == key:
-		return "the key was handed over"
-	}
-	for h := w.chain.Height() - 1; h > max(v.disk.Signed, w.chain.Height()-1-guardCommits); h-- {
-		if w.chain.Commit(h).Voted(key) {
-			return "another process signs with the key"
-		}
-	}
-	return ""
 }
 
 func (c *container) start(key string) {

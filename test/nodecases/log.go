@@ -1,0 +1,20 @@
+package nodecases
+
+import (
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+)
+
+// Observe returns the part of an Outcome that a container's exit code and log show.
+func Observe(exit fault.Code, log string) Outcome {
+	o, reports := Outcome{Exit: exit}, nodeapi.ReadLog(log)
+	if s := reports.Sync; s != nil && (s.Phase == nodeapi.Replaced || s.Phase == nodeapi.Refused) {
+		o.Result = s.Phase
+	}
+	if p := reports.Prepared; p != nil && exit == fault.OK {
+		o.Request, o.HaltHeight, o.PreviousSettings = p.Resync, p.HaltHeight, strings.Contains(log, `"previousSettings":true`)
+	}
+	return o
+}
