@@ -1,11 +1,13 @@
 package plan
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -108,4 +110,19 @@ func TestARefusalNamesTheStakeOfAValidatorThatNoQuorumCanSpare(t *testing.T) {
 	_, err := signingBatch(n, c, c.Validators, 1)
 	require.ErrorContains(t, err, "validator-0 has a third of the voting power or more")
 	require.NotContains(t, err.Error(), "not signing")
+}
+
+func TestWhichDependentDialsItsPeersAgain(t *testing.T) {
+	t.Parallel()
+	n, c := connected("3", "3", "3", "0 1 2")
+	for i := range c.Validators {
+		c.Validators[i].Pod = &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}}
+	}
+	refusal := RefuseRestart(n, c, 3)
+	require.Equal(t, c.Get(1), Redial(n, c, refusal, nil, 2))
+	require.Equal(t, c.Get(2), Redial(n, c, refusal, map[int]int{1: 1}, 2), "the one with the fewest restarts")
+	require.Nil(t, Redial(n, c, refusal, map[int]int{1: 2, 2: 2}, 2))
+	require.Nil(t, Redial(n, c, errors.New("another refusal"), nil, 2))
+	c.Units.Each = map[int]workload.Unit{1: {Revision: "lost"}}
+	require.Equal(t, c.Get(2), Redial(n, c, refusal, nil, 2), "a pod must be able to keep its revision")
 }

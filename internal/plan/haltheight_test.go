@@ -52,3 +52,19 @@ func TestTheDirectionOfAnUnfinishedHaltHeight(t *testing.T) {
 		})
 	}
 }
+
+func TestWhichTemplatesHaveAnotherHaltHeight(t *testing.T) {
+	t.Parallel()
+	n := &v1alpha1.ValidatorNetwork{}
+	n.Spec.Upgrades = []v1alpha1.UpgradeSpec{plan.HaltUpgrade(1000, "chain:v3")}
+	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "started", Height: 50}}
+	facts := &census.Census{Height: 100, Units: &workload.Units{Each: map[int]workload.Unit{
+		0: {Image: "chain:v2"},
+		1: {Image: "chain:v2", HaltHeight: 1000},
+		2: {Image: "chain:v2", HaltHeight: 900},
+		3: {Image: "chain:v2", HaltHeight: 50}, // it leaves with the started upgrade
+		4: {Image: "chain:v2", HaltHeight: 49}, // likewise, if the nodes halted late
+		5: {},                                  // no StatefulSet
+	}}}
+	require.Equal(t, roster.Ordinals{0, 2}, plan.PendingHaltHeight(n, facts, roster.Ordinals{0, 1, 2, 3, 4, 5}).Templates)
+}

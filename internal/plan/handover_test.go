@@ -55,3 +55,11 @@ func TestAStakeThatAnotherNetworkHasIsLeftAlone(t *testing.T) {
 	require.Empty(t, plan.Leaving(f.Census, first(t, 4)))
 	require.Empty(t, plan.Settling(f.Census))
 }
+
+func TestTheDestinationSignsOnlyWithAMinimumHeight(t *testing.T) {
+	t.Parallel()
+	for floor, want := range map[int64]string{0: "none: runs without the key", 1: "new signer"} {
+		p := plan.MakeArrival(running(1).Units.Order, plan.Moving{Floor: floor}, chain.Identity{}, 1, 1)
+		require.Equal(t, want, p.Changes[0].Transaction)
+	}
+}

@@ -58,3 +58,15 @@ func TestTheFirstPlanMustMatchTheChain(t *testing.T) {
 		})
 	}
 }
+
+func TestAReplacementLastsUntilTheSuccessorHasAStake(t *testing.T) {
+	t.Parallel()
+	n := network()
+	n.Spec.Retired = []string{"validator-1"}
+	for status, want := range map[chain.Status]bool{chain.Unstaked: true, chain.Unstaking: true, chain.Jailed: false, chain.Waiting: false} {
+		f := running(4).add(4, status)
+		require.False(t, plan.Replacing(f.Census, first(t, 5)), "no member is retired")
+		f.Units.Order = roster.OrderOf(n)
+		require.Equal(t, want, plan.Replacing(f.Census, roster.Ordinals{0, 2, 3, 4}), status)
+	}
+}

@@ -67,3 +67,11 @@ func TestWhoseDataMayBeReplaced(t *testing.T) {
 		})
 	}
 }
+
+func TestARecoveryStartsOnlyMembersOfTheSet(t *testing.T) {
+	t.Parallel()
+	n, u := rostered(6), running(6).replicas(3).Units
+	n.Status.Roster[4].State = "Unbonding"                                   // it has power, but is not desired
+	n.Status.Roster[5] = v1alpha1.RosterEntry{Ordinal: 5, State: "Unstaked"} // desired, but never staked
+	require.Equal(t, roster.Ordinals{3}, plan.MissingPods(n, u, roster.Ordinals{0, 1, 2, 5}))
+}

@@ -159,3 +159,36 @@ func TestOnAHaltedChainOnlyPodsThatAreNotReadyAreRestarted(t *testing.T) {
 	require.Len(t, p.Batches, 1)
 	require.Equal(t, []int{1, 3}, p.Batches[0].Ordinals)
 }
+
+func TestWhichPodsATemplateMustReach(t *testing.T) {
+	t.Parallel()
+	f := running(2).add(2, chain.Jailed).add(3, chain.Unstaked).add(4, chain.Bonded).born(1, 1, 1, 1)
+	require.Equal(t, roster.Ordinals{0, 1, 2, 3}, plan.Covered(f.Census, first(t, 2)), "every pod of a shared StatefulSet")
+	f.Units.Set = nil
+	require.Equal(t, roster.Ordinals{0, 1, 2}, plan.Covered(f.Census, first(t, 2)), "otherwise those with a stake")
+}
+
+func TestARollShowsThePowerThatSignsDuringEachBatch(t *testing.T) {
+	t.Parallel()
+	f := running(4).spares(2).serving()
+	p, err := plan.MakeRoll(network(), f.Census, plan.Rolling{Ordinals: roster.Ordinals{0, 4, 5}}, 1)
+	require.NoError(t, err)
+	require.Len(t, p.Batches, 2)
+	require.Equal(t, []int{4, 5}, p.Batches[0].Ordinals)
+	require.EqualValues(t, 4*power, p.Batches[0].During.Live)
+	require.EqualValues(t, 3*power, p.Batches[1].During.Live)
+}
+
+func TestValidatorsThatDoNotSignRestartOneAtATime(t *testing.T) {
+	t.Parallel()
+	batch, _, err := plan.NextRestart(network(), running(7).silent(1).silent(2).Census, first(t, 7), 3)
+	require.NoError(t, err)
+	require.Len(t, batch, 1)
+}
+
+func TestAMemberWithoutPeersHoldsBackARestart(t *testing.T) {
+	t.Parallel()
+	f := running(7).serving()
+	f.Get(1).Node = &chain.Node{}
+	require.ErrorContains(t, plan.RefuseRestart(network(), f.Census, 0), "waited for validator-1")
+}

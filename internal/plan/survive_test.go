@@ -123,3 +123,16 @@ func TestAPlanOmitsZonesInAClusterWithoutThem(t *testing.T) {
 	require.Len(t, p.Domains, 1)
 	require.Equal(t, v1alpha1.DomainNode, p.Domains[0].Kind)
 }
+
+func TestAValidatorThatFellOutOfTheSetIsNoNewcomer(t *testing.T) {
+	t.Parallel()
+	n := rostered(8)
+	n.Status.Roster[6].LeftHeight = 50
+	n.Status.Roster[7].JoinedHeight = 0
+	f := running(4).add(4, chain.Jailed).spares(4)
+	var newcomers []int
+	for _, v := range (plan.Membership{Network: n, Census: f.Census, Wanted: first(t, 9)}).Newcomers() {
+		newcomers = append(newcomers, v.Ordinal)
+	}
+	require.Equal(t, []int{6, 7, 8}, newcomers)
+}

@@ -26,3 +26,14 @@ func TestWhichValidatorMayBeUnjailed(t *testing.T) {
 	_, err := plan.MakeUnjail(running(4).add(4, chain.Jailed).Census, first(t, 4), 4)
 	require.ErrorContains(t, err, "is not a member")
 }
+
+func TestAJailedValidatorNeedsASyncedNodeInASoundPod(t *testing.T) {
+	f := running(4).add(4, chain.Jailed)
+	v := f.Get(4)
+	v.Node = &chain.Node{Address: address(4), Height: f.Height, Peers: 4}
+	err := plan.RefuseUnsynced(f.Census, v)
+	require.ErrorContains(t, err, "not ready")
+	require.NoError(t, plan.RefuseUnsynced(f.serving().Census, v))
+	v.Node.CatchingUp = true
+	require.ErrorContains(t, plan.RefuseUnsynced(f.Census, v), "its node is catching up")
+}

@@ -379,3 +379,31 @@ func TestExternalValidatorsAreReportedOnceAcrossReleases(t *testing.T) {
 		})
 	}
 }
+
+func TestTheMaximumItselfIsAdopted(t *testing.T) {
+	t.Parallel()
+	s := settled(5)
+	s.n.Spec.Safety.MaxValidators = 6
+	s.replicas(6).pod(5)
+	require.Equal(t, 6, drift.Find(s.n, s.c, s.o).Target)
+}
+
+func TestARepairWaitsForAnOfflineSignatureOnceThePodsRun(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		offline  bool
+		replicas int
+		waits    bool
+	}{
+		"the pod runs":      {offline: true, replicas: 5, waits: true},
+		"the pod is to run": {offline: true, replicas: 4},
+		"online keys":       {replicas: 5},
+	} {
+		s := settled(5).out(4, chain.Unstaked).replicas(c.replicas)
+		s.n.Spec.Keys.Offline, s.n.Spec.Drift.Policy = c.offline, v1alpha1.DriftRestore
+		*network.Ensure(s.n, 4) = v1alpha1.RosterEntry{Ordinal: 4, Address: address(4), Prepared: &v1alpha1.PreparedTx{}}
+		r := drift.Find(s.n, s.c, s.o)
+		require.Equal(t, c.waits, strings.Contains(r.Blocked, "kubectl rollcall tx show validator-4"), name)
+		require.Equal(t, c.waits, r.Repair == nil, name)
+	}
+}

@@ -1,0 +1,41 @@
+package chain_test
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+func TestOnlyAFailedDialProvesThatNothingWasSent(t *testing.T) {
+	t.Parallel()
+	require.True(t, chain.Unsent(fmt.Errorf("broadcast: %w", &net.OpError{Op: "dial", Err: io.EOF})))
+	require.False(t, chain.Unsent(&net.OpError{Op: "read", Err: io.EOF}))
+	require.False(t, chain.Unsent(io.EOF))
+}
+
+func TestNodesThatTakeNoTransactionAreAskedOncePerBlock(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		offers := map[time.Duration]string{} // by block
+		_, err := chain.Deliver(t.Context(), &ledger{began: began}, chain.Delivery{
+			InFlight: chain.InFlight{Hash: "AB", Until: 13, Expires: true},
+			Offer: func(e chain.Endpoint) (bool, error) {
+				offers[time.Since(began).Truncate(time.Second)] += string(e)
+				return false, fault.New(fault.Transient, "the mempool is full")
+			},
+			Find: func(chain.Endpoint, int64) (*chain.Fate, error) { return nil, nil },
+		}, chain.Origin{})
+		require.Equal(t, map[time.Duration]string{0: "ab", time.Second: "ab", 2 * time.Second: "ab"}, offers)
+		require.Equal(t, fault.TimedOut, fault.CodeOf(err))
+		require.ErrorContains(t, err, "the mempool is full")
+	})
+}

@@ -1,0 +1,86 @@
+package plan_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// unitWith is a validator whose pod and template have one image and one revision.
+func unitWith(image, revision string) workload.Unit {
+	pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Image: image}}}}
+	return workload.Unit{Asked: true, Pod: pod, Image: image, Revision: revision, Template: revision}
+}
+
+func TestAStagedImageIsNotCopied(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		copied, own, upgrade string
+		refused              bool
+	}{
+		"the image of the upgrade":             {copied: "v2", upgrade: "v2", refused: true},
+		"a new image, and an upgrade for any":  {copied: "v2", refused: true},
+		"its own StatefulSet has the image":    {copied: "v1", own: "v2", upgrade: "v2", refused: true},
+		"the running image":                    {copied: "v1"},
+		"an image that the upgrade is not for": {copied: "v1.1", upgrade: "v2"},
+		"no StatefulSet is copied":             {},
+	} {
+		n := network()
+		n.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "next", Image: c.upgrade}}
+		u := &workload.Units{Order: roster.OrderOf(n), CopyImage: c.copied, Each: map[int]workload.Unit{0: unitWith("v1", "a"), 1: {Image: c.own}}}
+		require.Equal(t, c.refused, plan.RefuseCopy(n, u, roster.Ordinals{0, 1}) != nil, name)
+	}
+}
+
+func TestTheRevisionThatGetsAnUpgradesImage(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		pods, image string // a letter for each pod's revision; the template's is t
+		failed      []string
+		want        string
+	}{
+		"every pod has the template":       {pods: "ttt", image: "v2"},
+		"an untried template":              {pods: "aaa", image: "v2", want: "a"},
+		"the most common revision":         {pods: "abb", image: "v2", want: "b"},
+		"half of the pods":                 {pods: "aatt", image: "v2", want: "a"},
+		"most pods have the template":      {pods: "att", image: "v2"},
+		"most pods have a failed template": {pods: "att", image: "v2", failed: []string{"t"}, want: "a"},
+		"the template has the image":       {pods: "aaa", image: "v1"},
+		"a run without an image":           {pods: "aaa"},
+	} {
+		n, u := network(), &workload.Units{Set: &appsv1.StatefulSet{}, Each: map[int]workload.Unit{}}
+		n.Status.FailedRevisions = c.failed
+		for o, revision := range c.pods {
+			u.Each[o] = workload.Unit{Image: "v1", Revision: string(revision), Template: "t"}
+		}
+		require.Equal(t, c.want, plan.RunningRevision(n, u, 0, c.image), name)
+	}
+}
+
+func TestARecoveryDeploysNoImageFromBeforeAnUpgrade(t *testing.T) {
+	t.Parallel()
+	n := rostered(1)
+	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "second", Applied: true, PreviousImages: []string{"v1"}}}
+	u := &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{0: unitWith("v2", "a")}}
+	require.NoError(t, plan.RefuseRecovery(n, u, roster.Ordinals{0}, ""))
+	require.NoError(t, plan.RefuseRecovery(n, u, roster.Ordinals{0}, "v2-fixed"))
+	require.ErrorContains(t, plan.RefuseRecovery(n, u, roster.Ordinals{0}, "v1"), `predates upgrade "second"`)
+}
+
+func TestOnlyAMovedValidatorThatMissedAnUpgradeIsToBeRemoved(t *testing.T) {
+	t.Parallel()
+	n := rostered(2)
+	n.Status.Roster[1].State = v1alpha1.BondState(chain.Moved)
+	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "second", PreviousImages: []string{"v1"}}}
+	u := &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{0: unitWith("v1", "a"), 1: unitWith("v1", "a")}}
+	require.ErrorContains(t, plan.RefuseRevision(n, u, 0, "a", chain.Upgrade{}), "kubectl rollcall upgrade")
+	require.ErrorContains(t, plan.RefuseRevision(n, u, 1, "a", chain.Upgrade{}), "kubectl rollcall remove validator-1")
+}
