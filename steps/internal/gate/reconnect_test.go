@@ -1,0 +1,97 @@
+package gate
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census/mesh"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
+)
+
+func TestWhenACutOffNodeIsRestarted(t *testing.T) {
+	t.Parallel()
+	newPeer := func(f *steptest.Fake) { f.Validators[1].Pod.CreationTimestamp = metav1.Now() }
+	for name, c := range map[string]struct {
+		change func(*steptest.Fake)
+		halted bool
+		after  time.Duration
+		note   string // empty for a restart
+	}{
+		"it has had its time to dial":        {after: dialTime},
+		"it may still dial":                  {after: dialTime - time.Millisecond, note: "yet"},
+		"one address may be outdated":        {change: newPeer, after: dialTime},
+		"on a halted chain, none may be":     {change: newPeer, halted: true, after: dialTime, note: "once DNS caches have expired"},
+		"its restart has stalled":            {change: func(f *steptest.Fake) { restarted(f, 0).Stalled = "fix it" }, after: dialTime, note: "is unfinished"},
+		"its data is being replaced":         {change: func(f *steptest.Fake) { restarted(f, 0).Kind = v1alpha1.TransitionResync }, after: dialTime, note: "is unfinished"},
+		"its pod would get another revision": {change: func(f *steptest.Fake) { f.Validators[0].Revision = "lost" }, after: dialTime, note: "another revision"},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			if f.Validators[0].Isolated, f.Validators[0].Signs = true, steptest.Never; c.change != nil {
+				c.change(f)
+			}
+			g := gateOn(t, f)
+			_, err := g.Reconnect(t.Context(), g.Last.Units, roster.Ordinals{0}, c.halted)
+			require.NoError(t, err)
+			time.Sleep(c.after)
+			note, err := g.Reconnect(t.Context(), g.Last.Units, roster.Ordinals{0}, c.halted)
+			require.NoError(t, err)
+			require.Contains(t, note, c.note)
+			require.Equal(t, c.note == "", len(f.Deleted) == 1, note)
+		})
+	}
+}
+
+func TestARestartRepairsOnlyTheValidatorsThatSignedBefore(t *testing.T) {
+	t.Parallel()
+	for name, signed := range map[string]bool{"it signed": true, "it was silent": false} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			v := f.Validators[3]
+			v.Signs = func(height int64) bool { return signed && height < steptest.Height }
+			f.Recreated = func(v *steptest.Validator) { v.Signs, v.Isolated = nil, false }
+			g := gateOn(t, f)
+			require.False(t, g.othersFellSilent())
+			f.Change(func() { v.Isolated = true })
+			time.Sleep(5 * time.Second)
+			_, err := g.Census(t.Context())
+			require.NoError(t, err)
+			require.NoError(t, g.ReconnectOthers(t.Context()))
+			require.Equal(t, signed, len(f.Deleted) == 1)
+			require.Nil(t, g.Pending(3), "its restart is proven")
+		})
+	}
+}
+
+func TestTheNextRedialWaitsForANodeThatMayStillStart(t *testing.T) {
+	t.Parallel()
+	f := steptest.New(2)
+	f.Validators[1].Crash()
+	u := &workload.Units{Each: map[int]workload.Unit{0: f.Validators[0].Unit, 1: f.Validators[1].Unit, 2: {}}}
+	dialing := (&reconnector{}).dialing(u, mesh.Mesh{})
+	require.Equal(t, []bool{true, false, true}, []bool{dialing(0), dialing(1), dialing(2)})
+}
+
+func TestANodeThatEveryPeerRejectsIsNotRestarted(t *testing.T) {
+	t.Parallel()
+	for name, rejecting := range map[string]int{"every peer": 4, "all but one": 3} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			m := mesh.Mesh{0: {Links: chain.Links{ID: "0"}}}
+			for o := 1; o < len(f.Validators); o++ {
+				links := chain.Links{ID: steptest.Address(o)}
+				if o <= rejecting {
+					links.Peers = []chain.Peer{{ID: "0", IP: "192.0.2.1"}}
+				}
+				m[o] = mesh.Node{Links: links}
+			}
+			g := gateOn(t, f)
+			_, group, note := g.chooseRedial(t.Context(), g.Last.Units, m, []roster.Ordinals{{0}}, func(int) bool { return true })
+			require.Equal(t, rejecting == 4, group == nil, note)
+		})
+	}
+}

@@ -1,0 +1,162 @@
+package gate
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
+)
+
+// silentTemplate gives the StatefulSet the template "bad", with which no validator signs.
+func silentTemplate(f *steptest.Fake) {
+	for _, v := range f.Validators {
+		v.Template = "bad"
+	}
+	f.Recreated = func(v *steptest.Validator) {
+		if v.Signs = nil; v.Revision == "bad" {
+			v.Signs = steptest.Never
+		}
+	}
+}
+
+// trialOf returns the restart that gives validator 0 its template.
+func trialOf(f *steptest.Fake) *v1alpha1.Transition {
+	t := Start(v1alpha1.TransitionRestart, steptest.Height, f.Validators[0].Unit)
+	t.ToRevision, t.JailHeight = f.Validators[0].Template, steptest.Height+60
+	return t
+}
+
+func TestWhatFollowsAFailedTrial(t *testing.T) {
+	t.Parallel()
+	failRollback := func(err error) func(*steptest.Fake, *v1alpha1.Transition) {
+		return func(f *steptest.Fake, _ *v1alpha1.Transition) {
+			f.Deleting = func(r workload.Replacement) error {
+				if r.Revision == steptest.Revision {
+					return err
+				}
+				return nil
+			}
+		}
+	}
+	for name, c := range map[string]struct {
+		change           func(*steptest.Fake, *v1alpha1.Transition)
+		deleted          []string
+		pinned           roster.Ordinals
+		pending, stalled bool
+	}{
+		"a rollback": {change: func(*steptest.Fake, *v1alpha1.Transition) {}, deleted: []string{"0 bad", "0 first"}},
+		"none on request": {
+			change: func(_ *steptest.Fake, t *v1alpha1.Transition) { t.NoRollback = true }, deleted: []string{"0 bad"}, pinned: roster.Ordinals{0}, pending: true, stalled: true,
+		},
+		"none to a revision from before an upgrade": {
+			change: func(f *steptest.Fake, _ *v1alpha1.Transition) {
+				f.Network.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2", PreviousRevisions: []string{steptest.Revision}}}
+			}, deleted: []string{"0 bad"}, pending: true, stalled: true,
+		},
+		"a lost pod with the template is rolled back too": {
+			change: func(f *steptest.Fake, _ *v1alpha1.Transition) {
+				f.Validators[1].Revision = "bad"
+				f.Validators[1].Unready()
+			}, deleted: []string{"0 bad", "0 first", "1 first"},
+		},
+		"the next run continues after an API error": {change: failRollback(fault.New(fault.Transient, "no response")), deleted: []string{"0 bad"}, pending: true},
+		"and after a lost lock":                     {change: failRollback(fault.New(fault.LockLost, "taken")), deleted: []string{"0 bad"}, pending: true},
+		"and after a refusal":                       {change: failRollback(fault.New(fault.Refused, "no quorum")), deleted: []string{"0 bad"}, pending: true},
+		"any other error needs a user":              {change: failRollback(fault.New(fault.Config, "forbidden")), deleted: []string{"0 bad"}, pending: true, stalled: true},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			silentTemplate(f)
+			trial := trialOf(f)
+			c.change(f, trial)
+			g := gateOn(t, f)
+			_, err := g.Restart(t.Context(), map[int]*v1alpha1.Transition{0: trial}, nil)
+			require.Error(t, err)
+			require.Equal(t, c.deleted, f.Deleted, "%v", err)
+			require.ElementsMatch(t, c.pinned, f.Pinned)
+			require.Equal(t, c.pending, g.Pending(0) != nil)
+			require.Equal(t, c.stalled, c.pending && g.Pending(0).Stalled != "")
+			require.Contains(t, g.s.Network.Status.FailedRevisions, "bad")
+		})
+	}
+}
+
+func TestADelayedDeletionIsSkipped(t *testing.T) {
+	t.Parallel()
+	steptest.Run(t, "late", func(t *testing.T, f *steptest.Fake) {
+		f.Deleting = func(workload.Replacement) error { return workload.ErrLate }
+		g := gateOn(t, f)
+		skipped, err := g.Restart(t.Context(), map[int]*v1alpha1.Transition{0: trialOf(f)}, nil)
+		require.NoError(t, err)
+		require.Equal(t, roster.Ordinals{0}, skipped)
+		require.Nil(t, g.Pending(0))
+	})
+}
+
+func TestATemplateThatReachesAKeyChangeIsRolledBackOnce(t *testing.T) {
+	t.Parallel()
+	steptest.Run(t, "strayed", func(t *testing.T, f *steptest.Fake) {
+		change := restarted(f, 0)
+		change.Kind, change.JailHeight = v1alpha1.TransitionHandover, steptest.Height+60
+		silentTemplate(f)
+		v := f.Validators[0]
+		v.Revision, v.Signs = "bad", steptest.Never
+		v.Unready()
+		strayed := string(v.Pod.UID)
+		f.Recreated = nil // it stays silent, so the transition remains
+		g := gateOn(t, f)
+		require.Error(t, g.Conclude(t.Context(), roster.Ordinals{0}, nil))
+		require.Equal(t, []string{"0 first"}, f.Deleted)
+		require.Equal(t, strayed, g.Pending(0).Pod, "the strayed pod proves nothing")
+	})
+}
+
+func TestTheOldestPermitOfABatchSetsItsDeadline(t *testing.T) {
+	t.Parallel()
+	steptest.Run(t, "two permits", func(t *testing.T, f *steptest.Fake) {
+		g, oldest := gateOn(t, f), time.Now().Add(-3*time.Second)
+		g.permits = map[int]time.Time{0: oldest.Add(time.Second), 1: oldest}
+		var got time.Time
+		require.NoError(t, g.WhileSpare(t.Context(), roster.Ordinals{0, 1}, nil, func(deadline time.Time) error { got = deadline; return nil }))
+		require.Equal(t, oldest.Add(decisionLife), got)
+		require.Empty(t, g.permits, "a permit allows one deletion")
+	})
+}
+
+func TestOnlyAServingPodNeedsAQuorumWithoutIt(t *testing.T) {
+	t.Parallel()
+	for name, ready := range map[string]bool{"ready": true, "not ready": false} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			f.Validators[3].Signs = steptest.Never
+			restarted(f, 0).Pod = string(f.Validators[0].Pod.UID)
+			if !ready {
+				f.Validators[0].Unready()
+			}
+			err := gateOn(t, f).Recreate(t.Context(), roster.Ordinals{0})
+			require.Equal(t, ready, fault.Is(err, fault.Refused), "%v", err)
+			require.Equal(t, ready, len(f.Deleted) == 0)
+		})
+	}
+}
+
+func TestTheGateRemembersTheLongestGapBetweenBlocks(t *testing.T) {
+	t.Parallel()
+	steptest.Run(t, "one second", func(t *testing.T, f *steptest.Fake) { require.Equal(t, time.Second, gateOn(t, f).Gap) })
+}
+
+func TestWhichTransitionsCanBeRolledBack(t *testing.T) {
+	t.Parallel()
+	for kind, want := range map[v1alpha1.TransitionKind]bool{
+		v1alpha1.TransitionRestart: true, v1alpha1.TransitionRotate: true, v1alpha1.TransitionHandover: true,
+		v1alpha1.TransitionRollback: false, v1alpha1.TransitionRecover: false, v1alpha1.TransitionResync: false,
+	} {
+		require.Equal(t, want, Revertible(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "b"}), kind)
+		require.False(t, Revertible(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "a"}), kind)
+		require.False(t, Revertible(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "b", NoRollback: true}), kind)
+	}
+}

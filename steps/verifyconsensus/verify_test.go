@@ -1,0 +1,48 @@
+package verifyconsensus
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
+)
+
+func TestWhatTheVerificationRequires(t *testing.T) {
+	t.Parallel()
+	silent := func(f *steptest.Fake) { f.Validators[0].Signs = steptest.Never }
+	for name, c := range map[string]struct {
+		operation        step.Operation
+		desired          int
+		change           func(*steptest.Fake)
+		message, refusal string
+	}{
+		"every validator signs":           {operation.ScaleUp, 5, func(*steptest.Fake) {}, "5 validators signed 3 blocks in a row", ""},
+		"a silent member":                 {operation.ScaleUp, 5, silent, "", "validator-0 to sign 3 blocks in a row"},
+		"the same after a scale-down":     {operation.ScaleDown, 5, silent, "not signing: validator-0 (Bonded)", ""},
+		"a jailed one after a scale-down": {operation.ScaleDown, 5, func(f *steptest.Fake) { f.Validators[0].Status = chain.Jailed }, "not signing: validator-0 (Jailed)", ""},
+		"a surplus member":                {operation.ScaleDown, 4, func(*steptest.Fake) {}, "", "validator-4 to leave the consensus set"},
+		"it may outlast a scale-up":       {operation.ScaleUp, 4, func(*steptest.Fake) {}, "4 validators signed", ""},
+		"a halted chain":                  {operation.ScaleUp, 5, func(f *steptest.Fake) { f.LastBlock = steptest.LongAgo }, "", "a block after"},
+		"an idle chain has no block to sign": {
+			operation.ScaleUp, 5, func(f *steptest.Fake) { silent(f); f.LastBlock, f.Idle = steptest.LongAgo, true }, "their signatures will appear in that block", "",
+		},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			c.change(f)
+			s := f.Session(t)
+			s.Common.Operation, s.Wanted = c.operation, s.Wanted[:c.desired]
+			result, err := verify(t.Context(), s, Config{VerifyTimeout: step.Limit{Blocks: 20, Floor: 3 * time.Minute}, VerifyPoll: 2 * time.Second})
+			if c.refusal != "" {
+				require.ErrorContains(t, err, c.refusal)
+				return
+			}
+			require.NoError(t, err)
+			require.Contains(t, result.Message, c.message)
+		})
+	}
+}
