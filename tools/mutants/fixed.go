@@ -1,0 +1,76 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// fixedArea is the area of the mutants that are in every run, and must all be noticed.
+const fixedArea = "fixed"
+
+// fixed is a mutant that removes one guard of an invariant.
+type fixed struct {
+	id string
+	// pattern must match once in the product's source. Its group is the expression to replace.
+	pattern string
+	// typ is the type of that expression. In replacement, %[2]s stands for the expression.
+	typ, replacement string
+}
+
+var fixedMutants = []fixed{
+	{"short-silence", `left := (plan\.Silence) - q\.blocks\(\)`, "int", "2"},
+	{"proof-without-signatures", `case (in && c\.Streak\(a\) < n):`, "bool", "false"},
+	{"unstake-all", `May: (c\.Power\.UnstakeBatch\(.*, budget\))`, "int", "len(leaving)"},
+	{"unpinned-migration", `err := (\S+\.Pin\(ctx, migrating, .*\));`, "error", "nil"},
+	{"stake-all", `full := (c\.Power\.StakeBatch\(powers\))`, "int", "len(powers)"},
+	{"stop-a-third", `return (3\*\(p\.Live-n\) > 2\*p\.Total)`, "bool", "3*(p.Live-n) >= 2*p.Total"},
+	{"send-without-lock", `err := (p\.origin\.Check\(ctx\));`, "error", "nil"},
+	{"rotate-without-quorum", `err := (\S+\.[aA]waitSpare\(.*rotated\(.*\));`, "error", "nil"},
+	{"unrecorded-rotation", `network\.Ensure\(n, ordinal\)\.Address = (t\.ToKey)`, "string", "network.Ensure(n, ordinal).Address"},
+	{"low-signing-height", `if silent \{\s+t\.MinSigningHeight = (c\.Height)`, "int64", "%[2]s - 40"},
+}
+
+// findFixed locates the mutants in the source below some directories.
+func findFixed(all []fixed, dirs ...string) (found []*mutant, err error) {
+	sources := map[string][]byte{}
+	for _, dir := range dirs {
+		err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+			if err == nil && strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
+				sources[path], err = os.ReadFile(path)
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, f := range all {
+		matches := f.matches(sources)
+		if len(matches) != 1 {
+			return nil, fmt.Errorf("mutant %s matches %d places instead of one; update its pattern in tools/mutants/fixed.go", f.id, len(matches))
+		}
+		found = append(found, matches[0])
+	}
+	return found, nil
+}
+
+func (f fixed) matches(sources map[string][]byte) (all []*mutant) {
+	pattern := regexp.MustCompile(f.pattern)
+	for file, source := range sources {
+		for _, match := range pattern.FindAllSubmatchIndex(source, -1) {
+			at := span{match[2], match[3]}
+			original := oneLine(source[at.from:at.to])
+			all = append(all, &mutant{
+				id: f.id, area: fixedArea, file: file, line: bytes.Count(source[:at.from], []byte("\n")) + 1,
+				change: "becomes " + strings.ReplaceAll(f.replacement, "%[2]s", original), original: original, span: at, parts: []span{at},
+				format: "func() " + f.typ + " { if " + probeName + ".Selected(%[1]q) { return " + f.replacement + " }; return %[2]s }()",
+			})
+		}
+	}
+	return all
+}

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// span is a range of bytes in a file.
+type span struct{ from, to int }
+
+func (s span) contains(other span) bool { return s.from <= other.from && other.to <= s.to }
+
+// mutant is one change of an expression or a statement.
+type mutant struct {
+	id, area string
+	file     string // relative to the repository root
+	line     int
+	function string
+	// change names the operator, and original is the source text that it applies to.
+	change, original string
+
+	// format replaces the text at span. Its arguments are the ID and the texts of parts.
+	span   span
+	format string
+	parts  []span
+}
+
+// String implements fmt.Stringer.
+func (m *mutant) String() string {
+	const width = 110
+	text := []rune(m.original)
+	if len(text) > width {
+		text = append(text[:width], '…')
+	}
+	return fmt.Sprintf("%s %s:%d: %s: %s", m.id, m.file, m.line, m.change, string(text))
+}
+
+func oneLine(source []byte) string { return strings.Join(strings.Fields(string(source)), " ") }
+
+func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
+
+// identify gives mutants IDs that depend on neither their file nor their line, so that unrelated
+// edits and moves keep the sample. Equal mutants in functions of one name are counted in order.
+func identify(all []*mutant) {
+	seen := map[string]int{}
+	for _, m := range all {
+		key := strings.Join([]string{m.function, m.change, m.original}, "\n")
+		seen[key]++
+		m.id = digest(fmt.Sprint(key, "\n", seen[key]))[:8]
+	}
+}
+
+// sample returns the mutants whose IDs have the lowest hashes with the seed, in source order.
+func sample(all []*mutant, size int, seed string) []*mutant {
+	chosen := slices.SortedFunc(slices.Values(all), func(a, b *mutant) int { return cmp.Compare(digest(seed+a.id), digest(seed+b.id)) })[:size]
+	return slices.DeleteFunc(slices.Clone(all), func(m *mutant) bool { return !slices.Contains(chosen, m) })
+}
