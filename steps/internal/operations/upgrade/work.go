@@ -81,7 +81,9 @@ func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, a
 	entry := network.UpgradeEntry(n, record.Name)
 	for _, o := range transitions(n) {
 		t := network.Transition(n, o)
-		if t.Stalled == "" || c != nil && plan.Unblocked(c, o, t) || entry != nil && entry.Image != record.Image {
+		// One node that works does not resume a halted chain, and another run would only keep the lock.
+		unblocked := c != nil && !c.Halted() && plan.Unblocked(c, o, t)
+		if t.Stalled == "" || unblocked || entry != nil && entry.Image != record.Image {
 			return f.Units.Order.Title(o) + " is not proven to sign with the new binary", true
 		}
 		what, stalled = t.Stalled, true
