@@ -27,4 +27,4 @@ test/phases.sh "${phases[@]}"
 code=0
 wait "$background" || code=$?
 background=
-exit "$code"
+[ "$code" = 0 ]

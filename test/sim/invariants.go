@@ -159,7 +159,7 @@ func (w *world) unmet(j *job, a history.Action, began time.Time) string {
 	switch staked, exact := w.staked(); {
 	case a.Kind == history.Scale && exact && staked != a.N:
 		return fmt.Sprintf("%d validators are staked", staked)
-	case (a.Kind == history.Remove || a.Kind == history.RemoveConfirmed || a.Kind == history.Replace) && record.Power > 0 && v.elsewhere == nil:
+	case operation.Of(j.common.Operation).Retires && j.file == nil && record.Power > 0 && v.elsewhere == nil:
 		return v.name + " is still staked"
 	case a.Kind == history.Reinstate && record.Power == 0:
 		return v.name + " is not staked"

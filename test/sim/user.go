@@ -299,6 +299,12 @@ func (w *world) command(a history.Action, v *validator) *job {
 			j.variables["AtOnce"] = operation.Auto
 		}
 	}
+	return w.startCommand(j)
+}
+
+// startCommand starts a command's Job, whose outcome is counted and checked.
+func (w *world) startCommand(j *job) *job {
+	a, c := j.action, &j.common
 	index, edits, began := len(w.Commands), w.edits, time.Now()
 	w.Commands = append(w.Commands, Command{})
 	if a.Interruption != "" {

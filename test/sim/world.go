@@ -284,17 +284,7 @@ func (w *world) changed(c cluster.Change) {
 			w.readRoster()
 		}
 	case *appsv1.StatefulSet:
-		if old, ok := c.Old.(*appsv1.StatefulSet); ok && *old.Spec.Replicas != *o.Spec.Replicas {
-			w.scaledSet = w.writer == nil
-			if w.Each && *o.Spec.Replicas == 0 {
-				w.owner(roster.PodName(o.Name, 0)).shelved = true
-			}
-		}
-		if c.Old != nil && c.Old.GetGeneration() != o.Generation {
-			w.revertWrite()
-		}
-		w.editedOnDelete[o.Name] = w.editedOnDelete[o.Name] && onDelete(o)
-		w.checkNextImages(false)
+		w.setChanged(c, o)
 	case *eventsv1.Event:
 		w.tracef("event %s: %s", o.Reason, o.Note)
 		w.readEvent(o)
@@ -308,6 +298,20 @@ func (w *world) changed(c cluster.Change) {
 			w.noteUpgrades()
 		}
 	}
+}
+
+func (w *world) setChanged(c cluster.Change, o *appsv1.StatefulSet) {
+	if old, ok := c.Old.(*appsv1.StatefulSet); ok && *old.Spec.Replicas != *o.Spec.Replicas {
+		w.scaledSet = w.writer == nil
+		if w.Each && *o.Spec.Replicas == 0 {
+			w.owner(roster.PodName(o.Name, 0)).shelved = true
+		}
+	}
+	if c.Old != nil && c.Old.GetGeneration() != o.Generation {
+		w.revertWrite()
+	}
+	w.editedOnDelete[o.Name] = w.editedOnDelete[o.Name] && onDelete(o)
+	w.checkNextImages(false)
 }
 
 // network returns the ValidatorNetwork. The caller must not modify it.

@@ -161,8 +161,8 @@ func (g *Gate) Prove(ctx context.Context, ordinals roster.Ordinals, options Proo
 	limit := step.Limit{Blocks: int64(3 * p.Blocks), Floor: g.StartLimit()}
 	err = g.s.WaitBlocks(ctx, "restarted validators to sign again", limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		waiting, err := p.poll(ctx, pulse)
-		if p.failure != nil { // the wait would retry after the error of a census
-			return true, waiting, nil
+		if p.failure != nil {
+			return true, waiting, nil //nolint:nilerr // the wait would retry after the error of a census
 		}
 		return len(p.left) == 0, waiting, err
 	})

@@ -39,7 +39,7 @@ func TestWhatAProofLacks(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		change func(*steptest.Validator)
-		blocks time.Duration // since the pod was first seen
+		blocks int // since the pod was first seen
 		want   string
 	}{
 		"enough signatures":         {blocks: 4},
@@ -58,7 +58,7 @@ func TestWhatAProofLacks(t *testing.T) {
 			p := NewProof(g.s, g.Patience)
 			require.NoError(t, p.Watch(t.Context(), g.Last.Units, roster.Ordinals{0}))
 			p.Missing(g.Last, 0, "earlier", 0)
-			time.Sleep(c.blocks * time.Second)
+			time.Sleep(time.Duration(c.blocks) * time.Second)
 			later, err := g.Census(t.Context())
 			require.NoError(t, err)
 			got := p.Missing(later, 0, "earlier", 0)

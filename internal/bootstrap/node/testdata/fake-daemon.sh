@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # A fake chain binary for the shared cases. It writes its process ID to HOME/pid, and runs until it is killed.
 for home; do :; done
 if [ "$1" = init ]; then
