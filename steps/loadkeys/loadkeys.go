@@ -43,11 +43,11 @@ type Config struct{ step.Common }
 var Step = step.New("load-keys", "check that every validator's keys exist and are valid", enroll, step.UnderLockOrDry)
 
 func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
-	anew, err := others(ctx, s)
+	successors, err := others(ctx, s)
 	if err != nil {
 		return step.Result{}, err
 	}
-	ks, err := load(ctx, s, anew)
+	ks, err := load(ctx, s, successors)
 	if err == nil {
 		err = findOperators(ctx, s, ks)
 	}
@@ -71,11 +71,11 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 		})
 		_, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 			enrolled := network.Enroll(n, ids)
-			for _, o := range anew {
+			for _, o := range successors {
 				network.TakeIn(n, o)
 				enrolled = true
 			}
-			return network.NoteSigners(n, remote(s, ks, anew)) || enrolled
+			return network.NoteSigners(n, remote(s, ks, successors)) || enrolled
 		})
 	}
 	if err != nil {
@@ -94,14 +94,14 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 // remote returns, for the validators whose roster entry follows their Secret, whether a remote
 // signer has the key. Only a handover changes that for a staked validator: its Secret may be
 // prepared while its pod still holds the private key.
-func remote(s *step.Session, ks map[int]keys.Validator, anew roster.Ordinals) map[int]bool {
+func remote(s *step.Session, ks map[int]keys.Validator, successors roster.Ordinals) map[int]bool {
 	all, first := map[int]bool{}, firstRun(s.Network)
 	for o, k := range ks {
 		e := network.Entry(s.Network, o)
 		named := operation.Of(s.Common.Operation).ChangesKey && slices.Contains(s.Common.Names, s.Order.Name(o))
 		switch {
 		case arrives(s, o) || movesKey(e): // the plan or the transition records it
-		case e == nil || e.Address == "" || anew.Has(o):
+		case e == nil || e.Address == "" || successors.Has(o):
 			all[o] = k.Remote
 		case named:
 		case first || !keeps(chain.Status(e.State)) || control.Disabled("only-handover-changes-signer"):
@@ -163,9 +163,9 @@ func result(ks map[int]keys.Validator) step.Result {
 	return step.Result{Message: msg, Outputs: map[string]string{"validators": strconv.Itoa(len(ks))}}
 }
 
-// others looks at the Secrets of validators whose key another network has. There may be any
-// other key, or none. It returns who has another operator, too: that is a new validator.
-func others(ctx context.Context, s *step.Session) (anew roster.Ordinals, err error) {
+// others checks the Secrets of validators whose key has moved to another network; they may hold any
+// other key, or none. It returns those with another operator, which are new validators.
+func others(ctx context.Context, s *step.Session) (successors roster.Ordinals, err error) {
 	for _, o := range census.Elsewhere(s.Network) {
 		ks, err := s.Keys(ctx, []int{o})
 		if err != nil && !fault.Is(err, fault.Config) { // the Secret may hold the key that has moved
@@ -185,10 +185,10 @@ func others(ctx context.Context, s *step.Session) (anew roster.Ordinals, err err
 			return nil, fault.New(fault.Refused, "%s holds consensus key %s again, which was handed over to another network: the next pod of %s would double-sign", ks[o].Source, id.Address, s.Order.Title(o)).
 				Hint("remove the private key from the Secret; to move the validator back: kubectl rollcall handover %s --in", s.Order.Name(o))
 		case id.Operator != e.Operator && s.Wanted.Has(o):
-			anew = append(anew, o)
+			successors = append(successors, o)
 		}
 	}
-	return anew, nil
+	return successors, nil
 }
 
 // successor adds the separate operator key to another consensus key than the one that has moved:
@@ -212,7 +212,7 @@ func arrives(s *step.Session, ordinal int) bool {
 
 // load reads the keys of every validator that runs, is a member or has a stake. A validator
 // that has left needs no Secret, nor does one whose key another network has.
-func load(ctx context.Context, s *step.Session, anew roster.Ordinals) (map[int]keys.Validator, error) {
+func load(ctx context.Context, s *step.Session, successors roster.Ordinals) (map[int]keys.Validator, error) {
 	units, err := s.Workload.List(ctx)
 	if err != nil {
 		return nil, err
@@ -228,7 +228,7 @@ func load(ctx context.Context, s *step.Session, anew roster.Ordinals) (map[int]k
 		}
 	}
 	for _, o := range census.Elsewhere(s.Network) {
-		if !anew.Has(o) && !arrives(s, o) {
+		if !successors.Has(o) && !arrives(s, o) {
 			concerned = concerned.Without(roster.Ordinals{o})
 		}
 	}
@@ -245,7 +245,7 @@ func load(ctx context.Context, s *step.Session, anew roster.Ordinals) (map[int]k
 		}
 		maps.Copy(ks, k)
 	}
-	for _, o := range anew {
+	for _, o := range successors {
 		ks[o] = successor(ctx, s, ks[o], network.Entry(s.Network, o))
 	}
 	return ks, nil

@@ -46,7 +46,7 @@ func TestADrainThatWaitsIsInTheMetrics(t *testing.T) {
 	}
 	start := time.Unix(1000, 0)
 	require.Zero(t, since(reconciler.Outcome{Ending: reconciler.AsWanted}))
-	require.Equal(t, 1000, since(reconciler.Outcome{Ending: reconciler.Busy, Waits: start}), "also while a run is at work")
+	require.Equal(t, 1000, since(reconciler.Outcome{Ending: reconciler.Busy, Waits: start}), "also while a run is in progress")
 	require.Zero(t, since(reconciler.Outcome{Ending: reconciler.AsWanted}))
 }
 

@@ -162,7 +162,7 @@ func (g *Gate) Prove(ctx context.Context, ordinals roster.Ordinals, options Proo
 	err = g.s.WaitBlocks(ctx, "restarted validators to sign again", limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		waiting, err := p.poll(ctx, pulse)
 		if p.failure != nil {
-			return true, waiting, nil //nolint:nilerr // the wait would retry after the error of a census
+			return true, waiting, nil //nolint:nilerr // a failure is final, and the wait would retry it
 		}
 		return len(p.left) == 0, waiting, err
 	})
@@ -182,7 +182,7 @@ func (g *Gate) Prove(ctx context.Context, ordinals roster.Ordinals, options Proo
 func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, err error) {
 	if p.options.More != nil && pulse.HaltSuspected() {
 		if p.failure = p.restartMore(ctx); p.failure != nil {
-			return "", nil //nolint:nilerr // the wait would retry, although the transitions may be recorded
+			return "", p.failure
 		}
 	}
 	c, unheard := p.Census(ctx, p.left...)
@@ -257,7 +257,7 @@ func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (waiting
 			missing = "" // removed meanwhile
 		}
 		if p.failure = p.verdict(c, v, t, missing); p.failure != nil {
-			return "", nil //nolint:nilerr // the wait would retry an error with this code
+			return "", p.failure
 		}
 		if missing == "" {
 			p.noteOutage(c, v, t)
@@ -265,7 +265,7 @@ func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (waiting
 			continue
 		}
 		if p.failure = p.Overtaken(ctx, c, o); p.failure != nil {
-			return "", nil //nolint:nilerr // the wait would retry an error with this code
+			return "", p.failure
 		}
 		all = append(all, c.Title(o)+" "+missing)
 		p.jailed = p.jailed && t.JailHeight == 0 && v != nil && v.Record.Status == chain.Jailed

@@ -27,10 +27,11 @@ func (g *Gate) UpgradeWaits(ctx context.Context, pulse *step.Pulse) bool {
 		return false
 	}
 	n, err := g.s.Store.Get(ctx)
-	if err != nil || len(plan.FutureUpgrades(n)) == 0 {
+	if err != nil {
 		return false
 	}
-	return pulse.HaltSuspected() || g.exitedFor(ctx, plan.FutureUpgrades(n))
+	upgrades := plan.FutureUpgrades(n)
+	return len(upgrades) > 0 && (pulse.HaltSuspected() || g.exitedFor(ctx, upgrades))
 }
 
 // exitedFor reports whether a node has exited at the height of one of the upgrades. Such nodes

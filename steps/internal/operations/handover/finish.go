@@ -29,7 +29,7 @@ func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ord
 	case gate.Untouched(unit, t): // it still signs, and no user is there to start the new signer
 		return h.Drop(ctx, ordinal)
 	case t.MinSigningHeight == 0:
-		if _, err := h.releaseKey(ctx, ordinal, releaseLimit, func(*v1alpha1.ValidatorNetwork, int64) {}); err != nil || t.Side == plan.Out {
+		if err := h.ResumeRelease(ctx, ordinal); err != nil || t.Side == plan.Out {
 			return err
 		}
 	}

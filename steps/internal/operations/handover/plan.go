@@ -88,7 +88,7 @@ func acceptHandover(ctx context.Context, s *step.Session, r Request, c *census.C
 	old := plan.Old{Remote: known == nil || known.RemoteSigner, Stopped: r.OldIsStopped, MayMiss: mayMiss}
 	p, err := plan.MakeHandover(s.Network, c, m, old)
 	if err == nil && !old.Remote && (pending == nil || pending.Kind != v1alpha1.TransitionHandover) {
-		err = admitRestart(ctx, s, c, o)
+		err = upgrade.AdmitKeyRestart(ctx, s, c, o)
 	}
 	// A node whose remote signer is away hardly follows the chain, so it cannot observe its own key.
 	if err == nil && (!old.Remote || m.Floor == 0 && len(c.Others) > 0) {
@@ -159,13 +159,4 @@ func sinceFloor(c *census.Census, floor int64) int {
 // sameMove reports whether an earlier plan moves the same key in the same direction.
 func sameMove(earlier *plan.Moving, m plan.Moving) bool {
 	return earlier != nil && earlier.Ordinal == m.Ordinal && earlier.Side == m.Side
-}
-
-// admitRestart checks that the validator's pod can be restarted with the key in its Secret.
-func admitRestart(ctx context.Context, s *step.Session, c *census.Census, ordinal int) error {
-	planned, err := upgrade.RefuseNear(ctx, s, c)
-	if err != nil {
-		return err
-	}
-	return gate.RefuseKeyRestart(ctx, s, c, ordinal, planned)
 }

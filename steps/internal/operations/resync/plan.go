@@ -50,7 +50,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	if c.Signs(*v) {
 		r.MayMiss = max(0, mayMiss)
 	}
-	r.DeleteFirst = r.DeleteFirst || !c.Signs(*v) || c.Halted()
+	r.DeleteFirst = r.DeleteFirst || !c.Signs(*v)
 	if _, err = upgrade.RefuseNear(ctx, s, c); err == nil {
 		err = plan.RefuseResync(s.Network, c, v, mayMiss)
 	}

@@ -90,7 +90,7 @@ func refuseRetry(s *step.Session, c *census.Census, earlier *plan.Rolling) error
 			return err
 		}
 		if t := network.Transition(s.Network, o); t != nil && !s.Common.Resume {
-			return fault.New(fault.TimedOut, "%s has not signed since its restart: %s", c.Title(o), cmp.Or(t.Stalled, "the restart is not proven yet")).
+			return fault.New(fault.TimedOut, "%s has not signed since its restart: %s", c.Title(o), cmp.Or(t.Stalled, gate.ErrInconclusive.Error())).
 				Hint("find the cause with: kubectl rollcall doctor")
 		}
 	}

@@ -45,7 +45,7 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 	if v != nil && v.Record.Address == key && v.Node != nil && v.Node.Address == key {
 		return planning.NothingToDo(ctx, s, c.Title(o)+" already uses the key in its Secret; put a new key in the Secret first")
 	}
-	if err := admitRestart(ctx, s, c, o); err != nil {
+	if err := upgrade.AdmitKeyRestart(ctx, s, c, o); err != nil {
 		return step.Result{}, err
 	}
 	// A node reports the key that it has started with, and does not start without its signer.
@@ -79,13 +79,4 @@ func continueRotation(ctx context.Context, s *step.Session, ordinal int, key str
 		Operation: operation.Rotate, Wanted: len(s.Wanted), Replicas: len(s.Wanted), Height: t.Height, Key: key, Rolling: &plan.Rolling{Ordinals: roster.Ordinals{ordinal}},
 		Changes: []plan.Change{{Ordinal: ordinal, Pod: s.Order.Name(ordinal), Address: t.FromKey, State: string(network.Entry(s.Network, ordinal).State), Transaction: "new key"}},
 	})
-}
-
-// admitRestart checks that the validator's pod can be restarted with the key in its Secret.
-func admitRestart(ctx context.Context, s *step.Session, c *census.Census, ordinal int) error {
-	planned, err := upgrade.RefuseNear(ctx, s, c)
-	if err != nil {
-		return err
-	}
-	return gate.RefuseKeyRestart(ctx, s, c, ordinal, planned)
 }

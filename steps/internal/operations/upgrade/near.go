@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // Near is how long before the height a waiting run takes the lock.
@@ -49,4 +50,14 @@ func RefuseNear(ctx context.Context, s *step.Session, c *census.Census) (chain.U
 	}
 	return u, fault.New(fault.Refused, "upgrade %q is due at height %d, and the chain is at height %d", u.Name, u.Height, c.Height).
 		Hint("run again after the upgrade; follow it with: kubectl rollcall upgrade")
+}
+
+// AdmitKeyRestart checks that a validator's pod can be restarted with the key in its Secret, in time
+// for the chain's next upgrade.
+func AdmitKeyRestart(ctx context.Context, s *step.Session, c *census.Census, ordinal int) error {
+	planned, err := RefuseNear(ctx, s, c)
+	if err != nil {
+		return err
+	}
+	return gate.RefuseKeyRestart(ctx, s, c, ordinal, planned)
 }
