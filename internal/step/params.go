@@ -36,6 +36,9 @@ type Common struct {
 	ClustersKubeconfig string `split_words:"true" default:"/etc/rollcall/clusters/kubeconfig" desc:"kubeconfig with a context per member cluster; read only when the network has spec.clusters"`
 }
 
+// IsRepair reports whether the run repairs drift. Every step's exported Config has this method.
+func (c Common) IsRepair() bool { return c.Repair }
+
 // Operation is the name of an operation in the table.
 type Operation = operation.Name
 

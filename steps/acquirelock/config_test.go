@@ -1,0 +1,22 @@
+package acquirelock_test
+
+import (
+	"testing"
+
+	"github.com/kelseyhightower/envconfig"
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/steps/acquirelock"
+)
+
+// Programs that were written against release e28d76e may call this method of any step's Config.
+func TestAConfigReportsARepair(t *testing.T) {
+	var cfg acquirelock.Config
+	t.Setenv("ROLLCALL_REASON", "drift: a user's own text")
+	require.NoError(t, envconfig.Process("rollcall", &cfg))
+	require.False(t, cfg.IsRepair())
+
+	t.Setenv("ROLLCALL_REPAIR", "true")
+	require.NoError(t, envconfig.Process("rollcall", &cfg))
+	require.True(t, cfg.IsRepair())
+}
