@@ -206,7 +206,7 @@ func readiness(n *v1alpha1.ValidatorNetwork, f Facts) (ready bool, reason, messa
 		return false, ReasonTransactionPending, "a transaction may still be included for " + fault.Several(roster.OrderOf(n).Names(sent))
 	}
 	st, want := &n.Status, Target(n, f)
-	wanted, _ := roster.OrderOf(n).First(int(want)) // the plan reports too few names
+	wanted, _ := roster.OrderOf(n).First(int(want)) // Session.Choose reports too few names
 	here := want - int32(len(wanted)-len(wanted.Without(census.Elsewhere(n))))
 	if st.Validators == want && st.Bonded == here && st.Signing == here {
 		return true, ReasonAllSigning, fmt.Sprintf("all %d validators are in the consensus set and signing", here)
