@@ -41,11 +41,12 @@ build: ## build programs and images into bin/ and out/
 
 # Suites are selected by package and build tag: none (unit), integration (API servers), chain
 # (chains on loopback) and e2e (the embedded cluster). The tag long adds what CI has no time for.
-# test/suites checks that these four lists reach every test.
+# test/suites checks that these lists reach every test.
 QUICK_SUITES = test-unit docs-check test-sim-ci prepare-quick test-api test-steps-quick
 # The suites that need a responsive API server or chain run alone, one after another.
 CI_SUITES = test-lock-timing test-steps-slow test-chain test-e2e-ci test-interactions-sample
 CI_BESIDE = lint-static test-fuzz
+E2E_BESIDE = test-installation test-lock-sample
 LONG_SUITES = test-race test-sim test-sim-controls test-mutants test-chains test-lock test-steps-long test-e2e-all test-names \
 	test-interactions test-live test-recovery test-adopt test-foreign test-nodes test-soak test-soak-nodes test-fuzz \
 	test-browser test-keys test-daemons test-versions
@@ -64,7 +65,7 @@ list-long-suites:
 	@printf '%s\n' $(LONG_SUITES)
 
 list-suites: list-long-suites
-	@printf '%s\n' $(QUICK_SUITES) $(CI_SUITES) test-installation test-lock-sample
+	@printf '%s\n' $(QUICK_SUITES) $(CI_SUITES) $(E2E_BESIDE)
 
 prepare: ### build what the tests need (Kubernetes, Argo, the demo chain); quick when cached
 	@test/demo/demo.sh prepare
@@ -227,7 +228,7 @@ test-e2e: ## the demo and its scenarios on the embedded cluster
 
 test-e2e-ci:
 	$(call say,end to end; beside it: the release's manifests and a sample of the lock histories)
-	@BESIDE="make --no-print-directory test-installation test-lock-sample" test/e2e/run.sh
+	@BESIDE="make --no-print-directory $(E2E_BESIDE)" test/e2e/run.sh
 
 test-e2e-all: ### all end-to-end tests but those of test-names, and the embedded cluster's own tests
 	$(call say,end to end on the embedded cluster: all tests)

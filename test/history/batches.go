@@ -14,7 +14,7 @@ func init() { Families["batches"] = Batches }
 // and then rolls with --at-once auto. The roll may be interrupted, and a fault or another command may follow.
 func Batches(seed uint64) History {
 	r := rand.New(rand.NewPCG(seed, 44))
-	oneIn := func(n int) bool { return r.IntN(n) == 0 }
+	oneIn := dice{r}.oneIn
 	h := History{Seed: seed, Setup: Setup{Large: true, Each: oneIn(3), Watcher: oneIn(3), OnDelete: oneIn(6), Unguarded: oneIn(3), Unjail: oneIn(4)}}
 	// The trial of the first validator takes about ten effects, and so does each batch.
 	const effects = 45

@@ -50,6 +50,11 @@ func Interruptions() []Interruption { return slices.Compact(slices.Clone(interru
 // Commands returns the kinds that run an operation.
 func Commands() []Kind { return slices.Compact(slices.Clone(commands)) }
 
+// dice draws the choices of one history.
+type dice struct{ *rand.Rand }
+
+func (d dice) oneIn(n int) bool { return d.IntN(n) == 0 }
+
 func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
 
 func init() { Families["uniform"] = Generate }
@@ -57,7 +62,7 @@ func init() { Families["uniform"] = Generate }
 // Generate returns a random history of five equal validators that start within seconds.
 func Generate(seed uint64) History {
 	r := rand.New(rand.NewPCG(seed, 0))
-	oneIn := func(n int) bool { return r.IntN(n) == 0 }
+	oneIn := dice{r}.oneIn
 	h := History{Seed: seed, Setup: Setup{
 		Each: oneIn(2), Watcher: oneIn(2), OnDelete: oneIn(6), DriftRoll: oneIn(4), Unjail: oneIn(4),
 		Immutable: oneIn(8), Unguarded: oneIn(3), ExitsAtHalt: oneIn(3), Sidecar: oneIn(8), ByOrdinal: oneIn(8),

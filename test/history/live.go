@@ -40,7 +40,7 @@ func init() { Families["live"] = Live }
 // withOperator adds operator keys outside the cluster.
 func Live(seed uint64) History {
 	r := rand.New(rand.NewPCG(seed, 40))
-	oneIn := func(n int) bool { return r.IntN(n) == 0 }
+	oneIn := dice{r}.oneIn
 	h := History{Seed: seed, Setup: Setup{
 		Sole: true, Witnesses: !oneIn(5), Each: oneIn(3), Watcher: oneIn(2), Unjail: oneIn(4), Unguarded: oneIn(4), ExitsAtHalt: oneIn(3),
 	}}

@@ -20,7 +20,7 @@ func init() { Families["nodes"] = Nodes }
 // Nodes returns a random history in which Kubernetes nodes are lost or cordoned before or during a command.
 func Nodes(seed uint64) History {
 	r := rand.New(rand.NewPCG(seed, 43))
-	oneIn := func(n int) bool { return r.IntN(n) == 0 }
+	oneIn := dice{r}.oneIn
 	other := Generate(r.Uint64())
 	h := History{Seed: seed, Setup: other.Setup}
 	h.Setup.NodeStatus, h.Setup.NodeReader, h.Setup.Watcher = true, oneIn(2), !oneIn(5)

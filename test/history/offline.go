@@ -27,7 +27,7 @@ const jailingOutage = 70
 // Some histories are replaced, because a sole validator is never staked or unstaked.
 func withOperator(h History) History {
 	r := rand.New(rand.NewPCG(h.Seed, 4040))
-	oneIn := func(n int) bool { return r.IntN(n) == 0 }
+	oneIn := dice{r}.oneIn
 	if oneIn(3) {
 		h = changingMembers(h.Seed, r)
 	} else {
@@ -47,7 +47,7 @@ func withOperator(h History) History {
 
 // changingMembers returns a history of five validators with offline signing, delegators, or both.
 func changingMembers(seed uint64, r *rand.Rand) History {
-	oneIn := func(n int) bool { return r.IntN(n) == 0 }
+	oneIn := dice{r}.oneIn
 	h := History{Seed: seed, Setup: Setup{Each: oneIn(3), Watcher: oneIn(2), Protected: oneIn(2), Unjail: oneIn(4)}}
 	h.Setup.Offline = !h.Setup.Protected || oneIn(2)
 	h.Setup.Keyless = h.Setup.Offline

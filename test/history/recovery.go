@@ -42,7 +42,7 @@ func init() { Families["recovery"] = Recovery }
 // commands, edits and faults come before, between and after them.
 func Recovery(seed uint64) History {
 	r := rand.New(rand.NewPCG(seed, 41))
-	oneIn := func(n int) bool { return r.IntN(n) == 0 }
+	oneIn := dice{r}.oneIn
 	other := Generate(r.Uint64())
 	h := History{Seed: seed, Setup: other.Setup}
 	h.Setup.Resyncs, h.Setup.Unguarded, h.Setup.Unjail = true, oneIn(10), oneIn(2)

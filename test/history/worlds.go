@@ -30,11 +30,6 @@ var (
 	worldFaults   = []Kind{ForceUnlock, StraySigner, LoseZone, RevertWrites, HidePeers, HideJailWindow}
 )
 
-// dice draws the choices of one history.
-type dice struct{ *rand.Rand }
-
-func (d dice) oneIn(n int) bool { return d.IntN(n) == 0 }
-
 // Worlds returns a random history whose seed also chooses the network and the rate of each fault.
 // Its actions are those of one or more histories of other generators, with the features mixed in
 // that those lack.

@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 )
 
@@ -45,7 +46,7 @@ func (w *world) refuseKey(v *validator, key string) (code int32, cause string) {
 	case hasPeer && w.signsElsewhere(key, signed):
 		return exitRefused, "another process signs with the key"
 	case !hasPeer && (returning || signed == 0 && v.index >= w.genesis()):
-		return exitTransient, "no peer can report whether the key signs elsewhere"
+		return int32(fault.Transient), "no peer can report whether the key signs elsewhere"
 	}
 	return 0, ""
 }

@@ -29,7 +29,6 @@ func TestOperatorOutcomes(t *testing.T) {
 	sole.Offline = true
 	submit, again, keep := on(history.SubmitSigned, 0), on(history.SubmitAgain, 0), on(history.Sign, 0)
 	jail, unjail := lasting(history.Isolate, 70), on(history.Unjail, 0).during(0, 85*time.Second)
-	scale := func(n int) action { return action{Kind: history.Scale, N: n} }
 	for name, c := range map[string]struct {
 		history history.History
 		codes   []fault.Code
@@ -41,12 +40,12 @@ func TestOperatorOutcomes(t *testing.T) {
 		"unjail, not synced":        {scenarios["unjail-synced"], []fault.Code{refused}},
 		"unjail after a stale read": {scenario(history.Setup{}, lasting(history.Isolate, 105), unjail), []fault.Code{ok}},
 		"rotate":                    {scenario(sole, on(history.Rotate, 0), submit), []fault.Code{sign, ok}},
-		"stake two":                 {scenario(offline, scale(7), submit, submit), []fault.Code{sign, sign, ok}},
-		"unstake":                   {scenario(offline, scale(4), submit, again), []fault.Code{sign, ok, refused}},
+		"stake two":                 {scenario(offline, scaleTo(7), submit, submit), []fault.Code{sign, sign, ok}},
+		"unstake":                   {scenario(offline, scaleTo(4), submit, again), []fault.Code{sign, ok, refused}},
 		"replace":                   {scenario(offline, on(history.Replace, 2), submit, submit), []fault.Code{sign, sign, ok}},
 		"a withdrawn removal":       {scenario(offline, on(history.Remove, 2), keep, on(history.Reinstate, 2), again), []fault.Code{sign, ok, refused}},
-		"a withdrawn scale-up":      {scenario(offline, scale(6), keep, scale(5), again), []fault.Code{sign, ok, refused}},
-		"a repeated command":        {scenario(offline, scale(6), keep, scale(6), again), []fault.Code{sign, sign, ok}},
+		"a withdrawn scale-up":      {scenario(offline, scaleTo(6), keep, scaleTo(5), again), []fault.Code{sign, ok, refused}},
+		"a repeated command":        {scenario(offline, scaleTo(6), keep, scaleTo(6), again), []fault.Code{sign, sign, ok}},
 		"delegations":               {scenario(protected, on(history.Remove, 2), on(history.RemoveConfirmed, 2)), []fault.Code{refused, ok}},
 	} {
 		t.Run(name, func(t *testing.T) {

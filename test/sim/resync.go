@@ -137,9 +137,14 @@ func (c *container) launchOnNewData(v *validator, launch func()) {
 		c.sync = v.result
 		c.exit(int32(fault.Transient), "the node starts again on its previous chain data")
 	case v.current.Snapshot == oldArchive:
-		c.node.SyncsAt = time.Now().Add(24 * time.Hour)
-		c.node.VotesAt = c.node.SyncsAt
+		c.fallBehind()
 	}
+}
+
+// fallBehind makes a node need a day to catch up.
+func (c *container) fallBehind() {
+	c.node.SyncsAt = time.Now().Add(24 * time.Hour)
+	c.node.VotesAt = c.node.SyncsAt
 }
 
 // verifyData ends a request whose node has synced.
@@ -167,23 +172,18 @@ func (c *container) replaceData() {
 		return
 	}
 	v, elapsed := r.v, time.Since(r.began)
-	stateLost := v.lostState > v.disk.Signed
 	c.sync = nodeapi.Sync{ID: r.ID, Phase: nodeapi.Downloading, Detail: "restoring", Bytes: elapsed.Milliseconds()}
 	switch hasPeer := len(c.w.chain.Nodes()) > 0 && !time.Now().Before(v.isolatedUntil); {
-	case stateLost && r.MinSigningHeight > 0 && r.MinSigningHeight < v.lostState:
-		c.w.violate(OneSigner, "%s may sign above height %d, but its lost volume has signed height %d", v.name, r.MinSigningHeight, v.lostState)
-	case r.Snapshot == damagedArchive && elapsed >= snapshotWait:
-		c.conclude(nodeapi.Refused, "the archive is damaged")
-	case r.Snapshot == largeArchive && elapsed >= snapshotWait && !r.DeleteFirst:
-		c.conclude(nodeapi.Refused, "the archive does not fit beside the previous data")
+	case !c.w.checkSigningHeight(v, r.Resync):
+	case archiveFlaw(r.Resync) != "" && elapsed >= snapshotWait:
+		c.conclude(nodeapi.Refused, archiveFlaw(r.Resync))
 	case r.Snapshot == "" && (elapsed < snapshotWait || !hasPeer):
 		c.sync.Phase, c.sync.Bytes = nodeapi.WaitingForSnapshot, 0
 	case r.Snapshot == "" && elapsed < restoreTime:
 		c.sync.Phase, c.sync.Revertible = nodeapi.StateSyncing, true
 		c.w.setData(v, r.Resync, 0)
-	case elapsed >= slowestSource || elapsed >= restoreTime && r.Snapshot != slowArchive:
-		ahead := slices.MaxFunc(c.w.validators, func(a, b *validator) int { return int(a.disk.Executed - b.disk.Executed) })
-		c.w.setData(v, r.Resync, ahead.disk.Executed)
+	case isRestored(r.Resync, elapsed):
+		c.w.setData(v, r.Resync, c.w.newestData())
 		if r.Snapshot == largeArchive {
 			v.replacedAt, v.current = time.Now(), nodeapi.Resync{}
 			c.conclude(nodeapi.Replaced, "")
@@ -192,6 +192,35 @@ func (c *container) replaceData() {
 		c.replacing, v.verifying = nil, true
 		c.launchOnNewData(v, r.launch)
 	}
+}
+
+// checkSigningHeight reports false for a request that lets a validator repeat a height of its lost volume.
+func (w *world) checkSigningHeight(v *validator, r nodeapi.Resync) bool {
+	tooLow := v.lostState > v.disk.Signed && r.MinSigningHeight > 0 && r.MinSigningHeight < v.lostState
+	if tooLow {
+		w.violate(OneSigner, "%s may sign above height %d, but its lost volume has signed height %d", v.name, r.MinSigningHeight, v.lostState)
+	}
+	return !tooLow
+}
+
+// archiveFlaw returns why the archive of a request is refused; empty if it is not.
+func archiveFlaw(r nodeapi.Resync) string {
+	switch {
+	case r.Snapshot == damagedArchive:
+		return "the archive is damaged"
+	case r.Snapshot == largeArchive && !r.DeleteFirst:
+		return "the archive does not fit beside the previous data"
+	}
+	return ""
+}
+
+func isRestored(r nodeapi.Resync, elapsed time.Duration) bool {
+	return elapsed >= slowestSource || elapsed >= restoreTime && r.Snapshot != slowArchive
+}
+
+// newestData returns the height of the validator that is furthest ahead, which every source offers.
+func (w *world) newestData() int64 {
+	return slices.MaxFunc(w.validators, func(a, b *validator) int { return int(a.disk.Executed - b.disk.Executed) }).disk.Executed
 }
 
 // setData replaces a volume's data by that of a height. State sync restores no earlier blocks.

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"slices"
 	"strings"
 	"time"
 
@@ -68,19 +67,14 @@ func (j *restoreJob) advance() {
 func (j *restoreJob) download(elapsed time.Duration) {
 	v := j.v
 	j.sync = nodeapi.Sync{ID: j.ID, Phase: nodeapi.Downloading, Detail: "restoring", Bytes: elapsed.Milliseconds()}
-	switch stateLost := v.lostState > v.disk.Signed; {
-	case stateLost && j.MinSigningHeight == 0:
+	switch {
+	case v.lostState > v.disk.Signed && j.MinSigningHeight == 0:
 		j.end(nodeapi.Refused, "the signing state is lost")
-	case stateLost && j.MinSigningHeight < v.lostState:
-		j.w.violate(OneSigner, "%s may sign above height %d, but its lost volume has signed height %d", v.name, j.MinSigningHeight, v.lostState)
-	case elapsed < snapshotWait:
-	case j.Snapshot == damagedArchive:
-		j.end(nodeapi.Refused, "the archive is damaged")
-	case j.Snapshot == largeArchive && !j.DeleteFirst:
-		j.end(nodeapi.Refused, "the archive does not fit beside the previous data")
-	case elapsed >= slowestSource || elapsed >= restoreTime && j.Snapshot != slowArchive:
-		ahead := slices.MaxFunc(j.w.validators, func(a, b *validator) int { return int(a.disk.Executed - b.disk.Executed) })
-		j.w.setData(v, j.Resync, ahead.disk.Executed)
+	case !j.w.checkSigningHeight(v, j.Resync), elapsed < snapshotWait:
+	case archiveFlaw(j.Resync) != "":
+		j.end(nodeapi.Refused, archiveFlaw(j.Resync))
+	case isRestored(j.Resync, elapsed):
+		j.w.setData(v, j.Resync, j.w.newestData())
 		if v.replacedAt, v.restoredHeight = time.Now(), v.disk.Executed; j.Snapshot == largeArchive {
 			v.current = nodeapi.Resync{}
 		}
@@ -134,7 +128,6 @@ func (j *restoreJob) Stop() { j.stopped = true }
 // launchOnJobData starts a node without rollcall-node on whatever its volume holds.
 func (c *container) launchOnJobData(v *validator, launch func()) {
 	if launch(); v.current.Snapshot == oldArchive {
-		c.node.SyncsAt = time.Now().Add(24 * time.Hour)
-		c.node.VotesAt = c.node.SyncsAt
+		c.fallBehind()
 	}
 }

@@ -13,16 +13,14 @@ import (
 	"github.com/rollcall-dev/rollcall/test/history"
 )
 
-func scale(n int) action { return action{Kind: history.Scale, N: n} }
-
 var _ = addScenarios(map[string]history.History{
 	"standby-in-a-handover":       scenario(history.Setup{}, action{Kind: history.StraySigner, Validator: 2, N: 14}, on(history.Handover, 2)),
-	"unlock-before-a-resend":      scenario(history.Setup{LateTx: true}, scale(4), on(history.ForceUnlock, 0).during(1, 3*time.Second)),
-	"three-of-seven-leave":        scenario(history.Setup{}, scale(7), scale(4)),
-	"fault-between-unstakes":      scenario(history.Setup{}, scale(7), scale(4), isolated(0, 25).during(7, 0)),
+	"unlock-before-a-resend":      scenario(history.Setup{LateTx: true}, scaleTo(4), on(history.ForceUnlock, 0).during(1, 3*time.Second)),
+	"three-of-seven-leave":        scenario(history.Setup{}, scaleTo(7), scaleTo(4)),
+	"fault-between-unstakes":      scenario(history.Setup{}, scaleTo(7), scaleTo(4), isolated(0, 25).during(7, 0)),
 	"damaged-archive-of-a-signer": scenario(resyncing, on(history.ResyncDamaged, 2)),
 	"recover-frozen-nodes":        scenario(resyncing, on(history.FreezeNode, 1), on(history.FreezeNode, 2), on(history.Recover, 0).after(time.Minute)),
-	"four-join-five":              scenario(history.Setup{}, scale(9)),
+	"four-join-five":              scenario(history.Setup{}, scaleTo(9)),
 	"migrating-binary":            scenario(history.Setup{}, on(history.RollMigrating, 0)),
 	"exactly-a-third-stops":       scenario(in(history.World{Stakes: history.Stakes{100, 50, 50, 50, 50}}), on(history.RollOne, 0)),
 	"less-than-a-third-stops":     scenario(in(history.World{Stakes: history.Stakes{99, 50, 50, 50, 50}}), on(history.RollOne, 0)),

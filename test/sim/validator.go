@@ -19,7 +19,6 @@ const (
 	exitFailure     = 1
 	exitConfig      = 2
 	exitRefused     = 5
-	exitTransient   = 75
 	exitBadSettings = 78
 )
 

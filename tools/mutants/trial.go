@@ -70,17 +70,14 @@ func (t *trial) attack(ctx context.Context, s *suite, pattern string) error {
 	return nil
 }
 
-// prioritize returns the simulator tests that a mutant runs: its hint, and then in turn a test that
-// asserts an outcome and a history that checks only the invariants.
+// prioritize returns the simulator tests that a mutant runs: in turn a test that asserts an outcome,
+// and a history that checks only the invariants.
 func (t *trial) prioritize(m *mutant, tests []string) (ordered []string) {
 	var outcomes, histories []string
 	for _, name := range tests {
-		switch {
-		case name == hints[m.id]:
-			ordered = append(ordered, name)
-		case strings.HasPrefix(name, "TestHistory/"):
+		if strings.HasPrefix(name, "TestHistory/") {
 			histories = append(histories, name)
-		default:
+		} else {
 			outcomes = append(outcomes, name)
 		}
 	}

@@ -2,7 +2,9 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -23,6 +25,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/test/nodecases"
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 // The simulator's model of rollcall-node passes the same table.
@@ -171,12 +174,17 @@ func (p *casePod) start(t *testing.T, s nodecases.Start) (nodecases.Outcome, str
 		}
 		ended <- err
 	}()
-	for deadline := time.Now().Add(time.Minute); len(ended) == 0; <-time.After(10 * time.Millisecond) {
-		if id := p.daemonID(); id > 0 && (p.decided(t, s, string(read(t, file.Name()))) || time.Now().After(deadline)) {
-			require.NoError(t, syscall.Kill(id, syscall.SIGKILL))
-			break
+	observe.Until(t, time.Minute, 10*time.Millisecond, "rollcall-node exits or decides", func(context.Context) error {
+		if len(ended) > 0 {
+			return nil
 		}
-	}
+		id, log := p.daemonID(), string(read(t, file.Name()))
+		if id <= 0 || !p.decided(t, s, log) {
+			return errors.New(log)
+		}
+		require.NoError(t, syscall.Kill(id, syscall.SIGKILL))
+		return nil
+	})
 	cause := <-ended
 	log := string(read(t, file.Name()))
 	o := nodecases.Observe(fault.CodeOf(cause), log)

@@ -144,7 +144,7 @@ func TestOnlyAServingPodNeedsAQuorumWithoutIt(t *testing.T) {
 	}
 }
 
-func TestTheGateRemembersTheLongestGapBetweenBlocks(t *testing.T) {
+func TestTheGateMeasuresTheGapBetweenBlocks(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "one second", func(t *testing.T, f *steptest.Fake) { require.Equal(t, time.Second, gateOn(t, f).Gap) })
 }

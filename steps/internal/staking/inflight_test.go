@@ -2,26 +2,21 @@ package staking
 
 import (
 	"context"
-	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
-	dynamicfake "k8s.io/client-go/dynamic/fake"
-	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
 // sentAt is the height of a fakeChain when a test begins.
@@ -72,20 +67,13 @@ func (c *fakeChain) Record(context.Context, chain.Identity) (chain.Record, error
 // sessionWith returns a session on a fake API server. Validator 0 is desired, and has the transaction in flight.
 func sessionWith(t *testing.T, c fakeChain, tx v1alpha1.InFlightTx) *step.Session {
 	t.Helper()
-	n := &v1alpha1.ValidatorNetwork{}
-	n.Name, n.Namespace, n.Spec.Workload.StatefulSet, n.Spec.Token, n.Status.Token = "demo", "test", "validator", 3, 7
-	n.SetGroupVersionKind(v1alpha1.NetworkKind)
+	f := steptest.New(0)
+	f.Network.Spec.Token, f.Network.Status.Token = 3, 7
 	tx.Hash, tx.Sequence = "AB", "1"
-	network.Ensure(n, 0).InFlight = &tx
-	object, err := runtime.DefaultUnstructuredConverter.ToUnstructured(n)
-	require.NoError(t, err)
-	s := &step.Session{Log: slog.New(slog.DiscardHandler), Now: time.Now, Wanted: roster.Ordinals{0}}
-	s.Clients = &kube.Clients{
-		Namespace: n.Namespace, Kube: fake.NewClientset(),
-		Dynamic: dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), &unstructured.Unstructured{Object: object}),
-	}
+	network.Ensure(f.Network, 0).InFlight = &tx
+	s := f.Session(t)
 	c.began = time.Now()
-	s.Store, s.Network, s.Adapter, s.Workload, s.Order = network.Open(s.Clients, n.Name), n, &c, workload.New(s.Clients, n), roster.OrderOf(n)
+	s.Held, s.Wanted, s.Adapter, s.Workload = nil, roster.Ordinals{0}, &c, workload.New(s.Clients, s.Network)
 	return s
 }
 
