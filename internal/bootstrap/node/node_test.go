@@ -221,10 +221,6 @@ func TestWhatIsWrongWithAPod(t *testing.T) {
 			func(t *testing.T, c *Config) { write(t, c.Settings+"/app.toml", "a = 1\n\nb 2\n") },
 			"ConfigMap chain-settings, entry app.toml, line 3: invalid TOML: ",
 		},
-		"no program": {
-			func(_ *testing.T, c *Config) { c.Program = "nosuchd" },
-			"nosuchd is not in this image (searched ",
-		},
 		"a program that can't init": {
 			func(_ *testing.T, c *Config) { c.Init = []string{"start", "--home", "/nowhere"} },
 			": exit status 1: ",
@@ -240,6 +236,17 @@ func TestWhatIsWrongWithAPod(t *testing.T) {
 			require.Equal(t, fault.Config, fault.CodeOf(err))
 		})
 	}
+}
+
+// The error names any other chain binary on the PATH, and the demo's environment has one.
+func TestAPodWithoutItsChainBinary(t *testing.T) {
+	c := site(t)
+	c.Program = "nosuchd"
+	t.Setenv("PATH", t.TempDir())
+	_, err := run(t, c)
+	require.ErrorContains(t, err, "nosuchd is not in this image (searched ")
+	require.NotContains(t, err.Error(), "sesame")
+	require.Equal(t, fault.Config, fault.CodeOf(err))
 }
 
 // The volume and the ConfigMap are as release 4080499 left them: its network has no list of
