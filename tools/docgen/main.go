@@ -26,6 +26,7 @@ var pages = []struct {
 	{"operations.md", "internal/operation", writeOperations},
 	{"steps.md", "the steps' help and package comments", writeSteps},
 	{"api.md", "the CRDs", writeAPI},
+	{"events.md", eventsFile, writeEvents},
 }
 
 func main() {

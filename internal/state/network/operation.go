@@ -48,14 +48,14 @@ func Begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
 	op.Phase, op.FinishedAt = v1alpha1.OperationRunning, nil
 	n.Status.LastOperation = &op
 	n.Status.ObservedGeneration = n.Generation
-	condition(n, v1alpha1.ConditionReconciling, true, "Operation", op.Type+" is running")
-	condition(n, v1alpha1.ConditionStalled, false, "Operation", op.Type+" is running")
+	condition(n, v1alpha1.ConditionReconciling, true, v1alpha1.ReasonOperation, op.Type+" is running")
+	condition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonOperation, op.Type+" is running")
 }
 
 // ReasonRunDied is the code that starts the message of an operation whose run reported no result.
 // It is not a field of its own: an older CRD would prune the field, and an older binary would
 // leave it in place for the next operation.
-const ReasonRunDied = "RunDied"
+const ReasonRunDied = v1alpha1.ReasonRunDied
 
 // legacyDiedPrefix is what releases without ReasonRunDied stored.
 const legacyDiedPrefix = "the run ended without a word in step "
@@ -156,9 +156,9 @@ func Succeed(n *v1alpha1.ValidatorNetwork, uid, step, message string, now time.T
 	if op := n.Status.LastOperation; op != nil && op.Run.UID == uid {
 		end(op, v1alpha1.OperationSucceeded, step, message, now)
 	}
-	condition(n, v1alpha1.ConditionReconciling, false, "Succeeded", message)
+	condition(n, v1alpha1.ConditionReconciling, false, v1alpha1.ReasonSucceeded, message)
 	if !stallForTransitions(n) {
-		condition(n, v1alpha1.ConditionStalled, false, "Succeeded", message)
+		condition(n, v1alpha1.ConditionStalled, false, v1alpha1.ReasonSucceeded, message)
 	}
 }
 
@@ -167,7 +167,7 @@ func Succeed(n *v1alpha1.ValidatorNetwork, uid, step, message string, now time.T
 func stallForTransitions(n *v1alpha1.ValidatorNetwork) bool {
 	why := stalledTransitions(n)
 	if why != "" {
-		condition(n, v1alpha1.ConditionStalled, true, "TransitionStalled", why)
+		condition(n, v1alpha1.ConditionStalled, true, v1alpha1.ReasonTransitionStalled, why)
 	}
 	return why != ""
 }
@@ -234,7 +234,7 @@ func Entry(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 }
 
 // unknown is the bond state of a validator that no census has told of yet.
-const unknown v1alpha1.BondState = "Unknown"
+const unknown = v1alpha1.BondUnknown
 
 // Ensure returns the roster's entry of an ordinal, made in its place if need be.
 func Ensure(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {

@@ -82,15 +82,15 @@ func judge(n *v1alpha1.ValidatorNetwork, c *census.Census, f Facts) {
 
 // Reasons of the Ready condition, besides census.ReasonHalted and census.ReasonStuck.
 const (
-	ReasonAllSigning        = "AllSigning"
-	ReasonNotAllSigning     = "NotAllSigning"
-	ReasonTransitionPending = "TransitionPending"
+	ReasonAllSigning        = v1alpha1.ReasonAllSigning
+	ReasonNotAllSigning     = v1alpha1.ReasonNotAllSigning
+	ReasonTransitionPending = v1alpha1.ReasonTransitionPending
 	// ReasonTransactionPending: the outcome of a transaction is not known yet.
-	ReasonTransactionPending = "TransactionPending"
+	ReasonTransactionPending = v1alpha1.ReasonTransactionPending
 	// ReasonUnreachable: no census is possible, because no node responds or none is synced.
-	ReasonUnreachable = "ChainUnreachable"
+	ReasonUnreachable = v1alpha1.ReasonChainUnreachable
 	// ReasonUnverified: a run has failed, and the chain has not been checked since.
-	ReasonUnverified = "Unverified"
+	ReasonUnverified = v1alpha1.ReasonUnverified
 )
 
 // Changes reports whether recording a census would change Ready, a counter or a validator's
@@ -219,11 +219,11 @@ func readiness(n *v1alpha1.ValidatorNetwork, f Facts) (ready bool, reason, messa
 func overridden(n *v1alpha1.ValidatorNetwork, f Facts) {
 	w := DesiredFor(n, f)
 	if w.Overridden != nil {
-		condition(n, v1alpha1.ConditionOverridden, true, "ManifestSaysAnother", w.Advice(n))
+		condition(n, v1alpha1.ConditionOverridden, true, v1alpha1.ReasonManifestSaysAnother, w.Advice(n))
 		return
 	}
 	if meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionOverridden) {
-		condition(n, v1alpha1.ConditionOverridden, false, "AsWanted", "no manifest specifies a different count")
+		condition(n, v1alpha1.ConditionOverridden, false, v1alpha1.ReasonAsWanted, "no manifest specifies a different count")
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // ReasonRetrying is the reason of Reconciling between two attempts of a run.
-const ReasonRetrying = "Retrying"
+const ReasonRetrying = v1alpha1.ReasonRetrying
 
 // retryLimits are the retries after a transient failure that the templates and CronJobs allow.
 var retryLimits = map[string]int32{"Workflow": 2, "Job": 3}

@@ -81,7 +81,7 @@ func SetUpgradeUnprepared(n *v1alpha1.ValidatorNetwork, reason, message string) 
 	case reason == "" && !was, was && c.Reason == reason && c.Message == clip(message):
 		return false
 	case reason == "":
-		condition(n, v1alpha1.ConditionUpgradeUnprepared, false, "Prepared", "the chain plans no upgrade that Rollcall cannot carry out")
+		condition(n, v1alpha1.ConditionUpgradeUnprepared, false, v1alpha1.ReasonPrepared, "the chain plans no upgrade that Rollcall cannot carry out")
 	default:
 		condition(n, v1alpha1.ConditionUpgradeUnprepared, true, reason, clip(message))
 	}

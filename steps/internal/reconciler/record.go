@@ -73,7 +73,7 @@ func recordUnreachable(ctx context.Context, s *step.Session, cause error) error 
 	}
 	s.Network = n
 	if changed {
-		s.Event(ctx, network.Warning, network.ReasonUnreachable, line)
+		s.Event(ctx, network.Warning, v1alpha1.EventChainUnreachable, line)
 	}
 	return nil
 }

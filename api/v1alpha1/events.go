@@ -1,0 +1,50 @@
+package v1alpha1
+
+// Events of the type Normal.
+const (
+	EventStarted            = "Started"            // A run has acquired the lock.
+	EventPlanned            = "Planned"            // A run has recorded its plan.
+	EventScaled             = "Scaled"             // A run has started or stopped validators' pods.
+	EventStaked             = "Staked"             // A stake transaction is in a block.
+	EventUnstaked           = "Unstaked"           // An unstake transaction is in a block.
+	EventUnjailed           = "Unjailed"           // An unjail transaction is in a block.
+	EventTransactionSettled = "TransactionSettled" // The outcome of an earlier run's transaction is known.
+	EventVerified           = "Verified"           // The blocks show that the expected validators sign.
+	EventRestarted          = "Restarted"          // A restarted validator signs again.
+	EventUpgradeMoved       = "UpgradeMoved"       // The chain has changed the height of a planned upgrade.
+	EventUpgraded           = "Upgraded"           // The validators sign above the upgrade height.
+	EventKeyReleased        = "KeyReleased"        // A handover has stopped the previous signer.
+	EventHandedOver         = "HandedOver"         // The new signer of a handover signs.
+	EventKeyRotated         = "KeyRotated"         // A validator has a new consensus key.
+	EventSwapSigners        = "SwapSigners"        // A rotation waits until you switch the remote signers.
+	EventResynced           = "Resynced"           // A node has synced with new chain data.
+	EventRecovered          = "Recovered"          // A halted chain produces blocks again.
+	EventRepairing          = "Repairing"          // Reconcile has started a repair.
+	EventAsWanted           = "AsWanted"           // The drift is gone.
+	EventRestored           = "Restored"           // The network was restored from a backup.
+	EventSucceeded          = "Succeeded"          // A run has reached its goal.
+)
+
+// Events of the type Warning.
+const (
+	EventPutBack             = "PutBack"             // A validator was rolled back to its previous revision.
+	EventRolledBack          = "RolledBack"          // A failed scale-up has stopped its new pods.
+	EventBroughtBack         = "BroughtBack"         // The chain halted during a scale-down, and the stopped pods were started again.
+	EventUnscheduled         = "Unscheduled"         // A validator keeps its previous revision, because its new pod could not be scheduled.
+	EventReconnecting        = "Reconnecting"        // A validator without peers is restarted.
+	EventRevisionRestored    = "RevisionRestored"    // A pod got a template that was edited during a transition, and was rolled back.
+	EventTemplateReverted    = "TemplateReverted"    // An upgrade or a recovery has reverted a pending change of the pod template.
+	EventUpgradeUnprepared   = "UpgradeUnprepared"   // The chain plans an upgrade that Rollcall would not carry out, or whose image cannot be pulled.
+	EventHaltHeightAbandoned = "HaltHeightAbandoned" // The halt height is removed, because too little time remains to restart every node.
+	EventRotationAbandoned   = "RotationAbandoned"   // A rotation has ended, and the chain still has the previous key.
+	EventResyncRefused       = "ResyncRefused"       // A resync has failed, and the validator keeps its chain data.
+	EventResyncAbandoned     = "ResyncAbandoned"     // A run ended before its resync stopped the validator.
+	EventPreviousDataKept    = "PreviousDataKept"    // The data that a resync has replaced is still on the volume.
+	EventRecoveryIncomplete  = "RecoveryIncomplete"  // The chain resumed before a recovery had restarted every validator.
+	EventDrifted             = "Drifted"             // Reconcile has found drift.
+	EventOverridden          = "Overridden"          // A manifest specifies a count other than the desired count.
+	EventChainUnreachable    = "ChainUnreachable"    // No node responds or is synced, or the nodes disagree.
+	EventNoController        = "NoController"        // No Argo controller has picked up a repair.
+	EventLockExpired         = "LockExpired"         // Reconcile has fenced a run that stopped renewing the lock.
+	EventForceUnlocked       = "ForceUnlocked"       // A user has broken the lock. The event is on the DeploymentLock.
+)

@@ -1,0 +1,90 @@
+package v1alpha1
+
+// The reasons of the condition Ready.
+const (
+	ReasonAllSigning         = "AllSigning"
+	ReasonNotAllSigning      = "NotAllSigning"
+	ReasonChainHalted        = "ChainHalted"
+	ReasonNodeStuck          = "NodeStuck"
+	ReasonChainUnreachable   = "ChainUnreachable"
+	ReasonTransitionPending  = "TransitionPending"
+	ReasonTransactionPending = "TransactionPending"
+	ReasonUnverified         = "Unverified"
+)
+
+// The reasons of the conditions Reconciling and Stalled.
+const (
+	ReasonOperation         = "Operation" // a run is in progress
+	ReasonRetrying          = "Retrying"
+	ReasonSucceeded         = "Succeeded"
+	ReasonTransitionStalled = "TransitionStalled"
+)
+
+// The reasons of Reconciling, Stalled and the event after a failed run, one for each exit code.
+const (
+	ReasonUnexpected        = "Unexpected"
+	ReasonBadConfiguration  = "BadConfiguration"
+	ReasonLockBusy          = "LockBusy"
+	ReasonLockLost          = "LockLost"
+	ReasonRefused           = "Refused"
+	ReasonTimedOut          = "TimedOut"
+	ReasonChainRefused      = "ChainRefused"
+	ReasonSignatureRequired = "SignatureRequired"
+	ReasonTransient         = "Transient"
+)
+
+// The reasons of the condition Drifted, besides ReasonChainHalted, ReasonTransitionPending and
+// ReasonTransactionPending.
+const (
+	// ReasonAsWanted is the reason of Drifted, Overridden and Stalled when their cause is gone.
+	ReasonAsWanted = "AsWanted"
+
+	ReasonWishChanged           = "WishChanged"
+	ReasonReplicasChanged       = "ReplicasChanged"
+	ReasonOutOfBounds           = "OutOfBounds"
+	ReasonNotStaked             = "NotStaked"
+	ReasonStakedButGone         = "StakedButGone"
+	ReasonJailed                = "Jailed"
+	ReasonTombstoned            = "Tombstoned"
+	ReasonOutsideActiveSet      = "OutsideActiveSet"
+	ReasonSilent                = "Silent"
+	ReasonDiverged              = "Diverged"
+	ReasonPodMissing            = "PodMissing"
+	ReasonPodStuck              = "PodStuck"
+	ReasonNodeLost              = "NodeLost"
+	ReasonForeignValidator      = "ForeignValidator"
+	ReasonStateLost             = "StateLost"
+	ReasonRunDied               = "RunDied"
+	ReasonTemplateWaits         = "TemplateWaits"
+	ReasonMixedRevisions        = "MixedRevisions"
+	ReasonStrategyOverridden    = "StrategyOverridden"
+	ReasonOrderChanged          = "OrderChanged"
+	ReasonOrderContradictsChain = "OrderContradictsChain"
+	ReasonUpgradePending        = "UpgradePending"
+	ReasonUpgradeIncomplete     = "UpgradeIncomplete"
+	ReasonHaltHeightPending     = "HaltHeightPending"
+)
+
+// ReasonManifestSaysAnother is the reason of Overridden=True.
+const ReasonManifestSaysAnother = "ManifestSaysAnother"
+
+// The reasons of the condition UpgradeUnprepared.
+const (
+	ReasonPrepared          = "Prepared"
+	ReasonNoEntry           = "NoEntry"
+	ReasonNothingToDeploy   = "NothingToDeploy"
+	ReasonPreflightFailed   = "PreflightFailed"
+	ReasonHaltHeightRefused = "HaltHeightRefused"
+)
+
+// The values of BondState.
+const (
+	BondUnstaked   BondState = "Unstaked"
+	BondWaiting    BondState = "Waiting"
+	BondBonded     BondState = "Bonded"
+	BondUnstaking  BondState = "Unstaking"
+	BondJailed     BondState = "Jailed"
+	BondTombstoned BondState = "Tombstoned"
+	BondUnknown    BondState = "Unknown"
+	BondElsewhere  BondState = "Elsewhere"
+)
