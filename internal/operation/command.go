@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -23,6 +24,19 @@ type Command struct {
 	// PlanInCluster is true if a dry run is always submitted to the cluster, because its plan
 	// needs Secrets that the user may not have permission to read.
 	PlanInCluster bool
+	// Confirm is nil if the command asks for no confirmation.
+	Confirm *Confirmation
+}
+
+// Confirmation is the question that a command asks before it submits a run. --yes answers it.
+type Confirmation struct {
+	// Consequence states what the run does that cannot be undone. TARGET stands for the named
+	// validators, or for the network.
+	Consequence string
+	// Always is true if a script must confirm too. Otherwise the command asks only on a terminal.
+	Always bool
+	// Unless is a Boolean parameter that avoids the consequence; optional.
+	Unless string
 }
 
 // RetrySource specifies which part of a failed run's record has the arguments that continue it.
@@ -61,7 +75,7 @@ func (o Operation) Flags(p Parameter) []string {
 }
 
 // CommandLine returns the arguments of kubectl rollcall that submit the operation with the given
-// values. Values are not quoted.
+// values. Values are quoted for a shell where necessary.
 func (o Operation) CommandLine(values Values) string {
 	words := []string{o.Command.Name}
 	if argument := values[o.Command.Argument]; argument != "" {
@@ -78,5 +92,18 @@ func (o Operation) CommandLine(values Values) string {
 			words = append(words, "--"+p.Flag(), value)
 		}
 	}
-	return strings.Join(words, " ")
+	return ShellJoin(words...)
+}
+
+var plainWord = regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]+$`)
+
+// ShellJoin joins words so that a POSIX shell reads the same words, and expands nothing.
+func ShellJoin(words ...string) string {
+	quoted := slices.Clone(words)
+	for i, word := range words {
+		if !plainWord.MatchString(word) {
+			quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		}
+	}
+	return strings.Join(quoted, " ")
 }

@@ -17,6 +17,7 @@ No block or signing state is rolled back. A running chain is refused.`,
 	},
 	Command: Command{
 		Name: Recover, PlanInCluster: true,
+		Confirm: &Confirmation{Consequence: "This restarts all validators of TARGET together."},
 		Example: `  kubectl rollcall recover --dry-run
   kubectl rollcall recover --image registry.example.com/chain:v2.0.1`,
 	},

@@ -14,7 +14,7 @@ is unjailed if spec.safety.unjail is set.`,
 	Steps:    slices.Concat(begin, []Step{{Name: "resync", Summary: "replace the chain data and verify that the validator signs again"}}, end),
 	Own: []Parameter{
 		oneValidator,
-		{Name: "snapshot", Description: "The URL of a tar archive, optionally compressed with lz4, zstd or gzip; if unset, the node uses state sync."},
+		{Name: ParamSnapshot, Description: "The URL of a tar archive, optionally compressed with lz4, zstd or gzip; if unset, the node uses state sync."},
 		{Name: "sha256", Description: "Expected SHA-256 of the archive."},
 		{Name: "from", Description: "On a halted chain: the validator whose chain data is copied."},
 		{Name: "deleteFirst", Kind: Boolean, Default: "false", Description: "If the volume cannot hold both, delete the previous data of a signing validator before the new data works."},
@@ -25,7 +25,12 @@ is unjailed if spec.safety.unjail is set.`,
 	},
 	Command: Command{
 		Name: Resync, Argument: ParamNames, Args: "NAME", PlanInCluster: true,
-		Notes: "The command asks before it deletes data, unless --yes or --keep-old is set.",
+		Confirm: &Confirmation{
+			Always: true, Unless: ParamKeepOld,
+			Consequence: `This deletes the chain data of TARGET, and any data that --keep-old has set aside before.
+The signing state is kept. The deletion waits until the new data works, unless the volume cannot
+hold both, and the validator does not sign or --delete-first is set.`,
+		},
 		Example: `  kubectl rollcall resync validator-2 --reason "corrupt database"
   kubectl rollcall resync validator-2 --snapshot https://snapshots.example.com/chain.tar.lz4 --yes
   kubectl rollcall resync validator-2 --from validator-0 --keep-old`,

@@ -26,6 +26,7 @@ const (
 	ParamSide         = "side"
 	ParamFloor        = "floor"
 	ParamHaltHeight   = "haltHeight"
+	ParamSnapshot     = "snapshot"
 	ParamKeepOld      = "keepOld"
 	ParamYes          = "yes"
 	ParamNetwork      = "network"
@@ -112,6 +113,8 @@ func as(name Name, steps []Step) []Step {
 	return steps
 }
 
+var confirmUnstaking = &Confirmation{Consequence: "This unstakes TARGET. The stake stays locked for the chain's unbonding period."}
+
 var scale = Command{
 	Name: "scale", Argument: ParamValidators, Args: "N",
 	Short: "Scale the validator set to N validators",
@@ -154,7 +157,7 @@ lowered accordingly.`,
 		Steps: slices.Concat(begin, as(ScaleDown, leave), end),
 		Own:   []Parameter{leaving, abandonDelegations, signedTx},
 		Command: Command{
-			Name: Remove, Argument: ParamNames, Args: "NAME...",
+			Name: Remove, Argument: ParamNames, Args: "NAME...", Confirm: confirmUnstaking,
 			Example: `  kubectl rollcall remove bob && helm uninstall bob
   kubectl rollcall remove validator-2 --reason "failing disk"`,
 		},
@@ -169,7 +172,7 @@ validators, so the validator set never shrinks.`,
 		Steps: slices.Concat(begin, as(ScaleUp, join), as(ScaleDown, leave), end),
 		Own:   []Parameter{leaving, abandonDelegations, signedTx},
 		Command: Command{
-			Name: Replace, Argument: ParamNames, Args: "NAME...",
+			Name: Replace, Argument: ParamNames, Args: "NAME...", Confirm: confirmUnstaking,
 			Example: `  kubectl rollcall replace carol && helm uninstall carol`,
 		},
 		Retry:  RetryUnstaked,

@@ -75,8 +75,8 @@ const (
 	startNotice = 10 * time.Second
 )
 
-// awaitStart waits until a controller has picked up a Workflow.
-func (c *Workflows) awaitStart(ctx context.Context, run Run, watch Watch) error {
+// AwaitStart waits until a controller has picked up a Workflow.
+func (c *Workflows) AwaitStart(ctx context.Context, run Run, watch Watch) error {
 	if watch.StartTimeout == 0 {
 		return nil
 	}

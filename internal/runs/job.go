@@ -98,8 +98,8 @@ func set(c *corev1.Container, parameters map[string]string) {
 	}
 }
 
-// Follow implements Runner. A Job whose pod is rejected is deleted.
-func (j Jobs) Follow(ctx context.Context, run Run, _ Watch) (o Outcome, err error) {
+// Follow implements Runner.
+func (j Jobs) Follow(ctx context.Context, run Run, watch Watch) (o Outcome, err error) {
 	var last error
 	err = retry.Do(ctx, retry.NewConstant(followPause), func(ctx context.Context) error {
 		got, err := j.Kube.BatchV1().Jobs(j.Namespace).Get(ctx, run.Name, metav1.GetOptions{})
@@ -120,9 +120,7 @@ func (j Jobs) Follow(ctx context.Context, run Run, _ Watch) (o Outcome, err erro
 			return nil
 		}
 		if why := j.refused(ctx, got); why != "" {
-			j.Delete(ctx, run)
-			return fault.New(fault.Config, "%s cannot create its pod; it was deleted and nothing was changed", run).Because("%s", why).
-				Hint("if the namespace has a CPU or memory quota, add a LimitRange with defaults; see docs/guides/cluster-requirements.md#quotas-and-limit-ranges")
+			return j.rejected(ctx, run, watch, why)
 		}
 		return retry.RetryableError(fmt.Errorf("%s has not ended", run))
 	})
@@ -135,6 +133,17 @@ func (j Jobs) Follow(ctx context.Context, run Run, _ Watch) (o Outcome, err erro
 		}
 	}
 	return o, err
+}
+
+// rejected returns the error for a Job whose pod is not admitted.
+func (j Jobs) rejected(ctx context.Context, run Run, watch Watch, why string) error {
+	consequence := fmt.Sprintf("it may still start unless you run kubectl -n %s delete %s", j.Namespace, run.Ref())
+	if watch.Withdraw {
+		j.Delete(ctx, run)
+		consequence = "it was deleted and nothing was changed"
+	}
+	return fault.New(fault.Config, "%s cannot create its pod; %s", run, consequence).Because("%s", why).
+		Hint("if the namespace has a CPU or memory quota, add a LimitRange with defaults; see docs/guides/cluster-requirements.md#quotas-and-limit-ranges")
 }
 
 // podSucceeded reports whether all containers of one of a Job's pods have exited with 0. The Job's

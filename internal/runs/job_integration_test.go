@@ -113,6 +113,8 @@ func TestJobs(t *testing.T) {
 		submitted, err := jobs.Submit(t.Context(), r)
 		require.NoError(t, err)
 		_, err = jobs.Follow(t.Context(), submitted, runs.Watch{})
+		require.ErrorContains(t, err, "it may still start unless")
+		_, err = jobs.Follow(t.Context(), submitted, runs.Watch{Withdraw: true})
 		require.ErrorContains(t, err, "quota: none")
 		require.ErrorContains(t, err, "it was deleted and nothing was changed")
 		require.Equal(t, fault.Config, fault.CodeOf(err))

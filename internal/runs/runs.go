@@ -55,6 +55,9 @@ type Run struct {
 // String returns the kind and the name, such as "job roll-x7k2p".
 func (r Run) String() string { return r.Kind + " " + r.Name }
 
+// Ref returns the run in kubectl's notation, such as "job/roll-x7k2p", which Find accepts.
+func (r Run) Ref() string { return r.Kind + "/" + r.Name }
+
 // Pods returns the label selector of the run's pods.
 func (r Run) Pods() string {
 	if r.Kind == jobKind {
@@ -89,7 +92,8 @@ type Watch struct {
 	// StartTimeout bounds the wait for a controller to pick up a Workflow. After it, Follow returns
 	// a NoControllerError.
 	StartTimeout time.Duration
-	// Withdraw deletes the Workflow after StartTimeout, so that it cannot start much later.
+	// Withdraw deletes a Workflow after StartTimeout, and a Job whose pod is rejected, so that the
+	// run cannot start much later.
 	Withdraw bool
 }
 

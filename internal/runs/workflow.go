@@ -147,7 +147,7 @@ func (r Request) workflow(name, entrypoint string) *wfv1.Workflow {
 
 // Follow implements Runner.
 func (c *Workflows) Follow(ctx context.Context, run Run, watch Watch) (Outcome, error) {
-	if err := c.awaitStart(ctx, run, watch); err != nil {
+	if err := c.AwaitStart(ctx, run, watch); err != nil {
 		return Outcome{}, err
 	}
 	notify := watch.notifier()

@@ -129,7 +129,7 @@ func left(t *testing.T, d *demo) string {
 	before := d.chain().heightNow(t)
 	out, code := d.command(t, "timeout", append([]string{"--signal=INT", "--preserve-status", "8", "kubectl"}, pluginArgs("scale", "6")...)...)
 	require.Equal(t, 130, code, out)
-	require.Regexp(t, `stopped following workflow \S+, which continues\s+next: +argo get`, out)
+	require.Regexp(t, `stopped following workflow \S+, which continues\s+next: +kubectl rollcall follow workflow/`, out)
 	eventually(t, runLimit, "the run's end", func(ctx context.Context) (bool, string) {
 		n, err := d.networkNamed(ctx, networkName)
 		if err != nil {

@@ -18,7 +18,8 @@ const (
 // await waits until a run has ended. early is true if the ValidatorNetwork's status has shown its
 // success, which the kubelet and the controller report several seconds later. A failure always
 // waits for the controller, which alone knows whether it retries the run.
-func (t *target) await(ctx context.Context, by runs.Runner, run runs.Run, logs *follower, dryRun bool) (end runs.Outcome, early bool, err error) {
+func (t *target) await(ctx context.Context, by runs.Runner, watch runs.Watch, logs *follower, dryRun bool) (end runs.Outcome, early bool, err error) {
+	run := t.run
 	following, stop := context.WithCancel(ctx)
 	defer stop()
 	var status sync.WaitGroup
@@ -28,7 +29,7 @@ func (t *target) await(ctx context.Context, by runs.Runner, run runs.Run, logs *
 			stop()
 		})
 	}
-	end, err = by.Follow(following, run, runs.Watch{StartTimeout: startTimeout, Withdraw: true, Waiting: logs.waiting})
+	end, err = by.Follow(following, run, watch)
 	stop()
 	if status.Wait(); early {
 		return runs.Outcome{Succeeded: true, UID: run.UID}, true, nil

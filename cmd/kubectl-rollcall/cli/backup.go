@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -56,6 +57,7 @@ func (o *options) restore() *cobra.Command {
 	var yes, dryRun bool
 	var identity string
 	var wait time.Duration
+	var output *output
 	cmd := &cobra.Command{
 		Use:   "restore FROM",
 		Short: "Restore the network's state from a backup, after showing the differences",
@@ -77,7 +79,8 @@ func (o *options) restore() *cobra.Command {
 			}
 			d.Common.DryRun = dryRun
 			c := restorestate.Config{Common: d.Common, From: p, IdentityFile: identity, LockWait: wait}
-			res, err := restorestate.Restore(cmd.Context(), d, c, cmd.OutOrStdout(), func() (bool, error) {
+			var differences strings.Builder
+			res, err := restorestate.Restore(cmd.Context(), d, c, io.MultiWriter(&differences, output.progress(cmd)), func() (bool, error) {
 				if yes {
 					return true, nil
 				}
@@ -86,13 +89,25 @@ func (o *options) restore() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), res.Message)
-			return err
+			return output.print(cmd.OutOrStdout(), restoreResult{Differences: differences.String(), Message: res.Message})
 		},
 	}
+	output = addOutputFlag(cmd)
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences and change nothing")
 	cmd.Flags().StringVar(&identity, "identity", "", "age identity file; restores missing keys from the backup")
 	cmd.Flags().DurationVar(&wait, "lock-wait", 0, "how long to wait while another run holds the lock")
 	return cmd
+}
+
+// restoreResult is the output of restore.
+type restoreResult struct {
+	// Differences is the text that the command shows before it asks.
+	Differences string `json:"differences"`
+	Message     string `json:"message"`
+}
+
+func (r restoreResult) writeText(w io.Writer) error {
+	_, err := fmt.Fprintln(w, r.Message)
+	return err
 }

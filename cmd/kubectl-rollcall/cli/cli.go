@@ -16,6 +16,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/version"
 )
@@ -42,8 +43,13 @@ func Command() *cobra.Command {
 
 	operations := append(o.operationCommands(), o.reinstate())
 	o.completeValidatorArgs(operations)
-	addGroup(root, "inspect", "Inspect a network:", o.status(), o.history(), o.plan(), o.verify(), o.board())
+	addGroup(root, "inspect", "Inspect a network:", o.status(), o.history(), o.followCommand(), o.plan(), o.verify(), o.board())
 	addGroup(root, "operate", "Change a network:", append(operations, o.tx())...)
+	for _, cmd := range operations {
+		if slices.Contains([]string{operation.Recover, operation.Resync, operation.Unjail}, cmd.Name()) {
+			cmd.GroupID = "recover"
+		}
+	}
 	addGroup(root, "recover", "Troubleshoot and recover:", o.doctor(), o.lock(), o.forceUnlock(), o.backup(), o.restore())
 	addGroup(root, "create", "Create or adopt a network:", o.adopt(), o.create(), o.rbac(), o.profile())
 	addGroup(root, "other", "Other commands:", versionCommand())

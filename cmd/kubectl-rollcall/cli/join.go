@@ -77,6 +77,8 @@ belong to the chain, and that the nodes agree.`,
 	f.StringVar(&m.Join.Snapshot, "snapshot", "", "URL of a tar archive of a node's data directory (plain, lz4, zstd or gzip), for chains without state sync")
 	f.StringVar(&m.Join.SnapshotSHA256, "snapshot-sha256", "", "expected SHA-256 of that archive, in hex")
 	f.StringVar(&m.Join.Stake, "stake", "", "amount that each validator stakes, with its denomination; defaults to one unit of voting power")
+	alias(f, "snapshot-sha256", "sha256")
+	alias(f, "join", "chain-id")
 	return cmd
 }
 

@@ -44,6 +44,7 @@ func (o *options) lock() *cobra.Command {
 		},
 	}
 	cmd.Flags().DurationVar(&wait, "wait", 0, "how long to wait for the lock to become free; the exit code is 3 if it is still held")
+	alias(cmd.Flags(), "wait", "lock-wait")
 	output = addOutputFlag(cmd)
 	return cmd
 }

@@ -12,7 +12,7 @@ import (
 
 // followNote ends the help of every command that submits a run.
 const followNote = `The command submits an Argo Workflow, or a Job if the cluster has no Argo, and follows it.
-Ctrl-C stops following the run; the run continues.`
+After Ctrl-C or with --wait=false the run continues; kubectl rollcall follow returns to it.`
 
 // operationCommands returns the commands of the table of operations.
 func (o *options) operationCommands() (commands []*cobra.Command) {
@@ -36,29 +36,41 @@ func (o *options) operationCommand(operations []operation.Operation) *cobra.Comm
 		Args:    positionalArgs(op),
 	}
 	flags := addRunFlags(cmd, op)
+	addYesFlag(cmd, op)
+	addOtherSpellings(cmd, op)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		args, err := placeImage(cmd, op, args)
+		if err != nil {
+			return err
+		}
 		t, err := o.targetOf(cmd, op, args)
 		if err != nil {
 			return err
 		}
 		values := flags.values()
-		if t.parameter != "" {
-			values[t.parameter] = t.value
-		}
-		if op.Accepts(operation.ParamYes) {
-			if err := confirmResync(cmd, t.value, values); err != nil {
-				return err
-			}
-		}
-		if !isDryRun(values) || op.Command.PlanInCluster {
-			return t.submit(cmd, flags.runner, values)
-		}
-		if err := step.Assign(&t.planned, values); err != nil {
-			return err
-		}
-		return t.plan(cmd, flags.runner, values)
+		return flags.report(cmd, t, func() error { return t.operate(cmd, op, flags.runner, values) })
 	}
 	return cmd
+}
+
+// operate checks the values, and then submits the operation or prints its plan.
+func (t *target) operate(cmd *cobra.Command, op operation.Operation, flags runner, values operation.Values) error {
+	if t.parameter != "" {
+		values[t.parameter] = t.value
+	}
+	if err := step.Assign(&t.planned, values); err != nil {
+		return err
+	}
+	if _, err := t.planned.Request(); err != nil { // the source of new chain data
+		return err
+	}
+	if err := t.confirm(cmd, op, values); err != nil {
+		return err
+	}
+	if !isDryRun(values) || op.Command.PlanInCluster {
+		return t.submit(cmd, flags, values)
+	}
+	return t.plan(cmd, flags, values)
 }
 
 func longHelp(operations []operation.Operation) string {
@@ -72,6 +84,9 @@ func longHelp(operations []operation.Operation) string {
 	}
 	if notes := operations[0].Command.Notes; notes != "" {
 		paragraphs = append(paragraphs, notes)
+	}
+	if c := operations[0].Command.Confirm; c != nil {
+		paragraphs = append(paragraphs, confirmNote(c))
 	}
 	return strings.Join(append(paragraphs, followNote), "\n\n")
 }

@@ -56,6 +56,14 @@ func (o *output) Set(format string) error {
 // structured reports whether standard output is reserved for one JSON or YAML document.
 func (o *output) structured() bool { return o.format == formatJSON || o.format == formatYAML }
 
+// progress returns where a command writes text other than its result.
+func (o *output) progress(cmd *cobra.Command) io.Writer {
+	if o.structured() {
+		return cmd.ErrOrStderr()
+	}
+	return cmd.OutOrStdout()
+}
+
 // print writes a result in the selected format.
 func (o *output) print(w io.Writer, r result) error {
 	if o.structured() {

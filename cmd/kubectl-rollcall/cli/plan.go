@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
@@ -38,21 +37,7 @@ for that, a dry run in the cluster computes the same plan, which takes a few sec
 		if err != nil {
 			return err
 		}
-		out := cmd.OutOrStdout()
-		if output.structured() {
-			cmd.SetOut(cmd.ErrOrStderr()) // for the progress
-		}
-		if err := t.plan(cmd, flags, operation.Values{}); err != nil || !output.structured() {
-			return err
-		}
-		if t.results.Plan == "" {
-			return missingResult("plan")
-		}
-		var result planResult
-		if err := json.Unmarshal([]byte(t.results.Plan), &result); err != nil {
-			return fmt.Errorf("cannot decode the plan: %w", err)
-		}
-		return output.print(out, result)
+		return output.report(cmd, t, true, func() error { return t.plan(cmd, flags, operation.Values{}) })
 	}
 	return cmd
 }

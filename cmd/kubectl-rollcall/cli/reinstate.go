@@ -44,10 +44,12 @@ that they sign. The command can be repeated.
 			}
 			s.Common.Operation = operation.ScaleUp
 			r := reinstatement{target: target{session: s, network: n, parameter: operation.ParamValidators}, names: names}
-			if isDryRun(f.values()) {
-				return r.preview(cmd)
-			}
-			return r.run(cmd, f)
+			return f.report(cmd, &r.target, func() error {
+				if isDryRun(f.values()) {
+					return r.preview(cmd, f.output.structured())
+				}
+				return r.run(cmd, f)
+			})
 		},
 	}
 	f = addRunFlags(cmd, operation.Of(operation.ScaleUp))
@@ -77,7 +79,7 @@ func (r *reinstatement) decide(ctx context.Context, n *v1alpha1.ValidatorNetwork
 
 // preview shows the plan that the edit would lead to, and returns its refusal. A dry run in the
 // cluster could not see the edit, so the plan needs the user's own access to the nodes.
-func (r *reinstatement) preview(cmd *cobra.Command) error {
+func (r *reinstatement) preview(cmd *cobra.Command, needsPlan bool) error {
 	ctx := cmd.Context()
 	n, err := r.session.Store.Get(ctx)
 	if err != nil {
@@ -89,12 +91,18 @@ func (r *reinstatement) preview(cmd *cobra.Command) error {
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s; spec.retired becomes [%s]\n", r.what, strings.Join(request.Retired, ", "))
 	if missing := r.whyNotLocal(ctx); missing != "" {
+		if needsPlan {
+			return fault.New(fault.Config, "cannot compute the plan").Because("%s", missing).Hint("omit --output to see only the change of the spec")
+		}
 		fmt.Fprintf(cmd.ErrOrStderr(), "the plan is not checked against the chain in advance: %s\n", missing)
 		return nil
 	}
 	dry := *r.session // planLocally turns its session into that of a dry run
 	dry.Preview = request.Apply
-	return (&target{session: &dry, network: n}).planLocally(ctx, cmd.OutOrStdout())
+	local := target{session: &dry, network: n}
+	err = local.planLocally(ctx, cmd.OutOrStdout())
+	r.results = local.results
+	return err
 }
 
 func (r *reinstatement) run(cmd *cobra.Command, f *runFlags) error {
@@ -106,7 +114,7 @@ func (r *reinstatement) run(cmd *cobra.Command, f *runFlags) error {
 	if err := r.awaitFreeLock(ctx, lockWait); err != nil {
 		return err
 	}
-	if err := r.preview(cmd); err != nil {
+	if err := r.preview(cmd, false); err != nil {
 		return err
 	}
 	err = r.session.Store.Request(ctx, func(n *v1alpha1.ValidatorNetwork) (network.Request, error) { return r.decide(ctx, n) })

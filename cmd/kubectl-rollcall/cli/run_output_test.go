@@ -2,16 +2,21 @@ package cli
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
+	"path"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -26,6 +31,35 @@ type finishedJob struct {
 	log  bytes.Buffer
 	err  error
 	lock string // the DeploymentLock, held by the Workflow roll-x; empty for none
+
+	created atomic.Pointer[batchv1.Job] // what the plugin has submitted last
+}
+
+// variables returns those of the submitted Job, as NAME=VALUE without the common prefix.
+func (j *finishedJob) variables() (all []string) {
+	if job := j.created.Load(); job != nil {
+		for _, v := range job.Spec.Template.Spec.Containers[0].Env {
+			all = append(all, strings.TrimPrefix(v.Name, "ROLLCALL_")+"="+v.Value)
+		}
+	}
+	return all
+}
+
+// serveJob stores a Job that is created, and returns the stored Job with a condition.
+func (j *finishedJob) serveJob(w http.ResponseWriter, r *http.Request, condition string) {
+	job := j.created.Load().DeepCopy()
+	if r.Method == http.MethodPost {
+		body, _ := io.ReadAll(r.Body)
+		job = &batchv1.Job{}
+		if _, _, err := scheme.Codecs.UniversalDeserializer().Decode(body, nil, job); err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		j.created.Store(job.DeepCopy())
+	}
+	job.APIVersion, job.Kind, job.UID = "batch/v1", "Job", "1"
+	job.Status.Conditions = []batchv1.JobCondition{{Type: batchv1.JobConditionType(condition), Status: corev1.ConditionTrue}}
+	_ = json.NewEncoder(w).Encode(job)
 }
 
 func (j *finishedJob) step(name string) *slog.Logger {
@@ -43,7 +77,7 @@ func (j *finishedJob) fail(name string, err error) {
 func (j *finishedJob) cluster(t *testing.T) string {
 	t.Helper()
 	n := recorded()
-	n.Spec.Chain.Adapter, n.Spec.Chain.RPC, n.Spec.Safety.MaxValidators = "cosmos", hangUp(t), 16
+	n.Spec.Chain.Adapter, n.Spec.Chain.RPC, n.Spec.Safety.MaxValidators = "cosmos", hangUp(t)+"/{ordinal}", 16
 	condition, ended := "Complete", &corev1.ContainerStateTerminated{}
 	if j.err != nil {
 		message, _, err := termination.Failure("run", j.err).Encode()
@@ -68,9 +102,10 @@ func (j *finishedJob) cluster(t *testing.T) string {
 		w.Header().Set("Content-Type", "application/json")
 		switch {
 		case strings.Contains(r.URL.Path, "/cronjobs/"):
-			_, _ = io.WriteString(w, `{"apiVersion":"batch/v1","kind":"CronJob"}`)
+			fmt.Fprintf(w, `{"apiVersion":"batch/v1","kind":"CronJob","spec":{"jobTemplate":{"spec":{"template":{"spec":{"containers":[
+				{"name":"run","env":[{"name":"ROLLCALL_OPERATION","value":%q}]}]}}}}}}`, path.Base(r.URL.Path))
 		case strings.Contains(r.URL.Path, "/jobs"):
-			fmt.Fprintf(w, `{"apiVersion":"batch/v1","kind":"Job","metadata":{"uid":"1"},"status":{"conditions":[{"type":%q,"status":"True"}]}}`, condition)
+			j.serveJob(w, r, condition)
 		default:
 			respond(w, r, responses)
 		}

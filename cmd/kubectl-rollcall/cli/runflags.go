@@ -17,6 +17,7 @@ import (
 type runner struct {
 	instance string
 	job      bool
+	wait     bool // a dry run is always followed
 }
 
 const instanceFlag = "instanceid" // the name in Argo's CLI
@@ -39,12 +40,15 @@ type runFlags struct {
 	runner    runner
 	operation operation.Operation
 	set       *pflag.FlagSet
+	output    *output
 }
 
 // addRunFlags adds the flags of an operation's parameters.
 func addRunFlags(cmd *cobra.Command, op operation.Operation) *runFlags {
-	f := &runFlags{operation: op, set: cmd.Flags()}
+	f := &runFlags{operation: op, set: cmd.Flags(), output: addOutputFlag(cmd)}
 	f.runner.flag(cmd)
+	f.set.BoolVar(&f.runner.wait, "wait", true, "follow the run until it ends; with --wait=false, exit code 0 means only that the run was submitted")
+	f.set.Lookup("output").Usage += "; prints the plan of a dry run, and otherwise the run's kind and name"
 	for _, p := range op.Parameters() {
 		switch {
 		case op.Flags(p) == nil:

@@ -24,6 +24,11 @@ type picture struct {
 	Network *v1alpha1.ValidatorNetwork `json:"network"`
 	// Lock is nil when it can't be read.
 	Lock *lock.Info `json:"lock,omitempty"`
+	// Live is nil if the nodes could not be queried. NotLive then has the reason.
+	Live    *liveStatus `json:"live,omitempty"`
+	NotLive string      `json:"notLive,omitempty"`
+	// Diagnosis is set while the chain is halted, or its nodes are down.
+	Diagnosis *haltCause `json:"diagnosis,omitempty"`
 
 	// census has the live facts; nil when none could be taken, for the reason in unread.
 	census *census.Census
@@ -41,11 +46,12 @@ func (o *options) status() *cobra.Command {
 		Short: "Show which validators are signing, and the state of the network",
 		Long: `Queries the nodes for the validators that are signing now, and shows which Kubernetes node
 or zone the chain cannot lose. The lock, the last operation, drift, transitions and upgrades
-come from the ValidatorNetwork's status. The json and yaml formats contain the stored
-ValidatorNetwork and the lock, without live values.`,
+come from the ValidatorNetwork's status. The json and yaml formats have the stored
+ValidatorNetwork in network, the lock in lock, and the nodes' answers in live. If the nodes
+cannot be queried, live is absent and notLive has the reason. A halted chain adds diagnosis.`,
 		Example: `  kubectl rollcall status
   kubectl rollcall status -w           # until Ctrl-C
-  kubectl rollcall status -o json`,
+  kubectl rollcall status -o json | jq -r '.live.validators[] | select(.signing | not) | .name'`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := o.find(cmd, "")
@@ -65,11 +71,12 @@ ValidatorNetwork and the lock, without live values.`,
 						p.Lock, standing = &info, &lock.Standing{Info: info, Alive: info.Held}
 					}
 				}
-				if output.structured() {
-					return output.print(cmd.OutOrStdout(), p)
-				}
 				p.census, p.unread = live.Census(ctx, d, n)
-				if p.diagnosis = live.Diagnose(ctx, d, n, p.census, p.unread); p.unread == nil {
+				p.diagnosis = live.Diagnose(ctx, d, n, p.census, p.unread)
+				if output.structured() {
+					return output.print(cmd.OutOrStdout(), p.withLiveValues())
+				}
+				if p.unread == nil {
 					writeHeadline(cmd.OutOrStdout(), p.headline(standing))
 					return output.print(cmd.OutOrStdout(), p)
 				}

@@ -16,12 +16,10 @@ import (
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
-	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // shown is the network as a reconciliation would record it now; without a census, as it is stored.
@@ -54,7 +52,7 @@ func (p picture) writeText(w io.Writer) error {
 	t := newTable(w)
 	row := func(label, text string) { fmt.Fprintf(t, "  %s\t%s\n", label, text) }
 	if p.unread != nil {
-		row("Not live", paint(w, yellow, fault.Clip(step.Line(step.AdaptHints(step.Plugin, p.unread)), 300)))
+		row("Not live", paint(w, yellow, p.whyNotLive()))
 	}
 	p.validatorRows(w, n, row)
 	p.diagnosisRows(w, row)

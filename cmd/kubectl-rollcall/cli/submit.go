@@ -15,27 +15,46 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/runs"
 )
 
-// submit submits the operation, follows the run, and returns its error.
+// submit submits the operation. Unless the user does not wait, it follows the run and returns its error.
 func (t *target) submit(cmd *cobra.Command, flags runner, values operation.Values) error {
-	ctx, out := cmd.Context(), cmd.OutOrStdout()
-	by, run, err := t.start(ctx, flags.job, t.request(cmd, flags, values))
+	by, run, err := t.start(cmd.Context(), flags.job, t.request(cmd, flags, values))
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%s: %s\n", run, t.what)
+	t.run = run
+	fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", run, t.what)
+	watch := runs.Watch{StartTimeout: startTimeout, Withdraw: true}
+	if flags.wait || isDryRun(values) {
+		return t.attend(cmd, by, watch, isDryRun(values))
+	}
+	// Without a controller, the Workflow would start whenever one appears.
+	if workflows, ok := by.(*runs.Workflows); ok {
+		watch.Waiting = func(reason string) { fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", reason) }
+		if err := workflows.AwaitStart(cmd.Context(), run, watch); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintln(cmd.OutOrStdout(), "submitted; for its progress and result, run:", followLine(cmd, run))
+	return nil
+}
+
+// attend prints the progress of the target's run until it ends, and returns its error.
+func (t *target) attend(cmd *cobra.Command, by runs.Runner, watch runs.Watch, dryRun bool) error {
+	ctx, out, run := cmd.Context(), cmd.OutOrStdout(), t.run
 	logs := follow(ctx, t.session, run.Pods(), out, cmd.ErrOrStderr())
-	end, early, err := t.await(ctx, by, run, logs, isDryRun(values))
+	watch.Waiting = logs.waiting
+	end, early, err := t.await(ctx, by, watch, logs, dryRun)
 	if early {
 		logs.awaitRelease()
 	}
 	t.results = logs.stop(err == nil && !early)
 	if ctx.Err() != nil && !early {
-		return fault.New(fault.Transient, "stopped following %s, which continues", run).Hint("%s", run.Inspect())
+		return fault.New(fault.Transient, "stopped following %s, which continues", run).Hint("%s", followLine(cmd, run))
 	}
 	if err != nil {
 		return err
 	}
-	if !early && !isDryRun(values) {
+	if !early && !dryRun {
 		n, err := t.session.Store.Get(ctx)
 		if err != nil {
 			return fmt.Errorf("cannot read the result of %s: %w", run, err)

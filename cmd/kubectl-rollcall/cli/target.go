@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/runs"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/plan"
@@ -24,6 +25,7 @@ type target struct {
 	parameter, value string
 	planned          plan.Config // the configuration of a plan that is made in this process
 	what             string      // such as "scale-up to 5"
+	run              runs.Run    // once it is submitted
 	results          runResults  // of the run, or of the plan that was made in this process
 }
 

@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/spf13/cobra"
 	"golang.org/x/term"
 )
 
@@ -18,6 +19,13 @@ func terminalWidth(w io.Writer) int {
 		return 0
 	}
 	return width
+}
+
+// interactive reports whether a user can see a command's question and answer it.
+func interactive(cmd *cobra.Command) bool {
+	in, _ := cmd.InOrStdin().(*os.File)
+	out, _ := cmd.ErrOrStderr().(*os.File)
+	return in != nil && out != nil && term.IsTerminal(int(in.Fd())) && term.IsTerminal(int(out.Fd()))
 }
 
 // ANSI colour codes.

@@ -56,7 +56,7 @@ command reads standard input.
 			// The run that prepared the transaction has passed the protection of delegations.
 			values[operation.ParamAbandonDelegations] = strconv.FormatBool(true)
 		}
-		return t.submit(cmd, flags.runner, values)
+		return flags.report(cmd, t, func() error { return t.submit(cmd, flags.runner, values) })
 	}
 	return cmd
 }

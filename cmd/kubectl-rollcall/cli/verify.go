@@ -28,11 +28,7 @@ need no permission to reach the nodes. The exit code is that of the step.`,
 		if err != nil {
 			return err
 		}
-		out := cmd.OutOrStdout()
-		if output.structured() {
-			out = cmd.ErrOrStderr()
-		}
-		report, err := verify(cmd.Context(), s, o.network, out, cmd.ErrOrStderr())
+		report, err := verify(cmd.Context(), s, o.network, output.progress(cmd), cmd.ErrOrStderr())
 		switch {
 		case err != nil || !output.structured(): // the step's log has the table
 			return err
@@ -63,7 +59,7 @@ func verify(ctx context.Context, s *step.Session, network string, out, errOut io
 	}
 	defer jobs.Delete(ctx, run)
 	logs := follow(ctx, s, run.Pods(), out, errOut)
-	end, err := jobs.Follow(ctx, run, runs.Watch{Waiting: logs.waiting})
+	end, err := jobs.Follow(ctx, run, runs.Watch{Withdraw: true, Waiting: logs.waiting})
 	results := logs.stop(err == nil)
 	switch {
 	case ctx.Err() != nil:

@@ -13,10 +13,12 @@ import (
 
 // NothingToDo records an empty plan, so that the later steps do not act on an earlier run's.
 func NothingToDo(ctx context.Context, s *step.Session, why string) (res step.Result, err error) {
-	if s.Held != nil {
-		err = Record(ctx, s, &plan.Plan{Operation: string(s.Common.Operation)})
+	empty := &plan.Plan{Operation: string(s.Common.Operation)}
+	b, err := json.Marshal(empty)
+	if err == nil && s.Held != nil {
+		err = Record(ctx, s, empty)
 	}
-	return step.Result{Message: "nothing to do: " + why}, err
+	return step.Result{Message: "nothing to do: " + why, Outputs: map[string]string{"plan": string(b)}}, err
 }
 
 // Show prints a plan.

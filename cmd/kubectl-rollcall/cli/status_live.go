@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// liveStatus is what the nodes report now.
+type liveStatus struct {
+	Height     int64           `json:"height"`
+	Halted     bool            `json:"halted"`
+	Health     census.Verdict  `json:"health"`
+	Validators []liveValidator `json:"validators"`
+}
+
+type liveValidator struct {
+	Name    string             `json:"name"`
+	Address string             `json:"address"`
+	State   v1alpha1.BondState `json:"state"`
+	Power   int64              `json:"power"` // 0 outside the consensus set
+	Signing bool               `json:"signing"`
+	Health  census.Verdict     `json:"health"`
+}
+
+// haltCause is the diagnosis of a halt.
+type haltCause struct {
+	Cause   census.Cause `json:"cause"`
+	Message string       `json:"message"`
+	Next    string       `json:"next"`
+}
+
+// withLiveValues fills the fields that JSON and YAML have in place of the census.
+func (p picture) withLiveValues() picture {
+	if d := p.diagnosis; d != nil {
+		p.Diagnosis = &haltCause{d.Cause, d.Message, d.Next()}
+	}
+	c := p.census
+	if c == nil {
+		p.NotLive = p.whyNotLive()
+		return p
+	}
+	p.Live = &liveStatus{Height: c.Height, Halted: c.Halted(), Health: c.ChainHealth(), Validators: []liveValidator{}}
+	order := roster.OrderOf(p.shown())
+	for _, v := range c.Validators {
+		p.Live.Validators = append(p.Live.Validators, liveValidator{
+			Name: order.Name(v.Ordinal), Address: v.Identity.Address, State: v1alpha1.BondState(v.Record.Status),
+			Power: v.Power(), Signing: c.Signs(v), Health: c.Health(v),
+		})
+	}
+	return p
+}
+
+func (p picture) whyNotLive() string { return step.Line(step.AdaptHints(step.Plugin, p.unread)) }
