@@ -2,10 +2,12 @@ package runs
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/argoproj/argo-workflows/v3/pkg/apis/workflow"
@@ -22,6 +24,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // NetworkLabel is the label with a Workflow's ValidatorNetwork, shortened by Short.
@@ -99,6 +102,9 @@ func (c *Workflows) Submit(ctx context.Context, r Request) (Run, error) {
 			return Run{}, unsupported("WorkflowTemplate", c.namespace, r.Template, name)
 		}
 	}
+	if err := refuseUnprintable(r.Parameters); err != nil {
+		return Run{}, err
+	}
 	if r.Instance == nil {
 		r.Instance = ptr.To(c.instance(ctx, t))
 	}
@@ -129,6 +135,17 @@ func (c *Workflows) Submit(ctx context.Context, r Request) (Run, error) {
 		Hint("argo list -n %s", c.namespace)
 }
 
+// refuseUnprintable refuses the values that Argo cannot substitute: it quotes them as Go strings,
+// and then reads them as JSON.
+func refuseUnprintable(parameters map[string]string) error {
+	for _, name := range slices.Sorted(maps.Keys(parameters)) {
+		if !json.Valid([]byte(strconv.Quote(parameters[name]))) {
+			return fault.New(fault.Config, "parameter %s has a character that is not printable", name).Hint("remove that character")
+		}
+	}
+	return nil
+}
+
 func (r Request) workflow(name, entrypoint string) *wfv1.Workflow {
 	w := &wfv1.Workflow{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{NetworkLabel: Short(r.Network, validation.LabelValueMaxLength)}}}
 	if r.Instance != nil && *r.Instance != "" {
@@ -136,7 +153,7 @@ func (r Request) workflow(name, entrypoint string) *wfv1.Workflow {
 	}
 	w.Spec.WorkflowTemplateRef, w.Spec.Entrypoint = &wfv1.WorkflowTemplateRef{Name: r.Template}, entrypoint
 	add := func(name, value string) {
-		w.Spec.Arguments.Parameters = append(w.Spec.Arguments.Parameters, wfv1.Parameter{Name: name, Value: wfv1.AnyStringPtr(value)})
+		w.Spec.Arguments.Parameters = append(w.Spec.Arguments.Parameters, wfv1.Parameter{Name: name, Value: wfv1.AnyStringPtr(operation.HideTags(value))})
 	}
 	add("network", r.Network)
 	for _, name := range slices.Sorted(maps.Keys(r.Parameters)) {

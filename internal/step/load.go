@@ -13,6 +13,7 @@ import (
 	"github.com/kelseyhightower/envconfig"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // Load fills spec, a pointer to a configuration struct, from the environment.
@@ -50,6 +51,9 @@ func fill(f reflect.StructField, v reflect.Value) error {
 	alone := reflect.New(reflect.StructOf([]reflect.StructField{{Name: f.Name, Type: f.Type, Tag: f.Tag}}))
 	err := envconfig.Process(prefix, alone.Interface())
 	v.Set(alone.Elem().Field(0))
+	if v.Kind() == reflect.String {
+		v.SetString(operation.RestoreTags(v.String()))
+	}
 	return err
 }
 

@@ -58,3 +58,9 @@ func TestATrialHasASecondNode(t *testing.T) {
 	require.Equal(t, "b", fallback("a", "", two), "the node of this step is unknown")
 	require.Equal(t, "a", fallback("a", "a", map[int]corev1.PodSpec{0: {NodeName: "a"}}), "no other node is known")
 }
+
+func TestATagInAnImageDoesNotReachArgo(t *testing.T) {
+	t.Parallel()
+	_, err := trialsOf(t.Context(), templates{}, map[int]corev1.PodSpec{0: {NodeName: "a"}}, "chain:{{workflow.uid}}", "a")
+	require.ErrorContains(t, err, "not a valid image name")
+}
