@@ -43,8 +43,8 @@ func FillCredentials(text string) (filled string, err error) {
 		name := strings.Trim(reference, "{}")
 		value := strings.TrimSpace(os.Getenv(name)) // a value from a file often ends with a line break
 		if value == "" && err == nil {
-			err = fault.New(fault.Config, "an RPC address refers to %s, which is not set", name).
-				Hint("add the entry %s to Secret rollcall-settings in the network's namespace", name)
+			err = fault.New(fault.Config, "an address refers to %s, which is not set", name).
+				Hint("add the entry %s to Secret %s in the network's namespace", name, CredentialSecret)
 		}
 		return value
 	})

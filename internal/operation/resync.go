@@ -33,6 +33,7 @@ hold both, and the validator does not sign or --delete-first is set.`,
 		},
 		Example: `  kubectl rollcall resync validator-2 --reason "corrupt database"
   kubectl rollcall resync validator-2 --snapshot https://snapshots.example.com/chain.tar.lz4 --yes
+  kubectl rollcall resync validator-2 --snapshot '{ROLLCALL_RPC_SNAPSHOT}'   # a URL with credentials, from a Secret
   kubectl rollcall resync validator-2 --from validator-0 --keep-old`,
 	},
 	// Reconcile only finishes a resync that a user has started.

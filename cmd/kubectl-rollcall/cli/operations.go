@@ -61,7 +61,7 @@ func (t *target) operate(cmd *cobra.Command, op operation.Operation, flags runne
 	if err := step.Assign(&t.planned, values); err != nil {
 		return err
 	}
-	if _, err := t.planned.Request(); err != nil { // the source of new chain data
+	if err := checkSources(cmd, t.planned); err != nil {
 		return err
 	}
 	if err := t.confirm(cmd, op, values); err != nil {

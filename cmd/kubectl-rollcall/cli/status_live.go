@@ -3,6 +3,7 @@ package cli
 import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -31,8 +32,15 @@ type haltCause struct {
 	Next    string       `json:"next"`
 }
 
-// withLiveValues fills the fields that JSON and YAML have in place of the census.
+// withLiveValues fills the fields that JSON and YAML have in place of the census. Such output
+// is often shared, so it omits the credentials of a snapshot's URL.
 func (p picture) withLiveValues() picture {
+	p.Network = p.Network.DeepCopy()
+	for _, e := range p.Network.Status.Roster {
+		if t := e.Transition; t != nil && t.Resync != nil {
+			t.Resync.Snapshot = chain.WithoutCredentials(t.Resync.Snapshot)
+		}
+	}
 	if d := p.diagnosis; d != nil {
 		p.Diagnosis = &haltCause{d.Cause, d.Message, d.Next()}
 	}

@@ -12,8 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// settingsSecret holds the addresses that may contain credentials. Every Rollcall pod reads it.
-const settingsSecret = "rollcall-settings"
+const settingsSecret = chain.CredentialSecret
 
 // credential is an address that the manifest only refers to.
 type credential struct {
@@ -28,7 +27,7 @@ func mayHoldCredential(e chain.Endpoint) bool {
 }
 
 // credentials returns the RPC addresses that may contain a credential, and the downloads that have
-// a user name or come from the host of such an address.
+// a user name or come from the host of such an address. A snapshot's query may be a signature.
 func (j *Join) credentials() (all []credential) {
 	if j == nil {
 		return nil
@@ -43,7 +42,7 @@ func (j *Join) credentials() (all []credential) {
 		}
 	}
 	for _, download := range []credential{{chain.CredentialPrefix + "GENESIS", chain.Endpoint(j.Genesis)}, {chain.CredentialPrefix + "SNAPSHOT", chain.Endpoint(j.Snapshot)}} {
-		if u, err := url.Parse(string(download.address)); err == nil && (u.User != nil || slices.Contains(hosts, u.Hostname())) {
+		if u, err := url.Parse(string(download.address)); err == nil && (u.User != nil || slices.Contains(hosts, u.Hostname()) || u.RawQuery != "" && string(download.address) == j.Snapshot) {
 			all = append(all, download)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
@@ -100,8 +101,12 @@ func (v *Volume) stage(ctx context.Context, r nodeapi.Resync, of Chain, reclaima
 	if err != nil {
 		return join.Extracted{}, err
 	}
+	address, err := chain.FillCredentials(r.Snapshot)
+	if err != nil {
+		return join.Extracted{}, err
+	}
 	var reported time.Time
-	a := join.Archive{URL: r.Snapshot, SHA256: r.SHA256, Progress: func(read, size int64) {
+	a := join.Archive{URL: address, SHA256: r.SHA256, Progress: func(read, size int64) {
 		if time.Since(reported) < ReportEvery {
 			return
 		}

@@ -40,6 +40,7 @@ func Take(ctx context.Context, c *kube.Clients, store *network.Store, lk *lock.L
 	delete(d.Network.Annotations, "kubectl.kubernetes.io/last-applied-configuration")
 	d.Network.Spec, _ = object["spec"].(map[string]any)
 	d.Network.Status, _ = object["status"].(map[string]any)
+	omitCredentials(d.Network.Status)
 	info, err := lk.Inspect(ctx)
 	if err != nil {
 		return nil, err

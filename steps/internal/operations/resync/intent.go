@@ -48,7 +48,13 @@ func (rs *resyncer) planTransition(ctx context.Context, c *census.Census, v cens
 	}
 	if nodepod.Runs(workload.TemplateNode(set)) {
 		r.Home = ""
-		err = rs.checkNodeReplacer(ctx, c, v, t, r)
+		node := workload.TemplateNode(set)
+		if v.Pod != nil && t.FromRevision == t.ToRevision {
+			node = workload.NodeContainer(v.Pod)
+		}
+		if err = requireVariables(node, r.Snapshot, rs.s.Order.Name(v.Ordinal)); err == nil {
+			err = rs.checkNodeReplacer(ctx, c, v, t, r)
+		}
 	} else {
 		r.Home, err = rs.checkJobReplacer(ctx, c, v, t, set, r)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -44,6 +45,9 @@ func (rs *resyncer) checkJobReplacer(ctx context.Context, c *census.Census, v ce
 	case t.ToRevision != unit.Template: // a StatefulSet without pods forgets their revision
 		return "", fault.New(fault.Refused, "StatefulSet %s has a pending pod template, which the resync would deploy", set.Name).
 			Hint("revert the template, or deploy it first: kubectl rollcall roll %s --no-rollback", rs.s.Order.Name(v.Ordinal))
+	}
+	if _, err := chain.FillCredentials(r.Snapshot); err != nil { // the run and the Job read the same Secret
+		return "", err
 	}
 	if home, err = restorejob.Home(set, r.Home); err != nil || rs.s.Held == nil {
 		return home, err
@@ -88,6 +92,8 @@ func (r *jobReplacer) create(ctx context.Context, home string, request nodeapi.R
 	if err != nil {
 		return err
 	}
+	restore := &job.Spec.Template.Spec.Containers[0]
+	restore.Env = append(restore.Env, variablesFor(request.Snapshot)...)
 	_, err = r.s.Clients.Kube.BatchV1().Jobs(ns).Create(ctx, job, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
 	switch {
 	case apierrors.IsAlreadyExists(err):

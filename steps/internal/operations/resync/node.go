@@ -12,6 +12,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -49,7 +50,12 @@ func (rs *resyncer) checkNodeReplacer(ctx context.Context, c *census.Census, v c
 		if !nodepod.Runs(workload.NodeContainer(v.Pod)) || log.Prepared != nil && log.Prepared.SnapshotInterval == nil {
 			return tooOld(c.Title(v.Ordinal), rs.s.Order.Name(v.Ordinal))
 		}
-		if log.Prepared != nil && !log.Prepared.Reverts && c.Signs(v) && !c.Halted() && !r.DeleteFirst && !r.KeepOld {
+		released := log.Prepared != nil && !log.Prepared.Reverts // it resolves no reference either
+		if released && len(chain.CredentialVariables(r.Snapshot)) > 0 {
+			return fault.New(fault.Refused, "the rollcall-node of %s cannot take a snapshot's URL from a variable", c.Title(v.Ordinal)).
+				Hint("update the rollcall-node image in the pod template, then run: kubectl rollcall roll %s --no-rollback", rs.s.Order.Name(v.Ordinal))
+		}
+		if released && c.Signs(v) && !c.Halted() && !r.DeleteFirst && !r.KeepOld {
 			return fault.New(fault.Refused, "%s is signing, and its rollcall-node deletes the previous data before the new data works", c.Title(v.Ordinal)).
 				Hint("accept that risk with --delete-first, or update the rollcall-node image in the pod template and run: kubectl rollcall roll %s", rs.s.Order.Name(v.Ordinal))
 		}

@@ -5,13 +5,14 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 // Source specifies where the new chain data comes from, and what happens to the previous data.
 type Source struct {
-	Snapshot    string `desc:"for a resync: HTTP or HTTPS URL of a snapshot archive; if empty, the node uses state sync"`
+	Snapshot    string `desc:"for a resync: HTTP or HTTPS URL of a snapshot archive, or {ROLLCALL_RPC_NAME} for a URL in that variable of the node; if empty, the node uses state sync"`
 	SHA256      string `desc:"for a resync: SHA-256 of the archive, in hex"`
 	From        string `desc:"for a resync on a halted chain: the validator whose chain data is copied"`
 	DeleteFirst bool   `split_words:"true" desc:"for a resync: if the volume cannot hold both, delete the previous data of a signing validator before the new data works"`
@@ -28,7 +29,7 @@ func (s Source) Request() (r v1alpha1.ResyncRequest, err error) {
 	if r.SHA256, err = nodeapi.ParseDigest(s.SHA256); err != nil {
 		return r, err
 	}
-	switch u, invalid := url.Parse(r.Snapshot); {
+	switch {
 	case len(r.Home) > maxHome:
 		return r, fault.New(fault.Config, "the home directory is longer than %d characters", maxHome)
 	case r.KeepOld && r.DeleteFirst:
@@ -38,11 +39,16 @@ func (s Source) Request() (r v1alpha1.ResyncRequest, err error) {
 	case r.Snapshot == "" && r.SHA256 != "":
 		return r, fault.New(fault.Config, "a SHA-256 applies only to a snapshot archive").Hint("specify the archive with --snapshot URL")
 	case r.Snapshot == "":
-	case invalid != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || len(r.Snapshot) > maxURL:
+	case !chain.IsCredentialReference(r.Snapshot) && !isHTTP(r.Snapshot) || len(r.Snapshot) > maxURL:
 		return r, fault.New(fault.Config, "the snapshot must be an HTTP or HTTPS URL of at most %d characters", maxURL).
 			Hint("the node downloads the archive itself, so serve a local file at an address that its pod can reach")
 	}
 	return r, nil
+}
+
+func isHTTP(address string) bool {
+	u, err := url.Parse(address)
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
 }
 
 // Describe names the source of a valid request, without credentials.
@@ -50,9 +56,12 @@ func Describe(r v1alpha1.ResyncRequest) string {
 	if r.From != "" {
 		return fault.Clip(r.From, 300)
 	}
+	if chain.IsCredentialReference(r.Snapshot) {
+		return "the URL in " + strings.Trim(r.Snapshot, "{}")
+	}
 	u, err := url.Parse(r.Snapshot)
 	if err != nil || r.Snapshot == "" {
 		return "its peers by state sync"
 	}
-	return fault.Clip((&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String(), 300)
+	return fault.Clip(u.Scheme+"://"+u.Host, 300) // a path may hold a token too
 }

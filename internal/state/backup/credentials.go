@@ -1,0 +1,17 @@
+package backup
+
+import "github.com/rollcall-dev/rollcall/internal/chain"
+
+// omitCredentials removes the credentials from the snapshot URLs of a status: a backup leaves the
+// cluster, and is kept. A restored resync that still needs the archive fails, and must be run again.
+func omitCredentials(status fields) {
+	roster, _ := status["roster"].([]any)
+	for _, e := range roster {
+		entry, _ := e.(map[string]any)
+		transition, _ := entry["transition"].(map[string]any)
+		resync, _ := transition["resync"].(map[string]any)
+		if address, ok := resync["snapshot"].(string); ok {
+			resync["snapshot"] = chain.WithoutCredentials(address)
+		}
+	}
+}

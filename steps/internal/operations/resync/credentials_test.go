@@ -1,0 +1,35 @@
+package resync
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+)
+
+func TestARequestKeepsTheReferenceToASecretURL(t *testing.T) {
+	const reference = "{ROLLCALL_RPC_SNAPSHOT}"
+	t.Setenv("ROLLCALL_RPC_SNAPSHOT", "https://ann:s3cret@example.com/a.tar")
+	r, err := Source{Snapshot: reference}.Request()
+	require.NoError(t, err)
+	require.Equal(t, reference, r.Snapshot)
+	require.Equal(t, "the URL in ROLLCALL_RPC_SNAPSHOT", Describe(r))
+
+	node := corev1.Container{Name: "node"}
+	require.ErrorContains(t, requireVariables(node, reference, "validator-2"), "roll validator-2 --no-rollback")
+	require.NoError(t, requireVariables(node, "https://example.com/a.tar", "validator-2"))
+	node.Env = variablesFor(reference)
+	require.NoError(t, requireVariables(node, reference, "validator-2"))
+	require.Empty(t, node.Env[0].Value)
+	require.Equal(t, "rollcall-settings", node.Env[0].ValueFrom.SecretKeyRef.Name)
+
+	_, err = Source{Snapshot: "{HOME}"}.Request()
+	require.ErrorContains(t, err, "must be an HTTP or HTTPS URL")
+}
+
+func TestThePlanNamesOnlyTheHostOfAnArchive(t *testing.T) {
+	t.Parallel()
+	r, err := Source{Snapshot: "https://ann:s3cret@example.com/s3cret/a.tar?token=s3cret"}.Request()
+	require.NoError(t, err)
+	require.Equal(t, "https://example.com", Describe(r))
+}
