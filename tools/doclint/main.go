@@ -5,7 +5,8 @@
 // It runs in the repository's root, and checks the given files and directories, or everything. It reports:
 //
 //   - a Markdown link, or a docs/ path in product code or a manifest, whose file or heading does not exist;
-//   - a non-standard term (see terms.go) in user-facing text (see text.go).
+//   - a non-standard term (see terms.go) in user-facing text (see text.go);
+//   - a console block that is not an excerpt of a file that a test records (see output.go).
 //
 // Clusters still hold messages that earlier releases stored. A Go string literal that must match such a message is
 // exempt if its line, or the line above it, has the comment //doclint:stored.
@@ -80,7 +81,7 @@ func lintFile(repo fs.FS, name string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	findings := append(checkTerms(text), checkLinks(repo, name, source)...)
+	findings := slices.Concat(checkTerms(text), checkLinks(repo, name, source), checkOutput(repo, name, source))
 	slices.SortStableFunc(findings, func(a, b finding) int { return cmp.Compare(a.offset, b.offset) })
 	var lines []string
 	for _, f := range findings {

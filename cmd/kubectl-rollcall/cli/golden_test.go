@@ -1,35 +1,17 @@
 package cli
 
 import (
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
-	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/test/golden"
 	"github.com/rollcall-dev/rollcall/test/observe"
 )
-
-var update = flag.Bool("update", false, "rewrite the golden files in testdata")
-
-// requireGolden compares text with testdata/NAME.golden.
-func requireGolden(t *testing.T, name, text string) {
-	t.Helper()
-	path := filepath.Join("testdata", name+".golden")
-	if *update {
-		require.NoError(t, os.MkdirAll("testdata", 0o755))
-		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
-	}
-	want, err := os.ReadFile(path)
-	require.NoError(t, err)
-	require.Equal(t, string(want), text, "if the change is intended: go test ./cmd/kubectl-rollcall/cli -update")
-}
 
 // generatedName matches the random suffix of a run's name.
 var generatedName = regexp.MustCompile(`\b(scale-up|scale-down|verify)-[b-z2-9]{5}\b`)
@@ -57,7 +39,7 @@ func requireTranscripts(t *testing.T, name, kubeconfig string, lines ...string) 
 	for _, line := range lines {
 		all = append(all, transcript(t, kubeconfig, line))
 	}
-	requireGolden(t, name, strings.Join(all, "\n"))
+	golden.Require(t, name, strings.Join(all, "\n"))
 }
 
 func TestHelp(t *testing.T) {
