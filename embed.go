@@ -3,7 +3,7 @@ package rollcall
 
 import "embed"
 
-// Manifests are the CRDs, the base, the permissions of the components, and the WorkflowTemplates.
+// Manifests are the cluster-wide part, the base, the permissions of the components, and the WorkflowTemplates.
 //
-//go:embed manifests/crds/*.yaml manifests/base/*.yaml manifests/components/*/rbac.yaml workflows/templates/*.yaml
+//go:embed manifests/crds/*.yaml manifests/cluster/*.yaml manifests/base/*.yaml manifests/components/*/rbac.yaml workflows/templates/*.yaml
 var Manifests embed.FS

@@ -29,6 +29,9 @@ func render(manifests string) (map[string]string, error) {
 		return nil, err
 	}
 	for _, crd := range crds {
+		if crd.GetKind() != "CustomResourceDefinition" { // Helm allows nothing else in crds/
+			continue
+		}
 		text, err := crd.AsYAML()
 		if err != nil {
 			return nil, err

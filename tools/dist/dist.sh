@@ -2,7 +2,7 @@
 # Makes what a release consists of, in dist/:
 #
 #   rollcall-VERSION.tgz                      the Helm chart
-#   crds.yaml                                 the CRDs
+#   crds.yaml                                 the cluster-wide part: the CRDs, their guard and a ClusterRole
 #   install-namespaced.yaml                   base, backup, cronjob, watcher and user-roles
 #   install.yaml                              both, the namespace, and permissions for the default names
 #   install-argo.yaml                         the workflow templates, for a cluster with Argo Workflows

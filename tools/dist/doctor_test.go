@@ -33,13 +33,19 @@ type installation struct {
 	ns string
 }
 
+// newNamespace returns an empty namespace in a cluster that has the cluster-wide part.
+func newNamespace(t *testing.T) installation {
+	t.Helper()
+	c := cluster{t, kubetest.Start(t)}
+	c.ok(string(file(t, "crds.yaml")), "apply", "--server-side", "--force-conflicts", "-f", "-")
+	c.ok("", "wait", "--for=condition=established", "crd/validatornetworks.rollcall.dev", "crd/deploymentlocks.rollcall.dev")
+	return installation{c, c.NewNamespace(t, nil)}
+}
+
 // newInstallation applies a file of the release, and creates a network with the given workload and keys.
 func newInstallation(t *testing.T, name, spec string) installation {
 	t.Helper()
-	c := cluster{t, kubetest.Start(t)}
-	in := installation{c, c.NewNamespace(t, nil)}
-	c.ok(string(file(t, "crds.yaml")), "apply", "--server-side", "--force-conflicts", "-f", "-")
-	c.ok("", "wait", "--for=condition=established", "crd/validatornetworks.rollcall.dev", "crd/deploymentlocks.rollcall.dev")
+	in := newNamespace(t)
 	in.apply(in.file(name))
 	in.apply(`{apiVersion: rollcall.dev/v1alpha1, kind: ValidatorNetwork, metadata: {name: net}, spec: {validators: 1, safety: {minValidators: 1},
   stake: {amount: 1000000stake}, chain: {chainID: net-1, rpc: "http://ann:hunter2@{pod}:26657/path-key", options: {bech32Prefix: cosmos, denom: stake}}, ` + spec + `}}`)

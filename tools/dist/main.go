@@ -57,9 +57,10 @@ func write(s source, dir string) error {
 	return nil
 }
 
-const crdsHead = `# Rollcall's CRDs. A cluster administrator applies them once for all namespaces:
+const crdsHead = `# Never "kubectl delete -f" this file: that deletes every ValidatorNetwork with its status.
+#
+# Rollcall's CRDs, their guard and a ClusterRole. A cluster administrator applies them once for all namespaces:
 #   kubectl apply --server-side -f crds.yaml
-# Deleting them deletes every ValidatorNetwork with its status.
 `
 
 const namespacedHead = `# Rollcall in the existing namespace %[1]s. Apply crds.yaml first. To install into another namespace:
@@ -67,10 +68,12 @@ const namespacedHead = `# Rollcall in the existing namespace %[1]s. Apply crds.y
 # "kubectl delete -f" of this file removes Rollcall, and keeps the validators and their data.
 `
 
-const installHead = `# Rollcall with its CRDs and the namespace %[1]s. To install into another namespace:
+const installHead = `# Never "kubectl delete -f" this file: that deletes the namespace, including the validators' keys
+# and volumes, and every ValidatorNetwork of the cluster. To uninstall, delete install-namespaced.yaml.
+# For a new installation, apply crds.yaml and install-namespaced.yaml instead of this file.
+#
+# Rollcall with its CRDs and the namespace %[1]s. To install into another namespace:
 #   sed 's/%[1]s # namespace/my-chain/' install.yaml | kubectl apply -f -
-# Never "kubectl delete -f" this file: that deletes the namespace, including the
-# validators' keys and volumes. To uninstall, delete install-namespaced.yaml instead.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -116,6 +119,11 @@ func build(s source, resources, components []string) (plain, argo []byte, err er
 	}
 	var others, argos [][]byte
 	for _, o := range objects {
+		if o.GetGvk().Group == "admissionregistration.k8s.io" { // kustomize does not know that these are cluster-scoped
+			if err := o.SetNamespace(""); err != nil {
+				return nil, nil, err
+			}
+		}
 		text, err := o.AsYAML()
 		if err != nil {
 			return nil, nil, err

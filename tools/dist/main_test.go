@@ -77,7 +77,8 @@ func TestOneReplacementChangesTheNamespace(t *testing.T) {
 		require.Contains(t, string(raw), "sed 's/rollcall # namespace/my-chain/'")
 		for _, o := range objects(t, bytes.ReplaceAll(raw, []byte("rollcall # namespace"), []byte("my-chain"))) {
 			switch o.GetKind() {
-			case "CustomResourceDefinition":
+			case "CustomResourceDefinition", "ClusterRole", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding":
+				require.Empty(t, o.GetNamespace(), o.GetName())
 				continue
 			case "Namespace":
 				require.Equal(t, "my-chain", o.GetName())
@@ -123,12 +124,9 @@ func TestDeletingTheNamespacedFileRemovesAllOfRollcallAndNoData(t *testing.T) {
 	t.Parallel()
 	var want, got []string
 	for _, o := range objects(t, file(t, "install.yaml")) {
-		if kind := o.GetKind(); kind == "Namespace" || kind == "CustomResourceDefinition" {
-			require.Equal(t, "disabled", o.GetAnnotations()["kustomize.toolkit.fluxcd.io/prune"], o.GetName())
-			require.Contains(t, o.GetAnnotations()["argocd.argoproj.io/sync-options"], "Delete=false", o.GetName())
-			continue
+		if o.GetNamespace() != "" {
+			want = append(want, o.GetKind()+" "+o.GetName())
 		}
-		want = append(want, o.GetKind()+" "+o.GetName())
 	}
 	for _, o := range objects(t, file(t, "install-namespaced.yaml")) {
 		got = append(got, o.GetKind()+" "+o.GetName())

@@ -191,6 +191,8 @@ func TestDefinitions(t *testing.T) {
 	all := objects(t, text)
 	require.Contains(t, all, "CustomResourceDefinition validatornetworks.rollcall.dev")
 	require.Contains(t, all, "CustomResourceDefinition deploymentlocks.rollcall.dev")
+	require.Contains(t, all, "ValidatingAdmissionPolicyBinding keep-newer-crds.rollcall.dev")
+	require.Contains(t, all, "ClusterRole rollcall-admin")
 }
 
 func TestAStatefulSetForEach(t *testing.T) {

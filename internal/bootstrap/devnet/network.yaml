@@ -1,3 +1,6 @@
+# Never "kubectl delete -f" this file unless you want to destroy the network: that deletes the namespace, including
+# the validators' keys and volumes. To remove only Rollcall, see docs/guides/upgrade-rollcall.md#uninstall.
+#
 # The network. You can edit this file and apply it again; applying it never stops running validators.
 # To roll out a changed pod template, run: kubectl rollcall -n <name> roll
 apiVersion: v1
@@ -8,6 +11,9 @@ metadata:
     app.kubernetes.io/part-of: rollcall
     pod-security.kubernetes.io/enforce: restricted
     pod-security.kubernetes.io/warn: restricted
+  annotations:
+    argocd.argoproj.io/sync-options: Delete=false,Prune=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 ---
 # Overrides for the chain binary's default configuration files. A validator reads them at its next start.
 apiVersion: v1

@@ -14,13 +14,21 @@ import (
 	"github.com/rollcall-dev/rollcall"
 )
 
-// Definitions are the custom resource definitions that a cluster needs once.
+const definitionsHead = `# Never "kubectl delete -f" this file: that deletes every ValidatorNetwork with its status.
+`
+
+// Definitions returns what a cluster needs once: the CRDs, their guard and the ClusterRole.
 func Definitions() ([]byte, error) {
-	all, err := embedded("manifests/crds")
+	crds, err := embedded("manifests/crds")
 	if err != nil {
 		return nil, err
 	}
-	return encode(all)
+	others, err := embedded("manifests/cluster")
+	if err != nil {
+		return nil, err
+	}
+	text, err := encode(append(crds, others...))
+	return append([]byte(definitionsHead), text...), err
 }
 
 // embedded returns the objects of a folder of manifests.

@@ -1,0 +1,6 @@
+# The cluster-wide objects that accompany the CRDs. ../crds includes them.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - crd-guard.yaml
+  - rbac.yaml

@@ -1,0 +1,73 @@
+package main
+
+import (
+	"maps"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/devnet"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
+	"github.com/rollcall-dev/rollcall/test/kubetest"
+)
+
+// newDevnet returns the two parts of the file that kubectl rollcall new devnet writes.
+func newDevnet(t *testing.T, name string) (network, rollcall []byte) {
+	t.Helper()
+	p, err := profile.Find("demo-chain")
+	require.NoError(t, err)
+	o := devnet.Options{Profile: p, Name: name, ChainID: "net-1", Image: "chain", RollcallImage: "rollcall", Validators: 1, Accounts: 1}
+	network, err = o.Network()
+	require.NoError(t, err)
+	rollcall, err = o.Rollcall(false)
+	require.NoError(t, err)
+	return network, rollcall
+}
+
+func TestAFileWhoseDeletionLosesDataWarnsInItsFirstLineAndIsNeverPruned(t *testing.T) {
+	t.Parallel()
+	released, err := rendered()
+	require.NoError(t, err)
+	all := maps.Clone(released)
+	all["new definitions"], err = devnet.Definitions()
+	require.NoError(t, err)
+	all["new devnet --part network"], all["new devnet --part rollcall"] = newDevnet(t, "net")
+
+	var dangerous []string
+	for name, text := range all {
+		holdsData := false
+		for _, o := range kubetest.Decode(t, text) {
+			if kind := o.GetKind(); kind == "Namespace" || kind == "CustomResourceDefinition" {
+				holdsData = true
+				assert.Equal(t, "disabled", o.GetAnnotations()["kustomize.toolkit.fluxcd.io/prune"], "%s in %s", o.GetName(), name)
+				assert.Equal(t, "Delete=false,Prune=false", o.GetAnnotations()["argocd.argoproj.io/sync-options"], "%s in %s", o.GetName(), name)
+			}
+		}
+		assert.Equal(t, holdsData, strings.HasPrefix(string(text), `# Never "kubectl delete -f" this file`), name)
+		if holdsData {
+			dangerous = append(dangerous, name)
+		}
+	}
+	require.ElementsMatch(t, []string{"crds.yaml", "install.yaml", "new definitions", "new devnet --part network"}, dangerous)
+}
+
+// The guard of the CRDs can tell two releases apart only if each has its own revision.
+func TestTheRevisionOfTheCRDsRisesWithEachRelease(t *testing.T) {
+	t.Parallel()
+	changelog, err := os.ReadFile("../../CHANGELOG.md")
+	require.NoError(t, err)
+	sections := len(regexp.MustCompile(`(?m)^## `).FindAll(changelog, -1))
+	var revisions []string
+	for _, o := range kubetest.Decode(t, file(t, "crds.yaml")) {
+		if o.GetKind() == "CustomResourceDefinition" {
+			revisions = append(revisions, o.GetAnnotations()["rollcall.dev/crd-revision"])
+		}
+	}
+	want := strconv.Itoa(sections)
+	require.Equal(t, []string{want, want}, revisions, "set rollcall.dev/crd-revision in api/v1alpha1 to the number of the changelog's sections")
+}
