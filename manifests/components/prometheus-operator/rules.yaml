@@ -22,21 +22,21 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "The last run on network {{ $labels.namespace }}/{{ $labels.network }} failed ({{ $labels.reason }})."
-            runbook: kubectl rollcall history; docs/reference/exit-codes.md
+            runbook: kubectl rollcall status; docs/runbooks/stuck-run.md
         - alert: RollcallValidatorJailed
           expr: rollcall_network_validators_jailed > 0
           for: 5m
           labels: {severity: critical}
           annotations:
             summary: "{{ $value }} validators of network {{ $labels.namespace }}/{{ $labels.network }} are jailed."
-            runbook: kubectl rollcall status; fix the cause before you unjail; docs/guides/troubleshooting.md
+            runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
         - alert: RollcallLockHeldTooLong
           expr: time() - rollcall_lock_acquired_timestamp_seconds > 3600
           for: 5m
           labels: {severity: warning}
           annotations:
             summary: "Lock {{ $labels.namespace }}/{{ $labels.lock }} has been held for {{ $value | humanizeDuration }}."
-            runbook: kubectl rollcall lock
+            runbook: kubectl rollcall status; docs/runbooks/stuck-run.md
     - name: rollcall-watcher
       rules:
         - alert: RollcallQuorumMarginLow
@@ -45,7 +45,7 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: The chain will halt if one more validator fails.
-            runbook: kubectl rollcall status; restore the validators that are not signing
+            runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
         - alert: RollcallSurviveNotMet
           # A restart or a change of the members may break the rule for a while.
           expr: rollcall_survive_met == 0
@@ -65,12 +65,23 @@ spec:
           annotations:
             summary: "The watcher has been unable to check the network for {{ $value | humanizeDuration }}."
             runbook: kubectl logs deployment/rollcall-watch
+        - alert: RollcallWatcherGone
+          # The first part finds a namespace that has lost its leader. The second part finds a watcher that
+          # was never scraped, unless kube-state-metrics serves an installation without a watcher.
+          expr: >-
+            (max by (namespace) (last_over_time(rollcall_watch_leader[7d])) unless on (namespace) rollcall_watch_leader == 1)
+            or on () (absent(rollcall_watch_leader) unless on () rollcall_network_condition)
+          for: 10m
+          labels: {severity: critical}
+          annotations:
+            summary: "No watcher reports metrics{{ with $labels.namespace }} in namespace {{ . }}{{ end }}, so the alerts on validators cannot fire."
+            runbook: kubectl describe deployment/rollcall-watch; kubectl rollcall doctor
         - alert: RollcallRepairsFail
           expr: increase(rollcall_watch_repairs_total{ending="failed"}[30m]) >= 3
           labels: {severity: warning}
           annotations:
             summary: "Repairs ({{ $labels.operation }}) are failing repeatedly."
-            runbook: kubectl rollcall history
+            runbook: kubectl rollcall status; docs/runbooks/stuck-run.md
         - alert: RollcallDrainsWait
           expr: time() - (rollcall_drains_wait_timestamp_seconds > 0) > 1800
           labels: {severity: warning}
@@ -85,7 +96,7 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: "Validator {{ $labels.validator }} is not signing."
-            runbook: kubectl rollcall status; docs/guides/troubleshooting.md
+            runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
         - alert: RollcallValidatorNearJail
           # The validator is silent, and at the current pace the chain jails it within half an hour.
           expr: >-
@@ -97,7 +108,7 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: "Validator {{ $labels.validator }} is jailed if it misses {{ $value }} more blocks."
-            runbook: kubectl rollcall status; docs/guides/troubleshooting.md
+            runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
         - alert: RollcallValidatorMissesBlocks
           expr: rollcall_validator_missed_blocks > rollcall_validator_blocks_until_jail
           for: 5m
@@ -128,7 +139,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "The last known block is {{ $value | humanizeDuration }} old."
-            runbook: kubectl rollcall status; kubectl rollcall doctor
+            runbook: kubectl rollcall status; docs/runbooks/halted-chain.md
         - alert: RollcallWitnessDown
           expr: rollcall_witness_up == 0
           for: 15m
@@ -146,7 +157,7 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: "The chain in namespace {{ $labels.namespace }} is halted, or none of its nodes responds."
-            runbook: kubectl rollcall status; kubectl rollcall doctor
+            runbook: kubectl rollcall status; docs/runbooks/halted-chain.md
         - alert: RollcallUpgradeUnprepared
           expr: >-
             max by (namespace, network) (rollcall_network_condition{type="UpgradeUnprepared"}) == 1

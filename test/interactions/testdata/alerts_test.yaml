@@ -5,6 +5,7 @@ tests:
   - name: a silent validator raises alerts before it is jailed
     interval: 1m
     input_series:
+      - &leader {series: 'rollcall_watch_leader{namespace="other"}', values: 1x200}
       - {series: 'rollcall_validator_signing{instance="w",validator="a"}', values: 1 0x80}
       - {series: 'rollcall_validator_missed_blocks{instance="w",validator="a"}', values: 0+10x80}
       - {series: 'rollcall_validator_blocks_until_jail{instance="w",validator="a"}', values: 900-10x80}
@@ -31,11 +32,12 @@ tests:
           - exp_labels: {severity: critical, instance: w, validator: a}
             exp_annotations:
               summary: Validator a is jailed if it misses 270 more blocks.
-              runbook: kubectl rollcall status; docs/guides/troubleshooting.md
+              runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
 
   - name: a halt is not blamed on the validators
     interval: 1m
     input_series:
+      - *leader
       - {series: 'rollcall_validator_signing{instance="w",validator="a"}', values: 0x10}
       - {series: 'rollcall_validator_blocks_until_jail{instance="w",validator="a"}', values: 50x10}
       - {series: 'rollcall_chain_block_interval_seconds{instance="w"}', values: 6x10}
@@ -52,6 +54,7 @@ tests:
   - name: an old block is normal on an idle chain and on a slow chain
     interval: 1m
     input_series:
+      - *leader
       - {series: 'rollcall_chain_last_block_age_seconds{instance="idle"}', values: 9000x10}
       - {series: 'rollcall_chain_block_interval_seconds{instance="idle"}', values: 1x10}
       - {series: 'rollcall_chain_idle{instance="idle"}', values: 1x10}
@@ -64,6 +67,7 @@ tests:
   - name: a stuck node, a lagging node, a lost witness and an upgrade without an image
     interval: 1m
     input_series:
+      - *leader
       - {series: 'rollcall_validator_lag_blocks{instance="w",validator="a"}', values: 20+10x20}
       - {series: 'rollcall_validator_node_stuck{instance="w",validator="a"}', values: 1x20}
       - {series: 'rollcall_validator_lag_blocks{instance="w",validator="b"}', values: 15x20}
@@ -79,3 +83,31 @@ tests:
           - {labels: '{alertname="RollcallNodeLagging",validator="b"}', value: 1}
           - {labels: '{alertname="RollcallWitnessDown"}', value: 1}
           - {labels: '{alertname="RollcallUpgradeUnprepared"}', value: 1}
+  - name: a watcher is gone, or has only a standby replica
+    interval: 1m
+    input_series:
+      - {series: 'rollcall_watch_leader{namespace="gone",instance="a"}', values: 1x5 stale}
+      - {series: 'rollcall_watch_leader{namespace="standby",instance="b"}', values: 1x5 0x200}
+      - {series: 'rollcall_watch_leader{namespace="restarted",instance="c"}', values: 1x5 stale}
+      - {series: 'rollcall_watch_leader{namespace="restarted",instance="d"}', values: _x8 1x200}
+    promql_expr_test:
+      - {eval_time: 15m, expr: &gone 'count by (namespace) (ALERTS{alertname="RollcallWatcherGone",alertstate="firing"})', exp_samples: []}
+      - eval_time: 17m
+        expr: *gone
+        exp_samples: [{labels: '{namespace="gone"}', value: 1}, {labels: '{namespace="standby"}', value: 1}]
+  - name: all series end
+    interval: 1m
+    input_series:
+      - {series: 'rollcall_watch_leader{namespace="gone"}', values: 1x5 stale}
+    promql_expr_test:
+      - {eval_time: 3h, expr: *gone, exp_samples: [{labels: '{namespace="gone"}', value: 1}]}
+  - name: no watcher has ever started
+    interval: 1m
+    promql_expr_test:
+      - {eval_time: 11m, expr: *gone, exp_samples: [{labels: '{}', value: 1}]}
+  - name: an installation has kube-state-metrics and no watcher
+    interval: 1m
+    input_series:
+      - {series: 'rollcall_network_condition{namespace="a",type="Ready"}', values: 1x20}
+    promql_expr_test:
+      - {eval_time: 11m, expr: *gone, exp_samples: []}

@@ -42,7 +42,7 @@ spec:
         severity: warning
     - alert: RollcallStalled
       annotations:
-        runbook: kubectl rollcall history; docs/reference/exit-codes.md
+        runbook: kubectl rollcall status; docs/runbooks/stuck-run.md
         summary: The last run on network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} failed ({{"{{"}} $labels.reason }}).
       expr: max by (namespace, network, reason) (rollcall_network_condition{type="Stalled"}) == 1
       for: 10m
@@ -50,7 +50,7 @@ spec:
         severity: warning
     - alert: RollcallValidatorJailed
       annotations:
-        runbook: kubectl rollcall status; fix the cause before you unjail; docs/guides/troubleshooting.md
+        runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
         summary: '{{"{{"}} $value }} validators of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} are jailed.'
       expr: rollcall_network_validators_jailed > 0
       for: 5m
@@ -58,7 +58,7 @@ spec:
         severity: critical
     - alert: RollcallLockHeldTooLong
       annotations:
-        runbook: kubectl rollcall lock
+        runbook: kubectl rollcall status; docs/runbooks/stuck-run.md
         summary: Lock {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.lock }} has been held for {{"{{"}} $value | humanizeDuration }}.
       expr: time() - rollcall_lock_acquired_timestamp_seconds > 3600
       for: 5m
@@ -68,7 +68,7 @@ spec:
     rules:
     - alert: RollcallQuorumMarginLow
       annotations:
-        runbook: kubectl rollcall status; restore the validators that are not signing
+        runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
         summary: The chain will halt if one more validator fails.
       expr: rollcall_consensus_faults_tolerated < 1
       for: 2m
@@ -90,9 +90,17 @@ spec:
       for: 5m
       labels:
         severity: warning
+    - alert: RollcallWatcherGone
+      annotations:
+        runbook: kubectl describe deployment/rollcall-watch; kubectl rollcall doctor
+        summary: No watcher reports metrics{{"{{"}} with $labels.namespace }} in namespace {{"{{"}} . }}{{"{{"}} end }}, so the alerts on validators cannot fire.
+      expr: (max by (namespace) (last_over_time(rollcall_watch_leader[7d])) unless on (namespace) rollcall_watch_leader == 1) or on () (absent(rollcall_watch_leader) unless on () rollcall_network_condition)
+      for: 10m
+      labels:
+        severity: critical
     - alert: RollcallRepairsFail
       annotations:
-        runbook: kubectl rollcall history
+        runbook: kubectl rollcall status; docs/runbooks/stuck-run.md
         summary: Repairs ({{"{{"}} $labels.operation }}) are failing repeatedly.
       expr: increase(rollcall_watch_repairs_total{ending="failed"}[30m]) >= 3
       labels:
@@ -108,7 +116,7 @@ spec:
     rules:
     - alert: RollcallValidatorNotSigning
       annotations:
-        runbook: kubectl rollcall status; docs/guides/troubleshooting.md
+        runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
         summary: Validator {{"{{"}} $labels.validator }} is not signing.
       expr: rollcall_validator_signing == 0 unless ignoring (validator) rollcall_chain_halted == 1
       for: 2m
@@ -116,7 +124,7 @@ spec:
         severity: critical
     - alert: RollcallValidatorNearJail
       annotations:
-        runbook: kubectl rollcall status; docs/guides/troubleshooting.md
+        runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
         summary: Validator {{"{{"}} $labels.validator }} is jailed if it misses {{"{{"}} $value }} more blocks.
       expr: rollcall_validator_blocks_until_jail and rollcall_validator_blocks_until_jail * ignoring (validator) group_left rollcall_chain_block_interval_seconds < 1800 and rollcall_validator_signing == 0 unless ignoring (validator) rollcall_chain_halted == 1
       for: 1m
@@ -148,7 +156,7 @@ spec:
         severity: warning
     - alert: RollcallLastBlockOld
       annotations:
-        runbook: kubectl rollcall status; kubectl rollcall doctor
+        runbook: kubectl rollcall status; docs/runbooks/halted-chain.md
         summary: The last known block is {{"{{"}} $value | humanizeDuration }} old.
       expr: rollcall_chain_last_block_age_seconds > 60 + 11 * rollcall_chain_block_interval_seconds unless rollcall_chain_idle == 1
       for: 2m
@@ -166,7 +174,7 @@ spec:
     rules:
     - alert: RollcallChainHalted
       annotations:
-        runbook: kubectl rollcall status; kubectl rollcall doctor
+        runbook: kubectl rollcall status; docs/runbooks/halted-chain.md
         summary: The chain in namespace {{"{{"}} $labels.namespace }} is halted, or none of its nodes responds.
       expr: max by (namespace, network) (rollcall_network_condition{type="Ready",reason=~"ChainHalted|ChainUnreachable"}) == 0 or on (namespace) rollcall_chain_halted == 1
       for: 2m
