@@ -32,6 +32,8 @@ type Common struct {
 	Pod           string `desc:"name of the step's pod"`
 	Host          string `desc:"Kubernetes node or host on which the step runs"`
 
+	HelperPods string `split_words:"true" desc:"settings for the pods that pull images and for the resync Job, as JSON with the fields labels, annotations, pullResources and resyncResources; set by the chart"`
+
 	Cluster            string `desc:"name of the member cluster that contains the run's object; only with spec.clusters"`
 	ClustersKubeconfig string `split_words:"true" default:"/etc/rollcall/clusters/kubeconfig" desc:"kubeconfig with a context per member cluster; read only when the network has spec.clusters"`
 }

@@ -32,6 +32,9 @@ spec:
             onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
       template:
         metadata:
+          labels:
+            app.kubernetes.io/name: rollcall
+            app.kubernetes.io/part-of: rollcall
           annotations:
             # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
             sidecar.istio.io/inject: "false"
@@ -119,6 +122,9 @@ spec:
             onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
       template:
         metadata:
+          labels:
+            app.kubernetes.io/name: rollcall
+            app.kubernetes.io/part-of: rollcall
           annotations:
             # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
             sidecar.istio.io/inject: "false"
@@ -206,6 +212,9 @@ spec:
             onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
       template:
         metadata:
+          labels:
+            app.kubernetes.io/name: rollcall
+            app.kubernetes.io/part-of: rollcall
           annotations:
             # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
             sidecar.istio.io/inject: "false"
@@ -293,6 +302,9 @@ spec:
             onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
       template:
         metadata:
+          labels:
+            app.kubernetes.io/name: rollcall
+            app.kubernetes.io/part-of: rollcall
           annotations:
             # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
             sidecar.istio.io/inject: "false"
@@ -380,6 +392,9 @@ spec:
             onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
       template:
         metadata:
+          labels:
+            app.kubernetes.io/name: rollcall
+            app.kubernetes.io/part-of: rollcall
           annotations:
             # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
             sidecar.istio.io/inject: "false"
@@ -468,6 +483,9 @@ spec:
             onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
       template:
         metadata:
+          labels:
+            app.kubernetes.io/name: rollcall
+            app.kubernetes.io/part-of: rollcall
           annotations:
             # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
             sidecar.istio.io/inject: "false"
@@ -555,6 +573,9 @@ spec:
             onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
       template:
         metadata:
+          labels:
+            app.kubernetes.io/name: rollcall
+            app.kubernetes.io/part-of: rollcall
           annotations:
             # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
             sidecar.istio.io/inject: "false"
@@ -642,6 +663,9 @@ spec:
             onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
       template:
         metadata:
+          labels:
+            app.kubernetes.io/name: rollcall
+            app.kubernetes.io/part-of: rollcall
           annotations:
             # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
             sidecar.istio.io/inject: "false"
@@ -729,6 +753,9 @@ spec:
             onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
       template:
         metadata:
+          labels:
+            app.kubernetes.io/name: rollcall
+            app.kubernetes.io/part-of: rollcall
           annotations:
             # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
             sidecar.istio.io/inject: "false"
@@ -816,6 +843,9 @@ spec:
             onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
       template:
         metadata:
+          labels:
+            app.kubernetes.io/name: rollcall
+            app.kubernetes.io/part-of: rollcall
           annotations:
             # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
             sidecar.istio.io/inject: "false"
@@ -903,6 +933,9 @@ spec:
             onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
       template:
         metadata:
+          labels:
+            app.kubernetes.io/name: rollcall
+            app.kubernetes.io/part-of: rollcall
           annotations:
             # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
             sidecar.istio.io/inject: "false"

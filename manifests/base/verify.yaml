@@ -26,6 +26,9 @@ spec:
       ttlSecondsAfterFinished: 86400
       template:
         metadata:
+          labels:
+            app.kubernetes.io/name: rollcall
+            app.kubernetes.io/part-of: rollcall
           annotations:
             # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
             sidecar.istio.io/inject: "false"

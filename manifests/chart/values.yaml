@@ -12,15 +12,28 @@ argo:
   enabled: auto
   # The instance ID of the Argo controller, if it has one.
   instanceID: ""
+  # Resources of Argo's containers init and wait. If empty, each requests 10m and 32Mi, with a limit of 256Mi.
+  resources: {}
 
 # Environment variables for all of Rollcall's pods, such as HTTPS_PROXY. Put passwords into the Secret rollcall-settings.
 settings: {}
-# Resources of each container that runs a step.
+# Resources of each container that runs a step, and of an upgrade's image trial.
 resources:
   requests: {cpu: 10m, memory: 24Mi}
   limits: {memory: 128Mi}
-# Scheduling of Rollcall's pods. An upgrade's image trial runs on the validators' Kubernetes nodes regardless.
+# Resources of each container that pulls an image in advance. If empty, requests and limits are 10m and 16Mi.
+pullResources: {}
+# Labels and annotations for all of Rollcall's pods. Rollcall's own labels take precedence.
+# With either, or with pullResources or resyncJob.resources, the chart creates the ConfigMap rollcall-settings.
+podLabels: {}
+podAnnotations: {}
+# Fields that replace those of the default security contexts, which meet Pod Security "restricted".
+# The pods that pull images keep their own, and the resync Job has the validator's.
+podSecurityContext: {}
+securityContext: {}
+# Scheduling of Rollcall's pods. The image trial, the pods that pull images and the resync Job follow the validators instead.
 nodeSelector: {}
+affinity: {}
 tolerations: []
 priorityClassName: ""
 
@@ -57,6 +70,8 @@ ownWorkloads:
 # Permission to create Jobs, for a resync of nodes that do not run rollcall-node.
 resyncJob:
   enabled: false
+  # If empty, the Job requests 100m and 128Mi, with a limit of 1Gi.
+  resources: {}
 # A ClusterRole to read Nodes and PersistentVolumes. A restart is then refused if its pod could not be scheduled again.
 nodeReader:
   enabled: false

@@ -29,6 +29,9 @@ spec:
         onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
   template:
     metadata:
+      labels:
+        app.kubernetes.io/name: rollcall
+        app.kubernetes.io/part-of: rollcall
       annotations:
         # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
         sidecar.istio.io/inject: "false"

@@ -18,6 +18,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -30,12 +31,16 @@ import (
 type Config struct {
 	step.Common
 	Settings
+	JobDeadline time.Duration `split_words:"true" desc:"deadline that the step gives its own Job after 10 seconds, so that the CronJob's short deadline ends only pods that cannot start; if empty, the Job is not changed"`
 }
 
 // Step is reconcile.
 var Step = step.New("reconcile", "detect drift and repair it according to the network's drift policy", reconcile, step.OnCluster)
 
 func reconcile(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
+	if c.JobDeadline > 0 && c.RunKind == "Job" {
+		defer extendDeadline(ctx, s.Log, s.Clients.Kube.BatchV1().Jobs(s.Clients.Namespace), c.RunName, c.JobDeadline)()
+	}
 	if err := s.Find(ctx); errors.Is(err, network.ErrNone) {
 		return step.Result{Message: fmt.Sprintf("nothing to do yet: %s in namespace %s", network.ErrNone, s.Clients.Namespace)}, nil
 	} else if err != nil {

@@ -66,7 +66,7 @@ func nodesPowerOff(t *testing.T, n *network) {
 	schedule(true, "")
 	require.Contains(t, drifted.Message, "validator-3 is on Kubernetes node "+node)
 	require.Equal(t, metav1.ConditionFalse, n.condition(t, v1alpha1.ConditionReady))
-	require.Empty(t, n.kubectl(t, "get", "job", stuck, "-o", "jsonpath={.status.conditions}"), "the first Job must still be stuck")
+	require.Empty(t, n.kubectl(t, "get", "job", stuck, "-o", `jsonpath={.status.conditions[?(@.type=="Complete")]}`), "the report must come from a later Job")
 
 	require.Contains(t, nodesFailure(t, n, fault.Refused, "roll", validator(3), "--without-argo"), "kubectl taint node "+node)
 	for _, p := range n.listPods(t, validatorSelector) {

@@ -56,7 +56,7 @@ func (d *document) withValues(o *resource.Resource) error {
 		if name == "reconcile" {
 			d.set(spec, "schedule", ".Values.cronjob.schedule")
 		}
-		d.pod(child(spec, "jobTemplate", "spec", "template", "spec"), ".Values.resources")
+		d.pod(child(spec, "jobTemplate", "spec", "template"), ".Values.resources", ".Values.podAnnotations")
 	case kind == "Deployment":
 		d.watcher(spec)
 	case kind == "WorkflowTemplate":
@@ -72,7 +72,9 @@ func (d *document) watcher(spec *yaml.Node) {
 	// A drain may evict the watcher, so the drain guard needs a standby replica on another Kubernetes node.
 	d.addOptional(spec, "replicas", ".Values.watcher.replicas | default (ternary 2 0 .Values.drainGuard.enabled)")
 	pod := child(spec, "template", "spec")
-	d.pod(pod, ".Values.watcher.resources")
+	// The watcher reads both ConfigMaps only when it starts.
+	const checksum = `list (include "rollcall.settings" .) .Values.drainGuard | toJson | sha256sum`
+	d.pod(child(spec, "template"), ".Values.watcher.resources", `(merge (dict "rollcall.dev/values-checksum" (`+checksum+`)) (default dict .Values.podAnnotations))`)
 	d.add(pod, "{{- if .Values.drainGuard.enabled }}",
 		"topologySpreadConstraints:",
 		"- maxSkew: 1",
@@ -80,12 +82,12 @@ func (d *document) watcher(spec *yaml.Node) {
 		"  whenUnsatisfiable: ScheduleAnyway",
 		"  labelSelector: {matchLabels: {rollcall.dev/component: watch}}",
 		"{{- end }}")
-	// The watcher reads both ConfigMaps only when it starts.
-	d.set(child(spec, "template", "metadata", "annotations"), "rollcall.dev/values-checksum", "list .Values.settings .Values.drainGuard | toJson | sha256sum")
 }
 
-func (d *document) pod(spec *yaml.Node, resources string) {
-	d.userIDs(spec)
+func (d *document) pod(template *yaml.Node, resources, annotations string) {
+	spec := child(template, "spec")
+	d.podMetadata(child(template, "metadata"), annotations)
+	d.podSecurity(spec)
 	d.containers(items(spec, "containers"), resources)
 	d.scheduling(spec)
 }
@@ -93,7 +95,9 @@ func (d *document) pod(spec *yaml.Node, resources string) {
 // workflow sets the scheduling for each template, because the workflow's would also keep an image
 // trial off the validators' Kubernetes nodes.
 func (d *document) workflow(spec *yaml.Node) {
-	d.userIDs(spec)
+	d.podMetadata(child(spec, "podMetadata"), ".Values.podAnnotations")
+	d.podSecurity(spec)
+	d.argoContainers(spec)
 	for _, template := range items(spec, "templates") {
 		if d.containers(items(template, "containerSet", "containers"), ".Values.resources") {
 			d.scheduling(template)
@@ -101,16 +105,32 @@ func (d *document) workflow(spec *yaml.Node) {
 	}
 }
 
-// containers configures the containers that run Rollcall's image, and reports whether there are any.
+// argoContainers configures the containers init and wait, which are text in the podSpecPatch.
+func (d *document) argoContainers(spec *yaml.Node) {
+	lines := []string{"podSpecPatch: |"}
+	for line := range strings.Lines(child(spec, "podSpecPatch").Value) {
+		line = strings.TrimSuffix(line, "\n")
+		switch key, value, _ := strings.Cut(line, ": "); strings.TrimSpace(key) {
+		case "resources":
+			line = key + ": {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}" + value + "{{ end }}"
+		case "securityContext":
+			line = key + ": {{ if .Values.securityContext }}{{ " + merged(literal(value), ".Values.securityContext") + " }}{{ else }}" + value + "{{ end }}"
+		}
+		lines = append(lines, "  "+line)
+	}
+	d.replace(spec, "podSpecPatch", lines...)
+}
+
+// containers configures the containers, and reports whether any runs Rollcall's image.
 func (d *document) containers(all []*yaml.Node, resources string) (found bool) {
 	for _, c := range all {
-		if child(c, "image").Value != "rollcall" {
-			continue
-		}
-		d.set(c, "image", `include "rollcall.image" .`)
 		d.set(c, "resources", resources)
-		d.addOptional(c, "imagePullPolicy", ".Values.image.pullPolicy")
-		found = true
+		d.replace(c, "securityContext", "securityContext: {{ "+merged(mapping(child(c, "securityContext")), ".Values.securityContext")+" }}")
+		if child(c, "image").Value == "rollcall" {
+			d.set(c, "image", `include "rollcall.image" .`)
+			d.addOptional(c, "imagePullPolicy", ".Values.image.pullPolicy")
+			found = true
+		}
 	}
 	return found
 }
@@ -119,12 +139,29 @@ func (d *document) scheduling(spec *yaml.Node) {
 	d.add(spec, `{{- with include "rollcall.scheduling" . }}{{ trim . | nindent INDENT }}{{ end }}`)
 }
 
-// userIDs omits the pod's user and group IDs on OpenShift.
-func (d *document) userIDs(spec *yaml.Node) {
-	security := child(spec, "securityContext")
-	for _, key := range []string{"fsGroup", "runAsGroup", "runAsUser"} {
-		if id := child(security, key); id != nil {
-			d.replace(security, key, "{{- if not .Values.openshift.enabled }}", key+": "+id.Value, "{{- end }}")
-		}
-	}
+// podMetadata gives Rollcall's own labels precedence, because selectors depend on them.
+func (d *document) podMetadata(metadata *yaml.Node, annotations string) {
+	d.replace(metadata, "labels", "labels: {{ "+merged(".Values.podLabels", mapping(child(metadata, "labels")))+" }}")
+	d.replace(metadata, "annotations", "annotations: {{ "+merged(mapping(child(metadata, "annotations")), annotations)+" }}")
 }
+
+func (d *document) podSecurity(spec *yaml.Node) {
+	d.replace(spec, "securityContext", `securityContext: {{ include "rollcall.podSecurity" (list . `+mapping(child(spec, "securityContext"))+") }}")
+}
+
+// merged returns the Helm expression for the JSON of a map whose fields another map overrides.
+func merged(base, overrides string) string {
+	return `include "rollcall.merged" (list ` + base + " " + overrides + ")"
+}
+
+// mapping returns the Helm expression for the value of a mapping.
+func mapping(n *yaml.Node) string {
+	text, err := yaml.NewRNode(n).MarshalJSON()
+	if err != nil {
+		panic(err) // the node was parsed from an object that kustomize has encoded as JSON
+	}
+	return literal(string(text))
+}
+
+// literal returns the Helm expression for a map that is written as one line of YAML.
+func literal(text string) string { return "(fromYaml `" + text + "`)" }

@@ -26,7 +26,7 @@ var (
 	verifier   = runner{ServiceAccount: "rollcall", Container: runStep, Image: image, Command: "verify-consensus"}
 	reconciler = runner{
 		ServiceAccount: "rollcall-reconcile", Container: "reconcile", Image: image, Command: "reconcile", Kind: "Job",
-		Env: []variable{{"ROLLCALL_USER", "reconcile"}}, Reconciles: true,
+		Env: []variable{{"ROLLCALL_USER", "reconcile"}, {"ROLLCALL_JOB_DEADLINE", "24h"}}, Reconciles: true,
 	}
 	watcher = runner{
 		ServiceAccount: "rollcall-watch", Container: "watch", Image: image, Command: "watch", Kind: "Pod",

@@ -26,6 +26,7 @@ spec:
       rollcall.dev/operation: backup-state
   podMetadata:
     labels:
+      app.kubernetes.io/name: rollcall
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: backup-state
     annotations:

@@ -27,6 +27,7 @@ spec:
       rollcall.dev/operation: restore-state
   podMetadata:
     labels:
+      app.kubernetes.io/name: rollcall
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: restore-state
     annotations:

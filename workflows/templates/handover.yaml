@@ -80,6 +80,7 @@ spec:
       rollcall.dev/operation: handover
   podMetadata:
     labels:
+      app.kubernetes.io/name: rollcall
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: handover
     annotations:

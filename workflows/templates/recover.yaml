@@ -70,6 +70,7 @@ spec:
       rollcall.dev/operation: recover
   podMetadata:
     labels:
+      app.kubernetes.io/name: rollcall
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: recover
     annotations:

@@ -75,6 +75,7 @@ spec:
       rollcall.dev/operation: remove
   podMetadata:
     labels:
+      app.kubernetes.io/name: rollcall
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: remove
     annotations:

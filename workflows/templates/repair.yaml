@@ -69,6 +69,7 @@ spec:
       rollcall.dev/operation: repair
   podMetadata:
     labels:
+      app.kubernetes.io/name: rollcall
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: repair
     annotations:

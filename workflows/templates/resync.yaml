@@ -94,6 +94,7 @@ spec:
       rollcall.dev/operation: resync
   podMetadata:
     labels:
+      app.kubernetes.io/name: rollcall
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: resync
     annotations:

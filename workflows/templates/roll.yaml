@@ -76,6 +76,7 @@ spec:
       rollcall.dev/operation: roll
   podMetadata:
     labels:
+      app.kubernetes.io/name: rollcall
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: roll
     annotations:

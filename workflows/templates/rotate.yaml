@@ -72,6 +72,7 @@ spec:
       rollcall.dev/operation: rotate
   podMetadata:
     labels:
+      app.kubernetes.io/name: rollcall
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: rotate
     annotations:

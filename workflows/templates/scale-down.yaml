@@ -74,6 +74,7 @@ spec:
       rollcall.dev/operation: scale-down
   podMetadata:
     labels:
+      app.kubernetes.io/name: rollcall
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: scale-down
     annotations:

@@ -71,6 +71,7 @@ spec:
       rollcall.dev/operation: scale-up
   podMetadata:
     labels:
+      app.kubernetes.io/name: rollcall
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: scale-up
     annotations:

@@ -71,6 +71,7 @@ spec:
       rollcall.dev/operation: unjail
   podMetadata:
     labels:
+      app.kubernetes.io/name: rollcall
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: unjail
     annotations:

@@ -76,6 +76,7 @@ spec:
       rollcall.dev/operation: upgrade
   podMetadata:
     labels:
+      app.kubernetes.io/name: rollcall
       app.kubernetes.io/part-of: rollcall
       rollcall.dev/operation: upgrade
     annotations:

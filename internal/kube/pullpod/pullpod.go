@@ -46,7 +46,7 @@ func New(validator *corev1.Pod, template *corev1.PodSpec, images []string) *core
 	}
 	return &corev1.Pod{Spec: spec, ObjectMeta: metav1.ObjectMeta{
 		Name:            Name(validator.Name),
-		Labels:          map[string]string{"app.kubernetes.io/part-of": "rollcall", "app.kubernetes.io/component": "pull"},
+		Labels:          map[string]string{"app.kubernetes.io/name": "rollcall", "app.kubernetes.io/part-of": "rollcall", "app.kubernetes.io/component": "pull"},
 		Annotations:     map[string]string{"sidecar.istio.io/inject": "false", "linkerd.io/inject": "disabled"},
 		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: validator.Name, UID: validator.UID}},
 	}}

@@ -115,7 +115,7 @@ func New(set *appsv1.StatefulSet, own *corev1.Pod, home string, r nodeapi.Resync
 			},
 		}},
 	}
-	labels := map[string]string{"app.kubernetes.io/part-of": "rollcall", "app.kubernetes.io/component": "resync"}
+	labels := map[string]string{"app.kubernetes.io/name": "rollcall", "app.kubernetes.io/part-of": "rollcall", "app.kubernetes.io/component": "resync"}
 	noMesh := map[string]string{"sidecar.istio.io/inject": "false", "linkerd.io/inject": "disabled"} // a sidecar would outlive the Job
 	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: Name(r), Labels: labels}, Spec: batchv1.JobSpec{
 		BackoffLimit: new(int32(2)),

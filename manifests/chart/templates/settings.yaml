@@ -1,4 +1,4 @@
-{{- with .Values.settings }}
+{{- with include "rollcall.settings" . | fromJson }}
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -21,8 +21,9 @@ spec:
         rollcall.dev/operation: reconcile
     spec:
       backoffLimit: 2
-      # ROLLCALL_REPAIR_TIMEOUT ends a repair. This deadline ends only a Job whose pod never starts.
-      activeDeadlineSeconds: 86400
+      # Ends a Job whose pod cannot start, so that at most three such pods exist on any schedule.
+      # A pod that runs replaces this deadline with ROLLCALL_JOB_DEADLINE.
+      activeDeadlineSeconds: 150
       ttlSecondsAfterFinished: 86400
       podFailurePolicy:
         rules:
@@ -36,6 +37,7 @@ spec:
       template:
         metadata:
           labels:
+            app.kubernetes.io/name: rollcall
             app.kubernetes.io/part-of: rollcall
             rollcall.dev/operation: reconcile
           annotations:
@@ -59,6 +61,7 @@ spec:
               command: [reconcile]
               env:
                 - {name: ROLLCALL_USER, value: reconcile}
+                - {name: ROLLCALL_JOB_DEADLINE, value: 24h}
                 - {name: ROLLCALL_RUN_KIND, value: Job}
                 - name: ROLLCALL_RUN_NAME
                   valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/job-name']"}}

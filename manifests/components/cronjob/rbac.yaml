@@ -1,4 +1,4 @@
-# Additional permissions for reconcile: submit a repair and follow it.
+# Additional permissions for reconcile: submit a repair, follow it, and extend the deadline of its own Job.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -18,6 +18,9 @@ rules:
   - apiGroups: [argoproj.io]
     resources: [workflows]
     verbs: [get, list, watch, create]
+  - apiGroups: [batch]
+    resources: [jobs]
+    verbs: [patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -12,6 +12,7 @@ spec:
   template:
     metadata:
       labels:
+        app.kubernetes.io/name: rollcall
         app.kubernetes.io/part-of: rollcall
         rollcall.dev/component: watch
       annotations:

@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/helperpod"
 	"github.com/rollcall-dev/rollcall/internal/kube/pullpod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -48,6 +49,10 @@ func Pull(ctx context.Context, s *step.Session, u *workload.Units, ordinals rost
 
 // start creates one pod for each Kubernetes node and list of images, and returns their validators.
 func start(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, next func(workload.Unit) []string) (started roster.Ordinals, err error) {
+	settings, err := helperpod.Parse(s.Common.HelperPods)
+	if err != nil {
+		return nil, err
+	}
 	pods, seen := s.Clients.Kube.CoreV1().Pods(s.Clients.Namespace), map[string]bool{}
 	for _, o := range ordinals {
 		unit := u.Each[o]
@@ -69,6 +74,7 @@ func start(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 			return started, err
 		}
 		pod, options := pullpod.New(unit.Pod, &set.Spec.Template.Spec, images), metav1.CreateOptions{FieldManager: fieldmanager.Rollcall}
+		settings.Pull(pod)
 		if _, err = pods.Create(ctx, pod, options); apierrors.IsAlreadyExists(err) { // of a run that was killed
 			remove(ctx, s, u, roster.Ordinals{o})
 			_, err = pods.Create(ctx, pod, options)

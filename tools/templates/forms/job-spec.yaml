@@ -11,6 +11,8 @@ podFailurePolicy:
       onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
 template:
   metadata:
+    labels:
+[[include "podLabels" . 6]]
     annotations:
 [[include "noMesh" . 6]]
   spec:

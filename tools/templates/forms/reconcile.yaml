@@ -20,8 +20,9 @@ spec:
         rollcall.dev/operation: reconcile
     spec:
       backoffLimit: 2
-      # ROLLCALL_REPAIR_TIMEOUT ends a repair. This deadline ends only a Job whose pod never starts.
-      activeDeadlineSeconds: 86400
+      # Ends a Job whose pod cannot start, so that at most three such pods exist on any schedule.
+      # A pod that runs replaces this deadline with ROLLCALL_JOB_DEADLINE.
+      activeDeadlineSeconds: 150
       ttlSecondsAfterFinished: 86400
       podFailurePolicy:
         rules:
@@ -32,7 +33,7 @@ spec:
       template:
         metadata:
           labels:
-            app.kubernetes.io/part-of: rollcall
+[[include "podLabels" . 12]]
             rollcall.dev/operation: reconcile
           annotations:
 [[include "noMesh" . 12]]

@@ -49,6 +49,12 @@ volumes:
 [[include "volumes" . 2]]
 [[end]]
 
+[[/* The name selects all of Rollcall's pods. A devnet's validators share part-of. */]]
+[[define "podLabels"]]
+app.kubernetes.io/name: rollcall
+app.kubernetes.io/part-of: rollcall
+[[end]]
+
 [[define "noMesh"]]
 # The steps connect directly to the API server and the nodes. A mesh sidecar would outlive them.
 sidecar.istio.io/inject: "false"
@@ -161,7 +167,7 @@ workflowMetadata:
     rollcall.dev/operation: [[.]]
 podMetadata:
   labels:
-    app.kubernetes.io/part-of: rollcall
+[[include "podLabels" . 4]]
     rollcall.dev/operation: [[.]]
   annotations:
 [[include "noMesh" . 4]]

@@ -11,6 +11,8 @@
       ttlSecondsAfterFinished: 86400
       template:
         metadata:
+          labels:
+[[include "podLabels" . 12]]
           annotations:
 [[include "noMesh" . 12]]
         spec:

@@ -11,7 +11,7 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/part-of: rollcall
+[[include "podLabels" . 8]]
         rollcall.dev/component: watch
       annotations:
         prometheus.io/scrape: "true"

@@ -49,6 +49,11 @@ func (x *examination) argo(ctx context.Context, users imageUsers) {
 			return
 		}
 		x.usesArgo = true
+		shapes, err := workflowShapes(&t)
+		if err != nil {
+			problems = append(problems, fmt.Sprintf("WorkflowTemplate %s has an invalid podSpecPatch: %v", name, err))
+		}
+		x.shapes = append(x.shapes, shapes...)
 		for _, p := range o.Parameters() {
 			if t.Spec.Arguments.GetParameterByName(p.Name) == nil {
 				problems = append(problems, fmt.Sprintf("WorkflowTemplate %s lacks the parameter %s", name, p.Name))

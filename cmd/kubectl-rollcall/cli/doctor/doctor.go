@@ -54,6 +54,7 @@ type examination struct {
 	candidate []int
 	sources   map[string]string // where each consensus key of the validators is, by address
 	usesArgo  bool              // the namespace has WorkflowTemplates of Rollcall
+	shapes    []shape           // the pods of the templates
 	checks    []Check
 }
 

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,7 +10,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 )
 
@@ -103,30 +101,4 @@ func (x *examination) image(ctx context.Context) {
 	}
 	slices.Sort(problems)
 	x.addProblems(check, "no pod is waiting for an image", fix, problems)
-}
-
-// pods asks the API server whether it would take a pod of a run: quotas, limit
-// ranges, Pod Security and the cluster's own rules all have their say, and nothing
-// is created.
-func (x *examination) pods(ctx context.Context) {
-	const check = "new pods"
-	ns := x.d.Clients.Namespace
-	j, err := x.d.Clients.Kube.BatchV1().CronJobs(ns).Get(ctx, "verify", metav1.GetOptions{})
-	if err != nil {
-		x.add(check, Unknown, "", "cannot read CronJob %s/verify, whose pod template this check uses: %v", ns, err)
-		return
-	}
-	template := j.Spec.JobTemplate.Spec.Template
-	_, err = x.d.Clients.Kube.CoreV1().Pods(ns).Create(ctx, &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: "doctor-", Labels: template.Labels, Annotations: template.Annotations}, Spec: template.Spec,
-	}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
-	switch {
-	case err == nil:
-		x.add(check, OK, "", "the API server admits Rollcall's pods")
-	case apierrors.IsForbidden(err) && kube.Refusal(err.Error()) == "":
-		x.add(check, Unknown, "", "not checked: you do not have permission to create pods")
-	default:
-		fix := cmp.Or(kube.Refusal(err.Error()), "correct the pod template") + "; to see the limits: " + x.kubectl("describe namespace %s", ns)
-		x.add(check, Failed, fix, "the API server rejects Rollcall's pods: %v", err)
-	}
 }

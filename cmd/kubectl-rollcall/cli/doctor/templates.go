@@ -54,6 +54,7 @@ func (x *examination) templates(ctx context.Context) {
 	for _, j := range jobs.Items {
 		if j.Labels["app.kubernetes.io/part-of"] == "rollcall" {
 			users.add("CronJob "+j.Name, j.Spec.JobTemplate.Spec.Template.Spec.Containers)
+			x.shapes = append(x.shapes, shape{"CronJob " + j.Name, j.Spec.JobTemplate.Spec.Template})
 		}
 	}
 	x.versions(ctx, users)

@@ -160,37 +160,21 @@ spec:
     key: none
   entrypoint: backup-state
   podMetadata:
-    annotations:
-      linkerd.io/inject: disabled
-      sidecar.istio.io/inject: "false"
-    labels:
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: backup-state
+    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"backup-state"}`)) }}
   podSpecPatch: |
     enableServiceLinks: false
     automountServiceAccountToken: true
     terminationGracePeriodSeconds: 30
     initContainers:
       - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     containers:
       - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-  securityContext:
-    {{- if not .Values.openshift.enabled }}
-    fsGroup: 65532
-    {{- end }}
-    {{- if not .Values.openshift.enabled }}
-    runAsGroup: 65532
-    {{- end }}
-    runAsNonRoot: true
-    {{- if not .Values.openshift.enabled }}
-    runAsUser: 65532
-    {{- end }}
-    seccompProfile:
-      type: RuntimeDefault
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
   serviceAccountName: rollcall
   templates:
   - annotations:
@@ -246,12 +230,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: backup-state
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -323,12 +302,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: backup-state
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -420,37 +394,21 @@ spec:
     key: none
   entrypoint: restore-state
   podMetadata:
-    annotations:
-      linkerd.io/inject: disabled
-      sidecar.istio.io/inject: "false"
-    labels:
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: restore-state
+    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"restore-state"}`)) }}
   podSpecPatch: |
     enableServiceLinks: false
     automountServiceAccountToken: true
     terminationGracePeriodSeconds: 30
     initContainers:
       - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     containers:
       - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-  securityContext:
-    {{- if not .Values.openshift.enabled }}
-    fsGroup: 65532
-    {{- end }}
-    {{- if not .Values.openshift.enabled }}
-    runAsGroup: 65532
-    {{- end }}
-    runAsNonRoot: true
-    {{- if not .Values.openshift.enabled }}
-    runAsUser: 65532
-    {{- end }}
-    seccompProfile:
-      type: RuntimeDefault
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
   serviceAccountName: rollcall-restore
   templates:
   - annotations:
@@ -510,12 +468,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: restore-state
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -598,12 +551,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: restore-state
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}

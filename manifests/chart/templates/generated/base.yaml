@@ -204,9 +204,8 @@ spec:
             - 8
       template:
         metadata:
-          annotations:
-            linkerd.io/inject: disabled
-            sidecar.istio.io/inject: "false"
+          annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+          labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall"}`)) }}
         spec:
           automountServiceAccountToken: true
           containers:
@@ -255,12 +254,7 @@ spec:
             image: {{ include "rollcall.image" . | toJson }}
             name: run
             resources: {{ .Values.resources | toJson }}
-            securityContext:
-              allowPrivilegeEscalation: false
-              capabilities:
-                drop:
-                - ALL
-              readOnlyRootFilesystem: true
+            securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
             volumeMounts:
             - mountPath: /etc/rollcall/clusters
               name: clusters
@@ -273,16 +267,7 @@ spec:
             {{- end }}
           enableServiceLinks: false
           restartPolicy: Never
-          securityContext:
-            {{- if not .Values.openshift.enabled }}
-            runAsGroup: 65532
-            {{- end }}
-            runAsNonRoot: true
-            {{- if not .Values.openshift.enabled }}
-            runAsUser: 65532
-            {{- end }}
-            seccompProfile:
-              type: RuntimeDefault
+          securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
           serviceAccountName: rollcall
           terminationGracePeriodSeconds: 30
           volumes:
@@ -336,9 +321,8 @@ spec:
             - 8
       template:
         metadata:
-          annotations:
-            linkerd.io/inject: disabled
-            sidecar.istio.io/inject: "false"
+          annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+          labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall"}`)) }}
         spec:
           automountServiceAccountToken: true
           containers:
@@ -387,12 +371,7 @@ spec:
             image: {{ include "rollcall.image" . | toJson }}
             name: run
             resources: {{ .Values.resources | toJson }}
-            securityContext:
-              allowPrivilegeEscalation: false
-              capabilities:
-                drop:
-                - ALL
-              readOnlyRootFilesystem: true
+            securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
             volumeMounts:
             - mountPath: /etc/rollcall/clusters
               name: clusters
@@ -405,16 +384,7 @@ spec:
             {{- end }}
           enableServiceLinks: false
           restartPolicy: Never
-          securityContext:
-            {{- if not .Values.openshift.enabled }}
-            runAsGroup: 65532
-            {{- end }}
-            runAsNonRoot: true
-            {{- if not .Values.openshift.enabled }}
-            runAsUser: 65532
-            {{- end }}
-            seccompProfile:
-              type: RuntimeDefault
+          securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
           serviceAccountName: rollcall
           terminationGracePeriodSeconds: 30
           volumes:
@@ -468,9 +438,8 @@ spec:
             - 8
       template:
         metadata:
-          annotations:
-            linkerd.io/inject: disabled
-            sidecar.istio.io/inject: "false"
+          annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+          labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall"}`)) }}
         spec:
           automountServiceAccountToken: true
           containers:
@@ -519,12 +488,7 @@ spec:
             image: {{ include "rollcall.image" . | toJson }}
             name: run
             resources: {{ .Values.resources | toJson }}
-            securityContext:
-              allowPrivilegeEscalation: false
-              capabilities:
-                drop:
-                - ALL
-              readOnlyRootFilesystem: true
+            securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
             volumeMounts:
             - mountPath: /etc/rollcall/clusters
               name: clusters
@@ -537,16 +501,7 @@ spec:
             {{- end }}
           enableServiceLinks: false
           restartPolicy: Never
-          securityContext:
-            {{- if not .Values.openshift.enabled }}
-            runAsGroup: 65532
-            {{- end }}
-            runAsNonRoot: true
-            {{- if not .Values.openshift.enabled }}
-            runAsUser: 65532
-            {{- end }}
-            seccompProfile:
-              type: RuntimeDefault
+          securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
           serviceAccountName: rollcall
           terminationGracePeriodSeconds: 30
           volumes:
@@ -600,9 +555,8 @@ spec:
             - 8
       template:
         metadata:
-          annotations:
-            linkerd.io/inject: disabled
-            sidecar.istio.io/inject: "false"
+          annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+          labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall"}`)) }}
         spec:
           automountServiceAccountToken: true
           containers:
@@ -651,12 +605,7 @@ spec:
             image: {{ include "rollcall.image" . | toJson }}
             name: run
             resources: {{ .Values.resources | toJson }}
-            securityContext:
-              allowPrivilegeEscalation: false
-              capabilities:
-                drop:
-                - ALL
-              readOnlyRootFilesystem: true
+            securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
             volumeMounts:
             - mountPath: /etc/rollcall/clusters
               name: clusters
@@ -669,16 +618,7 @@ spec:
             {{- end }}
           enableServiceLinks: false
           restartPolicy: Never
-          securityContext:
-            {{- if not .Values.openshift.enabled }}
-            runAsGroup: 65532
-            {{- end }}
-            runAsNonRoot: true
-            {{- if not .Values.openshift.enabled }}
-            runAsUser: 65532
-            {{- end }}
-            seccompProfile:
-              type: RuntimeDefault
+          securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
           serviceAccountName: rollcall
           terminationGracePeriodSeconds: 30
           volumes:
@@ -732,9 +672,8 @@ spec:
             - 8
       template:
         metadata:
-          annotations:
-            linkerd.io/inject: disabled
-            sidecar.istio.io/inject: "false"
+          annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+          labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall"}`)) }}
         spec:
           automountServiceAccountToken: true
           containers:
@@ -785,12 +724,7 @@ spec:
             image: {{ include "rollcall.image" . | toJson }}
             name: run
             resources: {{ .Values.resources | toJson }}
-            securityContext:
-              allowPrivilegeEscalation: false
-              capabilities:
-                drop:
-                - ALL
-              readOnlyRootFilesystem: true
+            securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
             volumeMounts:
             - mountPath: /etc/rollcall/clusters
               name: clusters
@@ -803,16 +737,7 @@ spec:
             {{- end }}
           enableServiceLinks: false
           restartPolicy: Never
-          securityContext:
-            {{- if not .Values.openshift.enabled }}
-            runAsGroup: 65532
-            {{- end }}
-            runAsNonRoot: true
-            {{- if not .Values.openshift.enabled }}
-            runAsUser: 65532
-            {{- end }}
-            seccompProfile:
-              type: RuntimeDefault
+          securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
           serviceAccountName: rollcall
           terminationGracePeriodSeconds: 30
           volumes:
@@ -866,9 +791,8 @@ spec:
             - 8
       template:
         metadata:
-          annotations:
-            linkerd.io/inject: disabled
-            sidecar.istio.io/inject: "false"
+          annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+          labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall"}`)) }}
         spec:
           automountServiceAccountToken: true
           containers:
@@ -917,12 +841,7 @@ spec:
             image: {{ include "rollcall.image" . | toJson }}
             name: run
             resources: {{ .Values.resources | toJson }}
-            securityContext:
-              allowPrivilegeEscalation: false
-              capabilities:
-                drop:
-                - ALL
-              readOnlyRootFilesystem: true
+            securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
             volumeMounts:
             - mountPath: /etc/rollcall/clusters
               name: clusters
@@ -935,16 +854,7 @@ spec:
             {{- end }}
           enableServiceLinks: false
           restartPolicy: Never
-          securityContext:
-            {{- if not .Values.openshift.enabled }}
-            runAsGroup: 65532
-            {{- end }}
-            runAsNonRoot: true
-            {{- if not .Values.openshift.enabled }}
-            runAsUser: 65532
-            {{- end }}
-            seccompProfile:
-              type: RuntimeDefault
+          securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
           serviceAccountName: rollcall
           terminationGracePeriodSeconds: 30
           volumes:
@@ -998,9 +908,8 @@ spec:
             - 8
       template:
         metadata:
-          annotations:
-            linkerd.io/inject: disabled
-            sidecar.istio.io/inject: "false"
+          annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+          labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall"}`)) }}
         spec:
           automountServiceAccountToken: true
           containers:
@@ -1049,12 +958,7 @@ spec:
             image: {{ include "rollcall.image" . | toJson }}
             name: run
             resources: {{ .Values.resources | toJson }}
-            securityContext:
-              allowPrivilegeEscalation: false
-              capabilities:
-                drop:
-                - ALL
-              readOnlyRootFilesystem: true
+            securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
             volumeMounts:
             - mountPath: /etc/rollcall/clusters
               name: clusters
@@ -1067,16 +971,7 @@ spec:
             {{- end }}
           enableServiceLinks: false
           restartPolicy: Never
-          securityContext:
-            {{- if not .Values.openshift.enabled }}
-            runAsGroup: 65532
-            {{- end }}
-            runAsNonRoot: true
-            {{- if not .Values.openshift.enabled }}
-            runAsUser: 65532
-            {{- end }}
-            seccompProfile:
-              type: RuntimeDefault
+          securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
           serviceAccountName: rollcall
           terminationGracePeriodSeconds: 30
           volumes:
@@ -1130,9 +1025,8 @@ spec:
             - 8
       template:
         metadata:
-          annotations:
-            linkerd.io/inject: disabled
-            sidecar.istio.io/inject: "false"
+          annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+          labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall"}`)) }}
         spec:
           automountServiceAccountToken: true
           containers:
@@ -1181,12 +1075,7 @@ spec:
             image: {{ include "rollcall.image" . | toJson }}
             name: run
             resources: {{ .Values.resources | toJson }}
-            securityContext:
-              allowPrivilegeEscalation: false
-              capabilities:
-                drop:
-                - ALL
-              readOnlyRootFilesystem: true
+            securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
             volumeMounts:
             - mountPath: /etc/rollcall/clusters
               name: clusters
@@ -1199,16 +1088,7 @@ spec:
             {{- end }}
           enableServiceLinks: false
           restartPolicy: Never
-          securityContext:
-            {{- if not .Values.openshift.enabled }}
-            runAsGroup: 65532
-            {{- end }}
-            runAsNonRoot: true
-            {{- if not .Values.openshift.enabled }}
-            runAsUser: 65532
-            {{- end }}
-            seccompProfile:
-              type: RuntimeDefault
+          securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
           serviceAccountName: rollcall
           terminationGracePeriodSeconds: 30
           volumes:
@@ -1262,9 +1142,8 @@ spec:
             - 8
       template:
         metadata:
-          annotations:
-            linkerd.io/inject: disabled
-            sidecar.istio.io/inject: "false"
+          annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+          labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall"}`)) }}
         spec:
           automountServiceAccountToken: true
           containers:
@@ -1313,12 +1192,7 @@ spec:
             image: {{ include "rollcall.image" . | toJson }}
             name: run
             resources: {{ .Values.resources | toJson }}
-            securityContext:
-              allowPrivilegeEscalation: false
-              capabilities:
-                drop:
-                - ALL
-              readOnlyRootFilesystem: true
+            securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
             volumeMounts:
             - mountPath: /etc/rollcall/clusters
               name: clusters
@@ -1331,16 +1205,7 @@ spec:
             {{- end }}
           enableServiceLinks: false
           restartPolicy: Never
-          securityContext:
-            {{- if not .Values.openshift.enabled }}
-            runAsGroup: 65532
-            {{- end }}
-            runAsNonRoot: true
-            {{- if not .Values.openshift.enabled }}
-            runAsUser: 65532
-            {{- end }}
-            seccompProfile:
-              type: RuntimeDefault
+          securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
           serviceAccountName: rollcall
           terminationGracePeriodSeconds: 30
           volumes:
@@ -1394,9 +1259,8 @@ spec:
             - 8
       template:
         metadata:
-          annotations:
-            linkerd.io/inject: disabled
-            sidecar.istio.io/inject: "false"
+          annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+          labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall"}`)) }}
         spec:
           automountServiceAccountToken: true
           containers:
@@ -1445,12 +1309,7 @@ spec:
             image: {{ include "rollcall.image" . | toJson }}
             name: run
             resources: {{ .Values.resources | toJson }}
-            securityContext:
-              allowPrivilegeEscalation: false
-              capabilities:
-                drop:
-                - ALL
-              readOnlyRootFilesystem: true
+            securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
             volumeMounts:
             - mountPath: /etc/rollcall/clusters
               name: clusters
@@ -1463,16 +1322,7 @@ spec:
             {{- end }}
           enableServiceLinks: false
           restartPolicy: Never
-          securityContext:
-            {{- if not .Values.openshift.enabled }}
-            runAsGroup: 65532
-            {{- end }}
-            runAsNonRoot: true
-            {{- if not .Values.openshift.enabled }}
-            runAsUser: 65532
-            {{- end }}
-            seccompProfile:
-              type: RuntimeDefault
+          securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
           serviceAccountName: rollcall
           terminationGracePeriodSeconds: 30
           volumes:
@@ -1526,9 +1376,8 @@ spec:
             - 8
       template:
         metadata:
-          annotations:
-            linkerd.io/inject: disabled
-            sidecar.istio.io/inject: "false"
+          annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+          labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall"}`)) }}
         spec:
           automountServiceAccountToken: true
           containers:
@@ -1577,12 +1426,7 @@ spec:
             image: {{ include "rollcall.image" . | toJson }}
             name: run
             resources: {{ .Values.resources | toJson }}
-            securityContext:
-              allowPrivilegeEscalation: false
-              capabilities:
-                drop:
-                - ALL
-              readOnlyRootFilesystem: true
+            securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
             volumeMounts:
             - mountPath: /etc/rollcall/clusters
               name: clusters
@@ -1595,16 +1439,7 @@ spec:
             {{- end }}
           enableServiceLinks: false
           restartPolicy: Never
-          securityContext:
-            {{- if not .Values.openshift.enabled }}
-            runAsGroup: 65532
-            {{- end }}
-            runAsNonRoot: true
-            {{- if not .Values.openshift.enabled }}
-            runAsUser: 65532
-            {{- end }}
-            seccompProfile:
-              type: RuntimeDefault
+          securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
           serviceAccountName: rollcall
           terminationGracePeriodSeconds: 30
           volumes:
@@ -1647,9 +1482,8 @@ spec:
             type: DisruptionTarget
       template:
         metadata:
-          annotations:
-            linkerd.io/inject: disabled
-            sidecar.istio.io/inject: "false"
+          annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+          labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall"}`)) }}
         spec:
           automountServiceAccountToken: true
           containers:
@@ -1680,12 +1514,7 @@ spec:
             image: {{ include "rollcall.image" . | toJson }}
             name: run
             resources: {{ .Values.resources | toJson }}
-            securityContext:
-              allowPrivilegeEscalation: false
-              capabilities:
-                drop:
-                - ALL
-              readOnlyRootFilesystem: true
+            securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
             volumeMounts:
             - mountPath: /etc/rollcall/clusters
               name: clusters
@@ -1698,16 +1527,7 @@ spec:
             {{- end }}
           enableServiceLinks: false
           restartPolicy: Never
-          securityContext:
-            {{- if not .Values.openshift.enabled }}
-            runAsGroup: 65532
-            {{- end }}
-            runAsNonRoot: true
-            {{- if not .Values.openshift.enabled }}
-            runAsUser: 65532
-            {{- end }}
-            seccompProfile:
-              type: RuntimeDefault
+          securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
           serviceAccountName: rollcall
           terminationGracePeriodSeconds: 30
           volumes:
@@ -1815,37 +1635,21 @@ spec:
       name: rollcall_run_duration_seconds
   onExit: end
   podMetadata:
-    annotations:
-      linkerd.io/inject: disabled
-      sidecar.istio.io/inject: "false"
-    labels:
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: scale-up
+    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"scale-up"}`)) }}
   podSpecPatch: |
     enableServiceLinks: false
     automountServiceAccountToken: true
     terminationGracePeriodSeconds: 30
     initContainers:
       - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     containers:
       - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-  securityContext:
-    {{- if not .Values.openshift.enabled }}
-    fsGroup: 65532
-    {{- end }}
-    {{- if not .Values.openshift.enabled }}
-    runAsGroup: 65532
-    {{- end }}
-    runAsNonRoot: true
-    {{- if not .Values.openshift.enabled }}
-    runAsUser: 65532
-    {{- end }}
-    seccompProfile:
-      type: RuntimeDefault
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
   serviceAccountName: rollcall
   templates:
   - annotations:
@@ -1911,12 +1715,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: acquire-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -1977,12 +1776,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: load-keys
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -2043,12 +1837,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: plan
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -2109,12 +1898,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: scale
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -2175,12 +1959,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: wait-ready
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -2241,12 +2020,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: stake
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -2307,12 +2081,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: verify-consensus
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -2373,12 +2142,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: save-state
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -2439,12 +2203,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: release-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -2529,12 +2288,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: release-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -2630,12 +2384,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: run
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -2761,37 +2510,21 @@ spec:
       name: rollcall_run_duration_seconds
   onExit: end
   podMetadata:
-    annotations:
-      linkerd.io/inject: disabled
-      sidecar.istio.io/inject: "false"
-    labels:
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: scale-down
+    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"scale-down"}`)) }}
   podSpecPatch: |
     enableServiceLinks: false
     automountServiceAccountToken: true
     terminationGracePeriodSeconds: 30
     initContainers:
       - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     containers:
       - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-  securityContext:
-    {{- if not .Values.openshift.enabled }}
-    fsGroup: 65532
-    {{- end }}
-    {{- if not .Values.openshift.enabled }}
-    runAsGroup: 65532
-    {{- end }}
-    runAsNonRoot: true
-    {{- if not .Values.openshift.enabled }}
-    runAsUser: 65532
-    {{- end }}
-    seccompProfile:
-      type: RuntimeDefault
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
   serviceAccountName: rollcall
   templates:
   - annotations:
@@ -2859,12 +2592,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: acquire-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -2927,12 +2655,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: load-keys
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -2995,12 +2718,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: plan
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -3063,12 +2781,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: unstake
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -3131,12 +2844,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: verify-consensus
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -3199,12 +2907,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: scale
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -3267,12 +2970,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: wait-ready
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -3335,12 +3033,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: save-state
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -3403,12 +3096,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: release-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -3493,12 +3181,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: release-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -3596,12 +3279,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: run
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -3728,37 +3406,21 @@ spec:
       name: rollcall_run_duration_seconds
   onExit: end
   podMetadata:
-    annotations:
-      linkerd.io/inject: disabled
-      sidecar.istio.io/inject: "false"
-    labels:
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: remove
+    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"remove"}`)) }}
   podSpecPatch: |
     enableServiceLinks: false
     automountServiceAccountToken: true
     terminationGracePeriodSeconds: 30
     initContainers:
       - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     containers:
       - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-  securityContext:
-    {{- if not .Values.openshift.enabled }}
-    fsGroup: 65532
-    {{- end }}
-    {{- if not .Values.openshift.enabled }}
-    runAsGroup: 65532
-    {{- end }}
-    runAsNonRoot: true
-    {{- if not .Values.openshift.enabled }}
-    runAsUser: 65532
-    {{- end }}
-    seccompProfile:
-      type: RuntimeDefault
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
   serviceAccountName: rollcall
   templates:
   - annotations:
@@ -3822,12 +3484,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: run
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -3906,12 +3563,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: release-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -4031,37 +3683,21 @@ spec:
       name: rollcall_run_duration_seconds
   onExit: end
   podMetadata:
-    annotations:
-      linkerd.io/inject: disabled
-      sidecar.istio.io/inject: "false"
-    labels:
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: replace
+    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"replace"}`)) }}
   podSpecPatch: |
     enableServiceLinks: false
     automountServiceAccountToken: true
     terminationGracePeriodSeconds: 30
     initContainers:
       - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     containers:
       - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-  securityContext:
-    {{- if not .Values.openshift.enabled }}
-    fsGroup: 65532
-    {{- end }}
-    {{- if not .Values.openshift.enabled }}
-    runAsGroup: 65532
-    {{- end }}
-    runAsNonRoot: true
-    {{- if not .Values.openshift.enabled }}
-    runAsUser: 65532
-    {{- end }}
-    seccompProfile:
-      type: RuntimeDefault
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
   serviceAccountName: rollcall
   templates:
   - annotations:
@@ -4125,12 +3761,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: run
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -4209,12 +3840,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: release-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -4336,37 +3962,21 @@ spec:
       name: rollcall_run_duration_seconds
   onExit: end
   podMetadata:
-    annotations:
-      linkerd.io/inject: disabled
-      sidecar.istio.io/inject: "false"
-    labels:
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: roll
+    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"roll"}`)) }}
   podSpecPatch: |
     enableServiceLinks: false
     automountServiceAccountToken: true
     terminationGracePeriodSeconds: 30
     initContainers:
       - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     containers:
       - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-  securityContext:
-    {{- if not .Values.openshift.enabled }}
-    fsGroup: 65532
-    {{- end }}
-    {{- if not .Values.openshift.enabled }}
-    runAsGroup: 65532
-    {{- end }}
-    runAsNonRoot: true
-    {{- if not .Values.openshift.enabled }}
-    runAsUser: 65532
-    {{- end }}
-    seccompProfile:
-      type: RuntimeDefault
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
   serviceAccountName: rollcall
   templates:
   - annotations:
@@ -4430,12 +4040,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: run
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -4514,12 +4119,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: release-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -4639,37 +4239,21 @@ spec:
       name: rollcall_run_duration_seconds
   onExit: end
   podMetadata:
-    annotations:
-      linkerd.io/inject: disabled
-      sidecar.istio.io/inject: "false"
-    labels:
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: upgrade
+    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"upgrade"}`)) }}
   podSpecPatch: |
     enableServiceLinks: false
     automountServiceAccountToken: true
     terminationGracePeriodSeconds: 30
     initContainers:
       - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     containers:
       - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-  securityContext:
-    {{- if not .Values.openshift.enabled }}
-    fsGroup: 65532
-    {{- end }}
-    {{- if not .Values.openshift.enabled }}
-    runAsGroup: 65532
-    {{- end }}
-    runAsNonRoot: true
-    {{- if not .Values.openshift.enabled }}
-    runAsUser: 65532
-    {{- end }}
-    seccompProfile:
-      type: RuntimeDefault
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
   serviceAccountName: rollcall
   templates:
   - annotations:
@@ -4735,12 +4319,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: run
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -4856,12 +4435,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: main
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -4938,18 +4512,8 @@ spec:
         - version
         image: '{{"{{"}}inputs.parameters.image}}'
         name: try-image
-        resources:
-          limits:
-            memory: 128Mi
-          requests:
-            cpu: 10m
-            memory: 24Mi
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
     inputs:
       parameters:
       - name: machine
@@ -5016,12 +4580,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: release-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -5156,37 +4715,21 @@ spec:
       name: rollcall_run_duration_seconds
   onExit: end
   podMetadata:
-    annotations:
-      linkerd.io/inject: disabled
-      sidecar.istio.io/inject: "false"
-    labels:
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: handover
+    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"handover"}`)) }}
   podSpecPatch: |
     enableServiceLinks: false
     automountServiceAccountToken: true
     terminationGracePeriodSeconds: 30
     initContainers:
       - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     containers:
       - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-  securityContext:
-    {{- if not .Values.openshift.enabled }}
-    fsGroup: 65532
-    {{- end }}
-    {{- if not .Values.openshift.enabled }}
-    runAsGroup: 65532
-    {{- end }}
-    runAsNonRoot: true
-    {{- if not .Values.openshift.enabled }}
-    runAsUser: 65532
-    {{- end }}
-    seccompProfile:
-      type: RuntimeDefault
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
   serviceAccountName: rollcall
   templates:
   - annotations:
@@ -5252,12 +4795,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: run
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -5336,12 +4874,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: release-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -5457,37 +4990,21 @@ spec:
       name: rollcall_run_duration_seconds
   onExit: end
   podMetadata:
-    annotations:
-      linkerd.io/inject: disabled
-      sidecar.istio.io/inject: "false"
-    labels:
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: rotate
+    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"rotate"}`)) }}
   podSpecPatch: |
     enableServiceLinks: false
     automountServiceAccountToken: true
     terminationGracePeriodSeconds: 30
     initContainers:
       - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     containers:
       - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-  securityContext:
-    {{- if not .Values.openshift.enabled }}
-    fsGroup: 65532
-    {{- end }}
-    {{- if not .Values.openshift.enabled }}
-    runAsGroup: 65532
-    {{- end }}
-    runAsNonRoot: true
-    {{- if not .Values.openshift.enabled }}
-    runAsUser: 65532
-    {{- end }}
-    seccompProfile:
-      type: RuntimeDefault
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
   serviceAccountName: rollcall
   templates:
   - annotations:
@@ -5549,12 +5066,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: run
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -5633,12 +5145,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: release-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -5753,37 +5260,21 @@ spec:
       name: rollcall_run_duration_seconds
   onExit: end
   podMetadata:
-    annotations:
-      linkerd.io/inject: disabled
-      sidecar.istio.io/inject: "false"
-    labels:
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: unjail
+    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"unjail"}`)) }}
   podSpecPatch: |
     enableServiceLinks: false
     automountServiceAccountToken: true
     terminationGracePeriodSeconds: 30
     initContainers:
       - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     containers:
       - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-  securityContext:
-    {{- if not .Values.openshift.enabled }}
-    fsGroup: 65532
-    {{- end }}
-    {{- if not .Values.openshift.enabled }}
-    runAsGroup: 65532
-    {{- end }}
-    runAsNonRoot: true
-    {{- if not .Values.openshift.enabled }}
-    runAsUser: 65532
-    {{- end }}
-    seccompProfile:
-      type: RuntimeDefault
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
   serviceAccountName: rollcall
   templates:
   - annotations:
@@ -5845,12 +5336,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: run
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -5929,12 +5415,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: release-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -6078,37 +5559,21 @@ spec:
       name: rollcall_run_duration_seconds
   onExit: end
   podMetadata:
-    annotations:
-      linkerd.io/inject: disabled
-      sidecar.istio.io/inject: "false"
-    labels:
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: resync
+    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"resync"}`)) }}
   podSpecPatch: |
     enableServiceLinks: false
     automountServiceAccountToken: true
     terminationGracePeriodSeconds: 30
     initContainers:
       - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     containers:
       - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-  securityContext:
-    {{- if not .Values.openshift.enabled }}
-    fsGroup: 65532
-    {{- end }}
-    {{- if not .Values.openshift.enabled }}
-    runAsGroup: 65532
-    {{- end }}
-    runAsNonRoot: true
-    {{- if not .Values.openshift.enabled }}
-    runAsUser: 65532
-    {{- end }}
-    seccompProfile:
-      type: RuntimeDefault
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
   serviceAccountName: rollcall
   templates:
   - annotations:
@@ -6182,12 +5647,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: run
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -6266,12 +5726,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: release-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -6385,37 +5840,21 @@ spec:
       name: rollcall_run_duration_seconds
   onExit: end
   podMetadata:
-    annotations:
-      linkerd.io/inject: disabled
-      sidecar.istio.io/inject: "false"
-    labels:
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: recover
+    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"recover"}`)) }}
   podSpecPatch: |
     enableServiceLinks: false
     automountServiceAccountToken: true
     terminationGracePeriodSeconds: 30
     initContainers:
       - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     containers:
       - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-  securityContext:
-    {{- if not .Values.openshift.enabled }}
-    fsGroup: 65532
-    {{- end }}
-    {{- if not .Values.openshift.enabled }}
-    runAsGroup: 65532
-    {{- end }}
-    runAsNonRoot: true
-    {{- if not .Values.openshift.enabled }}
-    runAsUser: 65532
-    {{- end }}
-    seccompProfile:
-      type: RuntimeDefault
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
   serviceAccountName: rollcall
   templates:
   - annotations:
@@ -6475,12 +5914,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: run
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -6559,12 +5993,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: release-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -6686,37 +6115,21 @@ spec:
       name: rollcall_run_duration_seconds
   onExit: end
   podMetadata:
-    annotations:
-      linkerd.io/inject: disabled
-      sidecar.istio.io/inject: "false"
-    labels:
-      app.kubernetes.io/part-of: rollcall
-      rollcall.dev/operation: repair
+    annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+    labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"repair"}`)) }}
   podSpecPatch: |
     enableServiceLinks: false
     automountServiceAccountToken: true
     terminationGracePeriodSeconds: 30
     initContainers:
       - name: init
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
     containers:
       - name: wait
-        securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-        resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
-  securityContext:
-    {{- if not .Values.openshift.enabled }}
-    fsGroup: 65532
-    {{- end }}
-    {{- if not .Values.openshift.enabled }}
-    runAsGroup: 65532
-    {{- end }}
-    runAsNonRoot: true
-    {{- if not .Values.openshift.enabled }}
-    runAsUser: 65532
-    {{- end }}
-    seccompProfile:
-      type: RuntimeDefault
+        securityContext: {{ if .Values.securityContext }}{{ include "rollcall.merged" (list (fromYaml `{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}`) .Values.securityContext) }}{{ else }}{allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}{{ end }}
+        resources: {{ with .Values.argo.resources }}{{ toJson . }}{{ else }}{requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}{{ end }}
+  securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"fsGroup":65532,"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
   serviceAccountName: rollcall
   templates:
   - annotations:
@@ -6780,12 +6193,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: run
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
@@ -6864,12 +6272,7 @@ spec:
         image: {{ include "rollcall.image" . | toJson }}
         name: release-lock
         resources: {{ .Values.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}

@@ -40,6 +40,12 @@ rules:
   - list
   - watch
   - create
+- apiGroups:
+  - batch
+  resources:
+  - jobs
+  verbs:
+  - patch
 {{- end }}
 {{- if .Values.cronjob.enabled }}
 ---
@@ -100,7 +106,7 @@ spec:
         app.kubernetes.io/part-of: rollcall
         rollcall.dev/operation: reconcile
     spec:
-      activeDeadlineSeconds: 86400
+      activeDeadlineSeconds: 150
       backoffLimit: 2
       podFailurePolicy:
         rules:
@@ -122,12 +128,8 @@ spec:
             - 8
       template:
         metadata:
-          annotations:
-            linkerd.io/inject: disabled
-            sidecar.istio.io/inject: "false"
-          labels:
-            app.kubernetes.io/part-of: rollcall
-            rollcall.dev/operation: reconcile
+          annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
+          labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"reconcile"}`)) }}
         spec:
           automountServiceAccountToken: true
           containers:
@@ -136,6 +138,8 @@ spec:
             env:
             - name: ROLLCALL_USER
               value: reconcile
+            - name: ROLLCALL_JOB_DEADLINE
+              value: 24h
             - name: ROLLCALL_RUN_KIND
               value: Job
             - name: ROLLCALL_RUN_NAME
@@ -176,12 +180,7 @@ spec:
             image: {{ include "rollcall.image" . | toJson }}
             name: reconcile
             resources: {{ .Values.resources | toJson }}
-            securityContext:
-              allowPrivilegeEscalation: false
-              capabilities:
-                drop:
-                - ALL
-              readOnlyRootFilesystem: true
+            securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
             volumeMounts:
             - mountPath: /etc/rollcall/clusters
               name: clusters
@@ -194,16 +193,7 @@ spec:
             {{- end }}
           enableServiceLinks: false
           restartPolicy: Never
-          securityContext:
-            {{- if not .Values.openshift.enabled }}
-            runAsGroup: 65532
-            {{- end }}
-            runAsNonRoot: true
-            {{- if not .Values.openshift.enabled }}
-            runAsUser: 65532
-            {{- end }}
-            seccompProfile:
-              type: RuntimeDefault
+          securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
           serviceAccountName: rollcall-reconcile
           terminationGracePeriodSeconds: 30
           volumes:

@@ -110,15 +110,8 @@ spec:
       rollcall.dev/component: watch
   template:
     metadata:
-      annotations:
-        linkerd.io/inject: disabled
-        prometheus.io/port: "8080"
-        prometheus.io/scrape: "true"
-        sidecar.istio.io/inject: "false"
-        rollcall.dev/values-checksum: {{ list .Values.settings .Values.drainGuard | toJson | sha256sum | toJson }}
-      labels:
-        app.kubernetes.io/part-of: rollcall
-        rollcall.dev/component: watch
+      annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","prometheus.io/port":"8080","prometheus.io/scrape":"true","sidecar.istio.io/inject":"false"}`) (merge (dict "rollcall.dev/values-checksum" (list (include "rollcall.settings" .) .Values.drainGuard | toJson | sha256sum)) (default dict .Values.podAnnotations))) }}
+      labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/component":"watch"}`)) }}
     spec:
       automountServiceAccountToken: true
       containers:
@@ -181,12 +174,7 @@ spec:
             port: metrics
           periodSeconds: 2
         resources: {{ .Values.watcher.resources | toJson }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          capabilities:
-            drop:
-            - ALL
-          readOnlyRootFilesystem: true
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         startupProbe:
           failureThreshold: 30
           httpGet:
@@ -204,16 +192,7 @@ spec:
         imagePullPolicy: {{ toJson . }}
         {{- end }}
       enableServiceLinks: false
-      securityContext:
-        {{- if not .Values.openshift.enabled }}
-        runAsGroup: 65532
-        {{- end }}
-        runAsNonRoot: true
-        {{- if not .Values.openshift.enabled }}
-        runAsUser: 65532
-        {{- end }}
-        seccompProfile:
-          type: RuntimeDefault
+      securityContext: {{ include "rollcall.podSecurity" (list . (fromYaml `{"runAsGroup":65532,"runAsNonRoot":true,"runAsUser":65532,"seccompProfile":{"type":"RuntimeDefault"}}`)) }}
       serviceAccountName: rollcall-watch
       terminationGracePeriodSeconds: 30
       volumes:

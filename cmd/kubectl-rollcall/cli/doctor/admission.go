@@ -1,0 +1,66 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+)
+
+// pods creates each pod of Rollcall as a dry run, so that quotas, limit ranges, Pod Security and
+// the cluster's own policies reject it before a run does.
+func (x *examination) pods(ctx context.Context) {
+	const check = "new pods"
+	if len(x.shapes) == 0 {
+		x.add(check, Unknown, "", "not checked: no template of Rollcall can be read in namespace %s", x.d.Clients.Namespace)
+		return
+	}
+	if d, err := x.d.Clients.Kube.AppsV1().Deployments(x.d.Clients.Namespace).Get(ctx, "rollcall-watch", metav1.GetOptions{}); err == nil {
+		x.shapes = append(x.shapes, shape{"Deployment " + d.Name, d.Spec.Template})
+	}
+	x.admit(ctx, check, Failed, x.shapes)
+
+	// Runs continue without the pull pods, and most runs need no resync Job.
+	const helperCheck = "helper pods"
+	if helpers, err := x.helperShapes(ctx); apierrors.IsForbidden(err) {
+		x.add(helperCheck, Unknown, "", "not checked: %v", err)
+	} else if err != nil {
+		x.addError(helperCheck, err, x.kubectl("get configmap rollcall-settings -o yaml"))
+	} else if len(helpers) > 0 {
+		x.admit(ctx, helperCheck, Warning, helpers)
+	}
+}
+
+// admit adds one check with the given result for each cause of a rejection.
+func (x *examination) admit(ctx context.Context, check string, rejection Result, shapes []shape) {
+	const name = "rollcall-doctor" // a generated name would make equal causes differ
+	ns := x.d.Clients.Namespace
+	rejected := map[string][]string{}
+	for _, s := range shapes {
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: s.pod.Labels, Annotations: s.pod.Annotations}, Spec: s.pod.Spec}
+		_, err := x.d.Clients.Kube.CoreV1().Pods(ns).Create(ctx, pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		switch {
+		case err == nil:
+		case apierrors.IsForbidden(err) && kube.Refusal(err.Error()) == "":
+			x.add(check, Unknown, "", "not checked: you do not have permission to create pods")
+			return
+		case !slices.Contains(rejected[err.Error()], s.source):
+			rejected[err.Error()] = append(rejected[err.Error()], s.source)
+		}
+	}
+	if len(rejected) == 0 {
+		x.add(check, OK, "", "the API server admits Rollcall's pods")
+	}
+	for _, cause := range slices.Sorted(maps.Keys(rejected)) {
+		fix := cmp.Or(kube.Refusal(cause), "correct the pod template") + " (docs/guides/cluster-requirements.md#pod-settings); to see the limits: " + x.kubectl("describe namespace %s", ns)
+		x.add(check, rejection, fix, "the API server rejects the pods of %s: %s", fault.Several(rejected[cause]), strings.TrimPrefix(cause, `pods "`+name+`" is forbidden: `))
+	}
+}

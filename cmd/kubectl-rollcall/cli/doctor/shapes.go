@@ -1,0 +1,123 @@
+package doctor
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	wfv1 "github.com/argoproj/argo-workflows/v3/pkg/apis/workflow/v1alpha1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/rollcall-dev/rollcall/internal/kube/helperpod"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
+	"github.com/rollcall-dev/rollcall/internal/kube/pullpod"
+	"github.com/rollcall-dev/rollcall/internal/kube/restorejob"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+)
+
+// shape is a pod that Rollcall would create.
+type shape struct {
+	source string
+	pod    corev1.PodTemplateSpec
+}
+
+// workflowShapes models the pods that Argo assembles from a WorkflowTemplate. The images of Argo and
+// of an upgrade are unknown, so Rollcall's image stands in for both.
+func workflowShapes(w *wfv1.WorkflowTemplate) (shapes []shape, err error) {
+	var patch corev1.PodSpec
+	if err := yaml.Unmarshal([]byte(w.Spec.PodSpecPatch), &patch); err != nil {
+		return nil, err
+	}
+	image := ""
+	for _, t := range w.Spec.Templates {
+		if t.ContainerSet == nil {
+			continue
+		}
+		pod := corev1.PodTemplateSpec{Spec: *patch.DeepCopy()}
+		if m := w.Spec.PodMetadata; m != nil {
+			pod.Labels, pod.Annotations = m.Labels, m.Annotations
+		}
+		s := &pod.Spec
+		s.RestartPolicy, s.ServiceAccountName, s.SecurityContext = corev1.RestartPolicyNever, w.Spec.ServiceAccountName, w.Spec.SecurityContext
+		s.NodeSelector, s.Tolerations, s.PriorityClassName, s.Volumes = t.NodeSelector, t.Tolerations, t.PriorityClassName, slices.Concat(w.Spec.Volumes, t.Volumes)
+		if t.ServiceAccountName != "" { // the trial, whose affinity consists of parameters
+			s.ServiceAccountName = t.ServiceAccountName
+		} else {
+			s.Affinity = t.Affinity
+		}
+		for _, c := range t.ContainerSet.GetContainers() {
+			if !strings.Contains(c.Image, "{{") {
+				image = c.Image
+			}
+			s.Containers = append(s.Containers, c)
+		}
+		for _, containers := range [][]corev1.Container{s.InitContainers, s.Containers} {
+			for i := range containers {
+				containers[i].Image = image
+			}
+		}
+		shapes = append(shapes, shape{"WorkflowTemplate " + w.Name, pod})
+	}
+	return shapes, nil
+}
+
+// helperShapes returns the pods that the steps would create for the first validator.
+func (x *examination) helperShapes(ctx context.Context) ([]shape, error) {
+	if x.units == nil {
+		return nil, nil
+	}
+	pods := x.units.Pods()
+	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(pods)), x.order.WatchOnly)
+	if len(ordinals) == 0 {
+		return nil, nil
+	}
+	settings, err := x.helperSettings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	validator := pods[ordinals[0]]
+	node := workload.NodeContainer(validator)
+	pull := pullpod.New(validator, &validator.Spec, []string{node.Image})
+	settings.Pull(pull)
+	shapes := []shape{{"an image pull (pullResources)", corev1.PodTemplateSpec{ObjectMeta: pull.ObjectMeta, Spec: pull.Spec}}}
+	if x.units.Set != nil || nodepod.Runs(node) { // a resync uses no Job
+		return shapes, nil
+	}
+	if resync := x.resyncPod(ctx, ordinals[0]); resync != nil {
+		settings.Resync(resync)
+		shapes = append(shapes, shape{"the resync Job (resyncJob.resources)", *resync})
+	}
+	return shapes, nil
+}
+
+func (x *examination) helperSettings(ctx context.Context) (helperpod.Settings, error) {
+	m, err := x.d.Clients.Kube.CoreV1().ConfigMaps(x.d.Clients.Namespace).Get(ctx, "rollcall-settings", metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return helperpod.Settings{}, nil
+	} else if err != nil {
+		return helperpod.Settings{}, err
+	}
+	return helperpod.Parse(m.Data[helperpod.Variable])
+}
+
+// resyncPod returns the pod of a validator's resync Job; nil if a resync without --home would create none.
+func (x *examination) resyncPod(ctx context.Context, ordinal int) *corev1.PodTemplateSpec {
+	set, err := workload.StatefulSetOf(ctx, x.d.Clients, x.order, ordinal)
+	if err != nil {
+		return nil
+	}
+	home, err := restorejob.Home(set, "")
+	if err != nil {
+		return nil
+	}
+	job, err := restorejob.New(set, &corev1.Pod{Spec: x.shapes[0].pod.Spec}, home, nodeapi.Resync{})
+	if err != nil {
+		return nil
+	}
+	return &job.Spec.Template
+}
