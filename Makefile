@@ -48,7 +48,7 @@ CI_SUITES = test-lock-timing test-steps-slow test-chain test-e2e-ci test-interac
 CI_BESIDE = lint-static test-fuzz
 E2E_BESIDE = test-installation test-lock-sample
 LONG_SUITES = test-race test-sim test-sim-controls test-mutants test-chains test-lock test-steps-long test-e2e-all test-names \
-	test-interactions test-live test-recovery test-adopt test-foreign test-nodes test-soak test-soak-nodes test-fuzz \
+	test-interactions test-live test-recovery test-adopt test-shared test-foreign test-nodes test-soak test-soak-nodes test-fuzz \
 	test-browser test-keys test-daemons test-versions
 
 test: ## the tests for every change, cheapest first: unit tests, the documentation, the simulator, real API servers and a real chain
@@ -114,6 +114,10 @@ test-interactions-sample:
 test-chart: ### the chart with real Helm 3 and 4: values, equality with kustomize, install and uninstall on an API server
 	$(call say,the Helm chart)
 	@test/gotest.sh . -tags adopt -count=1 -timeout 30m ./tools/chart
+
+test-shared: ### the packaged chart on an API server with the policies of a shared cluster; over 10 minutes
+	$(call say,a shared cluster)
+	@test/gotest.sh . -tags integration,adopt -count=1 -timeout 30m -run '^TestShared' ./tools/dist
 
 test-live: ## one validator on a chain that others run, with its operator key outside the cluster; ONLY=REGEXP selects tests
 	$(call say,a validator among strangers on the embedded cluster)
@@ -328,9 +332,12 @@ docs-check: ### check that the reference is current, that links resolve, and tha
 lint: docs-check lint-static ## all linters, and the overlays against a real API server
 	@test/gotest.sh . -tags integration -count=1 ./test/manifests
 
-lint-actions: ### actionlint on the GitHub workflows
+lint-actions: ### actionlint on the GitHub workflows and the example
 	$(call need,shellcheck,shellcheck)
-	@"$$(test/tool.sh actionlint)"
+	@"$$(test/tool.sh actionlint)" .github/workflows/*.yaml examples/github-actions/*.yaml
+
+lint-vulnerabilities: ### govulncheck on the released binaries; needs the Go vulnerability database, so make lint omits it
+	@"$$(test/tool.sh govulncheck)" ./cmd/...
 
 # Every build tag of a test suite in this module. test/sim is a module of its own.
 LINT_TAGS = adopt,bench,browser,chain,daemons,e2e,foreign,integration,live,long,nodes,record,recovery,soak

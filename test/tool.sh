@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# tool.sh helm3|helm4|actionlint|busybox: prints the path of that tool, and installs it into the cache
-# the first time. With micromamba it comes from conda-forge. Otherwise it is built from its Go module,
+# tool.sh helm3|helm4|actionlint|govulncheck|busybox: prints the path of that tool, and installs it into the cache
+# the first time. With micromamba, Helm and actionlint come from conda-forge. Otherwise a tool is built from its Go module,
 # which takes some minutes. busybox is Debian's static build, for images.
 set -euo pipefail
 
@@ -8,8 +8,9 @@ case ${1:-} in
 helm3) binary=helm version=3.19.0 conda=kubernetes-helm module=helm.sh/helm/v3/cmd/helm ;;
 helm4) binary=helm version=4.2.0 conda=kubernetes-helm module=helm.sh/helm/v4/cmd/helm ;;
 actionlint) binary=actionlint version=1.7.12 conda=actionlint module=github.com/rhysd/actionlint/cmd/actionlint ;;
+govulncheck) binary=govulncheck version=1.11.0 conda='' module=golang.org/x/vuln/cmd/govulncheck ;;
 busybox) binary=busybox version=static conda='' module='' ;;
-*) echo "usage: test/tool.sh helm3|helm4|actionlint|busybox" >&2; exit 2 ;;
+*) echo "usage: test/tool.sh helm3|helm4|actionlint|govulncheck|busybox" >&2; exit 2 ;;
 esac
 
 # The cache belongs to the user, so apt's own user could not write to it.
@@ -27,7 +28,7 @@ if [ ! -e "$dir/complete" ]; then
 		(cd "$dir" && { download || { apt-get update -qq && download; }; }) >&2
 		dpkg-deb -x "$dir"/busybox-static_*.deb "$dir/files"
 		find "$dir/files" -type f -path '*/bin/busybox' -exec cp {} "$dir/bin" \;
-	elif ! { command -v micromamba >/dev/null && micromamba create -q -y -p "$dir" --override-channels -c conda-forge "$conda=$version" >&2; }; then
+	elif ! { [ -n "$conda" ] && command -v micromamba >/dev/null && micromamba create -q -y -p "$dir" --override-channels -c conda-forge "$conda=$version" >&2; }; then
 		CGO_ENABLED=0 GOBIN=$dir/bin go install "$module@v$version"
 	fi
 	touch "$dir/complete"

@@ -1,6 +1,6 @@
 module github.com/rollcall-dev/rollcall/test/browser
 
-go 1.26.0
+go 1.26.8
 
 require (
 	github.com/chromedp/cdproto v0.161.4

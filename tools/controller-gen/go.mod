@@ -1,6 +1,6 @@
 module github.com/rollcall-dev/rollcall/tools/controller-gen
 
-go 1.26.0
+go 1.26.8
 
 tool sigs.k8s.io/controller-tools/cmd/controller-gen
 

@@ -22,7 +22,7 @@ runs:
     - shell: bash
       env:
         COMMAND: ${{ inputs.command }}
-      run: sudo env "HOME=$HOME" "PATH=$PATH" bash -c "$COMMAND"
+      run: sudo env "HOME=$HOME" "PATH=$PATH" "GOTOOLCHAIN=$GOTOOLCHAIN" bash -c "$COMMAND"
     - name: Return the caches to the runner's user
       shell: bash
       run: sudo chown -R "$USER" ~/.cache ~/go
