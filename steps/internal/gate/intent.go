@@ -51,8 +51,11 @@ func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v censu
 // consensus must agree with the roster: it may have been prepared for a handover or a rotation.
 func IntendKey(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
 	e := network.Entry(s.Network, v.Ordinal)
-	if v.Elsewhere() || e == nil || e.Address == "" || control.Disabled("restart-key") {
+	if e == nil || e.Address == "" || control.Disabled("restart-key") {
 		return nil
+	}
+	if v.Elsewhere() {
+		return RefuseSecondSigner(ctx, s, v.Ordinal)
 	}
 	address, remote, err := SecretKey(ctx, s, v.Ordinal)
 	switch name := s.Order.Name(v.Ordinal); {

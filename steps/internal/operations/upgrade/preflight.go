@@ -5,13 +5,12 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // preflight checks what would make an upgrade fail at its height: the permission to delete every
@@ -54,14 +53,7 @@ func checkSecret(ctx context.Context, s *step.Session, ordinal int) error {
 		Hint("restore the Secret, or first run kubectl rollcall handover or rotate for %s", s.Order.Name(ordinal))
 }
 
-// holdsSignersKey reports whether a validator's Secret holds the private key that a remote signer
-// or another network has. A new pod would be a second signer. A request that may succeed later
-// counts as yes.
+// holdsSignersKey reports whether a validator's new pod would be a second signer. Unknown counts as yes.
 func holdsSignersKey(ctx context.Context, s *step.Session, ordinal int) bool {
-	e := network.Entry(s.Network, ordinal)
-	if e == nil || !e.RemoteSigner || e.Transition != nil && e.Transition.Kind == v1alpha1.TransitionRotate {
-		return false
-	}
-	ks, err := s.Keys(ctx, []int{ordinal})
-	return fault.Is(err, fault.Transient) || err == nil && !ks[ordinal].Remote && keys.Address(ks[ordinal].Consensus) == e.Address
+	return gate.RefuseSecondSigner(ctx, s, ordinal) != nil
 }

@@ -1,0 +1,44 @@
+package gate
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// RefuseSecondSigner returns a fault.Refused if a validator's Secret holds a private key with which a
+// remote signer or another network may sign, so that a new pod would be a second signer. It returns a
+// fault.Transient if that is unknown.
+func RefuseSecondSigner(ctx context.Context, s *step.Session, ordinal int) error {
+	e := network.Entry(s.Network, ordinal)
+	if e == nil || e.Transition != nil && e.Transition.Kind == v1alpha1.TransitionRotate {
+		return nil
+	}
+	// The entry of a validator that moves into this network has its temporary key.
+	arriving := chain.Status(e.State) == chain.Moved && !e.RemoteSigner && !control.Disabled("arriving-key")
+	if !arriving && !e.RemoteSigner {
+		return nil
+	}
+	ks, err := s.Keys(ctx, []int{ordinal})
+	if fault.Is(err, fault.Transient) {
+		return err
+	}
+	if err != nil || ks[ordinal].Remote {
+		return nil //nolint:nilerr // a pod gets no private key from such a Secret
+	}
+	switch recorded, title := keys.Address(ks[ordinal].Consensus) == e.Address, s.Order.Title(ordinal); {
+	case arriving && !recorded:
+		return fault.New(fault.Refused, "the Secret of %s holds a key that no handover has accepted, so its next pod could double-sign", title).
+			Hint("restore the temporary key in the Secret, or finish the move: kubectl rollcall handover %s --in --floor HEIGHT", s.Order.Name(ordinal))
+	case !arriving && recorded:
+		return fault.New(fault.Refused, "the Secret of %s holds the private key of another signer, so its next pod could double-sign", title).
+			Hint("replace the private key in the Secret with its public key, then run the command again")
+	}
+	return nil
+}
