@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -142,6 +143,36 @@ func refuseDisconnect(c *census.Census, v census.Validator) error {
 	names := c.Units.Order.Names(dependents)
 	cause := &DependentsError{dependents, "it is the only connection of " + fault.Several(names) + " to the other validators"}
 	return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected: %w", c.Title(v.Ordinal), left.Live, left.Total, cause).
+		Hint("list the other validators in p2p.persistent_peers of those nodes, then restart them first: kubectl rollcall roll %s", strings.Join(names, " "))
+}
+
+// RefuseCutOff refuses to stop pods permanently if a signing validator reaches the others only through
+// them. Unlike after a restart, that validator would stay cut off until it is jailed.
+func RefuseCutOff(c *census.Census, leaving roster.Ordinals) error {
+	if c.Mesh == nil || control.Disabled("removal-connectivity") {
+		return nil
+	}
+	before, after := strongestGroup(c, mesh.OutsideConnected, nil), strongestGroup(c, mesh.OutsideConnected, leaving)
+	var cut, unknown roster.Ordinals
+	for _, v := range c.Validators {
+		switch stays := !leaving.Has(v.Ordinal) && v.Pod != nil && v.Member != nil && !v.Elsewhere() && c.Alive(v.Identity.Address); {
+		case !stays || after.ordinals.Has(v.Ordinal):
+		case before.ordinals.Has(v.Ordinal):
+			cut = append(cut, v.Ordinal)
+		default:
+			unknown = append(unknown, v.Ordinal)
+		}
+	}
+	mayRelay := slices.ContainsFunc(leaving, func(o int) bool { return workload.Ready(c.Units.Each[o].Pod) })
+	if len(unknown) > 0 && mayRelay {
+		return fault.New(fault.Transient, "no pod is stopped, because the peers of %s are unknown", fault.Several(c.Units.Order.Names(unknown))).
+			Hint("make the RPC method net_info of those nodes reachable, then run the command again; to check them: kubectl rollcall doctor")
+	}
+	if len(cut) == 0 {
+		return nil
+	}
+	names := c.Units.Order.Names(cut)
+	return fault.New(fault.Refused, "without %s, %s would have no connection to the other validators", fault.Several(c.Units.Order.Names(leaving)), fault.Several(names)).
 		Hint("list the other validators in p2p.persistent_peers of those nodes, then restart them first: kubectl rollcall roll %s", strings.Join(names, " "))
 }
 

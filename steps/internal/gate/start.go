@@ -18,8 +18,7 @@ import (
 // StartLimit is how long a new pod may show no progress: readyTimeout, or twice the time of a
 // restart if spec.safety.restartSeconds or an earlier restart of this run shows that to be longer.
 func (g *Gate) StartLimit() time.Duration {
-	stated := time.Duration(g.s.Network.Spec.Safety.RestartSeconds) * time.Second
-	return max(g.Patience.ReadyTimeout, 2*stated, 2*g.slowest)
+	return max(g.Patience.StartLimit(g.s.Network), 2*g.slowest)
 }
 
 // startExtensions is for how many StartLimits a starting node counts as progress. A node opens its

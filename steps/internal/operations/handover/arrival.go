@@ -38,7 +38,7 @@ func (m *mover) runWithTemporaryKey(ctx context.Context) error {
 		}
 	}
 	var id chain.Identity
-	err = m.s.WaitOn(ctx, m.s.Workload.Changes, "the node with the temporary key to sync", m.Patience.ReadyTimeout, m.Patience.ReadyPoll, func(ctx context.Context) (bool, string, error) {
+	err = m.s.WaitOn(ctx, m.s.Workload.Changes, "the node with the temporary key to sync", m.StartLimit(), m.Patience.ReadyPoll, func(ctx context.Context) (bool, string, error) {
 		c, err := m.Census(ctx, m.Ordinal)
 		if err != nil {
 			return false, "", err

@@ -101,7 +101,8 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 	known := readiness.NewWatcher(s, p)
 	var stuck *readiness.StuckError
 	var missing map[int]string
-	err = s.WaitOn(ctx, s.Workload.Changes, "validators ready", p.ReadyTimeout, p.ReadyPoll, func(ctx context.Context) (bool, string, error) {
+	limit := p.StartLimit(s.Network)
+	err = s.WaitOn(ctx, s.Workload.Changes, "validators ready", limit, p.ReadyPoll, func(ctx context.Context) (bool, string, error) {
 		units, err := listUnits(ctx, s)
 		if err != nil {
 			return false, "", err
@@ -117,7 +118,7 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 		return enough(missing, joining), several(missing), err
 	})
 	if ctx.Err() == nil && fault.Is(err, fault.TimedOut) {
-		stuck = known.Overdue(p.ReadyTimeout)
+		stuck = known.Overdue(limit)
 	}
 	switch {
 	case stuck != nil:

@@ -60,6 +60,9 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 		p.Predict(change.After())
 		err = change.RefusePlan()
 	}
+	if err == nil && !operation.Of(s.Common.Operation).OnlyStakes() && !c.Units.Foreign() {
+		err = refuseCutOff(ctx, s, c, c.Units.After(s.Wanted))
+	}
 	if err == nil {
 		err = refuseWithoutSync(ctx, s, c)
 	}

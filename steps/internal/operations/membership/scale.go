@@ -47,6 +47,9 @@ func Scale(ctx context.Context, s *step.Session, finishers pending.Finishers, pa
 			return step.Result{}, err
 		}
 	}
+	if err := refuseCutOff(ctx, s, c, pods); err != nil {
+		return step.Result{}, err
+	}
 	if c, err = untilMayStart(ctx, s, c, pods, silence); err != nil {
 		return step.Result{}, err
 	}
@@ -130,6 +133,16 @@ func mayStop(c *census.Census, pods roster.Ordinals) error {
 	}
 	return fault.New(fault.Refused, "cannot stop validator pods at height %d, because %s; %s", c.Height, why, c.Power).
 		Hint("unstake them first with a scale-down: kubectl rollcall scale N")
+}
+
+// refuseCutOff refuses to keep only some pods if the others connect a validator that stays.
+func refuseCutOff(ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals) error {
+	leaving := c.Units.Asked().Without(pods)
+	if len(leaving) == 0 {
+		return nil
+	}
+	s.ReadMesh(ctx, c)
+	return plan.RefuseCutOff(c, leaving)
 }
 
 // untilMayStart waits until the new pods may start and returns the census that

@@ -47,7 +47,7 @@ func RestoreMembers(ctx context.Context, s *step.Session, p readiness.Patience) 
 	r.s.Event(ctx, network.Normal, "Scaled", "the chain is halted; started the missing members "+r.Names(started))
 	pods := gate.NewProof(r.s, r.Patience)
 	var stuck error
-	err = r.s.Wait(ctx, "a synced node", r.Patience.ReadyTimeout, r.Patience.ReadyPoll, func(ctx context.Context) (bool, string, error) {
+	err = r.s.Wait(ctx, "a synced node", r.StartLimit(), r.Patience.ReadyPoll, func(ctx context.Context) (bool, string, error) {
 		u, err := r.s.Workload.List(ctx)
 		if err != nil {
 			return false, "", err
