@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -63,10 +64,12 @@ func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old 
 			Hint("start the new signer, then restart the validator: kubectl rollcall roll %s", c.Units.Order.Name(m.Ordinal))
 	}
 	after := c.Power
-	if c.Alive(v.Identity.Address) && m.Floor == 0 {
+	if (c.Alive(v.Identity.Address) || Voting(c, v) && !old.Stopped) && m.Floor == 0 {
 		if err := mayBeSilent(n, c, v, old.MayMiss, handoverBlocks(n, c), "a handover"); err != nil {
 			return nil, err
 		}
+	}
+	if c.Alive(v.Identity.Address) && m.Floor == 0 {
 		after.Live -= v.Power()
 	}
 	if old.Remote && !old.Stopped && m.Floor == 0 {
@@ -77,6 +80,11 @@ func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old 
 	p.change(c, *v, "new signer", v.Power())
 	p.batch(c, []census.Validator{*v}, c.Power, quorum.Power{Total: after.Total, Live: after.Live}, c.Power)
 	return p, nil
+}
+
+// Voting reports whether a stop costs a validator blocks: it signs, or has just come back or missed a vote.
+func Voting(c *census.Census, v *census.Validator) bool {
+	return c.Alive(v.Identity.Address) || c.SignedLately(v.Identity.Address) && workload.Ready(v.Pod)
 }
 
 // handoverBlocks is how many blocks a handover costs. A node loads its data only once it has its signer.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -179,13 +181,22 @@ func signingBatch(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []cens
 	return connectedPrefix(c, restartBatch(n, c, free, atOnce), staysConnected), nil
 }
 
-// justReady reports whether a validator may sign already, although the commits do not show it yet.
+// lagBlocks is how many blocks may pass between a pod's readiness and a canonical commit with its vote.
+const lagBlocks = 4
+
+// justReady reports whether a validator may sign already, although too few commits show it yet.
 func justReady(c *census.Census, v census.Validator) bool {
 	if !workload.Ready(v.Pod) {
 		return false
 	}
-	started := workload.Started(v.Pod)
-	return !started.IsZero() && c.Taken.Sub(started) < Outage
+	if started := workload.Started(v.Pod); !started.IsZero() && c.Taken.Sub(started) < Outage {
+		return true
+	}
+	// A slow node is ready long after its start.
+	recently := func(k corev1.PodCondition) bool {
+		return k.Type == corev1.PodReady && c.Taken.Sub(k.LastTransitionTime.Time) < lagBlocks*c.Interval
+	}
+	return (c.Streak(v.Identity.Address) > 0 || slices.ContainsFunc(v.Pod.Status.Conditions, recently)) && !control.Disabled("returning-member")
 }
 
 // dependable reports whether a member is Available beyond doubt. While the chain pauses, its last

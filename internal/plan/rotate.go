@@ -23,7 +23,7 @@ func MakeRotation(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, key
 		return nil, fault.New(fault.Refused, "%s is not in consensus, so it has no active key to rotate", c.Title(r.Ordinals[0])).
 			Hint("a validator without a stake joins with the key in its Secret: kubectl rollcall scale")
 	}
-	if c.Alive(v.Identity.Address) {
+	if Voting(c, v) {
 		need := int64(n.Spec.Safety.SignedBlocks)
 		if c.Interval > 0 {
 			need += int64(LeastOutage(n, v.Pod) / c.Interval)

@@ -42,7 +42,7 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 		return step.Result{}, err
 	}
 	v := c.Get(o)
-	if v != nil && v.Record.Address == key && v.Node != nil && v.Node.Address == key {
+	if v != nil && v.Record.Address == key && (v.Node != nil && v.Node.Address == key || v.Node == nil && c.SignedLately(key)) {
 		return planning.NothingToDo(ctx, s, c.Title(o)+" already uses the key in its Secret; put a new key in the Secret first")
 	}
 	if err := upgrade.AdmitKeyRestart(ctx, s, c, o); err != nil {
