@@ -48,7 +48,7 @@ func (t *Taker) consensus(ctx context.Context, c *Census, o Options) error {
 		}
 	}
 	if c.Height == 0 {
-		return fault.New(fault.Transient, "the chain has no block yet")
+		return fault.New(fault.Transient, "the chain has no block yet").Hint("if the chain has produced blocks, the nodes that have them are down; check them with: kubectl rollcall doctor")
 	}
 	sources := t.sourcesFor(ctx, c, o.Subjects)
 	if len(sources) == 0 {

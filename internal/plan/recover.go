@@ -65,7 +65,9 @@ func RefuseRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals ro
 	if len(ordinals) == 0 {
 		return fault.New(fault.Refused, "the roster has no validator that a recovery could restart").Hint("find the cause with: kubectl rollcall doctor")
 	}
-	if FailedBefore(n, u, ordinals) && !control.Disabled("recover-failed-template") {
+	// A recovery with an image leaves a failed template out.
+	deployed := slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return RunningRevision(n, u, o, image) != "" })
+	if FailedBefore(n, u, deployed) && !control.Disabled("recover-failed-template") {
 		return fault.New(fault.Refused, "a validator did not sign with the current pod template, and a recovery would give it to all validators").
 			Hint("fix or revert the pod template, then run the command again")
 	}

@@ -73,7 +73,7 @@ func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 		return nil
 	}
 	if r := PodPredates(n, u); r != nil {
-		hint := "check its node's log, then run: kubectl rollcall upgrade"
+		hint := "check its node's log; if the node cannot reach that height, run kubectl rollcall resync " + units.Order.Name(ordinal) + ", and otherwise: kubectl rollcall upgrade"
 		if slices.ContainsFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool {
 			return int(e.Ordinal) == ordinal && chain.Status(e.State) == chain.Moved
 		}) {

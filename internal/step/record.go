@@ -3,6 +3,7 @@ package step
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -54,6 +55,10 @@ func (s *Session) noteFailure(ctx context.Context, err error) {
 	line := Line(err)
 	if errors.Is(ctx.Err(), context.Canceled) && fault.Describe(err).Next == "" {
 		line = "stopped by a signal: " + line + "; run again to resume"
+	}
+	// The Stalled condition must name a next step, even if the error has none.
+	if fault.Describe(err).Next == "" && ctx.Err() == nil && !strings.Contains(line, "kubectl ") {
+		line += "; find the cause with: kubectl rollcall doctor"
 	}
 	found := s.censusAfterFailure(ctx)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noteTimeout)

@@ -8,6 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -28,7 +30,7 @@ func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop f
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	store, adapter, done := s.Store, s.Adapter, make(chan struct{})
+	store, adapter, clients, done := s.Store, s.Adapter, s.Clients, make(chan struct{})
 	go func() {
 		defer close(done)
 		for ctx.Err() == nil {
@@ -37,7 +39,7 @@ func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop f
 			case <-time.After(yieldEvery):
 				// A failed request is no reason to stop the run; the next check repeats it.
 				if n, err := store.Get(ctx); err == nil && len(plan.FutureUpgrades(n)) > 0 {
-					if u, due := dueUpgrade(ctx, adapter, n); due {
+					if u, due := dueUpgrade(ctx, adapter, n); due && takesPlace(ctx, clients, n, u) {
 						cancel(fault.New(fault.Refused, "the run stops and releases the lock, because upgrade %q is due at height %d", u.Name, u.Height).
 							Hint("reconcile continues the accepted work after the upgrade; otherwise run the command again then"))
 					}
@@ -49,6 +51,24 @@ func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop f
 		cancel(context.Canceled)
 		<-done
 	}
+}
+
+// takesPlace reports whether nodes will halt for an upgrade. None does for a halt height that no pod has.
+func takesPlace(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorNetwork, u chain.Upgrade) bool {
+	height := network.UpgradeEntry(n, u.Name).HaltHeight
+	if height == 0 {
+		return true
+	}
+	units, err := workload.New(clients, n).List(ctx)
+	if err != nil {
+		return false
+	}
+	for _, pod := range units.Pods() {
+		if workload.HaltHeight(workload.NodeContainer(pod)) == height {
+			return true
+		}
+	}
+	return false
 }
 
 // dueUpgrade returns the upgrade of spec.upgrades that the chain has reached, or will reach within

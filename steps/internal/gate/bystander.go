@@ -88,9 +88,14 @@ func (g *Gate) bystanders(ctx context.Context, failed roster.Ordinals) (found ro
 		return nil, err
 	}
 	c, _ := g.Census(ctx) // without a census, only readiness is evidence
+	untested := c != nil && !slices.ContainsFunc(c.Validators, func(v census.Validator) bool {
+		return v.Member != nil && u.Each[v.Ordinal].Revision == trial.ToRevision && !neverSigned(c, v.Ordinal)
+	})
 	for _, o := range g.s.Wanted {
 		unit := u.Each[o]
-		if unit.Revision == trial.ToRevision && g.Pending(o) == nil && (!workload.Ready(unit.Pod) || neverSigned(c, o)) {
+		// A node outside the set has only synced with the revision, and would be staked or unjailed with it.
+		outside := untested && c.Get(o) != nil && c.Get(o).Member == nil && !c.Get(o).Elsewhere()
+		if unit.Revision == trial.ToRevision && g.Pending(o) == nil && (!workload.Ready(unit.Pod) || neverSigned(c, o) || outside) {
 			found = append(found, o)
 		}
 	}

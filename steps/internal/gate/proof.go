@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
@@ -120,6 +121,11 @@ var errWrongRevision = errors.New("the pod has another revision")
 // private key from its Secret during the restart.
 var errKeyless = errors.New("the Secret no longer holds the private key")
 
+// outOfTimeError ends the proof of a pod that was still starting when jailing came near.
+type outOfTimeError struct{ error }
+
+func (e outOfTimeError) Unwrap() error { return e.error }
+
 // ProofOptions adapt a proof to a batch that began on a halted chain.
 type ProofOptions struct {
 	// More adds restarts to the batch while the chain is halted.
@@ -134,6 +140,7 @@ type Poll struct {
 	Pulse    *step.Pulse
 	Trouble  string // why their pods do not run; empty if no cause is known
 	Starting bool   // at least one pod shows no trouble
+	Busy     bool   // a node makes progress, or is being reconnected
 	Blind    bool   // no running chain was seen
 }
 
@@ -148,6 +155,7 @@ type prover struct {
 	stuck    time.Time       // since when a pod fails while no block is produced
 	jailed   bool            // every validator that is left was jailed before its restart
 	blind    bool            // the last poll saw no running chain
+	busy     bool            // at the last poll, a node made progress or was being reconnected
 	options  ProofOptions
 	starts   *Starts
 	halt     haltWatch
@@ -230,10 +238,10 @@ func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.
 			return "", err
 		}
 	}
-	if progress || p.links.active {
+	if p.busy = progress || p.links.active; p.busy {
 		pulse.Extend()
 	}
-	diagnosis, overdue := p.halt.follow(ctx, p.Gate, pulse.HaltSuspected(), !responding || progress || p.links.active)
+	diagnosis, overdue := p.halt.follow(ctx, p.Gate, pulse.HaltSuspected(), !responding || p.busy)
 	if overdue && p.options.Abort == nil {
 		p.failure = p.halt.explain(fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive))
 	}
@@ -296,7 +304,11 @@ func (g *Gate) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transi
 	case t.Kind == v1alpha1.TransitionRestart && t.ToRevision != t.FromRevision && t.JailHeight > 0 && v.Record.Status == chain.Jailed:
 		return fault.New(fault.TimedOut, "the chain has jailed %s", title)
 	case missing != "" && v.Member != nil && g.JailIsNear(c, v, t):
-		return fault.New(fault.TimedOut, "%s is not signing%s: waited for it %s", title, Remaining(t, c.Height), missing)
+		late := fault.New(fault.TimedOut, "%s is not signing%s: waited for it %s", title, Remaining(t, c.Height), missing)
+		if v.Pod == nil || workload.Trouble(v.Pod) == "" && (!workload.Ready(v.Pod) || isStarting(v.Pod, g.restartTime())) {
+			return outOfTimeError{late}
+		}
+		return late
 	}
 	return nil
 }
@@ -331,6 +343,11 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 				return err
 			}
 		}
+		if t.Kind == v1alpha1.TransitionRestart && ExitedFor(unit.Pod, plan.FutureUpgrades(p.s.Network)) {
+			p.failure = fault.New(fault.TimedOut, "%w: %s has halted for an upgrade", ErrInconclusive, u.Order.Title(o)).
+				Hint("reconcile deploys the upgrade, or run: kubectl rollcall upgrade")
+			return nil
+		}
 		if p.keyless(ctx, o, unit.Pod) {
 			p.failure = fault.New(fault.TimedOut, "the new pod of %s cannot sign: %w", u.Order.Title(o), errKeyless)
 			return nil
@@ -359,7 +376,7 @@ func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
 	trouble := p.troubles()
 	if p.options.Abort != nil {
 		starting := slices.ContainsFunc(p.left, func(o int) bool { return p.Trouble(o) == "" })
-		return p.options.Abort(ctx, Poll{Pulse: pulse, Trouble: trouble, Starting: starting, Blind: p.blind})
+		return p.options.Abort(ctx, Poll{Pulse: pulse, Trouble: trouble, Starting: starting, Busy: p.busy, Blind: p.blind})
 	}
 	switch {
 	case !p.blind || trouble == "":

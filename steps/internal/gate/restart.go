@@ -195,7 +195,7 @@ func (g *Gate) remedy(ordinals roster.Ordinals, err error, broken string) string
 	if len(ordinals.Without(g.unscheduled)) == 0 {
 		return "make a Kubernetes node available for the pod, for example with kubectl uncordon; reconcile then completes the restart"
 	}
-	return fmt.Sprintf("fix %s, then run: kubectl rollcall roll %s", broken, names)
+	return fmt.Sprintf("if the chain data is damaged, run kubectl rollcall resync %s; otherwise fix %s, then run: kubectl rollcall roll %s", g.s.Order.Name(ordinals[0]), broken, names)
 }
 
 // Complete removes proven transitions. clean is false when another validator of the batch failed,
@@ -294,8 +294,11 @@ func (g *Gate) RollBack(ctx context.Context, ordinals roster.Ordinals, cause err
 			Hint("check that the pods can be scheduled, then run: kubectl rollcall roll")
 	}
 	g.s.Event(ctx, network.Warning, "PutBack", all+" was rolled back: "+step.Line(cause))
-	return fault.New(fault.TimedOut, "%s did not sign with the new pod template and %w: %w", all, ErrRolledBack, cause).
-		Hint("fix the pod template, then run: kubectl rollcall roll")
+	hint := "fix the pod template, then run: kubectl rollcall roll"
+	if errors.As(cause, new(outOfTimeError)) {
+		hint = "if the restart only needs longer, raise spec.safety.restartSeconds; otherwise " + hint
+	}
+	return fault.New(fault.TimedOut, "%s did not sign with the new pod template and %w: %w", all, ErrRolledBack, cause).Hint("%s", hint)
 }
 
 // Revert deletes the pods that lack the revision of their Rollback transition.

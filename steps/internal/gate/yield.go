@@ -2,8 +2,11 @@ package gate
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -31,29 +34,30 @@ func (g *Gate) UpgradeWaits(ctx context.Context, pulse *step.Pulse) bool {
 		return false
 	}
 	upgrades := plan.FutureUpgrades(n)
-	return len(upgrades) > 0 && (pulse.HaltSuspected() || g.exitedFor(ctx, upgrades))
+	return len(upgrades) > 0 && (pulse.HaltSuspected() || g.anyExitedFor(ctx, upgrades))
 }
 
-// exitedFor reports whether a node has exited at the height of one of the upgrades. Such nodes
+// anyExitedFor reports whether a node has exited at the height of one of the upgrades. Such nodes
 // cannot report that the chain is halted.
-func (g *Gate) exitedFor(ctx context.Context, upgrades []v1alpha1.UpgradeSpec) bool {
+func (g *Gate) anyExitedFor(ctx context.Context, upgrades []v1alpha1.UpgradeSpec) bool {
 	u, err := g.s.Workload.List(ctx)
 	if err != nil || control.Disabled("yield-to-exited-nodes") {
 		return false
 	}
-	for _, pod := range u.Pods() {
-		exit := workload.LastExit(pod)
-		if exit == nil || workload.Ready(pod) {
-			continue
-		}
-		m := nodelog.Last(exit.Message, nodelog.UpgradeNeeded, nodelog.HaltReached)
-		if slices.ContainsFunc(upgrades, func(u v1alpha1.UpgradeSpec) bool {
-			return m.Kind == nodelog.UpgradeNeeded && m.Upgrade == u.Name || m.Kind == nodelog.HaltReached && u.HaltHeight > 0 && m.Height == u.HaltHeight
-		}) {
-			return true
-		}
+	return slices.ContainsFunc(slices.Collect(maps.Values(u.Pods())), func(pod *corev1.Pod) bool { return ExitedFor(pod, upgrades) })
+}
+
+// ExitedFor reports whether a pod's node has exited at the height of one of the upgrades. That is no
+// fault of its pod template.
+func ExitedFor(pod *corev1.Pod, upgrades []v1alpha1.UpgradeSpec) bool {
+	exit := workload.LastExit(pod)
+	if exit == nil || workload.Ready(pod) {
+		return false
 	}
-	return false
+	m := nodelog.Last(exit.Message, nodelog.UpgradeNeeded, nodelog.HaltReached)
+	return slices.ContainsFunc(upgrades, func(u v1alpha1.UpgradeSpec) bool {
+		return m.Kind == nodelog.UpgradeNeeded && m.Upgrade == u.Name || m.Kind == nodelog.HaltReached && u.HaltHeight > 0 && m.Height == u.HaltHeight
+	})
 }
 
 // Overtaken returns an error if the external validators have applied an entry of spec.upgrades

@@ -69,7 +69,7 @@ func newTroubles(after time.Duration, order roster.Order, prepare func(context.C
 func (t *troubles) see(ctx context.Context, pods map[int]*corev1.Pod, wanted roster.Ordinals, now time.Time) {
 	for _, o := range wanted {
 		p := pods[o]
-		if p == nil || workload.Ready(p) {
+		if p == nil || p.DeletionTimestamp != nil || workload.Ready(p) { // a pod that stops slowly says nothing about its successor
 			delete(t.pods, o)
 			continue
 		}

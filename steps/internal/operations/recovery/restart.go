@@ -206,12 +206,21 @@ func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) erro
 	case len(left) == 0:
 		return cause
 	case len(proven) > 0 || height > 0 && r.passed(ctx, batch, height):
+		// What is left is an ordinary restart, which plan.Unblocked reopens only for a node that works.
+		if err := r.Edit(ctx, left, func(t *v1alpha1.Transition) {
+			t.Kind, t.FromRevision, t.Image = v1alpha1.TransitionRestart, t.ToRevision, ""
+		}); err != nil {
+			return err
+		}
 		return r.Stall(ctx, left, fault.New(fault.TimedOut, "the chain has resumed, but %s did not sign: %w", r.Names(left), cause).
-			Hint("fix the pod and run kubectl rollcall roll NAME, or replace its data: kubectl rollcall resync NAME"))
+			Hint("fix the pod and run kubectl rollcall roll %[1]s, or replace its data: kubectl rollcall resync %[1]s", r.s.Order.Name(left[0])))
 	}
 	stalled := fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back: %w", cause).Hint("find the cause with: kubectl rollcall doctor")
 	if d, err := r.s.Diagnose(ctx); err == nil && d.Cause != census.CauseUnknown {
 		stalled = fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back").Because("%s", d.Message).Hint("%s", d.Next())
+	}
+	if t := r.Pending(left[0]); t.Image == "" && t.FromRevision != "" && t.FromRevision != t.ToRevision {
+		stalled.Hint("the recovery has deployed a changed pod template; if that is the cause, fix or revert it and run the command again; otherwise %s", stalled.Advice)
 	}
 	return r.Stall(ctx, left, stalled)
 }
@@ -224,7 +233,7 @@ func (r *recovery) abortProof() func(context.Context, gate.Poll) error {
 		switch {
 		case p.Pulse.Blocks() > 0 && r.UpgradeWaits(ctx, p.Pulse):
 			return fault.New(fault.TimedOut, "the chain has halted again, and an upgrade is pending")
-		case p.Trouble == "" || p.Starting && !p.Blind:
+		case p.Trouble == "" || p.Busy || p.Starting && !p.Blind:
 			stuck = time.Time{}
 		case stuck.IsZero():
 			stuck = time.Now()

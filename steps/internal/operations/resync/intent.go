@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -133,6 +134,9 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 	}
 	if err == nil {
 		err = rs.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: t})
+	}
+	if err == nil && t.FromRevision != t.ToRevision { // the binary from before an upgrade must not open the new data
+		err = rs.s.Workload.Pin(ctx, roster.Ordinals{ordinal}, rs.s.Change())
 	}
 	return err
 }

@@ -223,7 +223,8 @@ func (r *nodeReplacer) write(ctx context.Context, value *string, dryRun ...strin
 	}
 	name, err := nodepod.SettingsConfigMap(set.Spec.Template.Spec, workload.TemplateNode(set))
 	if err != nil {
-		return fault.New(fault.Config, "cannot pass a request to the rollcall-node of StatefulSet %s: %w", set.Name, err)
+		return fault.New(fault.Config, "cannot pass a request to the rollcall-node of StatefulSet %s: %w", set.Name, err).
+			Hint("mount a ConfigMap at that path, deploy the pod template with kubectl rollcall roll, and run the command again")
 	}
 	patch, err := json.Marshal(map[string]map[string]*string{"data": {nodeapi.ResyncEntry(r.s.Order.Name(r.ordinal)): value}})
 	if err == nil {

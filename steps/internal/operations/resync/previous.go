@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -114,10 +116,22 @@ func (r *jobReplacer) refuseDiscard(ctx context.Context, confirmed bool) error {
 		return errors.Join(errors.New("the chain's pace is unknown"), err)
 	}
 	const restarts = 3 // the pod, the Job, and a margin
-	if jail := r.Pending(r.ordinal).JailHeight; jail > 0 && jail-c.Height < restarts*r.RestartBlocks(c) {
+	// The chain is asked, because the transition has no deadline if the validator was silent before the resync.
+	if r.mayMiss(ctx, c, c.Get(r.ordinal)) < restarts*r.RestartBlocks(c) {
 		return errors.New("another restart could get the validator jailed")
 	}
 	return nil
+}
+
+// mayMiss returns the blocks until the validator is jailed; 0 if the chain does not answer.
+func (r *jobReplacer) mayMiss(ctx context.Context, c *census.Census, v *census.Validator) int64 {
+	switch blocks, err := gate.JailBudget(ctx, r.s, c, v); {
+	case err != nil:
+		return 0
+	case blocks >= 0:
+		return blocks
+	}
+	return math.MaxInt64
 }
 
 // notePrevious reports previous data that the resync has not deleted.

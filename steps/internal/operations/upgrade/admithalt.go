@@ -54,6 +54,9 @@ func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 	switch prepared := nodeapi.ReadLog(log).Prepared; {
 	case !nodepod.Runs(workload.NodeContainer(unit.Pod)):
 		return fault.New(fault.Refused, "%s does not run rollcall-node, so Rollcall cannot set its halt height", title).Hint(manually)
+	case c.Halted() && workload.HaltHeight(workload.NodeContainer(unit.Pod)) != h.Height:
+		return fault.New(fault.Refused, "%s does not have halt height %d, and no restart can set it while the chain is halted", title, h.Height).
+			Hint("remove the entry from spec.upgrades with kubectl -n %s edit vnet %s, then run: kubectl rollcall recover", s.Network.Namespace, s.Network.Name)
 	case prepared != nil && (prepared.SnapshotInterval == nil || !h.Pods.Has(ordinal) && prepared.HaltHeight != h.Height):
 		return fault.New(fault.Refused, "the rollcall-node of %s is too old to set a halt height", title).
 			Hint("update the rollcall-node image in the pod template, then run: kubectl rollcall roll")

@@ -240,7 +240,7 @@ func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind roster.Ordinals)
 			behind, w.withheld = append(behind, o), w.withheld.And(roster.Ordinals{o})
 		case w.needs(o, unit):
 			w.next.halted = append(w.next.halted, o)
-		case !w.pending(o) && f.early(ctx, o, w.upgrade()) && mayDowngrade(w.record, f.Units, o, w.stopped):
+		case !w.pending(o) && f.early(ctx, o, w.upgrade()) && f.mayDowngrade(w.record, o, w.stopped):
 			w.next.early = append(w.next.early, o)
 		}
 	}
@@ -267,7 +267,7 @@ func (w *waiter) describe(f *Facts, behind roster.Ordinals) (all []string) {
 			what += " (its node does not respond)"
 		}
 		if w.withheld.Has(o) {
-			what = "to have a Secret without the private key of its remote signer"
+			what = "to have a Secret without the private key of its remote signer or of another network"
 		}
 		all = append(all, f.Units.Order.Title(o)+" "+what)
 	}

@@ -32,7 +32,7 @@ func Check(ctx context.Context, s *step.Session, c *census.Census) (u drift.Upgr
 	var planned chain.Upgrade
 	var away time.Duration
 	switch {
-	case c != nil && len(c.Observers()) > 0 && !Incomplete(s.Network, c.Units): // the usual case costs one query
+	case c != nil && len(c.Observers()) > 0 && !c.Halted() && !Incomplete(s.Network, c.Units): // the usual case costs one query
 		planned, err = a.PlannedUpgradeAt(ctx, census.Endpoint(s.Network, c.Observers()[0]))
 	default:
 		if f, err = Observe(ctx, s); err == nil {

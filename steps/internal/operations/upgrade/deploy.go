@@ -271,7 +271,7 @@ func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, ha
 
 // awaitsHeight reports whether a validator's current or next pod still runs the previous binary.
 func (d *deployment) awaitsHeight(ordinal int, unit workload.Unit) bool {
-	return unit.Asked && (unit.Pod == nil && !d.pending(ordinal) || d.needs(ordinal, unit))
+	return unit.Asked && !d.pending(ordinal) && (unit.Pod == nil || d.needs(ordinal, unit))
 }
 
 // lacksImage reports whether a template must get the upgrade's image. After the upgrade is applied, a
@@ -347,7 +347,7 @@ func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
 		return out, nil
 	}
 	return out, d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but the run timed out waiting for %s", d.record.Name, d.record.Height, fault.Several(last.missed)).
-		Hint("fix that node; once it halts at the height, reconcile upgrades it, or run: kubectl rollcall upgrade"))
+		Hint("if that node cannot reach the height, run kubectl rollcall resync %s; otherwise fix it, and once it halts there, reconcile upgrades it, or run: kubectl rollcall upgrade", d.s.Order.Name(last.unproven[0])))
 }
 
 func (d *deployment) stallable(ordinals roster.Ordinals) roster.Ordinals {

@@ -103,6 +103,7 @@ func observeNodes(ctx context.Context, s *step.Session) (*Facts, error) {
 	}
 	if f.Head > 0 {
 		f.Planned, err = upgrader.PlannedUpgradeAt(ctx, f.Witness)
+		f.preferExits(ctx, running)
 		return f, err
 	}
 	for _, o := range running {
@@ -111,6 +112,27 @@ func observeNodes(ctx context.Context, s *step.Session) (*Facts, error) {
 		}
 	}
 	return f, nil
+}
+
+// preferExits corrects the plan of a witness that lacks the halt height and has executed that block.
+// It looks like a node that halts one block late, but other nodes have exited at the block itself.
+func (f *Facts) preferExits(ctx context.Context, running []int) {
+	height := haltHeightOf(f.s, f.Planned.Name)
+	if height == 0 || f.Head != height || f.Planned.Height != height+1 {
+		return
+	}
+	exited := false
+	for _, o := range running {
+		if _, responds := f.Nodes[o]; !responds {
+			st := f.stop(ctx, o)
+			exited = exited || st.kind == haltedFor && st.Height == height
+		} else if f.Nodes[o].Height == height && workload.HaltHeight(workload.NodeContainer(f.Units.Each[o].Pod)) == height {
+			return
+		}
+	}
+	if exited {
+		f.Planned.Height = height
+	}
 }
 
 // chooseWitness sets the head. Among the nodes that have it, one with a halt height is preferred:

@@ -48,6 +48,11 @@ func RefuseNear(ctx context.Context, s *step.Session, c *census.Census) (chain.U
 	case err != nil || network.UpgradeEntry(s.Network, u.Name) == nil || Away(u.Height, c.Height, c.Interval) > Near:
 		return u, err
 	}
+	if c.Halted() && haltHeightOf(s, u.Name) > 0 { // that upgrade may be unable to end the halt
+		if _, err := AdmitHaltHeight(ctx, s, c); err != nil {
+			return u, err
+		}
+	}
 	return u, fault.New(fault.Refused, "upgrade %q is due at height %d, and the chain is at height %d", u.Name, u.Height, c.Height).
 		Hint("run again after the upgrade; follow it with: kubectl rollcall upgrade")
 }

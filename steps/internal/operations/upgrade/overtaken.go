@@ -46,6 +46,7 @@ func revertFailedTrials(ctx context.Context, s *step.Session, g *gate.Gate, upgr
 		t, unit := g.Pending(o), u.Each[o]
 		switch {
 		case t.Stalled != "" || workload.Ready(unit.Pod) || control.Disabled("rollback-before-upgrade"):
+		case t.Kind == v1alpha1.TransitionRestart && gate.ExitedFor(unit.Pod, []v1alpha1.UpgradeSpec{upgrade}):
 		case upgrade.Image == "" && (unit.Current == "" || unit.Override != ""): // a rollback would overwrite the staged template
 		case t.Kind == v1alpha1.TransitionRollback:
 			failed = append(failed, o)

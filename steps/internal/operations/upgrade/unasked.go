@@ -43,25 +43,35 @@ func UnaskedTemplates(ctx context.Context, s *step.Session, u *workload.Units, o
 	return unasked, nil
 }
 
-// haltedAt returns the time of the last block or, if no node responds, when the first pod became unready.
+// haltedAt estimates when the chain halted: at the last block that a node reports, or, if that is later,
+// when a third of the pods had failed. The nodes that still respond may then be the ones that lag.
 func haltedAt(ctx context.Context, s *step.Session, u *workload.Units) (at time.Time) {
 	pods := u.Pods()
 	nodes, _ := s.Nodes(ctx, slices.Sorted(maps.Keys(pods)))
-	for _, n := range nodes {
-		if n.BlockTime.After(at) {
+	var failed []time.Time
+	for o, pod := range pods {
+		if n, responds := nodes[o]; responds && n.BlockTime.After(at) {
 			at = n.BlockTime
+		} else if !responds {
+			failed = append(failed, unreadySince(pod, s.Now()))
 		}
 	}
-	if len(nodes) > 0 {
-		return at
-	}
-	at = s.Now()
-	for _, pod := range pods {
-		for _, c := range pod.Status.Conditions {
-			if c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue && c.LastTransitionTime.Time.Before(at) {
-				at = c.LastTransitionTime.Time
-			}
-		}
+	slices.SortFunc(failed, time.Time.Compare)
+	switch third := (len(pods) + 2) / 3; {
+	case len(pods) == 0:
+		return s.Now()
+	case len(failed) >= third && failed[third-1].After(at):
+		return failed[third-1]
 	}
 	return at
+}
+
+// unreadySince returns when a pod became unready; now for a pod that still counts as ready.
+func unreadySince(pod *corev1.Pod, now time.Time) time.Time {
+	for _, c := range pod.Status.Conditions {
+		if c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue {
+			return c.LastTransitionTime.Time
+		}
+	}
+	return now
 }

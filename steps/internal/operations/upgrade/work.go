@@ -68,8 +68,12 @@ func fixable(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus, u work
 
 // mayDowngrade reports whether a pod that got the new binary too early may get the previous revision
 // again. Meanwhile a shared StatefulSet would give that revision to every other lost pod, which is
-// acceptable only if the chain has stopped and may need this validator.
-func mayDowngrade(record v1alpha1.UpgradeStatus, u *workload.Units, ordinal int, stopped bool) bool {
+// acceptable only if the chain has stopped at the upgrade and may need this validator.
+func (f *Facts) mayDowngrade(record v1alpha1.UpgradeStatus, ordinal int, stopped bool) bool {
+	u := f.Units
+	if passed := max(f.Head, f.s.Network.Status.Height) > record.Height+1; passed && !f.Outside && len(u.Asked()) > 1 {
+		stopped = false // for another cause
+	}
 	return slices.Contains(record.PreviousRevisions, u.Each[ordinal].Current) && (u.Set == nil || stopped || control.Disabled("shared-downgrade"))
 }
 
@@ -109,14 +113,14 @@ func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what s
 	switch {
 	case t != nil && t.Kind == v1alpha1.TransitionUpgrade: // stalled
 	case plan.PodPredates(n, unit) != nil && holdsSignersKey(ctx, f.s, o):
-		what = title + " is not restarted while its Secret holds the private key of its remote signer"
+		what = title + " is not restarted while its Secret holds the private key of its remote signer or of another network"
 	case plan.PodPredates(n, unit) != nil && f.halted(ctx, o, u):
 		if what = title + " has halted with the previous binary"; fixable(n, record, unit) {
 			return what, true
 		}
 		what += ", and its pod template still has that binary"
 	case unit.Pod != nil && f.early(ctx, o, u) && slices.Contains(record.PreviousRevisions, unit.Current):
-		if what = title + " has the new binary below the height"; mayDowngrade(record, f.Units, o, getsNoBlocks(c)) {
+		if what = title + " has the new binary below the height"; f.mayDowngrade(record, o, getsNoBlocks(c)) {
 			return what, true
 		}
 		what += fmt.Sprintf(", and needs a snapshot from above height %d", record.Height)
