@@ -20,8 +20,8 @@ import (
 
 // This file checks progress (I10). Once the faults have ended, the user does what Stalled advises.
 
-// maxAdvice is the number of different messages after which a network must have settled.
-const maxAdvice = 5
+// maxAdvice is the number of messages after which a network must have settled.
+const maxAdvice = 6
 
 var (
 	commandLine = regexp.MustCompile(`kubectl rollcall (roll|scale|remove|replace|reinstate|upgrade|rotate|handover|unjail|resync|recover)\b((?: (?:validator-\d+|NAME|\d+|--[a-z-]+))*)`)
@@ -29,11 +29,11 @@ var (
 	// repair matches a demand to remove a cause that Rollcall cannot remove.
 	repair = regexp.MustCompile(`\b(fix|revert|restore|find the cause|check|put) `)
 	// otherAdvice matches an edit or a command that the simulated user does not know.
-	otherAdvice = regexp.MustCompile(`kubectl |spec\.|--[a-z]+|Secret|snapshot`)
+	otherAdvice = regexp.MustCompile(`kubectl |spec\.|--[a-z]+|Secret|snapshot|stop the other process`)
 	// modelRefusal matches an error that the model of the adapter has worded.
 	modelRefusal = regexp.MustCompile(`(stake|unjail|rotate) valoper\w+: `)
 	// otherEdit matches an edit that precedes a command, and that the simulated user does not know.
-	otherEdit        = regexp.MustCompile(`spec\.\w+|p2p\.\w+`)
+	otherEdit        = regexp.MustCompile(`spec\.\w+|p2p\.\w+|rollcall-node image|mount a ConfigMap|annotate --overwrite`)
 	largestPower     = regexp.MustCompile(`the largest power that may join now is ([1-9]\d*)`)
 	restoreKey       = regexp.MustCompile(`restore the (staked|private) key`)
 	waitForReconcile = regexp.MustCompile(`reconcile (continues|completes)`)
@@ -59,15 +59,27 @@ func (w *world) checkRefusal(j *job) {
 // repairDamage runs the documented remedies of faults that no restart ends, which must work.
 func (w *world) repairDamage() {
 	w.following = true
+	if w.halted() && slices.ContainsFunc(w.validators, w.heldBack) {
+		w.typeCommand(history.Action{Kind: history.Recover}, "fix ")
+		w.settle()
+	}
 	if w.Violation != nil || w.hasMistake() || w.badSettings || w.Sole {
 		return
 	}
 	if w.halted() && w.chain.Height() == w.chain.PanicHeight && !w.hasOtherDamage() {
-		w.mustSucceed(history.Action{Kind: history.RecoverImage}, "the binary panics")
+		remedy := history.RecoverImage
+		if started := w.network().Status.Upgrades; len(started) > 0 && !started[0].Applied { // recover names this command
+			remedy = w.lastUpgrade
+		}
+		w.mustSucceed(history.Action{Kind: remedy}, "the binary panics")
 	}
 	damaged := slices.DeleteFunc(slices.Clone(w.validators), func(v *validator) bool { return v.disk.Damage == "" || w.cluster.Pod(v.pod) == nil })
 	if len(damaged) != 1 || !w.Resyncs || w.halted() || w.Unguarded && !w.ResyncsByJob() || w.lacksKey(damaged[0]) || w.chain.Validator(damaged[0].operator).Power == 0 {
 		return
+	}
+	// An upgrade leaves the previous image to a node that has not reached its height, and resync names this edit.
+	if set := w.cluster.StatefulSet(w.setName(damaged[0].index)); w.Each && !strings.HasPrefix(cluster.Main(&set.Spec.Template.Spec).Image, w.currentImage()) {
+		w.do(func() { w.editTemplate("", "") })
 	}
 	w.mustSucceed(history.Action{Kind: history.ResyncArchive, Validator: damaged[0].index}, "the data of "+damaged[0].name+" is damaged")
 }
@@ -75,7 +87,8 @@ func (w *world) repairDamage() {
 // hasOtherDamage reports whether a validator lacks its key, its pod or its data.
 func (w *world) hasOtherDamage() bool {
 	return slices.ContainsFunc(w.validators, func(v *validator) bool {
-		return w.mustSign(v) && (w.lacksKey(v) || v.disk.Damage != "" || v.lostState > v.disk.Signed || w.cluster.Pod(v.pod) == nil)
+		missedUpgrade := v.stranded && v.disk.Executed < w.chain.Upgraded().Height-1
+		return (v.disk.Damage != "" || missedUpgrade) && w.cluster.Pod(v.pod) != nil || w.mustSign(v) && (w.lacksKey(v) || v.lostState > v.disk.Signed || w.cluster.Pod(v.pod) == nil)
 	})
 }
 
@@ -99,15 +112,22 @@ func (w *world) mustSucceed(a history.Action, situation string) {
 // followAdvice follows the messages of Stalled until the condition is gone.
 func (w *world) followAdvice() {
 	var seen []string
+	var previous string
 	for w.Violation == nil && w.condition(v1alpha1.ConditionStalled) {
 		message := meta.FindStatusCondition(w.network().Status.Conditions, v1alpha1.ConditionStalled).Message
+		// A command that is refused before it has the lock leaves the condition as it is.
+		if j := w.lastTyped; j != nil && j.err != nil && !j.locked && !fault.Is(j.err, fault.LockBusy) && message == previous {
+			message = step.Line(j.err)
+		}
+		previous, w.lastTyped = message, nil
 		gist := numbers.ReplaceAllString(message, "")
-		stuck := slices.Contains(seen, gist) || len(seen) == maxAdvice
+		attempt := len(slices.DeleteFunc(slices.Clone(seen), func(other string) bool { return other != gist }))
+		stuck := attempt >= max(1, len(commandLine.FindAllString(message, -1))) || len(seen) == maxAdvice
 		// Messages that name each other's commands also offer to undo the edit of a Secret.
 		if stuck && slices.ContainsFunc(seen, restoreKey.MatchString) && w.restoreKeys() {
-			seen, stuck = nil, false
+			seen, stuck, attempt = nil, false, 0
 		}
-		if seen = append(seen, gist); stuck || !w.follow(message) {
+		if seen = append(seen, gist); stuck || !w.follow(message, attempt) {
 			w.giveUp(message, stuck)
 			return
 		}
@@ -119,10 +139,10 @@ func (w *world) followAdvice() {
 }
 
 // follow does what a message advises, and reports false if the user does not know how.
-func (w *world) follow(message string) bool {
+func (w *world) follow(message string, attempt int) bool {
 	edited := false
 	w.do(func() { edited = w.advisedEdit(message) })
-	a, known := w.advisedCommand(message)
+	a, known := w.advisedCommand(message, attempt)
 	switch {
 	case known:
 		w.typeCommand(a, message)
@@ -143,10 +163,10 @@ func (w *world) restoreKeys() (restored bool) {
 	w.do(func() {
 		for _, v := range w.validators {
 			staked := w.chain.Validator(v.operator)
-			if key, private := keyIn(w.cluster.Secret(secretName(v.index))); staked.Power > 0 && private && key.address != staked.Key && !v.arriving {
+			if staked.Power > 0 && w.lacksKey(v) && v.signerKey == "" && v.elsewhere == nil && !v.arriving {
 				w.tracef("> restore the staked key of %s", v.name)
 				w.edited()
-				w.putKey(v, staked.Key)
+				w.putPrivateKey(v, staked.Key)
 				restored = true
 			}
 		}
@@ -208,12 +228,16 @@ func (w *world) lastCommand() (history.Action, bool) {
 func (w *world) needsRepair() bool {
 	return slices.ContainsFunc(w.validators, func(v *validator) bool {
 		r := w.chain.Validator(v.operator)
+		if v.disk.Damage != "" && w.cluster.Pod(v.pod) != nil && !w.Resyncs {
+			return true
+		}
 		return r.Power > 0 && v.elsewhere == nil && (w.lacksKey(v) || (v.stranded || v.disk.Damage != "") && !w.available(v, r.Key))
 	})
 }
 
-// advisedCommand returns the last command that a message names, or else the one to run again.
-func (w *world) advisedCommand(message string) (a history.Action, known bool) {
+// advisedCommand returns a command that a message names, or else the one to run again. The first
+// attempt is the last command, and each further attempt the one before.
+func (w *world) advisedCommand(message string, attempt int) (a history.Action, known bool) {
 	matches := commandLine.FindAllStringSubmatch(message, -1)
 	if len(matches) == 0 {
 		a, known = w.lastCommand()
@@ -222,7 +246,7 @@ func (w *world) advisedCommand(message string) (a history.Action, known bool) {
 	if strings.Contains(message, "kubectl rollcall scale N") { // the user would have to choose the count
 		return a, false
 	}
-	match := matches[len(matches)-1]
+	match := matches[len(matches)-1-attempt%len(matches)]
 	a.Kind = verbs[match[1]]
 	if a.Kind == history.Upgrade {
 		a.Kind = w.lastUpgrade
@@ -272,6 +296,7 @@ func (w *world) typeCommand(a history.Action, message string) (j *job) {
 	})
 	w.sleep(time.Second)
 	w.do(func() { j = w.command(a, w.validators[a.Validator]) })
+	w.lastTyped = j
 	return j
 }
 
@@ -289,7 +314,7 @@ func (w *world) lacksFix() bool {
 // correct corrects the settings and the template. It deletes a broken pod if the message asks to fix it.
 func (w *world) correct(message string) {
 	w.edited()
-	if w.badSettings = false; w.hasMistake() {
+	if w.badSettings = false; w.hasMistake() || strings.Contains(message, "put the upgraded image") {
 		w.editTemplate("", "")
 	}
 	if w.lacksFix() {

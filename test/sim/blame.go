@@ -91,6 +91,9 @@ func (w *world) checkStop(v *validator, how string) {
 		return
 	}
 	records := w.chain.Validators()
+	if time.Since(w.lastBlock) > 2*w.blockTime() && !w.quorum(records, w.available) {
+		return // the chain is halted already
+	}
 	with := w.quorum(records, func(other *validator, key string) bool {
 		return other == v && c.node.Key == key || w.seemsAvailable(other, key)
 	})
@@ -259,6 +262,23 @@ func (w *world) account(produced bool) {
 	}
 }
 
+// returnTime is how long after its fault a validator can sign again. A node that the fault has kept
+// below an upgrade's height must start twice, once with each binary.
+func (w *world) returnTime(v *validator) time.Duration {
+	restart := comeback + w.stopTime() + w.startTime() + 2*(w.blockTime()-time.Second)
+	if at := w.chain.Upgraded().Height; at > 0 {
+		if halt := w.chain.Commit(at).Time; v.lastFault.Before(halt) && halt.Before(v.faultEnds.Add(restart)) {
+			return 2 * restart
+		}
+	}
+	return restart
+}
+
+// heldBack reports whether OrderedReady keeps a pod that a fault has deleted from being created.
+func (w *world) heldBack(v *validator) bool {
+	return w.Ordered && !w.Each && v.container != nil && w.cluster.Pod(v.pod) == nil && !v.byRollcall && !v.stranded && w.mustSign(v)
+}
+
 // jailed checks a jailing (I3).
 func (w *world) jailed(r chainmodel.Validator) {
 	v := w.operatedBy(r.Operator)
@@ -266,7 +286,7 @@ func (w *world) jailed(r chainmodel.Validator) {
 	switch {
 	case v.stranded:
 		w.exempt("jailing: the user or damaged data has stranded the validator")
-	case v.faulted && (time.Since(v.faultEnds) < comeback+w.stopTime()+w.startTime()+2*(w.blockTime()-time.Second) || v.container != nil && v.container.node.Failure == diskFull):
+	case v.faulted && (time.Since(v.faultEnds) < w.returnTime(v) || v.container != nil && v.container.node.Failure == diskFull):
 		w.exempt("jailing: a fault of the validator lasts, or has just ended")
 	// A successor needs the time for a rollback.
 	case v.unattended > unattendedLimit && time.Since(v.unattendedAt) < 2*comeback+w.stopTime()+w.startTime()+4*w.blockTime():

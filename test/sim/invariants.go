@@ -253,6 +253,8 @@ func (w *world) checkCreated(p *corev1.Pod) {
 	r := v.restart
 	v.restartedWithoutRollback = r != nil && r.job.variables["NoRollback"] == true
 	if v.restart = nil; r == nil {
+		// As in blameStart, for a pod that is replaced before its container starts.
+		v.stranded = v.stranded || v.container != nil && !v.byRollcall && w.exposed(w.setName(v.index)) && broken(&p.Spec)
 		return
 	}
 	newer := editOf(&p.Spec) > editOf(&r.pod.Spec)
@@ -304,11 +306,14 @@ func (w *world) fits(v *validator, next int) bool {
 	if upgrade == 0 {
 		return next == 1 || v.editedUnborn
 	}
-	current := w.currentVersion()
+	current, p := w.currentVersion(), w.cluster.Pod(v.pod)
+	// A new node that has been waiting since before the upgrade executes the blocks from the start.
+	if w.Each && v.disk.Executed == 0 && p != nil && p.CreationTimestamp.Time.Before(w.chain.Commit(upgrade).Time) {
+		return true
+	}
 	if !w.Each && !w.Sole || v.disk.Executed == 0 || v.disk.Executed >= upgrade {
 		return next == current
 	}
 	// The old revision is gone once the validator was removed, or the user's template has reached it.
-	p := w.cluster.Pod(v.pod)
 	return next < current || v.disk.Executed == upgrade-1 || v.shelved || w.editedOnDelete[w.setName(v.index)] || p != nil && v.stranded && version(&p.Spec) == current
 }

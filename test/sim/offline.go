@@ -105,9 +105,13 @@ func (w *world) isPending(f *signedFile) bool {
 // putKey replaces a private consensus key in a validator's Secret.
 func (w *world) putKey(v *validator, address string) {
 	if current, private := keyIn(w.cluster.Secret(secretName(v.index))); private && current.address != address {
-		i := slices.IndexFunc(consensusKeys(), func(k consensusKey) bool { return k.address == address })
-		w.replaceSecret(v, privateEntry, consensusKeys()[i].private)
+		w.putPrivateKey(v, address)
 	}
+}
+
+func (w *world) putPrivateKey(v *validator, address string) {
+	i := slices.IndexFunc(consensusKeys(), func(k consensusKey) bool { return k.address == address })
+	w.replaceSecret(v, privateEntry, consensusKeys()[i].private)
 }
 
 // submit makes a job the run of tx submit. The plugin's own checks are left out, because the run

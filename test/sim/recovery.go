@@ -74,6 +74,8 @@ func (w *world) recoveryCommand(j *job, a history.Action, v *validator) {
 	j.common.Operation, w.mayRoll = operation.Recover, true
 	if a.Kind == history.RecoverImage {
 		j.variables["Image"] = w.currentImage() + fixedTag
+	} else { // without an image, the command is the request for the pod template
+		w.requested = append(w.requested, w.template.edits)
 	}
 }
 

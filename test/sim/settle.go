@@ -139,6 +139,10 @@ func (w *world) checkHalt() {
 		w.exempt("halt: a tool has reverted an upgrade, until the user follows the advice")
 		return
 	}
+	if !w.advised && slices.ContainsFunc(w.validators, w.heldBack) {
+		w.exempt("halt: OrderedReady holds back a pod that a fault has deleted, until the user runs recover")
+		return
+	}
 	if w.chain.Split(time.Now()) {
 		w.violate(NoHalt, "the validators are split between two binaries at height %d", w.chain.Height())
 	}

@@ -237,8 +237,10 @@ func named(t *testing.T, name string) history.History {
 // first. Without the flag, it checks that Rollcall's log does not change a history.
 func TestReplay(t *testing.T) {
 	h := named(t, cmp.Or(*replay, "rollback"))
-	if v := judge(t, h).Violation; v != nil && *shrink {
-		h = shrunk(t, h, v.Invariant)
+	if *shrink {
+		if v := judge(t, h).Violation; v != nil {
+			h = shrunk(t, h, v.Invariant)
+		}
 	}
 	r := playWith(t, h, Options{Verbose: true, Progress: true})
 	if *replay == "" {

@@ -120,13 +120,16 @@ func (w *world) upgradeCommand(j *job, a history.Action) {
 	if a.Kind == history.UpgradeAtHeight {
 		j.variables["Image"], j.variables["HaltHeight"] = imageOf(w.currentVersion())+forkTag, int(w.chain.ForkHeight)
 	}
+	if w.following && w.chain.PanicHeight > 0 && w.chain.Height() >= w.chain.PanicHeight {
+		j.variables["Image"] = fmt.Sprint(j.variables["Image"], fixedTag)
+	}
 }
 
 // checkUpgraded checks an upgrade that has exited 0.
 func (w *world) checkUpgraded(j *job, a history.Action) {
 	done := w.chain.Forked()
 	if a.Kind != history.UpgradeAtHeight {
-		done = imageOf(w.chain.Version(w.chain.Height()-1)) >= fmt.Sprint(j.variables["Image"])
+		done = imageOf(w.chain.Version(w.chain.Height()-1)) >= strings.TrimSuffix(fmt.Sprint(j.variables["Image"]), fixedTag)
 	}
 	if !done {
 		w.violate(Proven, "%s exits 0 before the first block after the upgrade", j.name)

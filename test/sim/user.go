@@ -58,6 +58,8 @@ type user struct {
 	rolledBack bool
 	// following is true once the user only follows advice, and advised once no advice is left.
 	following, advised bool
+	// lastTyped is the last command that the user has run on advice.
+	lastTyped *job
 	// plannedVersion is the version of the binary for the last upgrade that the user has voted for.
 	plannedVersion int
 	// lastUpgrade is the command for the upgrade that the user has planned last.
@@ -366,6 +368,7 @@ func (w *world) readRoster() {
 		if v.arriving {
 			w.noteArrival(v)
 		}
+		w.startRotatedSigner(v)
 		if !v.handover || v.signerKey != "" || v.elsewhere != nil {
 			continue
 		}
@@ -373,6 +376,15 @@ func (w *world) readRoster() {
 			if e.Operator == v.operator && (chain.Status(e.State) == chain.Moved || e.Transition != nil && e.Transition.Resync == nil && e.Transition.MinSigningHeight > 0) {
 				w.startSigner(v, chain.Status(e.State) == chain.Moved)
 			}
+		}
+	}
+}
+
+// startRotatedSigner starts the signer of a key to which the user has rotated by its public half.
+func (w *world) startRotatedSigner(v *validator) {
+	for _, e := range w.network().Status.Roster {
+		if t := e.Transition; e.Operator == v.operator && t != nil && t.Kind == v1alpha1.TransitionRotate && t.RemoteSigner && t.ToKey != t.FromKey && e.Address == t.ToKey {
+			v.signerKey = t.ToKey
 		}
 	}
 }

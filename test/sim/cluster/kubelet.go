@@ -9,6 +9,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 )
 
@@ -52,6 +53,9 @@ type Container interface {
 
 // podWorker is the kubelet's state of one pod.
 type podWorker struct {
+	wasReady     bool
+	readyChanged metav1.Time // the last transition of the condition Ready
+
 	name, node  string
 	running     Container
 	previousLog string
@@ -125,8 +129,11 @@ func (k *kubelet) podStatus(w *podWorker) corev1.PodStatus {
 			{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "1 node(s) were unschedulable"},
 		}}
 	}
+	if w.readyChanged.IsZero() || w.wasReady != w.status.Ready {
+		w.wasReady, w.readyChanged = w.status.Ready, now()
+	}
 	s := corev1.PodStatus{Phase: corev1.PodPending, ContainerStatuses: []corev1.ContainerStatus{w.status}, Conditions: []corev1.PodCondition{
-		{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}, {Type: corev1.PodReady, Status: corev1.ConditionFalse, LastTransitionTime: now()},
+		{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}, {Type: corev1.PodReady, Status: corev1.ConditionFalse, LastTransitionTime: w.readyChanged},
 	}}
 	if w.starts > 0 {
 		s.Phase = corev1.PodRunning
