@@ -33,6 +33,7 @@ func TestTheImageOfAnUpgradeIsPulledWithoutTheLock(t *testing.T) {
 			client.PrependReactor("create", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
 				pod := a.(clienttesting.CreateAction).GetObject().(*corev1.Pod)
 				pulled = append(pulled, pod.Spec.Containers[0].Image+" on "+pod.Spec.NodeName)
+				require.Subset(t, pod.Labels, map[string]string{"app.kubernetes.io/name": "rollcall", "team": "a"})
 				pod.Status.ContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: "not found"}}}}
 				pod.Namespace = "net"
 				return true, pod, client.Tracker().Create(a.GetResource(), pod, pod.Namespace)
@@ -46,6 +47,7 @@ func TestTheImageOfAnUpgradeIsPulledWithoutTheLock(t *testing.T) {
 				}}
 			}
 			s := &step.Session{Log: slog.New(slog.DiscardHandler), Now: time.Now, Taker: census.Taker{Network: n, Order: u.Order, Clients: &kube.Clients{Kube: client, Namespace: "net"}}}
+			s.Common.HelperPods = `{"labels": {"team": "a"}}`
 
 			err := BeforeHalt(t.Context(), s, u, u.Asked(), "chain:v2", time.Minute)
 			require.Equal(t, want, fault.CodeOf(err), err)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -43,11 +44,25 @@ func (x *examination) pods(ctx context.Context) {
 func (x *examination) admit(ctx context.Context, check string, rejection Result, shapes []shape) {
 	const name = "rollcall-doctor" // a generated name would make equal causes differ
 	ns := x.d.Clients.Namespace
+	errs := make([]error, len(shapes))
+	var requests sync.WaitGroup
+	first, tried := map[string]int{}, make([]int, len(shapes)) // equal shapes share one request
+	for i, s := range shapes {
+		key := s.key()
+		if j, seen := first[key]; seen {
+			tried[i] = j
+			continue
+		}
+		first[key], tried[i] = i, i
+		requests.Go(func() {
+			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: s.pod.Labels, Annotations: s.pod.Annotations}, Spec: s.pod.Spec}
+			_, errs[i] = x.d.Clients.Kube.CoreV1().Pods(ns).Create(ctx, pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		})
+	}
+	requests.Wait()
 	rejected := map[string][]string{}
-	for _, s := range shapes {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: s.pod.Labels, Annotations: s.pod.Annotations}, Spec: s.pod.Spec}
-		_, err := x.d.Clients.Kube.CoreV1().Pods(ns).Create(ctx, pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
-		switch {
+	for i, s := range shapes {
+		switch err := errs[tried[i]]; {
 		case err == nil:
 		case apierrors.IsForbidden(err) && kube.Refusal(err.Error()) == "":
 			x.add(check, Unknown, "", "not checked: you do not have permission to create pods")
@@ -60,7 +75,7 @@ func (x *examination) admit(ctx context.Context, check string, rejection Result,
 		x.add(check, OK, "", "the API server admits Rollcall's pods")
 	}
 	for _, cause := range slices.Sorted(maps.Keys(rejected)) {
-		fix := cmp.Or(kube.Refusal(cause), "correct the pod template") + " (docs/guides/cluster-requirements.md#pod-settings); to see the limits: " + x.kubectl("describe namespace %s", ns)
+		fix := cmp.Or(kube.Refusal(cause), "correct the pod template") + "; to see the limits: " + x.kubectl("describe namespace %s", ns)
 		x.add(check, rejection, fix, "the API server rejects the pods of %s: %s", fault.Several(rejected[cause]), strings.TrimPrefix(cause, `pods "`+name+`" is forbidden: `))
 	}
 }

@@ -26,6 +26,17 @@ type shape struct {
 	pod    corev1.PodTemplateSpec
 }
 
+// key is equal for pods that differ only in the steps that they run.
+func (s shape) key() string {
+	pod := s.pod.DeepCopy()
+	delete(pod.Labels, "rollcall.dev/operation")
+	for i := range pod.Spec.Containers {
+		c := &pod.Spec.Containers[i]
+		c.Name, c.Command, c.Env = "", nil, nil
+	}
+	return pod.String()
+}
+
 // workflowShapes models the pods that Argo assembles from a WorkflowTemplate. The images of Argo and
 // of an upgrade are unknown, so Rollcall's image stands in for both.
 func workflowShapes(w *wfv1.WorkflowTemplate) (shapes []shape, err error) {

@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/helperpod"
 	"github.com/rollcall-dev/rollcall/internal/kube/restorejob"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
@@ -92,6 +93,11 @@ func (r *jobReplacer) create(ctx context.Context, home string, request nodeapi.R
 	if err != nil {
 		return err
 	}
+	settings, err := helperpod.Parse(r.s.Common.HelperPods)
+	if err != nil {
+		return err
+	}
+	settings.Resync(&job.Spec.Template)
 	restore := &job.Spec.Template.Spec.Containers[0]
 	restore.Env = append(restore.Env, variablesFor(request.Snapshot)...)
 	_, err = r.s.Clients.Kube.BatchV1().Jobs(ns).Create(ctx, job, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
