@@ -1,13 +1,17 @@
 package main
 
 import (
+	goversion "go/version"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -43,4 +47,40 @@ func TestTheGitHubWorkflowsCallExistingTargets(t *testing.T) {
 			}
 		}
 	}
+}
+
+// actions/setup-go installs the toolchain of the top go.mod and sets GOTOOLCHAIN=local, so a module
+// that requires a newer Go fails only on GitHub.
+func TestOneGoVersionBuildsAllModulesInEveryWorkflowAndImage(t *testing.T) {
+	t.Parallel()
+	repository := os.DirFS("../..")
+	read := func(name string) string {
+		text, err := fs.ReadFile(repository, name)
+		require.NoError(t, err)
+		return string(text)
+	}
+	statement := regexp.MustCompile(`(?m)^(?:go |toolchain go|ARG GO_VERSION=)(\S+)$`)
+	version := func(name string) string {
+		all := statement.FindAllStringSubmatch(read(name), -1)
+		require.NotEmpty(t, all, name)
+		return all[len(all)-1][1] // a toolchain line follows the go line, and overrides it
+	}
+	want := version("go.mod")
+	require.Regexp(t, `^\d+\.\d+\.\d+$`, want)
+	require.NoError(t, fs.WalkDir(repository, ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case slices.Contains([]string{".git", "bin", "out", "dist"}, name) && entry.IsDir():
+			return fs.SkipDir
+		case entry.Name() == "go.mod":
+			assert.LessOrEqual(t, goversion.Compare("go"+version(name), "go"+want), 0, "%s requires a newer Go than %s", name, want)
+		case entry.Name() == "Dockerfile":
+			assert.Equal(t, want, version(name), name)
+		case strings.HasPrefix(name, ".github/") && !entry.IsDir():
+			text := read(name)
+			assert.Equal(t, strings.Count(text, "uses: actions/setup-go@"), strings.Count(text, "go-version-file: go.mod"), name)
+		}
+		return nil
+	}))
 }
