@@ -112,6 +112,10 @@ func MakeArrival(order roster.Order, m Moving, id chain.Identity, wanted, runnin
 // mayBeSilent refuses the silence of a validator that signs, for as many blocks as something
 // needs, if the chain or the validator can't bear that.
 func mayBeSilent(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Validator, mayMiss, need int64, what string) error {
+	if c.Halted() {
+		return fault.New(fault.Refused, "%s for %s cannot start while the chain is halted at height %d", what, c.Title(v.Ordinal), c.Height).
+			Hint("find the cause with: kubectl rollcall doctor")
+	}
 	_, waitFor, err := NextRestart(n, c, roster.Ordinals{v.Ordinal}, 1)
 	if err != nil {
 		return err

@@ -170,7 +170,7 @@ func Budget(s v1alpha1.SafetySpec) int {
 func Replacing(c *census.Census, wanted roster.Ordinals) bool {
 	order, members := c.Units.Order, c.Units.Order.Members()
 	former := func(v census.Validator) bool {
-		return v.Member != nil && (order.IsRetired(v.Ordinal) || order.HasMembers() && !members.Has(v.Ordinal))
+		return (v.Member != nil || v.Staked()) && (order.IsRetired(v.Ordinal) || order.HasMembers() && !members.Has(v.Ordinal))
 	}
 	// A jailed or waiting successor has its stake, and a scale-up may be unable to bring it in.
 	unstaked := func(v census.Validator) bool {

@@ -59,6 +59,14 @@ func Unpinned(n *v1alpha1.ValidatorNetwork, u *workload.Units) (ordinals roster.
 	return ordinals
 }
 
+// Obsolete reports whether a transition is the stalled restart of a validator that a user has removed
+// since. A shared StatefulSet keeps its pod, but nothing depends on that pod.
+func Obsolete(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
+	v, order := c.Get(ordinal), c.Units.Order
+	restarts := t.Kind == v1alpha1.TransitionRestart || t.Kind == v1alpha1.TransitionRollback
+	return restarts && t.Stalled != "" && v != nil && v.Member == nil && !v.Staked() && slices.Contains(order.RetiredNames(), order.Name(ordinal))
+}
+
 // Unblocked reports whether a stalled transition can continue, because its validator works again
 // or is gone.
 func Unblocked(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
@@ -68,6 +76,8 @@ func Unblocked(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 		return false
 	case !unit.Asked && unit.Pod == nil:
 		return v.Member == nil && !v.Staked()
+	case Obsolete(c, ordinal, t):
+		return true
 	case t.Kind == v1alpha1.TransitionHandover && t.MinSigningHeight == 0:
 		return false // the key signs although it must not
 	case t.Kind == v1alpha1.TransitionRecover && !c.Halted() && c.Height > t.Height+1 && t.Height > 0:

@@ -218,7 +218,7 @@ func (f *finder) decide() {
 	}
 	r := &Repair{Operation: operation.ScaleUp, Wanted: f.Target, Changes: len(f.up)}
 	is := f.c.Running()
-	if is > f.Target && !plan.Replacing(f.c, f.wanted) || is == f.Target && len(f.down) > 0 && len(f.up) == 0 {
+	if surplus := is > f.Target || is == f.Target && len(f.down) > 0 && len(f.up) == 0; surplus && !plan.Replacing(f.c, f.wanted) {
 		r = &Repair{Operation: operation.ScaleDown, Wanted: f.Target, Changes: len(f.down)}
 	}
 	switch {

@@ -117,6 +117,9 @@ func (f Finishers) finishBatch(ctx context.Context, s *step.Session, g *gate.Gat
 		if c == nil || !plan.Unblocked(c, first, t) {
 			return nil
 		}
+		if plan.Obsolete(c, first, t) {
+			return g.Drop(ctx, first)
+		}
 		if err := g.Edit(ctx, batch, reopen); err != nil {
 			return err
 		}

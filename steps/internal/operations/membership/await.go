@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
@@ -107,11 +109,15 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 		if err != nil {
 			return false, "", err
 		}
+		heldBack, err := passRetired(ctx, s, units)
+		if err != nil {
+			return false, "", err
+		}
 		known.Observe(ctx, units, localMembers(s))
 		missing = podsMissing(units, localMembers(s), known)
 		if !enough(missing, joining) {
 			stuck = known.Failed()
-			return stuck != nil, several(missing), nil // its code, TimedOut, would be waited out
+			return stuck != nil, cmp.Or(heldBack, several(missing)), nil // its code, TimedOut, would be waited out
 		}
 		err = nodesMissing(ctx, s, missing)
 		late = slices.Sorted(maps.Keys(missing))
@@ -127,6 +133,16 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 		return nil, s.AskForSigners(err, slices.Collect(maps.Keys(missing)))
 	}
 	return late, nil
+}
+
+// passRetired creates the pods that OrderedReady holds back behind the unready pod of a validator that
+// leaves. That pod may never be ready again. The note is for a run that lacks the permission.
+func passRetired(ctx context.Context, s *step.Session, u *workload.Units) (note string, err error) {
+	blocks := func(o int) bool { return u.Each[o].Pod != nil && !workload.Ready(u.Each[o].Pod) }
+	if s.Held == nil || !slices.ContainsFunc(u.Asked().Without(s.Wanted), blocks) {
+		return "", nil
+	}
+	return gate.New(s, readiness.Patience{}).StartHeldBack(ctx, u)
 }
 
 // localMembers returns the desired validators without those whose key another network has: their nodes may
