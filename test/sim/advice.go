@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -67,6 +68,7 @@ func (w *world) repairDamage() {
 		return
 	}
 	if w.halted() && w.chain.Height() == w.chain.PanicHeight && !w.hasOtherDamage() {
+		w.do(w.withdrawUnacceptedKeys)
 		remedy := history.RecoverImage
 		if started := w.network().Status.Upgrades; len(started) > 0 && !started[0].Applied { // recover names this command
 			remedy = w.lastUpgrade
@@ -112,7 +114,7 @@ func (w *world) mustSucceed(a history.Action, situation string) {
 // followAdvice follows the messages of Stalled until the condition is gone.
 func (w *world) followAdvice() {
 	var seen []string
-	var previous string
+	var previous, other string // other is the last message that does not offer to restore a key
 	for w.Violation == nil && w.condition(v1alpha1.ConditionStalled) {
 		message := meta.FindStatusCondition(w.network().Status.Conditions, v1alpha1.ConditionStalled).Message
 		// A command that is refused before it has the lock leaves the condition as it is.
@@ -120,12 +122,15 @@ func (w *world) followAdvice() {
 			message = step.Line(j.err)
 		}
 		previous, w.lastTyped = message, nil
+		if !restoreKey.MatchString(message) {
+			other = message
+		}
 		gist := numbers.ReplaceAllString(message, "")
-		attempt := len(slices.DeleteFunc(slices.Clone(seen), func(other string) bool { return other != gist }))
+		attempt := len(slices.DeleteFunc(slices.Clone(seen), func(earlier string) bool { return earlier != gist }))
 		stuck := attempt >= max(1, len(commandLine.FindAllString(message, -1))) || len(seen) == maxAdvice
 		// Messages that name each other's commands also offer to undo the edit of a Secret.
 		if stuck && slices.ContainsFunc(seen, restoreKey.MatchString) && w.restoreKeys() {
-			seen, stuck, attempt = nil, false, 0
+			seen, stuck, attempt, message = nil, false, 0, cmp.Or(other, message)
 		}
 		if seen = append(seen, gist); stuck || !w.follow(message, attempt) {
 			w.giveUp(message, stuck)
@@ -197,6 +202,9 @@ func (w *world) advisedEdit(message string) bool {
 	case strings.Contains(message, "remove spec.safety.survive"):
 		w.Survive = false
 		w.patch(cluster.Networks, networkName, byHand, `{"spec":{"safety":{"survive":null}}}`)
+	case strings.Contains(message, "with pub_validator_key.json"):
+		a, _ := w.lastCommand()
+		w.edit(history.Action{Kind: history.PrepareHandover}, w.validators[a.Validator])
 	case power != nil && strings.Contains(message, "spec.stake.amount"):
 		w.patch(cluster.Networks, networkName, byHand, `{"spec":{"stake":{"amount":"%s000000stake"}}}`, power[1])
 	default:

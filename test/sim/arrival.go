@@ -17,7 +17,20 @@ import (
 func (w *world) prepareArrival(v *validator) {
 	v.elsewhere.Disk = new(v.disk)
 	v.disk, v.diskKey, v.arriving = chainmodel.Disk{}, "", true
+	w.putTemporaryKey(v)
+}
+
+func (w *world) putTemporaryKey(v *validator) {
 	w.replaceSecret(v, privateEntry, consensusKeys()[len(consensusKeys())-1].private)
+}
+
+// withdrawUnacceptedKeys does what the refusal of a restart advises for a key that no handover has accepted.
+func (w *world) withdrawUnacceptedKeys() {
+	for _, v := range w.validators {
+		if v.arriving && v.elsewhere != nil {
+			w.putTemporaryKey(v)
+		}
+	}
 }
 
 // releaseKey stops the source's node once the destination has synced, and waits as handover --out

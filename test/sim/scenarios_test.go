@@ -133,7 +133,7 @@ func TestScenarios(t *testing.T) {
 // A refusal violates no invariant, but these commands must succeed: most are the documented way
 // out of a stall.
 func TestRemedies(t *testing.T) {
-	for _, name := range []string{"keyless-restart", "keyless-trial", "replacement-with-surplus-pods"} {
+	for _, name := range []string{"keyless-restart", "keyless-trial", "replacement-with-surplus-pods", "replacement-behind-a-broken-pod"} {
 		r := play(t, scenarios[name], false)
 		require.NoError(t, r.Commands[len(r.Commands)-1].Err, "%s:\n%s", name, strings.Join(r.Trace, "\n"))
 	}
