@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -42,7 +43,7 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 		return step.Result{}, err
 	}
 	v := c.Get(o)
-	if v != nil && v.Record.Address == key && (v.Node != nil && v.Node.Address == key || v.Node == nil && c.SignedLately(key)) {
+	if v != nil && v.Record.Address == key && runsWith(c, v, key) {
 		return planning.NothingToDo(ctx, s, c.Title(o)+" already uses the key in its Secret; put a new key in the Secret first")
 	}
 	if err := upgrade.AdmitKeyRestart(ctx, s, c, o); err != nil {
@@ -66,6 +67,14 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 		return step.Result{}, err
 	}
 	return planning.Accept(ctx, s, p)
+}
+
+// runsWith reports whether a validator's node has a key. If the node has not responded, its votes show that.
+func runsWith(c *census.Census, v *census.Validator, key string) bool {
+	if v.Node != nil {
+		return v.Node.Address == key
+	}
+	return workload.Ready(v.Pod) && c.SignedLately(key)
 }
 
 // continueRotation plans the rest of a rotation that an earlier run has started. The validator may
