@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/test/history"
@@ -27,7 +28,10 @@ func (w *world) putTemporaryKey(v *validator) {
 // withdrawUnacceptedKeys does what the refusal of a restart advises for a key that no handover has accepted.
 func (w *world) withdrawUnacceptedKeys() {
 	for _, v := range w.validators {
-		if v.arriving && v.elsewhere != nil {
+		moved := func(e v1alpha1.RosterEntry) bool {
+			return e.Operator == v.operator && chain.Status(e.State) == chain.Moved
+		}
+		if v.arriving && slices.ContainsFunc(w.network().Status.Roster, moved) {
 			w.putTemporaryKey(v)
 		}
 	}

@@ -148,6 +148,9 @@ func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting 
 	if err := t.refuseJailed(c); err != nil {
 		return false, "", err
 	}
+	if err := t.refuseTooSlow(ctx, c); err != nil {
+		return false, "", err
+	}
 	if t.first == 0 {
 		t.first = c.Height
 	}

@@ -1,0 +1,38 @@
+package roll
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// refuseTooSlow ends a roll whose restarts have turned out too slow to bring a halt height to every
+// node, while the way back is still the shorter one. The templates are recorded as failed, because
+// reconcile knows only the estimate and would continue. It removes the setting instead.
+func (r *roller) refuseTooSlow(ctx context.Context, c *census.Census) error {
+	h := plan.PendingHaltHeight(r.s.Network, c, r.s.Wanted)
+	height := max(h.Height, h.Abandoned)
+	if height == 0 || !r.Fresh || len(r.times) == 0 || c.Interval <= 0 || control.Disabled("halt-height-pace") {
+		return nil
+	}
+	var templates []string
+	for _, o := range r.Left(c) {
+		if unit := c.Units.Each[o]; unit.HaltHeight == height {
+			templates = append(templates, unit.Template)
+		}
+	}
+	each := r.gate.RestartBlocks(c) + int64(r.s.Network.Spec.Safety.SignedBlocks)
+	if 2*len(templates) <= len(c.Units.Pods()) || int64(len(templates))*each <= height-c.Height {
+		return nil
+	}
+	if err := r.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.NoteFailedRevisions(n, templates...) }); err != nil {
+		return err
+	}
+	return fault.New(fault.Refused, "halt height %d cannot reach %s in time: a restart takes %s", height, plan.Count(len(templates), "more validator"), census.Blocks(int(each), c.Interval)).
+		Hint("reconcile removes the setting; raise spec.safety.restartSeconds, and choose a later height in spec.upgrades: kubectl -n %s edit vnet %s", r.s.Network.Namespace, r.s.Network.Name)
+}
