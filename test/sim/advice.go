@@ -153,6 +153,7 @@ func (w *world) follow(message string, attempt int) bool {
 		w.typeCommand(a, message)
 	case repair.MatchString(message) && w.hasMistake():
 		w.do(func() { w.correct(message) })
+		w.sleep(comeback + w.stopTime() + w.startTime())
 	case edited:
 		w.repeatLastCommand(message)
 	case waitForReconcile.MatchString(message):
@@ -268,6 +269,8 @@ func (w *world) advisedCommand(message string, attempt int) (a history.Action, k
 			a.Validator, named = w.firstUnavailable(), true
 		case word == "--out":
 			a.Kind = history.HandoverOut
+		case word == "--snapshot":
+			a.Kind = history.ResyncArchive
 		case word == "--image":
 			a.Kind = history.RecoverImage
 		case strings.HasPrefix(word, "--"):

@@ -91,8 +91,8 @@ func (w *world) checkStop(v *validator, how string) {
 		return
 	}
 	records := w.chain.Validators()
-	if time.Since(w.lastBlock) > 2*w.blockTime() && !w.quorum(records, w.available) {
-		return // the chain is halted already
+	if w.recovering(v) && time.Since(w.lastBlock) > 2*w.blockTime() && !w.quorum(records, w.available) {
+		return // the recovery has seen the halt, so the faults were visible
 	}
 	with := w.quorum(records, func(other *validator, key string) bool {
 		return other == v && c.node.Key == key || w.seemsAvailable(other, key)

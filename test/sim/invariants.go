@@ -314,6 +314,6 @@ func (w *world) fits(v *validator, next int) bool {
 	if !w.Each && !w.Sole || v.disk.Executed == 0 || v.disk.Executed >= upgrade {
 		return next == current
 	}
-	// The old revision is gone once the validator was removed, or the user's template has reached it.
-	return next < current || v.disk.Executed == upgrade-1 || v.shelved || w.editedOnDelete[w.setName(v.index)] || p != nil && v.stranded && version(&p.Spec) == current
+	// The old revision is gone once the validator was removed, the user has asked for current data, or the user's template has reached it.
+	return next < current || v.resyncRequested || v.disk.Executed == upgrade-1 || v.shelved || w.editedOnDelete[w.setName(v.index)] || p != nil && v.stranded && version(&p.Spec) == current
 }

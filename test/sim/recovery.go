@@ -74,7 +74,7 @@ func (w *world) recoveryCommand(j *job, a history.Action, v *validator) {
 	j.common.Operation, w.mayRoll = operation.Recover, true
 	if a.Kind == history.RecoverImage {
 		j.variables["Image"] = w.currentImage() + fixedTag
-	} else { // without an image, the command is the request for the pod template
+	} else if !w.rolledBack { // without an image, the command is the request for an untried pod template
 		w.requested = append(w.requested, w.template.edits)
 	}
 }

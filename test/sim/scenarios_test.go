@@ -74,7 +74,7 @@ var scenarios = map[string]history.History{
 	"isolated-member":                      history.Generate(12868),
 	"recovering-deadline":                  scenario(history.Setup{}, action{Kind: history.Isolate, Validator: 3, N: 10}, on(history.RollSilent, 0).during(0, 9*time.Second)),
 	"stalled-without-a-census":             history.Generate(13374),
-	"joining-member":                       history.Generate(13896),
+	"roll-after-a-stake":                   history.Generate(13896),
 	"stray-revision-interrupted":           history.Generate(13870),
 	"replacement-after-cleared-retired":    scenario(history.Setup{Each: true}, on(history.Replace, 1).killedAfter(8), on(history.ClearRetired, 0)),
 	"halt-by-an-extended-trial":            history.Generate(15945),
