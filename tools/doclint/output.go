@@ -10,7 +10,7 @@ import (
 )
 
 // outputBlock matches a console block. Its first group is the file that the comment before it names.
-var outputBlock = regexp.MustCompile("(?m)^(?: *<!-- output: (\\S+) -->\n)?( *)```console\n((?s:.*?))^ *```")
+var outputBlock = regexp.MustCompile("(?m)^(?: *<!-- output: (\\S+) -->\n)?( *)```console\n((?s:.*?)\n) *```")
 
 // checkOutput reports a console block that is not an excerpt of a file that a test records. A line
 // "..." stands for omitted lines. A command is compared only if the file has commands.
