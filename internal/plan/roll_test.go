@@ -192,3 +192,15 @@ func TestAMemberWithoutPeersHoldsBackARestart(t *testing.T) {
 	f.Get(1).Node = &chain.Node{}
 	require.ErrorContains(t, plan.RefuseRestart(network(), f.Census, 0), "waited for validator-1")
 }
+
+// The last commits of a chain that pauses still show the votes of a node that has lost its peers.
+func TestNoRestartWhileAnotherMemberHasNoPeers(t *testing.T) {
+	t.Parallel()
+	for peers, want := range map[int]string{0: "validator-4 to sign from a ready pod: stopping another validator could halt the chain", 1: ""} {
+		c := running(5).serving().Census
+		c.Get(4).Node = &chain.Node{Peers: peers, Height: c.Height}
+		_, waits, err := plan.NextRestart(network(), c, roster.Ordinals{0}, 1)
+		require.NoError(t, err)
+		require.Equal(t, want, waits)
+	}
+}
