@@ -1,4 +1,4 @@
-# Starts a devnet of your chain on kind, scales it, and rehearses the upgrade to the commit under test.
+# Starts a devnet of your chain on kind, scales it, and tests the upgrade to the commit under test.
 # Copy this file to .github/workflows in your chain's repository, and set the values under env.
 # This workflow passes actionlint, but has not run on GitHub.
 name: Devnet
@@ -48,7 +48,7 @@ jobs:
           kubectl wait --for=jsonpath='{.status.readyReplicas}'=4 statefulset/validator --timeout=10m
       - name: Scale to five validators
         run: kubectl rollcall scale 5
-      - name: Rehearse the upgrade
+      - name: Test the upgrade
         # This is an upgrade without a vote. To test an x/upgrade handler, pass your proposal first and omit --halt-height.
         run: |
           height=$(kubectl get validatornetwork devnet -o jsonpath='{.status.height}')

@@ -20,8 +20,14 @@ spec:
         [oldObject, object].map(crd,
         has(crd.metadata.annotations) && 'rollcall.dev/crd-revision' in crd.metadata.annotations
         ? int(crd.metadata.annotations['rollcall.dev/crd-revision']) : 0)
+    # An apply keeps an annotation that it omits and that another writer has set. So a CRD without a revision
+    # is also recognized by its schema: 0.3.0 lacks this field, and its schema of the lock is the current one.
+    - name: laterSchema
+      expression: >-
+        [oldObject, object].map(crd, crd.spec.versions.exists(v,
+        v.?schema.?openAPIV3Schema.?properties.?status.?properties.?roster.?items.?properties.?inFlight.hasValue()))
   validations:
-    - expression: variables.revisions[1] >= variables.revisions[0]
+    - expression: variables.revisions[1] >= variables.revisions[0] && (variables.laterSchema[1] || !variables.laterSchema[0])
       reason: Forbidden
       message: >-
         the cluster has a newer version of this CRD, which also serves older versions of Rollcall;

@@ -121,27 +121,28 @@ func TestSharedCRDsSurviveAnOlderChart(t *testing.T) {
 	chartWithCRDs := func(edit *strings.Replacer) string {
 		dir := filepath.Dir(writeTemp(t, "Chart.yaml", []byte("{apiVersion: v2, name: crds, version: 1.0.0}")))
 		require.NoError(t, os.Mkdir(filepath.Join(dir, "crds"), 0o755))
-		text, err := os.ReadFile("../../manifests/chart/crds/deploymentlocks.rollcall.dev.yaml")
+		text, err := os.ReadFile("../../manifests/chart/crds/validatornetworks.rollcall.dev.yaml")
 		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(filepath.Join(dir, "crds", "lock.yaml"), []byte(edit.Replace(string(text))), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "crds", "network.yaml"), []byte(edit.Replace(string(text))), 0o600))
 		return dir
 	}
-	current, older := chartWithCRDs(strings.NewReplacer()), chartWithCRDs(strings.NewReplacer("rollcall.dev/crd-revision", "older", "name: Holder", "name: Older"))
+	// Like that of 0.3.0, the older CRD has no revision and no field inFlight.
+	current, older := chartWithCRDs(strings.NewReplacer()), chartWithCRDs(strings.NewReplacer("rollcall.dev/crd-revision", "older", "inFlight:", "older:", "name: Wanted", "name: Older"))
 	install := func(name, chart string, flags ...string) (column string) {
 		out, _ := in.helm("helm4", append([]string{"install", name, chart}, flags...)...)
 		t.Log(out)
-		return in.output("get", "crd", "deploymentlocks.rollcall.dev", "-o", "jsonpath={.spec.versions[0].additionalPrinterColumns[0].name}")
+		return in.output("get", "crd", "validatornetworks.rollcall.dev", "-o", "jsonpath={.spec.versions[0].additionalPrinterColumns[0].name}")
 	}
-	require.Equal(t, "Holder", install("first", current))
+	require.Equal(t, "Wanted", install("first", current))
 	require.Equal(t, "Older", install("unguarded", older), "Helm 4 downgrades a CRD, which is why the guard exists")
-	require.Equal(t, "Holder", install("again", current))
+	require.Equal(t, "Wanted", install("again", current))
 
 	in.ok(string(file(t, "crds.yaml")), "apply", "--server-side", "-f", "-")
 	require.Eventually(t, func() bool {
-		out, _ := in.kubectl("", "annotate", "--dry-run=server", "crd", "deploymentlocks.rollcall.dev", "rollcall.dev/crd-revision-")
+		out, _ := in.kubectl("", "annotate", "--dry-run=server", "crd", "validatornetworks.rollcall.dev", "rollcall.dev/crd-revision-")
 		return strings.Contains(out, "the cluster has a newer version of this CRD")
 	}, 2*time.Minute, time.Second)
-	require.Equal(t, "Holder", install("guarded", older, "--force-conflicts"))
+	require.Equal(t, "Wanted", install("guarded", older, "--force-conflicts"))
 }
 
 // The control plane has no Kubernetes node, so no pod starts.
