@@ -1,6 +1,6 @@
 module github.com/rollcall-dev/rollcall/test/sim
 
-go 1.26.0
+go 1.26.8
 
 godebug default=go1.26
 

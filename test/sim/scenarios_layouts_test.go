@@ -2,7 +2,11 @@
 
 package sim
 
-import "github.com/rollcall-dev/rollcall/test/history"
+import (
+	"time"
+
+	"github.com/rollcall-dev/rollcall/test/history"
+)
 
 // Histories that depend on the topology, on slow nodes, or on a validator outside the consensus set.
 var _ = addScenarios(map[string]history.History{
@@ -13,9 +17,9 @@ var _ = addScenarios(map[string]history.History{
 	"removal-without-peers": scenario(history.Setup{Each: true, World: history.World{Topology: history.Star}},
 		action{Kind: history.HidePeers, N: 45}, on(history.Remove, 0)),
 	"removal-of-a-stalled-validator": scenario(history.Setup{},
-		on(history.CorruptData, 2), on(history.RollOne, 2), on(history.Replace, 2)),
+		on(history.CorruptData, 2), on(history.RollOne, 2), on(history.Replace, 2).after(time.Minute)),
 	"replacement-behind-a-broken-pod": scenario(history.Setup{Ordered: true},
-		on(history.CorruptData, 2), on(history.RollOne, 2), on(history.Replace, 2)),
+		on(history.CorruptData, 2), on(history.RollOne, 2), on(history.Replace, 2).after(time.Minute)),
 	"halt-height-pace": scenario(history.Setup{Resyncs: true, SlowStop: true, World: history.World{Stakes: history.Stakes{100, 149, 100, 100}, StartSeconds: 20, RestartSeconds: 35, Window: 900}},
 		action{Kind: history.UpgradeAtHeight, N: 270}),
 	"joining-member": scenario(in(history.World{StartSeconds: 5, Stakes: history.Stakes{100, 100, 100, 100}}),
