@@ -182,7 +182,7 @@ func (t *Taker) sameChain(c *Census) error {
 			return nil // its height tells nothing, and others may follow it
 		}
 	}
-	complete := height > 0 // a validator's node and every witness have responded
+	complete := height > 0 && mostRespond(c) // and so has every witness
 	for _, w := range c.Witnesses {
 		if complete = complete && w.Node != nil; w.Node != nil {
 			height = max(height, w.Node.Height)
@@ -196,6 +196,20 @@ func (t *Taker) sameChain(c *Census) error {
 			Hint("check the validators' nodes and spec.chain.witnesses: kubectl rollcall doctor")
 	}
 	return ResetError(t.Network, height)
+}
+
+// mostRespond reports whether more than two thirds of the queried nodes have responded. A few alone may
+// be the nodes that have lost their peers.
+func mostRespond(c *Census) bool {
+	var responding, failing int
+	for _, v := range c.Validators {
+		if v.Node != nil {
+			responding++
+		} else if v.Pod != nil && v.NodeErr != nil {
+			failing++
+		}
+	}
+	return responding > 2*failing
 }
 
 // ResetError is the error for a chain that is far below the height in the network's status.

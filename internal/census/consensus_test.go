@@ -2,6 +2,7 @@ package census
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -113,6 +114,15 @@ func TestAChainThatBeganAnewIsTold(t *testing.T) {
 	require.ErrorContains(t, k.sameChain(found), "restarted with the same chain ID")
 	found.Validators[1].Node.CatchingUp = true
 	require.NoError(t, k.sameChain(found), "nodes that catch up tell no heights")
+}
+
+func TestANodeThatLagsBesideNodesThatAreDownShowsNoReset(t *testing.T) {
+	t.Parallel()
+	k, found := taker(nil, 40, 40)
+	k.Network.Status.Height = 100
+	down := &found.Validators[1]
+	down.Node, down.NodeErr, down.Pod = nil, errors.New("connection refused"), &corev1.Pod{}
+	require.Equal(t, fault.Transient, fault.CodeOf(k.sameChain(found)))
 }
 
 func TestARotatedKeyIsItsValidators(t *testing.T) {
