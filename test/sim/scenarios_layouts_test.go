@@ -21,7 +21,7 @@ var _ = addScenarios(map[string]history.History{
 	"replacement-behind-a-broken-pod": scenario(history.Setup{Ordered: true},
 		on(history.CorruptData, 2), on(history.RollOne, 2), on(history.Replace, 2).after(time.Minute)),
 	"halt-height-pace": scenario(history.Setup{Resyncs: true, SlowStop: true, World: history.World{Stakes: history.Stakes{100, 149, 100, 100}, StartSeconds: 20, RestartSeconds: 35, Window: 900}},
-		action{Kind: history.UpgradeAtHeight, N: 270}),
+		action{Kind: history.UpgradeAtHeight, N: 250}),
 	"joining-member": scenario(in(history.World{StartSeconds: 5, Stakes: history.Stakes{100, 100, 100, 100}}),
 		scaleTo(5).killedAfter(15), on(history.DeletePod, 4), on(history.RollOne, 1)),
 	"returning-member": history.Worlds(963),
