@@ -51,23 +51,8 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 		return step.Result{}, err
 	}
 	p, err := plan.Make(s.Network, c, string(s.Common.Operation), s.Wanted, power)
-	if err == nil && len(p.Changes) > 0 && !c.Halted() { // missing pods may always come back
-		_, err = upgrade.RefuseNear(ctx, s, c)
-	}
 	if err == nil {
-		planning.ReadZones(ctx, s, c, 1)
-		change := plan.Membership{Network: s.Network, Census: c, Operation: p.Operation, Wanted: s.Wanted, Stake: power}
-		p.Predict(change.After())
-		err = change.RefusePlan()
-	}
-	if err == nil && !operation.Of(s.Common.Operation).OnlyStakes() && !c.Units.Foreign() {
-		err = refuseCutOff(ctx, s, c, c.Units.After(s.Wanted))
-	}
-	if err == nil {
-		err = refuseWithoutSync(ctx, s, c)
-	}
-	if err == nil {
-		err = examineStakes(ctx, s, c, p)
+		err = admit(ctx, s, c, p, power)
 	}
 	if err != nil {
 		return step.Result{}, err
@@ -99,6 +84,30 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 		s.Event(ctx, network.Normal, "Planned", res.Message)
 	}
 	return res, nil
+}
+
+// admit checks what a plan needs besides the quorum, and adds the findings to it.
+func admit(ctx context.Context, s *step.Session, c *census.Census, p *plan.Plan, power int64) error {
+	if len(p.Changes) > 0 && !c.Halted() { // missing pods may always come back
+		if _, err := upgrade.RefuseNear(ctx, s, c); err != nil {
+			return err
+		}
+	}
+	planning.ReadZones(ctx, s, c, 1)
+	change := plan.Membership{Network: s.Network, Census: c, Operation: p.Operation, Wanted: s.Wanted, Stake: power}
+	p.Predict(change.After())
+	if err := change.RefusePlan(); err != nil {
+		return err
+	}
+	if !operation.Of(s.Common.Operation).OnlyStakes() && !c.Units.Foreign() {
+		if err := refuseCutOff(ctx, s, c, c.Units.After(s.Wanted)); err != nil {
+			return err
+		}
+	}
+	if err := refuseWithoutSync(ctx, s, c); err != nil {
+		return err
+	}
+	return examineStakes(ctx, s, c, p)
 }
 
 // RecordMembers records the run's validators as the network's members.

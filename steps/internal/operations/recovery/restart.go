@@ -220,7 +220,7 @@ func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) erro
 		stalled = fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back").Because("%s", d.Message).Hint("%s", d.Next())
 	}
 	if t := r.Pending(left[0]); t.Image == "" && t.FromRevision != "" && t.FromRevision != t.ToRevision {
-		stalled.Hint("the recovery has deployed a changed pod template; if that is the cause, fix or revert it and run the command again; otherwise %s", stalled.Advice)
+		stalled = stalled.Hint("the recovery has deployed a changed pod template; if that is the cause, fix or revert it and run the command again; otherwise %s", stalled.Advice)
 	}
 	return r.Stall(ctx, left, stalled)
 }

@@ -46,11 +46,10 @@ func revertFailedTrials(ctx context.Context, s *step.Session, g *gate.Gate, upgr
 		t, unit := g.Pending(o), u.Each[o]
 		switch {
 		case t.Stalled != "" || workload.Ready(unit.Pod) || control.Disabled("rollback-before-upgrade"):
-		case t.Kind == v1alpha1.TransitionRestart && gate.ExitedFor(unit.Pod, []v1alpha1.UpgradeSpec{upgrade}):
 		case upgrade.Image == "" && (unit.Current == "" || unit.Override != ""): // a rollback would overwrite the staged template
 		case t.Kind == v1alpha1.TransitionRollback:
 			failed = append(failed, o)
-		case t.Kind == v1alpha1.TransitionRestart && gate.Revertible(t) && unit.Revision == t.ToRevision && workload.Trouble(unit.Pod) != "":
+		case failsTrial(t, unit, upgrade):
 			trials, failed = append(trials, o), append(failed, o)
 		}
 	}
@@ -68,6 +67,12 @@ func revertFailedTrials(ctx context.Context, s *step.Session, g *gate.Gate, upgr
 		})
 	}
 	return tolerate(ctx, s, err, "the rollback of "+g.Names(failed))
+}
+
+// failsTrial reports whether a pod cannot start with its new template, for another cause than the upgrade.
+func failsTrial(t *v1alpha1.Transition, unit workload.Unit, upgrade v1alpha1.UpgradeSpec) bool {
+	onTrial := t.Kind == v1alpha1.TransitionRestart && gate.Revertible(t) && unit.Revision == t.ToRevision
+	return onTrial && workload.Trouble(unit.Pod) != "" && !gate.ExitedFor(unit.Pod, []v1alpha1.UpgradeSpec{upgrade})
 }
 
 // withdrawReadyTrials restores the proven template of each validator with a StatefulSet of its own whose
