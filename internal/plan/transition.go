@@ -63,7 +63,7 @@ func Unpinned(n *v1alpha1.ValidatorNetwork, u *workload.Units) (ordinals roster.
 // since. A shared StatefulSet keeps its pod, but nothing depends on that pod.
 func Obsolete(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 	v, order := c.Get(ordinal), c.Units.Order
-	restarts := t.Kind == v1alpha1.TransitionRestart || t.Kind == v1alpha1.TransitionRollback
+	restarts := t.Kind == v1alpha1.TransitionRestart || t.Kind == v1alpha1.TransitionRollback || t.Kind == v1alpha1.TransitionUpgrade
 	return restarts && t.Stalled != "" && v != nil && v.Member == nil && !v.Staked() && slices.Contains(order.RetiredNames(), order.Name(ordinal))
 }
 

@@ -169,7 +169,9 @@ func (w *world) restoreKeys() (restored bool) {
 	w.do(func() {
 		for _, v := range w.validators {
 			staked := w.chain.Validator(v.operator)
-			if staked.Power > 0 && w.lacksKey(v) && v.signerKey == "" && v.elsewhere == nil && !v.arriving {
+			// rollcall-node refuses a key that its volume has released, with a remedy that the simulated user does not know.
+			moving := v.signerKey != "" || v.elsewhere != nil || v.arriving || v.released != release{}
+			if staked.Power > 0 && w.lacksKey(v) && !moving {
 				w.tracef("> restore the staked key of %s", v.name)
 				w.edited()
 				w.putPrivateKey(v, staked.Key)

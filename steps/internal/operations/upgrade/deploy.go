@@ -330,6 +330,11 @@ func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
 		for _, o := range transitions(n).Without(last.unproven) {
 			network.CompleteTransition(n, o)
 		}
+		for _, o := range transitions(n) {
+			if c := d.gate.Last; c != nil && plan.Obsolete(c, o, network.Transition(n, o)) {
+				network.SetTransition(n, o, nil)
+			}
+		}
 	})
 	if err == nil {
 		err = d.gate.ReconnectOthers(ctx)
