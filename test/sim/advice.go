@@ -75,6 +75,11 @@ func (w *world) repairDamage() {
 		}
 		w.mustSucceed(history.Action{Kind: remedy}, "the binary panics")
 	}
+	w.repairData()
+}
+
+// repairData resyncs the only validator whose data is damaged.
+func (w *world) repairData() {
 	damaged := slices.DeleteFunc(slices.Clone(w.validators), func(v *validator) bool { return v.disk.Damage == "" || w.cluster.Pod(v.pod) == nil })
 	if len(damaged) != 1 || !w.Resyncs || w.halted() || w.Unguarded && !w.ResyncsByJob() || w.lacksKey(damaged[0]) || w.chain.Validator(damaged[0].operator).Power == 0 {
 		return

@@ -228,6 +228,13 @@ func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool
 	v.stranded = true
 }
 
+// blameLostPod applies blameStart's rule for OnDelete to a pod that may be replaced before its container starts.
+func (w *world) blameLostPod(v *validator, p *corev1.Pod) {
+	if v.container != nil && !v.byRollcall && w.exposed(w.setName(v.index)) && broken(&p.Spec) {
+		v.stranded = true
+	}
+}
+
 // exposed reports whether the user has written the StatefulSet's template under OnDelete. That is
 // the owner's strategy, or Rollcall's while the current revision must not run again.
 func (w *world) exposed(set string) bool { return w.OnDelete || w.editedOnDelete[set] }

@@ -253,8 +253,7 @@ func (w *world) checkCreated(p *corev1.Pod) {
 	r := v.restart
 	v.restartedWithoutRollback = r != nil && r.job.variables["NoRollback"] == true
 	if v.restart = nil; r == nil {
-		// As in blameStart, for a pod that is replaced before its container starts.
-		v.stranded = v.stranded || v.container != nil && !v.byRollcall && w.exposed(w.setName(v.index)) && broken(&p.Spec)
+		w.blameLostPod(v, p)
 		return
 	}
 	newer := editOf(&p.Spec) > editOf(&r.pod.Spec)
