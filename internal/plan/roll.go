@@ -202,7 +202,7 @@ func justReady(c *census.Census, v census.Validator) bool {
 // dependable reports whether a member is Available beyond doubt. While the chain pauses, its last
 // commits still show a validator whose node was lost or has no peers, or whose new process has not voted yet.
 func dependable(c *census.Census, v census.Validator) bool {
-	isolated := v.Node != nil && v.Node.Peers == 0 && len(c.Set.Members) > 1
+	isolated := v.Node != nil && v.Node.Peers == 0 && len(c.Set.Members) > 1 && !control.Disabled("restart-connectivity")
 	return Available(c, v) && v.NodeErr == nil && !isolated && c.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
 }
 
