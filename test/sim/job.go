@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -83,6 +85,8 @@ type process struct {
 	reads      int // at the time readAt
 	readAt     time.Time
 	lostUntil  time.Time // its Kubernetes node is cut off
+	// stepBegan is true from the write that records a step until the next read.
+	stepBegan atomic.Bool
 }
 
 func (w *world) start(name string, j *job) *job {
@@ -178,6 +182,11 @@ func (w *world) shutDown() {
 
 // Read implements cluster.Caller.
 func (p *process) Read(ctx context.Context, serve func() error) error {
+	// A step starts to renew its lock in the background. Without this pause, the Go scheduler would
+	// decide whether a step that never blocks ends before the first renewal is sent.
+	if p.stepBegan.Swap(false) {
+		p.w.clock.Yield(p.job.name)
+	}
 	return p.request(ctx, func() error {
 		if p.w.noise.hits(failedRead, p.w.FailedReads, p.job.name) {
 			return apierrors.NewServiceUnavailable("the server is currently unable to handle the request")
@@ -225,6 +234,9 @@ func (p *process) Write(ctx context.Context, w cluster.Write, serve func() error
 		}
 		if w.Resource == cluster.Pods || w.Resource == cluster.StatefulSets || w.Resource == cluster.ConfigMaps || w.Resource == cluster.Jobs {
 			p.w.checkLock(p.job, what)
+		}
+		if bytes.Contains(w.Patch, []byte(`"step":`)) {
+			p.stepBegan.Store(true)
 		}
 		p.job.locked = p.job.locked || w.Resource == cluster.Locks
 		return serve()
