@@ -1,10 +1,8 @@
 package sim
 
 import (
-	"slices"
 	"time"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -28,10 +26,7 @@ func (w *world) putTemporaryKey(v *validator) {
 // withdrawUnacceptedKeys does what the refusal of a restart advises for a key that no handover has accepted.
 func (w *world) withdrawUnacceptedKeys() {
 	for _, v := range w.validators {
-		moved := func(e v1alpha1.RosterEntry) bool {
-			return e.Operator == v.operator && chain.Status(e.State) == chain.Moved
-		}
-		if v.arriving && slices.ContainsFunc(w.network().Status.Roster, moved) {
+		if v.arriving && chain.Status(w.entry(v).State) == chain.Moved {
 			w.putTemporaryKey(v)
 		}
 	}
@@ -75,9 +70,8 @@ func (w *world) arrivalCommand(j *job, a history.Action, v *validator) {
 
 // noteArrival ends the user's responsibility for a released key once Rollcall has restarted its pod.
 func (w *world) noteArrival(v *validator) {
-	accepted := slices.ContainsFunc(w.network().Status.Roster, func(e v1alpha1.RosterEntry) bool {
-		return e.Operator == v.operator && e.Transition != nil && e.Transition.Side == string(step.In)
-	})
+	t := w.entry(v).Transition
+	accepted := t != nil && t.Side == string(step.In)
 	if accepted && v.elsewhere != nil {
 		w.violate(OneSigner, "Rollcall accepts the key of %s, which signs at its source", v.name)
 	}

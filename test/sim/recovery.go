@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -81,10 +80,8 @@ func (w *world) recoveryCommand(j *job, a history.Action, v *validator) {
 
 // recovering reports whether a recovery has recorded the validator's restart.
 func (w *world) recovering(v *validator) bool {
-	n := w.network()
-	return n != nil && slices.ContainsFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool {
-		return e.Operator == v.operator && e.Transition != nil && e.Transition.Kind == v1alpha1.TransitionRecover
-	})
+	t := w.entry(v).Transition
+	return t != nil && t.Kind == v1alpha1.TransitionRecover
 }
 
 // checkRecovered checks a resync or a recovery that has exited 0.

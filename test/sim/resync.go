@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/test/history"
@@ -246,9 +245,8 @@ func (w *world) setData(v *validator, r nodeapi.Resync, height int64) {
 
 // signedAtRequest reports whether the run found the validator signing on a running chain.
 func (w *world) signedAtRequest(v *validator) bool {
-	return slices.ContainsFunc(w.network().Status.Roster, func(e v1alpha1.RosterEntry) bool {
-		return e.Operator == v.operator && e.Transition != nil && e.Transition.JailHeight > 0
-	})
+	t := w.entry(v).Transition
+	return t != nil && t.JailHeight > 0
 }
 
 func (c *container) conclude(phase nodeapi.Phase, detail string) {

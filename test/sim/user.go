@@ -382,10 +382,9 @@ func (w *world) readRoster() {
 
 // startRotatedSigner starts the signer of a key to which the user has rotated by its public half.
 func (w *world) startRotatedSigner(v *validator) {
-	for _, e := range w.network().Status.Roster {
-		if t := e.Transition; e.Operator == v.operator && t != nil && t.Kind == v1alpha1.TransitionRotate && t.RemoteSigner && t.ToKey != t.FromKey && e.Address == t.ToKey {
-			v.signerKey = t.ToKey
-		}
+	e := w.entry(v)
+	if t := e.Transition; t != nil && t.Kind == v1alpha1.TransitionRotate && t.RemoteSigner && t.ToKey != t.FromKey && e.Address == t.ToKey {
+		v.signerKey = t.ToKey
 	}
 }
 

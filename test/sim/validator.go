@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
@@ -70,6 +71,16 @@ type restart struct {
 // owner returns the validator of a pod.
 func (w *world) owner(pod string) *validator {
 	return w.validators[slices.IndexFunc(w.validators, func(v *validator) bool { return v.pod == pod })]
+}
+
+// entry returns a validator's roster entry; the zero value if it has none.
+func (w *world) entry(v *validator) v1alpha1.RosterEntry {
+	if n := w.network(); n != nil {
+		if i := slices.IndexFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.Operator == v.operator }); i >= 0 {
+			return n.Status.Roster[i]
+		}
+	}
+	return v1alpha1.RosterEntry{}
 }
 
 func (w *world) operatedBy(operator string) *validator {
