@@ -182,7 +182,7 @@ func (t *Taker) sameChain(c *Census) error {
 			return nil // its height tells nothing, and others may follow it
 		}
 	}
-	complete := height > 0 && mostRespond(c) // and so has every witness
+	complete := height > 0 && mostRespond(c) // it also needs every witness
 	for _, w := range c.Witnesses {
 		if complete = complete && w.Node != nil; w.Node != nil {
 			height = max(height, w.Node.Height)

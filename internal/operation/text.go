@@ -3,6 +3,8 @@ package operation
 import (
 	"regexp"
 	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 // Argo has no escape sequence, and expands a parameter's value again after each substitution. An
@@ -23,5 +25,10 @@ func RestoreTags(value string) string { return strings.ReplaceAll(value, hiddenB
 
 var imageName = regexp.MustCompile(`^[a-zA-Z0-9[][-a-zA-Z0-9._/:@[\]]*$`)
 
-// IsImage reports whether a text has only the characters of an image reference.
-func IsImage(text string) bool { return imageName.MatchString(text) }
+// CheckImage returns a fault.Config unless a text has only the characters of an image reference.
+func CheckImage(text string) error {
+	if imageName.MatchString(text) {
+		return nil
+	}
+	return fault.New(fault.Config, "%q is not a valid image name", text).Hint("use the form registry.example.com/chain:v1")
+}

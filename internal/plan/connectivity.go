@@ -16,6 +16,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
+// The remedies that a restart and a removal share.
+const (
+	unknownPeersHint = "make the RPC method net_info of those nodes reachable, then run the command again; to check them: kubectl rollcall doctor"
+	dependentsHint   = "list the other validators in p2p.persistent_peers of those nodes, then restart them first: kubectl rollcall roll %s"
+)
+
 // DependentsError is in the refusal of a restart that would disconnect validators which the quorum needs.
 type DependentsError struct {
 	// Dependents sign, and reach the other validators only through the one that was to be restarted.
@@ -134,7 +140,7 @@ func refuseDisconnect(c *census.Census, v census.Validator) error {
 	}
 	if len(unknown) > 0 {
 		return fault.New(fault.Refused, "%s is not restarted, because the peers of %s are unknown", c.Title(v.Ordinal), fault.Several(c.Units.Order.Names(unknown))).
-			Hint("make the RPC method net_info of those nodes reachable, then run the command again; to check them: kubectl rollcall doctor")
+			Hint(unknownPeersHint)
 	}
 	if len(dependents) == 0 {
 		return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected: it is the only connection to the external validators", c.Title(v.Ordinal), left.Live, left.Total).
@@ -143,7 +149,7 @@ func refuseDisconnect(c *census.Census, v census.Validator) error {
 	names := c.Units.Order.Names(dependents)
 	cause := &DependentsError{dependents, "it is the only connection of " + fault.Several(names) + " to the other validators"}
 	return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected: %w", c.Title(v.Ordinal), left.Live, left.Total, cause).
-		Hint("list the other validators in p2p.persistent_peers of those nodes, then restart them first: kubectl rollcall roll %s", strings.Join(names, " "))
+		Hint(dependentsHint, strings.Join(names, " "))
 }
 
 // RefuseCutOff refuses to stop pods permanently if a signing validator reaches the others only through
@@ -166,14 +172,14 @@ func RefuseCutOff(c *census.Census, leaving roster.Ordinals) error {
 	mayRelay := slices.ContainsFunc(leaving, func(o int) bool { return workload.Ready(c.Units.Each[o].Pod) })
 	if len(unknown) > 0 && mayRelay {
 		return fault.New(fault.Transient, "no pod is stopped, because the peers of %s are unknown", fault.Several(c.Units.Order.Names(unknown))).
-			Hint("make the RPC method net_info of those nodes reachable, then run the command again; to check them: kubectl rollcall doctor")
+			Hint(unknownPeersHint)
 	}
 	if len(cut) == 0 {
 		return nil
 	}
 	names := c.Units.Order.Names(cut)
 	return fault.New(fault.Refused, "without %s, %s would have no connection to the other validators", fault.Several(c.Units.Order.Names(leaving)), fault.Several(names)).
-		Hint("list the other validators in p2p.persistent_peers of those nodes, then restart them first: kubectl rollcall roll %s", strings.Join(names, " "))
+		Hint(dependentsHint, strings.Join(names, " "))
 }
 
 // Redial returns a validator whose restart may lift a refusal for lack of connections, because its

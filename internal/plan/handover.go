@@ -63,13 +63,14 @@ func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old 
 		return nil, fault.New(fault.Refused, "%s is not in consensus, so it has no active key to hand over", c.Title(m.Ordinal)).
 			Hint("start the new signer, then restart the validator: kubectl rollcall roll %s", c.Units.Order.Name(m.Ordinal))
 	}
-	after := c.Power
-	if (c.Alive(v.Identity.Address) || Voting(c, v) && !old.Stopped) && m.Floor == 0 {
+	after, signs := c.Power, m.Floor == 0 && c.Alive(v.Identity.Address)
+	// The last votes of a signer that a user has just stopped are no reason to refuse.
+	if signs || m.Floor == 0 && !old.Stopped && Voting(c, v) {
 		if err := mayBeSilent(n, c, v, old.MayMiss, handoverBlocks(n, c), "a handover"); err != nil {
 			return nil, err
 		}
 	}
-	if c.Alive(v.Identity.Address) && m.Floor == 0 {
+	if signs {
 		after.Live -= v.Power()
 	}
 	if old.Remote && !old.Stopped && m.Floor == 0 {

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -193,10 +191,8 @@ func justReady(c *census.Census, v census.Validator) bool {
 		return true
 	}
 	// A slow node is ready long after its start.
-	recently := func(k corev1.PodCondition) bool {
-		return k.Type == corev1.PodReady && c.Taken.Sub(k.LastTransitionTime.Time) < lagBlocks*c.Interval
-	}
-	return (c.Streak(v.Identity.Address) > 0 || slices.ContainsFunc(v.Pod.Status.Conditions, recently)) && !control.Disabled("returning-member")
+	recently := c.Taken.Sub(workload.Readiness(v.Pod).LastTransitionTime.Time) < lagBlocks*c.Interval
+	return (c.Streak(v.Identity.Address) > 0 || recently) && !control.Disabled("returning-member")
 }
 
 // dependable reports whether a member is Available beyond doubt. While the chain pauses, its last

@@ -21,7 +21,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -132,8 +131,8 @@ func trialsOf(ctx context.Context, w workload.Workloads, pods map[int]corev1.Pod
 		for _, t := range p.Tolerations {
 			all.Pod.Tolerations = with(all.Pod.Tolerations, t)
 		}
-		if !operation.IsImage(m.Image) { // Argo would expand a tag in it
-			return all, fault.New(fault.Config, "%q is not a valid image name", m.Image).Hint("use the form registry.example.com/chain:v1")
+		if err := operation.CheckImage(m.Image); err != nil { // Argo would expand a tag in it
+			return all, err
 		}
 		for _, s := range p.ImagePullSecrets {
 			all.Pod.ImagePullSecrets = with(all.Pod.ImagePullSecrets, s)

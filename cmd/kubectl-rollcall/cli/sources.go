@@ -6,15 +6,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/steps/plan"
 )
 
 // checkSources checks where a run takes its image or its chain data from, before any object stores them.
 func checkSources(cmd *cobra.Command, c plan.Config) error {
-	if c.Image != "" && !operation.IsImage(c.Image) {
-		return fault.New(fault.Config, "%q is not a valid image name", c.Image).Hint("use the form registry.example.com/chain:v1")
+	if err := operation.CheckImage(c.Image); c.Image != "" && err != nil {
+		return err
 	}
 	request, err := c.Request()
 	if err == nil && chain.WithoutCredentials(request.Snapshot) != request.Snapshot {

@@ -12,8 +12,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-const settingsSecret = chain.CredentialSecret
-
 // credential is an address that the manifest only refers to.
 type credential struct {
 	variable string
@@ -71,7 +69,7 @@ func (j *Join) publicRPC() (all []string) {
 func (j *Join) addCredentials(set *yaml.Node) error {
 	env := field(field(field(field(field(set.Content[0], "spec"), "template"), "spec"), "containers").Content[0], "env")
 	for _, c := range j.credentials() {
-		entry, err := documents(fmt.Appendf(nil, "{name: %s, valueFrom: {secretKeyRef: {name: %s, key: %[1]s}}}", c.variable, settingsSecret))
+		entry, err := documents(fmt.Appendf(nil, "{name: %s, valueFrom: {secretKeyRef: {name: %s, key: %[1]s}}}", c.variable, chain.CredentialSecret))
 		if err != nil {
 			return err
 		}
@@ -87,7 +85,7 @@ func (o *Options) credentialAdvice() []string {
 		return nil
 	}
 	text := fmt.Sprintf("The manifest omits the addresses that may contain credentials. The nodes start once a Secret has them in full:\n"+
-		"  kubectl -n %s create secret generic %s", o.Name, settingsSecret)
+		"  kubectl -n %s create secret generic %s", o.Name, chain.CredentialSecret)
 	for _, c := range all {
 		text += fmt.Sprintf(" \\\n    --from-literal=%s='%s'", c.variable, c.address)
 	}

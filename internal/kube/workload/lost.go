@@ -10,7 +10,7 @@ import (
 // permission to read Nodes: the node lifecycle controller clears only the condition Ready, whereas a
 // kubelet also clears ContainersReady or states a reason.
 func NodeLost(p *corev1.Pod) bool {
-	ready := condition(p, corev1.PodReady)
+	ready := Readiness(p)
 	return ready.Status == corev1.ConditionFalse && ready.Reason == "" && condition(p, corev1.ContainersReady).Status == corev1.ConditionTrue
 }
 

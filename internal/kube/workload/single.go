@@ -207,16 +207,11 @@ func podChanges(ctx context.Context, c *kube.Clients, selector func(context.Cont
 
 // Ready reports whether a pod is ready and not ending.
 func Ready(p *corev1.Pod) bool {
-	if p == nil || p.DeletionTimestamp != nil {
-		return false
-	}
-	for _, c := range p.Status.Conditions {
-		if c.Type == corev1.PodReady {
-			return c.Status == corev1.ConditionTrue
-		}
-	}
-	return false
+	return p != nil && p.DeletionTimestamp == nil && Readiness(p).Status == corev1.ConditionTrue
 }
+
+// Readiness returns a pod's condition Ready; the zero value if it has none.
+func Readiness(p *corev1.Pod) corev1.PodCondition { return condition(p, corev1.PodReady) }
 
 // Started is when the newest process of a pod's containers began; zero when nobody says it.
 func Started(p *corev1.Pod) (at time.Time) {

@@ -305,7 +305,7 @@ func (g *Gate) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transi
 		return fault.New(fault.TimedOut, "the chain has jailed %s", title)
 	case missing != "" && v.Member != nil && g.JailIsNear(c, v, t):
 		late := fault.New(fault.TimedOut, "%s is not signing%s: waited for it %s", title, Remaining(t, c.Height), missing)
-		if v.Pod == nil || workload.Trouble(v.Pod) == "" && (!workload.Ready(v.Pod) || isStarting(v.Pod, g.restartTime())) {
+		if v.Pod == nil || isStarting(v.Pod, g.restartTime()) {
 			return outOfTimeError{late}
 		}
 		return late

@@ -30,7 +30,7 @@ func RefuseSecondSigner(ctx context.Context, s *step.Session, ordinal int) error
 		return err
 	}
 	if err != nil || ks[ordinal].Remote {
-		return nil //nolint:nilerr // a pod gets no private key from such a Secret
+		return nil //nolint:nilerr // a missing or unreadable Secret is an exception of docs/concepts/unanswered-checks.md
 	}
 	switch recorded, title := keys.Address(ks[ordinal].Consensus) == e.Address, s.Order.Title(ordinal); {
 	case arriving && !recorded:

@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -117,21 +115,10 @@ func (r *jobReplacer) refuseDiscard(ctx context.Context, confirmed bool) error {
 	}
 	const restarts = 3 // the pod, the Job, and a margin
 	// The chain is asked, because the transition has no deadline if the validator was silent before the resync.
-	if r.mayMiss(ctx, c, c.Get(r.ordinal)) < restarts*r.RestartBlocks(c) {
+	if blocks, err := gate.JailBudget(ctx, r.s, c, c.Get(r.ordinal)); err != nil || blocks >= 0 && blocks < restarts*r.RestartBlocks(c) {
 		return errors.New("another restart could get the validator jailed")
 	}
 	return nil
-}
-
-// mayMiss returns the blocks until the validator is jailed; 0 if the chain does not answer.
-func (r *jobReplacer) mayMiss(ctx context.Context, c *census.Census, v *census.Validator) int64 {
-	switch blocks, err := gate.JailBudget(ctx, r.s, c, v); {
-	case err != nil:
-		return 0
-	case blocks >= 0:
-		return blocks
-	}
-	return math.MaxInt64
 }
 
 // notePrevious reports previous data that the resync has not deleted.

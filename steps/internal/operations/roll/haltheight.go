@@ -15,8 +15,7 @@ import (
 // node, while the way back is still the shorter one. The templates are recorded as failed, because
 // reconcile knows only the estimate and would continue. It removes the setting instead.
 func (r *roller) refuseTooSlow(ctx context.Context, c *census.Census) error {
-	h := plan.PendingHaltHeight(r.s.Network, c, r.s.Wanted)
-	height := max(h.Height, h.Abandoned)
+	height := plan.NextHaltHeight(r.s.Network, c.Height)
 	if height == 0 || !r.Fresh || len(r.times) == 0 || c.Interval <= 0 || control.Disabled("halt-height-pace") {
 		return nil
 	}

@@ -68,10 +68,8 @@ func haltedAt(ctx context.Context, s *step.Session, u *workload.Units) (at time.
 
 // unreadySince returns when a pod became unready; now for a pod that still counts as ready.
 func unreadySince(pod *corev1.Pod, now time.Time) time.Time {
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue {
-			return c.LastTransitionTime.Time
-		}
+	if c := workload.Readiness(pod); c.Status == corev1.ConditionFalse || c.Status == corev1.ConditionUnknown {
+		return c.LastTransitionTime.Time
 	}
 	return now
 }
