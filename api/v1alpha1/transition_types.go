@@ -49,6 +49,10 @@ type Transition struct {
 	// NoRollback is true when FromRevision must not run again, for example after a data migration.
 	// +optional
 	NoRollback bool `json:"noRollback,omitempty"`
+	// Pause is true when a user has accepted that the chain produces no blocks during this restart
+	// and its rollback.
+	// +optional
+	Pause bool `json:"pause,omitempty"`
 	// FromKey is the consensus address before a rotation.
 	// +kubebuilder:validation:MaxLength=128
 	// +optional

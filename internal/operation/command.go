@@ -48,7 +48,7 @@ const (
 	RetryCount                 // the desired count
 	RetryUnstaked              // the validators that the plan unstakes
 	RetryChanged               // all validators that the plan changes
-	RetryRestarted             // the validators that a roll was asked to restart, and noRollback
+	RetryRestarted             // the validators that a roll was asked to restart, noRollback and allowPause
 	RetryImage                 // the image of an upgrade or a recovery, and the halt height
 	RetryHandover              // the validator, the side and the minimum signing height
 )

@@ -23,6 +23,7 @@ const (
 	ParamNames        = "names"
 	ParamImage        = "image"
 	ParamNoRollback   = "noRollback"
+	ParamAllowPause   = "allowPause"
 	ParamSide         = "side"
 	ParamFloor        = "floor"
 	ParamHaltHeight   = "haltHeight"
@@ -71,6 +72,10 @@ var (
 	signedTx = Parameter{
 		Name: ParamSignedTx, Implicit: true,
 		Description: "With spec.keys.offline, the prepared transaction with its signatures: the validator's name, a colon, and the JSON in base64.",
+	}
+	allowPause = Parameter{
+		Name: ParamAllowPause, Kind: Boolean, Default: "false",
+		Description: "Accept that the chain produces no blocks while a validator with a third of the voting power or more restarts.",
 	}
 	abandonDelegations = Parameter{
 		Name: ParamAbandonDelegations, Kind: Boolean, Default: "false",
@@ -196,12 +201,14 @@ before the next one restarts. A validator that does not sign with a new template
 				Name: ParamNoRollback, Kind: Boolean, Default: "false", InCronJob: true,
 				Description: "Keep the new pod template on a validator that does not sign with it, for releases that migrate data.",
 			},
+			allowPause,
 			readyTimeout.with("10m", "How long a restarted validator may take to sign again."),
 		},
 		Command: Command{
 			Name: Roll, Argument: ParamNames, Args: "[NAME...]",
 			Example: `  kubectl rollcall roll --reason "new image"
   kubectl rollcall roll --at-once auto
+  kubectl rollcall roll --allow-pause   # up to three validators, or unequal stake
   kubectl rollcall roll validator-2`,
 		},
 		Retry:    RetryRestarted,

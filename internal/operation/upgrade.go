@@ -23,6 +23,7 @@ reconcile CronJob carries out the upgrade.`,
 			Name: ParamHaltHeight, Kind: Integer,
 			Description: "For an upgrade without a vote, the first block that the new binary executes; the validators are first restarted with this halt-height.",
 		},
+		allowPause.with("false", "Accept that blocks pause while a validator with a third of the voting power or more restarts to get the halt height."),
 		readyTimeout.with("1h", "How long the new binary may take until each validator signs, including migrations."),
 	},
 	Command: Command{

@@ -64,6 +64,8 @@ type Plan struct {
 	Domains []Forecast `json:"domains,omitempty"`
 	// Rolling is what a roll restarts.
 	Rolling *Rolling `json:"rolling,omitempty"`
+	// Pause is set if a restart stops the production of blocks.
+	Pause *Pause `json:"pause,omitempty"`
 	// Moving is the key that a handover moves.
 	Moving *Moving `json:"moving,omitempty"`
 	// Resyncing is the chain data that a resync replaces.

@@ -26,6 +26,8 @@ type Rolling struct {
 	Fresh bool `json:"fresh"`
 	// NoRollback keeps the template on a validator that does not sign with it.
 	NoRollback bool `json:"noRollback,omitempty"`
+	// AllowPause is the consent of the run that planned this. A run that continues the roll needs its own.
+	AllowPause bool `json:"allowPause,omitempty"`
 	// Template stands for the templates that Fresh pods are to get.
 	Template string `json:"template,omitempty"`
 	// Since is when the newest pod was made before the first restart, by the cluster's clock.
@@ -166,7 +168,7 @@ func idleBatch(c *census.Census, idle []census.Validator, most int) (batch []cen
 // until the others have restarted, and have dialed their peers again.
 func signingBatch(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Validator, atOnce operation.AtOnce) ([]census.Validator, error) {
 	if mayStop(n, c, signing) == 0 {
-		return nil, refuseStop(c.Power, signing[0], c)
+		return nil, refuseStop(c, signing[0])
 	}
 	batch := restartBatch(n, c, signing, atOnce)
 	if staysConnected(c, batch...) {
@@ -243,29 +245,17 @@ func mayStop(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Va
 	return c.Power.StopBatch(powers, others, Budget(n.Spec.Safety))
 }
 
-// RefuseIndispensable refuses to start restarts that include a signing validator with a third of the
-// voting power. No recovery of the other validators would let them finish.
-func RefuseIndispensable(c *census.Census, ordinals roster.Ordinals) error {
-	for _, v := range c.Validators {
-		if ordinals.Has(v.Ordinal) && v.Member != nil && c.Alive(v.Identity.Address) && indispensable(c.Power, v) {
-			return refuseStop(c.Power, v, c)
-		}
-	}
-	return nil
+func wouldHalt(c *census.Census, v census.Validator) string {
+	return fmt.Sprintf("restarting %s (power %d) would halt the chain: without it %d of %d power signs, and more than %d is needed",
+		c.Title(v.Ordinal), v.Power(), c.Power.Live-v.Power(), c.Power.Total, 2*c.Power.Total/3)
 }
 
-func indispensable(p quorum.Power, v census.Validator) bool {
-	return !quorum.Power{Total: p.Total, Live: p.Total - v.Power()}.OK()
-}
-
-func refuseStop(p quorum.Power, v census.Validator, c *census.Census) error {
-	text := fmt.Sprintf("restarting %s (power %d) would halt the chain: without it %d of %d power signs, and more than %d is needed",
-		c.Title(v.Ordinal), v.Power(), p.Live-v.Power(), p.Total, 2*p.Total/3)
-	if indispensable(p, v) {
-		return fault.New(fault.Refused, "%s", text).Because("%s has a third of the voting power or more", c.Title(v.Ordinal)).
-			Hint("add validators until the total power exceeds %d: kubectl rollcall scale N; to restart only the others, run: kubectl rollcall roll NAME", 3*v.Power())
+func refuseStop(c *census.Census, v census.Validator) error {
+	if indispensable(c.Power, v) {
+		return refusePause(c, v).
+			Hint("this operation needs blocks while the validator is down, so add validators until the total power exceeds %d: kubectl rollcall scale N", 3*v.Power())
 	}
-	return fault.New(fault.Refused, "%s; not signing: %s", text, silent(c)).
+	return fault.New(fault.Refused, "%s; not signing: %s", wouldHalt(c, v), silent(c)).
 		Hint("fix the validators that are not signing, or add validators: four of equal power tolerate one restart")
 }
 
@@ -291,11 +281,11 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce 
 		p.batch(c, batch, c.Power, c.Power, c.Power)
 		return p, nil
 	}
-	if err := RefuseIndispensable(c, left); err != nil {
-		return nil, err
+	if p.Pause = PauseOf(n, c, left); p.Pause != nil && !r.AllowPause {
+		return nil, RefuseIndispensable(c, left, r.withConsent(c, left))
 	}
 	for most := operation.AtOnce(1); len(left) > 0; most = atOnce {
-		batch, waitFor, err := NextRestart(n, c, left, most)
+		batch, waitFor, err := r.Next(n, c, left, most)
 		// The step waits for an unavailable validator, and restarts those that depend on the next one.
 		if waitFor != "" || errors.As(err, new(*DependentsError)) {
 			return p, nil

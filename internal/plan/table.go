@@ -23,6 +23,9 @@ func (p *Plan) Write(w io.Writer) error {
 	if p.Takes != "" && !operation.Of(p.Operation).Restarts {
 		fmt.Fprintf(w, "The changes to the consensus set take at least %s.\n", p.Takes)
 	}
+	if p.Pause != nil {
+		p.Pause.write(w)
+	}
 	if len(p.Added) > 0 {
 		fmt.Fprintf(w, "Pods to start: %s\n", strings.Join(p.Added, ", "))
 	}
@@ -53,7 +56,11 @@ func (p *Plan) Write(w io.Writer) error {
 		if len(b.Names) > 0 {
 			who = strings.Join(b.Names, " ")
 		}
-		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", i+1, who, margin(b.Before), margin(b.During), margin(b.After))
+		during := margin(b.During)
+		if p.Pause != nil && !b.During.OK() {
+			during = "paused"
+		}
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", i+1, who, margin(b.Before), during, margin(b.After))
 	}
 	return t.Flush()
 }

@@ -70,7 +70,10 @@ func (p *Plan) rollValues(order roster.Order) operation.Values {
 		names = order.Names(p.Rolling.Ordinals)
 	}
 	noRollback := p.Asked != nil && p.Asked.NoRollback || p.Rolling != nil && p.Rolling.NoRollback
-	return operation.Values{operation.ParamNames: strings.Join(names, ","), operation.ParamNoRollback: strconv.FormatBool(noRollback)}
+	return operation.Values{
+		operation.ParamNames: strings.Join(names, ","), operation.ParamNoRollback: strconv.FormatBool(noRollback),
+		operation.ParamAllowPause: strconv.FormatBool(p.Pause != nil),
+	}
 }
 
 func (p *Plan) image() string {

@@ -35,3 +35,7 @@ func (s *Session) refuseRestarts() (err error) {
 	}
 	return err
 }
+
+// MayPause reports whether a user has accepted that this run's restarts pause the chain. No user
+// follows a repair, so it never has that consent, whatever its environment specifies.
+func (s *Session) MayPause() bool { return s.Common.AllowPause && !s.Common.Repair }

@@ -1215,6 +1215,11 @@ spec:
                           description: NoRollback is true when FromRevision must not
                             run again, for example after a data migration.
                           type: boolean
+                        pause:
+                          description: |-
+                            Pause is true when a user has accepted that the chain produces no blocks during this restart
+                            and its rollback.
+                          type: boolean
                         pod:
                           description: Pod is the UID of the pod that the change replaces.
                           maxLength: 64

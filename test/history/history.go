@@ -150,6 +150,8 @@ type Action struct {
 	Kind      Kind
 	Validator int
 	N         int
+	// AllowPause adds --allow-pause to a command.
+	AllowPause bool
 	// During is the effect of the previous command after which the action starts; 0 waits for
 	// that command's end. Delay is added in both cases.
 	During int
@@ -161,6 +163,9 @@ type Action struct {
 
 func (a Action) String() string {
 	text := strings.NewReplacer("NAME", fmt.Sprint("validator-", a.Validator), "N", fmt.Sprint(a.N)).Replace(string(a.Kind))
+	if a.AllowPause {
+		text += " --allow-pause"
+	}
 	if a.Delay > 0 {
 		text = fmt.Sprintf("wait %s; %s", a.Delay, text)
 	}

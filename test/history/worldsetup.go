@@ -2,6 +2,9 @@ package history
 
 // This file chooses the network of a history of Worlds.
 
+// podNamesWindow is a slashing window in which a run can wait for the DNS cache.
+const podNamesWindow = 600
+
 // chooseSetup adds the options that Generate leaves out, and the quantities.
 func (d dice) chooseSetup(s *Setup) {
 	s.World = d.world()
@@ -14,8 +17,8 @@ func (d dice) chooseSetup(s *Setup) {
 	if s.SlowStop = d.oneIn(16); s.SlowStop {
 		s.Window = max(s.Window, pick(d.Rand, []int{120, 900, 900})/max(1, s.BlockSeconds), 120)
 	}
-	if s.Topology == PodNames { // a run waits for the DNS cache
-		s.Window = max(s.Window, 600)
+	if s.Topology == PodNames {
+		s.Window = max(s.Window, podNamesWindow)
 	}
 }
 

@@ -234,7 +234,7 @@ func (w *world) lastCommand() (history.Action, bool) {
 	op := w.network().Status.LastOperation
 	for _, j := range slices.Backward(w.jobs) {
 		if op != nil && string(j.common.Operation) == op.Type && j.action.Kind != "" {
-			return history.Action{Kind: j.action.Kind, Validator: j.action.Validator, N: j.action.N}, true
+			return history.Action{Kind: j.action.Kind, Validator: j.action.Validator, N: j.action.N, AllowPause: j.action.AllowPause}, true
 		}
 	}
 	return history.Action{}, false
@@ -274,6 +274,8 @@ func (w *world) advisedCommand(message string, attempt int) (a history.Action, k
 			a.N = n
 		case word == "NAME":
 			a.Validator, named = w.firstUnavailable(), true
+		case word == "--allow-pause":
+			a.AllowPause = true
 		case word == "--out":
 			a.Kind = history.HandoverOut
 		case word == "--snapshot":

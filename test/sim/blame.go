@@ -106,7 +106,9 @@ func (w *world) checkStop(v *validator, how string) {
 }
 
 func (w *world) stoppedByRollcall(v *validator, verb string) {
-	w.checkStop(v, "Rollcall "+verb)
+	if !w.mayPause(v) {
+		w.checkStop(v, "Rollcall "+verb)
+	}
 	// A fault has already replaced the pod that held the key, and the Secret has none to give.
 	if _, private := keyIn(w.cluster.Secret(secretName(v.index))); !private && v.signerKey == "" && !v.byRollcall && !v.container.running() {
 		v.stranded = true

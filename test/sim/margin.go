@@ -74,7 +74,7 @@ func (w *world) checkGap() {
 	}
 	// A validator counts as up unless Rollcall alone has stopped it.
 	spared := func(v *validator, key string) bool {
-		return !v.byRollcall || v.faulted || v.stranded || w.available(v, key)
+		return !v.byRollcall || v.paused || v.faulted || v.stranded || w.available(v, key)
 	}
 	if w.haltedAt != w.chain.Height() && !w.quorum(w.chain.Validators(), spared) && !w.haltIsPlanned() {
 		w.violate(NoHalt, "the chain halts at height %d, because Rollcall has stopped a third of the power", w.chain.Height())

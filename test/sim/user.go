@@ -253,6 +253,7 @@ func (w *world) replaceSecret(v *validator, entry string, key []byte) {
 func (w *world) command(a history.Action, v *validator) *job {
 	j := &job{work: runStep(run.Step), action: a, interruption: a.Interruption, at: a.At, variables: map[string]any{}}
 	c := &j.common
+	c.AllowPause = a.AllowPause
 	if strings.Contains(string(a.Kind), "NAME") {
 		c.Names = step.Names{v.name}
 	}
@@ -369,6 +370,7 @@ func (w *world) readRoster() {
 			w.noteArrival(v)
 		}
 		w.startRotatedSigner(v)
+		v.paused = v.paused && w.entry(v).Transition != nil
 		if !v.handover || v.signerKey != "" || v.elsewhere != nil {
 			continue
 		}

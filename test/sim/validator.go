@@ -40,6 +40,8 @@ type validator struct {
 	// editedUnborn is true if the user edited its new StatefulSet before that had a first revision.
 	editedUnborn bool
 	restart      *restart // until the next pod exists
+	// paused is true during a restart for which the user has accepted a pause.
+	paused bool
 
 	handover  bool             // the user has asked for one
 	signerKey string           // of the remote signer, once the user has started it

@@ -44,6 +44,10 @@ spec:
         value: "false"
         enum: ["false", "true"]
         description: "Keep the new pod template on a validator that does not sign with it, for releases that migrate data."
+      - name: allowPause
+        value: "false"
+        enum: ["false", "true"]
+        description: "Accept that the chain produces no blocks while a validator with a third of the voting power or more restarts."
       - name: network
         value: ""
         description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."
@@ -138,6 +142,7 @@ spec:
               - {name: ROLLCALL_NAMES, value: "{{workflow.parameters.names}}"}
               - {name: ROLLCALL_AT_ONCE, value: "{{workflow.parameters.atOnce}}"}
               - {name: ROLLCALL_NO_ROLLBACK, value: "{{workflow.parameters.noRollback}}"}
+              - {name: ROLLCALL_ALLOW_PAUSE, value: "{{workflow.parameters.allowPause}}"}
               - {name: ROLLCALL_NETWORK, value: "{{workflow.parameters.network}}"}
               - {name: ROLLCALL_LOCK_WAIT, value: "{{workflow.parameters.lockWait}}"}
               - {name: ROLLCALL_READY_TIMEOUT, value: "{{workflow.parameters.readyTimeout}}"}

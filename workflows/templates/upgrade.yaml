@@ -44,6 +44,10 @@ spec:
       - name: haltHeight
         value: ""
         description: "For an upgrade without a vote, the first block that the new binary executes; the validators are first restarted with this halt-height."
+      - name: allowPause
+        value: "false"
+        enum: ["false", "true"]
+        description: "Accept that blocks pause while a validator with a third of the voting power or more restarts to get the halt height."
       - name: network
         value: ""
         description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."
@@ -143,6 +147,7 @@ spec:
               - {name: ROLLCALL_IMAGE, value: "{{workflow.parameters.image}}"}
               - {name: ROLLCALL_HEIGHT, value: "{{workflow.parameters.height}}"}
               - {name: ROLLCALL_HALT_HEIGHT, value: "{{workflow.parameters.haltHeight}}"}
+              - {name: ROLLCALL_ALLOW_PAUSE, value: "{{workflow.parameters.allowPause}}"}
               - {name: ROLLCALL_NETWORK, value: "{{workflow.parameters.network}}"}
               - {name: ROLLCALL_LOCK_WAIT, value: "{{workflow.parameters.lockWait}}"}
               - {name: ROLLCALL_READY_TIMEOUT, value: "{{workflow.parameters.readyTimeout}}"}

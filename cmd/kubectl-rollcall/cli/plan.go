@@ -60,7 +60,7 @@ func (t *target) plan(cmd *cobra.Command, flags runner, values operation.Values)
 // planLocally runs the steps of a dry run in this process.
 func (t *target) planLocally(ctx context.Context, out io.Writer) error {
 	s := t.session
-	s.Common.DryRun = true
+	s.Common.DryRun, s.Common.AllowPause = true, t.planned.AllowPause
 	s.Way, s.Out = newPodProxy(s.Clients, t.network), out
 	s.LogTo(slog.New(slog.DiscardHandler)) // the steps' results are enough
 	for _, next := range []step.Step{loadkeys.Step.With(loadkeys.Config{}), planstep.Step.With(t.planned)} {

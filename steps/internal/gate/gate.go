@@ -81,9 +81,9 @@ func (g *Gate) Begin(ctx context.Context, all map[int]*v1alpha1.Transition) erro
 	if err != nil {
 		return err
 	}
-	for o := range all {
-		if g.Pending(o) == nil { // the API server prunes unknown fields
-			return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.roster.transition, so an interrupted restart could not be finished").
+	for o, t := range all {
+		if stored := g.Pending(o); stored == nil || stored.Pause != t.Pause { // the API server prunes unknown fields
+			return fault.New(fault.Config, "the ValidatorNetwork CRD lacks fields of status.roster.transition, so an interrupted restart could not be finished").
 				Hint("update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -")
 		}
 	}

@@ -23,12 +23,12 @@ type haltWatch struct {
 	idle      time.Time // since when the run has only waited for the halted chain
 }
 
-// follow returns the cause of a halt for the progress log, and whether the run should give up. busy
+// follow returns the cause of a halt for the progress log, and for how long the run has only waited. busy
 // is true while the run's own work may still end the halt.
-func (w *haltWatch) follow(ctx context.Context, g *Gate, halted, busy bool) (cause string, overdue bool) {
+func (w *haltWatch) follow(ctx context.Context, g *Gate, halted, busy bool) (cause string, idle time.Duration) {
 	if !halted {
 		*w = haltWatch{}
-		return "", false
+		return "", 0
 	}
 	if busy || w.idle.IsZero() {
 		w.idle = time.Now()
@@ -43,7 +43,7 @@ func (w *haltWatch) follow(ctx context.Context, g *Gate, halted, busy bool) (cau
 	if w.diagnosis != nil {
 		cause += ": " + w.diagnosis.Message
 	}
-	return cause, time.Since(w.idle) > haltPatience
+	return cause, time.Since(w.idle)
 }
 
 // explain adds the cause of the halt and its remedy to the error of a wait.

@@ -18,6 +18,9 @@ import (
 // CheckJailRisk sets the height at which the chain would jail a restarted validator, and refuses
 // the restart of one that signs and cannot miss the blocks of a restart.
 func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
+	if t.Pause {
+		return nil // no block is produced that it could miss
+	}
 	signs, starting := c.SignedLately(v.Identity.Address), isStarting(v.Pod, g.restartTime())
 	recovering := mayHaveRecovered(c, v) && Revertible(t) && !control.Disabled("recovering-deadline")
 	if !signs && !starting && !recovering {

@@ -104,7 +104,7 @@ func (g *Gate) AwaitSpare(ctx context.Context, ordinal int, skip SkipCheck) erro
 	var refusal error
 	var facts time.Time
 	err := g.s.WaitBlocks(ctx, "a quorum without "+g.s.Order.Title(ordinal), spareLimit, g.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
-		if facts = time.Now(); skip(ctx) || control.Disabled("restart-quorum") {
+		if facts = time.Now(); g.pauses(ordinal) || skip(ctx) || control.Disabled("restart-quorum") {
 			return true, "", nil
 		}
 		c, err := g.Decide(ctx, ordinal)

@@ -156,6 +156,7 @@ type prover struct {
 	jailed   bool            // every validator that is left was jailed before its restart
 	blind    bool            // the last poll saw no running chain
 	busy     bool            // at the last poll, a node made progress or was being reconnected
+	paused   bool            // at the last poll, only the batch explained a chain without blocks
 	options  ProofOptions
 	starts   *Starts
 	halt     haltWatch
@@ -177,7 +178,7 @@ func (g *Gate) Prove(ctx context.Context, ordinals roster.Ordinals, options Proo
 	switch {
 	case p.failure != nil:
 		err = p.failure
-	case fault.Is(err, fault.TimedOut) && p.blind && p.troubles() == "":
+	case fault.Is(err, fault.TimedOut) && p.blind && !p.paused && p.troubles() == "":
 		err = p.halt.explain(fault.New(fault.TimedOut, "%w: %w", ErrInconclusive, err))
 	case fault.Is(err, fault.TimedOut) && p.jailed && p.troubles() == "":
 		err = fault.New(fault.TimedOut, "%w: %w", errSyncing, err)
@@ -205,7 +206,7 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 			return "", err
 		}
 	}
-	p.blind = unheard != nil || pulse.HaltSuspected()
+	p.blind, p.paused = unheard != nil || pulse.HaltSuspected(), p.ownsPause(u, p.left)
 	if err := p.checkPods(ctx, u); err != nil || p.failure != nil {
 		return "", err
 	}
@@ -241,8 +242,12 @@ func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.
 	if p.busy = progress || p.links.active; p.busy {
 		pulse.Extend()
 	}
-	diagnosis, overdue := p.halt.follow(ctx, p.Gate, pulse.HaltSuspected(), !responding || p.busy)
-	if overdue && p.options.Abort == nil {
+	diagnosis, idle := p.halt.follow(ctx, p.Gate, pulse.HaltSuspected(), !responding || p.busy)
+	switch {
+	case p.options.Abort != nil:
+	case p.paused && idle > p.pausePatience():
+		p.failure = fault.New(fault.TimedOut, "the node of %s responds, but blocks did not resume within %s", p.Names(p.left), p.pausePatience())
+	case !p.paused && idle > haltPatience:
 		p.failure = p.halt.explain(fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive))
 	}
 	return cmp.Or(note, diagnosis), nil
@@ -381,13 +386,13 @@ func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
 	switch {
 	case !p.blind || trouble == "":
 		p.stuck = time.Time{}
-		if trouble == "" && (p.Inherited && pulse.HaltSuspected() && !p.links.active || p.UpgradeWaits(ctx, pulse)) {
+		if trouble == "" && !p.paused && (p.Inherited && pulse.HaltSuspected() && !p.links.active || p.UpgradeWaits(ctx, pulse)) {
 			return fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive).Hint("see which validators are down: kubectl rollcall status")
 		}
 	case p.stuck.IsZero():
 		p.stuck = time.Now()
-	// A roll that began on a halted chain may have left no node that could report the halt.
-	case time.Since(p.stuck) > p.Patience.TroubleAfter && (pulse.HaltSuspected() || p.options.More != nil || p.UpgradeWaits(ctx, pulse)):
+	// A roll that began on a halted chain, or that pauses it, may have left no node that could report the halt.
+	case time.Since(p.stuck) > p.Patience.TroubleAfter && (pulse.HaltSuspected() || p.options.More != nil || p.paused || p.UpgradeWaits(ctx, pulse)):
 		return fault.New(fault.TimedOut, "%s", trouble)
 	}
 	return nil

@@ -3911,6 +3911,12 @@ spec:
       - "true"
       name: noRollback
       value: "false"
+    - description: Accept that the chain produces no blocks while a validator with a third of the voting power or more restarts.
+      enum:
+      - "false"
+      - "true"
+      name: allowPause
+      value: "false"
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
       name: network
       value: ""
@@ -3996,6 +4002,8 @@ spec:
           value: '{{"{{"}}workflow.parameters.atOnce}}'
         - name: ROLLCALL_NO_ROLLBACK
           value: '{{"{{"}}workflow.parameters.noRollback}}'
+        - name: ROLLCALL_ALLOW_PAUSE
+          value: '{{"{{"}}workflow.parameters.allowPause}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -4188,6 +4196,12 @@ spec:
     - description: For an upgrade without a vote, the first block that the new binary executes; the validators are first restarted with this halt-height.
       name: haltHeight
       value: ""
+    - description: Accept that blocks pause while a validator with a third of the voting power or more restarts to get the halt height.
+      enum:
+      - "false"
+      - "true"
+      name: allowPause
+      value: "false"
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
       name: network
       value: ""
@@ -4273,6 +4287,8 @@ spec:
           value: '{{"{{"}}workflow.parameters.height}}'
         - name: ROLLCALL_HALT_HEIGHT
           value: '{{"{{"}}workflow.parameters.haltHeight}}'
+        - name: ROLLCALL_ALLOW_PAUSE
+          value: '{{"{{"}}workflow.parameters.allowPause}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT
@@ -4389,6 +4405,8 @@ spec:
           value: '{{"{{"}}workflow.parameters.height}}'
         - name: ROLLCALL_HALT_HEIGHT
           value: '{{"{{"}}workflow.parameters.haltHeight}}'
+        - name: ROLLCALL_ALLOW_PAUSE
+          value: '{{"{{"}}workflow.parameters.allowPause}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT

@@ -54,6 +54,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 		r = plan.StartRoll(c, s.Wanted, halt.Pods, nil)
 		r.Run = s.Common.RunUID
 	}
+	r.AllowPause = s.MayPause()
 	left := r.Left(c)
 	if r.Fresh && (continued || reverted != nil) && plan.FailedBefore(s.Network, c.Units, left) && !control.Disabled("failed-revisions") {
 		return step.Result{}, cmp.Or[error](reverted, fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").

@@ -239,7 +239,7 @@ func (r *roller) choose(ctx context.Context, c *census.Census, left roster.Ordin
 	if atOnce > 1 && plan.NeedsZones(r.s.Network, atOnce) {
 		r.s.ReadZones(ctx, c)
 	}
-	batch, waitFor, err := plan.NextRestart(r.s.Network, c, left, atOnce)
+	batch, waitFor, err := r.Next(r.s.Network, c, left, atOnce)
 	if waitFor != "" {
 		return nil, fault.New(fault.Refused, "no validator was restarted: timed out waiting for %s", waitFor).Hint("find the cause with kubectl rollcall status; to restart the unavailable validator, run: kubectl rollcall roll NAME")
 	}
@@ -259,6 +259,7 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 			return nil, err
 		}
 		t.NoRollback, batch[v.Ordinal] = r.NoRollback, t
+		t.Pause = r.AllowPause && !r.halted && len(plan.Indispensable(c, roster.Ordinals{v.Ordinal})) > 0
 		if name := r.s.Order.Name(v.Ordinal); v.Record.Status == chain.Jailed && !slices.Contains(r.jailed, name) {
 			r.jailed = append(r.jailed, name)
 		}

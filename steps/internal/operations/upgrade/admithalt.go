@@ -2,14 +2,17 @@ package upgrade
 
 import (
 	"context"
+	"strconv"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -27,8 +30,8 @@ func (r haltRefusal) Unwrap() error { return r.error }
 func AdmitHaltHeight(ctx context.Context, s *step.Session, c *census.Census) (plan.HaltHeightChange, error) {
 	h := plan.PendingHaltHeight(s.Network, c, s.Wanted)
 	err := h.RefuseLate(s.Network, c)
-	if err == nil && h.Height > 0 {
-		err = plan.RefuseIndispensable(c, h.Pods)
+	if err == nil && h.Height > 0 && !s.MayPause() {
+		err = plan.RefuseIndispensable(c, h.Pods, withConsent(s.Network, h.Height))
 	}
 	// The logs are large, and the height may be weeks away.
 	if err == nil && h.Height > 0 && (!h.Empty() || Away(h.Height, c.Height, c.Interval) <= Near) {
@@ -42,6 +45,17 @@ func AdmitHaltHeight(ctx context.Context, s *step.Session, c *census.Census) (pl
 		err = haltRefusal{err}
 	}
 	return h, err
+}
+
+// withConsent returns the command that sets a halt height of spec.upgrades with pauses.
+func withConsent(n *v1alpha1.ValidatorNetwork, height int64) string {
+	values := operation.Values{operation.ParamHaltHeight: strconv.FormatInt(height, 10), operation.ParamAllowPause: "true"}
+	for _, entry := range n.Spec.Upgrades {
+		if entry.HaltHeight == height {
+			values[operation.ParamImage] = entry.Image
+		}
+	}
+	return operation.Of(operation.Upgrade).CommandLine(values)
 }
 
 func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal int, h plan.HaltHeightChange) error {

@@ -183,6 +183,9 @@ func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if haltHeightOf(s, next.Name) > 0 {
+		p.Pause = plan.PauseOf(s.Network, c, plan.PendingHaltHeight(s.Network, c, s.Wanted).Pods)
+	}
 	p.Rolling.Upgrade.LockSeconds = lockSeconds(ctx, s, c, scope)
 	if !s.Common.Resume {
 		p.Rolling.Upgrade.Warnings = planWarnings(ctx, s, f.Units, p.Rolling.Upgrade, next.Away() == 0)

@@ -1,0 +1,107 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// This file has the rules for a validator with a third of the voting power or more. The chain
+// produces no block while it restarts, so that restart needs a user's consent.
+
+// Pause describes the restarts of a plan during which the chain produces no blocks.
+type Pause struct {
+	Validators []string `json:"validators"`
+	// Each is the expected duration of one pause.
+	Each string `json:"each"`
+}
+
+// PauseOf returns the pauses that the restarts of validators cause; nil if the chain can spare each.
+func PauseOf(n *v1alpha1.ValidatorNetwork, c *census.Census, ordinals roster.Ordinals) *Pause {
+	needed := Indispensable(c, ordinals)
+	if len(needed) == 0 {
+		return nil
+	}
+	each := RestartTime(n)
+	for _, v := range needed {
+		each = max(each, LeastOutage(n, v.Pod))
+	}
+	return &Pause{Validators: c.Units.Order.Names(ordinalsOf(needed)), Each: each.String()}
+}
+
+func (p *Pause) write(w io.Writer) {
+	fmt.Fprintf(w, "Pause: no blocks for about %s during each restart of %s; longer if a node fails to sign\n", p.Each, strings.Join(p.Validators, ", "))
+}
+
+// Indispensable returns the signing validators among ordinals without which the others have no
+// quorum, even if all of them sign.
+func Indispensable(c *census.Census, ordinals roster.Ordinals) (found []census.Validator) {
+	for _, v := range c.Validators {
+		if ordinals.Has(v.Ordinal) && v.Member != nil && indispensable(c.Power, v) && c.Alive(v.Identity.Address) {
+			found = append(found, v)
+		}
+	}
+	return found
+}
+
+func indispensable(p quorum.Power, v census.Validator) bool {
+	return !quorum.Power{Total: p.Total, Live: p.Total - v.Power()}.OK()
+}
+
+// pauseError is the cause of a refusal that the consent to a pause lifts.
+type pauseError struct {
+	ordinal int
+	title   string
+}
+
+func (e *pauseError) Error() string { return e.title + " has a third of the voting power or more" }
+
+// refusePause leaves the hint to its caller, because only some operations accept a pause.
+func refusePause(c *census.Census, v census.Validator) *fault.Error {
+	return fault.New(fault.Refused, "%s", wouldHalt(c, v)).Because("%w", &pauseError{v.Ordinal, c.Title(v.Ordinal)})
+}
+
+// RefuseIndispensable refuses to start restarts of which one would pause the chain. command has the
+// arguments of kubectl rollcall that give the consent.
+func RefuseIndispensable(c *census.Census, ordinals roster.Ordinals, command string) error {
+	needed := Indispensable(c, ordinals)
+	if len(needed) == 0 {
+		return nil
+	}
+	return refusePause(c, needed[0]).Hint("to accept that blocks pause during its restart, run: kubectl rollcall %s", command)
+}
+
+// Next is NextRestart for this roll. With the consent to a pause, a validator that the chain cannot
+// spare restarts alone, under every other rule.
+func (r Rolling) Next(n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals, atOnce operation.AtOnce) (batch []census.Validator, waitFor string, refusal error) {
+	batch, waitFor, refusal = NextRestart(n, c, left, atOnce)
+	var pause *pauseError
+	switch {
+	case !errors.As(refusal, &pause):
+		return batch, waitFor, refusal
+	case r.AllowPause:
+		return []census.Validator{*c.Get(pause.ordinal)}, "", nil
+	}
+	return nil, "", RefuseIndispensable(c, left, r.withConsent(c, left))
+}
+
+// withConsent returns the command that restarts exactly the validators that are left, with pauses.
+func (r Rolling) withConsent(c *census.Census, left roster.Ordinals) string {
+	values := operation.Values{operation.ParamAllowPause: "true", operation.ParamNoRollback: strconv.FormatBool(r.NoRollback)}
+	for o, unit := range c.Units.Each {
+		if unit.Pod != nil && !left.Has(o) && (unit.Old || !r.Fresh) { // a roll without names could include it
+			values[operation.ParamNames] = strings.Join(c.Units.Order.Names(left), ",")
+			break
+		}
+	}
+	return operation.Of(operation.Roll).CommandLine(values)
+}

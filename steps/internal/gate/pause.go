@@ -1,0 +1,40 @@
+package gate
+
+import (
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// This file has the rules for a restart that pauses the chain with a user's consent. A halted chain
+// is otherwise no evidence against a new pod. Here it is the only evidence, and no height is a deadline.
+
+// pauses reports whether a user has accepted that blocks pause during a validator's transition. That
+// includes its rollback, whichever run carries it out.
+func (g *Gate) pauses(ordinal int) bool {
+	t := g.Pending(ordinal)
+	return t != nil && t.Pause
+}
+
+// ownsPause reports whether only the restarted validators explain a chain without blocks. The other
+// members' readiness shows nothing, because a probe may need blocks or peers.
+func (g *Gate) ownsPause(u *workload.Units, restarted roster.Ordinals) bool {
+	if !slices.ContainsFunc(restarted, g.pauses) || control.Disabled("pause-rollback") {
+		return false
+	}
+	var total, down int64
+	for _, e := range g.s.Network.Status.Roster {
+		o := int(e.Ordinal)
+		pod := u.Each[o].Pod
+		if total += e.Power; !restarted.Has(o) && (pod == nil || pod.DeletionTimestamp != nil || workload.NodeLost(pod) || workload.Trouble(pod) != "") {
+			down += e.Power
+		}
+	}
+	return down == 0 || 3*down < total
+}
+
+// pausePatience is how long blocks may fail to resume once the restarted node responds and has peers.
+func (g *Gate) pausePatience() time.Duration { return max(g.Patience.TroubleAfter, g.restartTime()) }

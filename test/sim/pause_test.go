@@ -1,0 +1,65 @@
+//go:build sim
+
+package sim
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/test/history"
+)
+
+var three = history.World{Stakes: history.Stakes{100, 100, 100}}
+
+var _ = addScenarios(map[string]history.History{
+	"pause-rollback": scenario(in(three), action{Kind: history.RollSilent, AllowPause: true}),
+})
+
+func TestRestartsWithPauses(t *testing.T) {
+	for _, stakes := range []history.Stakes{{100}, {100, 100}, three.Stakes, {40, 25, 20, 15}} {
+		setup := history.Setup{Resyncs: true, World: history.World{Stakes: stakes}}
+		for a, code := range map[history.Action]fault.Code{
+			{Kind: history.RollTemplate}:                              fault.Refused,
+			{Kind: history.UpgradeAtHeight, N: 200}:                   fault.Refused,
+			{Kind: history.RollTemplate, AllowPause: true}:            fault.OK,
+			{Kind: history.UpgradeAtHeight, N: 200, AllowPause: true}: fault.OK,
+			{Kind: history.RollCrashing, AllowPause: true}:            fault.TimedOut,
+			{Kind: history.RollSilent, AllowPause: true}:              fault.TimedOut,
+		} {
+			t.Run(fmt.Sprint(setup.Powers(), a), func(t *testing.T) {
+				r := play(t, history.History{Setup: setup, Actions: []history.Action{a}}, false)
+				trace, err := strings.Join(r.Trace, "\n"), r.Commands[0].Err
+				require.Nil(t, r.Violation, trace)
+				require.Equal(t, code, fault.CodeOf(err), trace)
+				require.True(t, r.Ready, trace)
+				if code == fault.Refused {
+					require.Contains(t, fault.Describe(err).Next, "--allow-pause")
+					require.NotContains(t, trace, "is created")
+				}
+				if code == fault.TimedOut {
+					require.ErrorContains(t, err, "was rolled back")
+				}
+			})
+		}
+	}
+}
+
+// The invariants check that reconcile ends the pause of a killed run, and that it starts no other.
+func TestAKilledRunLeavesNoPause(t *testing.T) {
+	for _, stakes := range []history.Stakes{{100}, three.Stakes} {
+		for _, kind := range []history.Kind{history.RollTemplate, history.RollCrashing, history.RollSilent} {
+			for effect := 8; effect <= 16; effect += 2 {
+				h := scenario(history.Setup{DriftRoll: true, World: history.World{Stakes: stakes}},
+					action{Kind: kind, AllowPause: true, Interruption: history.KillAfter, At: effect})
+				r := play(t, h, false)
+				report := fmt.Sprintf("%s\n%s", h, strings.Join(r.Trace, "\n"))
+				require.Nil(t, r.Violation, report)
+				require.True(t, r.Ready, report)
+			}
+		}
+	}
+}
