@@ -2,6 +2,7 @@ package lock
 
 import (
 	"context"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"time"
 )
 
@@ -18,18 +19,26 @@ func (l *Lock) AwaitExpiry(ctx context.Context) (expired bool, err error) {
 	w := l.newWaiter(ctx)
 	defer w.stop()
 	first, err := l.Look(ctx)
-	for now := first; err == nil; now, err = l.Look(ctx) {
+	if err != nil {
+		return false, err
+	}
+	answered := l.clock.Now()
+	for now := first; ; now, err = l.Look(ctx) {
 		switch i := now.Info; {
+		// A new wait would count the TTL from its own start. The next answer shows any renewal.
+		case fault.Is(err, fault.Transient) && l.clock.Since(answered) < first.Info.TTL:
+		case err != nil:
+			return false, err
 		case !now.Busy() || i.Token != first.Info.Token || !i.RenewedAt.Equal(first.Info.RenewedAt):
 			return false, nil
 		case i.Silent >= i.TTL:
 			return true, nil
 		default:
+			answered = l.clock.Now()
 			w.report(i, i.Silent, i.TTL)
 		}
 		if err := w.sleep(ctx, l.poll(), false); err != nil {
-			return false, l.interrupted(&now.Info, err)
+			return false, l.interrupted(&first.Info, err)
 		}
 	}
-	return false, err
 }
