@@ -46,3 +46,18 @@ func TestTheFirstBlockHasTheTimeOfTheGenesis(t *testing.T) {
 	require.Zero(t, chain.Pace(ks[:2]))
 	require.Zero(t, chain.Pace(nil))
 }
+
+func TestASingleHaltDoesNotChangeThePace(t *testing.T) {
+	t.Parallel()
+	pace := func(gaps ...time.Duration) time.Duration {
+		ks := []chain.Commit{{Height: 10, Time: time.Unix(1700000000, 0)}}
+		for i, gap := range gaps {
+			ks = append(ks, chain.Commit{Height: ks[i].Height + 1, Time: ks[i].Time.Add(gap * time.Second)})
+		}
+		return chain.Pace(ks)
+	}
+	require.Equal(t, time.Second, pace(1, 1, 300, 1))
+	require.Equal(t, 2*time.Second, pace(1, 1, 5, 1), "an absent proposer is part of the pace")
+	require.Equal(t, 31*time.Second, pace(2, 60, 2, 60), "so are regular pauses")
+	require.Equal(t, time.Minute, pace(60))
+}

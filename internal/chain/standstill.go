@@ -47,6 +47,7 @@ func Interval(ctx context.Context, o Observer, e Endpoint, height int64) time.Du
 
 // Pace is the average time between blocks that follow one another; 0 when they are too few.
 // A chain's first one doesn't count: it has the time of the genesis, which may be long before.
+// Neither does a single halt, after which every deadline would seem many times further away.
 func Pace(ks []Commit) time.Duration {
 	if len(ks) > 0 && ks[0].Height == 1 {
 		ks = ks[1:]
@@ -54,7 +55,17 @@ func Pace(ks []Commit) time.Duration {
 	if len(ks) < 2 {
 		return 0
 	}
-	return ks[len(ks)-1].Time.Sub(ks[0].Time) / time.Duration(len(ks)-1)
+	total, gaps := ks[len(ks)-1].Time.Sub(ks[0].Time), len(ks)-1
+	var longest time.Duration
+	for i := range gaps {
+		longest = max(longest, ks[i+1].Time.Sub(ks[i].Time))
+	}
+	if gaps > 1 {
+		if usual := (total - longest) / time.Duration(gaps-1); longest > halt.Suspected.After(usual, true) {
+			return usual
+		}
+	}
+	return total / time.Duration(gaps)
 }
 
 // MedianInterval is the median time between the last blocks. Unlike the average, it is not
