@@ -327,6 +327,7 @@ func (t *Taker) records(ctx context.Context, c *Census) error {
 			if v.Identity.Operator == "" { // the adapter has searched by the consensus key
 				v.Identity.Operator = v.Record.Operator
 			}
+			v.disown(t.Network)
 			c.rotated(v)
 		}
 	}

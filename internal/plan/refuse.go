@@ -6,6 +6,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // RefuseStake explains with numbers why power may not join now.
@@ -27,6 +28,17 @@ func RefuseUnstake(p quorum.Power, v census.Validator, budget int, stay []int64,
 		"unstaking %s (power %d) could halt the chain: the total power is %d and %d is live; if %d of the %d remaining validators then failed, the live power would not exceed two thirds of %d; not signing: %s; no validator may leave now",
 		c.Title(v.Ordinal), v.Power(), p.Total, p.Live, budget, len(stay), p.Total-v.Power(), silent(c)).
 		Hint("fix the validators that are not signing, keep more validators, or lower spec.safety.faultBudget")
+}
+
+// RefuseStakedOperators refuses a desired validator whose operator already has a validator elsewhere.
+func RefuseStakedOperators(c *census.Census, wanted roster.Ordinals) error {
+	for _, v := range c.Validators {
+		if wanted.Has(v.Ordinal) && v.OperatorStakedElsewhere() {
+			return fault.New(fault.Refused, "the operator of %s, %s, already has a validator with another consensus key", c.Title(v.Ordinal), v.Identity.Operator).
+				Hint("put a new operator key into the Secret, or move that validator to this network: kubectl rollcall handover %s --in", c.Units.Order.Name(v.Ordinal))
+		}
+	}
+	return nil
 }
 
 // silent names the members that didn't sign the last commits.

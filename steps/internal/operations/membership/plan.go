@@ -47,6 +47,9 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 	if err := plan.CheckFirstPlan(c, s.Order, s.Wanted, s.Common.Wanted > 0); err != nil {
 		return step.Result{}, err
 	}
+	if err := plan.RefuseStakedOperators(c, s.Wanted); err != nil {
+		return step.Result{}, err
+	}
 	if err := checkOperators(ctx, s, c); err != nil {
 		return step.Result{}, err
 	}
