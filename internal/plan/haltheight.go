@@ -7,9 +7,11 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // HaltUpgrade returns the entry of spec.upgrades for an upgrade at a halt height.
@@ -40,6 +42,12 @@ type HaltHeightChange struct {
 
 // Empty reports whether all nodes have the right halt height.
 func (h HaltHeightChange) Empty() bool { return len(h.Templates)+len(h.Pods) == 0 }
+
+// Removes reports whether nodes would stop at a height at which no upgrade takes place. No stalled
+// transition may delay that change.
+func (h HaltHeightChange) Removes() bool {
+	return h.Height == 0 && !h.Empty() && !control.Disabled("halt-height-removal")
+}
 
 // PendingHaltHeight compares the nodes' halt height with spec.upgrades. It is empty on a halted
 // chain, where no roll is possible. The setting of a started upgrade leaves with that upgrade.
@@ -81,6 +89,10 @@ func changeTo(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordi
 		unit := c.Units.Each[o]
 		if unit.Image != "" && wrong(unit.HaltHeight) {
 			h.Templates = append(h.Templates, o)
+		}
+		// A stalled validator waits for a user, and the removal from the others cannot.
+		if t := network.Transition(n, o); height == 0 && t != nil && t.Stalled != "" {
+			continue
 		}
 		if unit.Pod != nil && wrong(workload.HaltHeight(workload.NodeContainer(unit.Pod))) {
 			h.Pods = append(h.Pods, o)

@@ -47,7 +47,7 @@ func (f *finder) haltHeight() (pending, repairable bool) {
 		answer = "not repaired: " + late.Error()
 	case refusal != "" && h.Height > 0:
 		answer = "not repaired: " + refusal
-	case f.stalled || len(h.Templates) == 0 && f.failed(h.Pods):
+	case f.stalled && !h.Removes() || len(h.Templates) == 0 && f.failed(h.Pods):
 		answer = "not repaired: a restart has failed; fix its cause, then run kubectl rollcall roll"
 	default:
 		repairable = true

@@ -106,7 +106,7 @@ func (g *Gate) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, more
 		cause = fault.New(fault.TimedOut, "%w: %w", errUnscheduled, cause)
 	}
 	if len(proven) > 0 {
-		if err := g.Complete(ctx, proven, cause == nil || blameless); err != nil {
+		if err := g.Complete(ctx, proven, cause == nil || blameless || g.mustSpread(cause)); err != nil {
 			return err
 		}
 	}
@@ -129,6 +129,12 @@ func (g *Gate) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, more
 		return g.proveOrRevert(ctx, left, nil)
 	}
 	return g.revertOrStall(ctx, left, cause, blameless, more != nil)
+}
+
+// mustSpread reports whether a revision has to reach the other validators although a node has
+// returned to its previous settings. It removes a halt height, at which they would stop.
+func (g *Gate) mustSpread(cause error) bool {
+	return errors.Is(cause, ErrPreviousSettings) && g.Last != nil && plan.PendingHaltHeight(g.s.Network, g.Last, g.s.Wanted).Removes()
 }
 
 // restoreStrayed gives the pod of a key transition its previous revision, if an edit of the template

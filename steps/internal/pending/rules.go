@@ -21,6 +21,7 @@ type situation struct {
 	resumed  bool // the run only finishes earlier work
 	running  bool // a census shows that the chain is not halted
 	resynced bool // an earlier attempt of the run has replaced the chain data
+	urgent   bool // the run removes a halt height, at which healthy nodes would stop
 }
 
 // situationOf requires a pending transition. c is nil when no census was taken.
@@ -33,6 +34,7 @@ func situationOf(s *step.Session, c *census.Census, ordinal int) situation {
 		resumed:    s.Common.Resume,
 		running:    producesBlocks(c),
 		resynced:   plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID),
+		urgent:     s.Common.Resume && operation.Of(s.Common.Operation).SelectsPods && c != nil && plan.PendingHaltHeight(s.Network, c, s.Wanted).Removes(),
 	}
 }
 
@@ -98,7 +100,10 @@ func ruleOf(name operation.Name) rule {
 
 // blocks reports whether a transition that could not be finished refuses the run.
 func (r rule) blocks(s situation) bool {
-	return !r.neverBlocked && (s.resumed || s.desired && r.blockedBy(s))
+	if r.neverBlocked || s.urgent && s.stalled() {
+		return false
+	}
+	return s.resumed || s.desired && r.blockedBy(s)
 }
 
 func none(situation) bool { return false }
