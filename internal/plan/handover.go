@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // Silence is for how many blocks a key signs nothing before another process may start with it.
@@ -59,7 +60,9 @@ type Old struct {
 // validator be jailed. One that is silent already risks nothing more.
 func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old Old) (*Plan, error) {
 	v := c.Get(m.Ordinal)
-	if v == nil || v.Member == nil && !v.Elsewhere() {
+	// A handover that has stalled is continued even if its validator was jailed since.
+	t := network.Transition(n, m.Ordinal)
+	if begun := t != nil && t.Kind == v1alpha1.TransitionHandover; v == nil || v.Member == nil && !v.Elsewhere() && !begun {
 		return nil, fault.New(fault.Refused, "%s is not in consensus, so it has no active key to hand over", c.Title(m.Ordinal)).
 			Hint("start the new signer, then restart the validator: kubectl rollcall roll %s", c.Units.Order.Name(m.Ordinal))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -80,7 +81,8 @@ func releasedMessage(title string, height int64) string {
 // awaitSilence waits until the previous pod is gone, the new one has no private key, and the key
 // has not voted for plan.Silence blocks. It returns the chain's height then.
 func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Limit) (height int64, err error) {
-	t, name := h.Pending(ordinal), h.s.Order.Name(ordinal)
+	t := h.Pending(ordinal)
+	command := operation.Of(operation.Handover).CommandLine(operation.Values{operation.ParamNames: h.s.Order.Name(ordinal), operation.ParamSide: t.Side})
 	var q silence
 	keyless, yields := t.Pod == "", false
 	err = h.s.WaitBlocks(ctx, "the previous signer to stop", limit, time.Second, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
@@ -106,13 +108,13 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 			report := gate.KeyReport(ctx, h.s, v.Pod)
 			if report == gate.HasKey {
 				return false, "", fault.New(fault.Refused, "the new pod of %s still has the private key: the kubelet serves a cached Secret, or the key was restored", title).
-					Hint("do not start the new signer; check the Secret, then run: kubectl rollcall handover %s", name)
+					Hint("do not start the new signer; check the Secret, then run: kubectl rollcall %s", command)
 			}
 			keyless = report == gate.NoKey
 		}
 		if q.broken() && !control.Disabled("handover-silence") {
 			return false, "", fault.New(fault.Refused, "the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign", title, q.voted, q.gone).
-				Hint("do not start the new signer; stop the process that signs, then run: kubectl rollcall handover %s", name)
+				Hint("do not start the new signer; stop the process that signs, then run: kubectl rollcall %s", command)
 		}
 		height = c.Height
 		if left := plan.Silence - q.blocks(); left > 0 && !control.Disabled("handover-silence") {
