@@ -214,7 +214,7 @@ func (d *Diagnosis) explain(cause Cause, f finding) {
 		d.Remedy, d.Command = "find out which side is right, give all nodes its binary, and replace the data of the other side", "resync NAME"
 	case CauseBinaryFails:
 		what = "the chain binary fails"
-		d.Remedy, d.Command = "read the logs; resync a node whose data is damaged, or restart all nodes with a fixed image", "recover --image IMAGE"
+		d.Remedy, d.Command = "read the logs; resync a node whose data is damaged, or correct the pod template and restart all nodes with a fixed image", "recover --image IMAGE"
 	case CauseTooLittlePower:
 		what = "too little voting power is online, because no node is running"
 		d.Remedy, d.Command = "fix the pods that cannot start, and bring back the missing pods", "recover"

@@ -256,7 +256,7 @@ func refuseStop(c *census.Census, v census.Validator) error {
 			Hint("this operation needs blocks while the validator is down, so add validators until the total power exceeds %d: kubectl rollcall scale N", 3*v.Power())
 	}
 	return fault.New(fault.Refused, "%s; not signing: %s", wouldHalt(c, v), silent(c)).
-		Hint("fix the validators that are not signing, or add validators: four of equal power tolerate one restart")
+		Hint("fix the validators that are not signing and run again, or add validators: four of equal power tolerate one restart")
 }
 
 // MakeRoll plans a roll: the batches as they come if each one signs again. The first is the

@@ -1,9 +1,12 @@
 package step
 
 import (
+	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
 // Plugin is the caller of AdaptHints for kubectl rollcall.
@@ -22,4 +25,21 @@ func AdaptHints(caller string, err error) error {
 		return fault.RewriteHints(err, r.Replace)
 	}
 	return err
+}
+
+var (
+	rollCommand = regexp.MustCompile(`kubectl rollcall roll\b( --allow-pause)?`)
+	runAgain    = regexp.MustCompile(`run (the command )?again( to resume)?(;|$)`)
+)
+
+// completeHint makes the commands in a hint work as they are printed. A roll needs this run's consent
+// again, and no user has typed the command of a repair.
+func (s *Session) completeHint(hint string) string {
+	switch {
+	case s.MayPause():
+		return rollCommand.ReplaceAllString(hint, "kubectl rollcall roll --allow-pause")
+	case s.Common.Repair && s.Common.Wanted > 0 && operation.Of(s.Common.Operation).Scales():
+		return runAgain.ReplaceAllString(hint, fmt.Sprintf("run: kubectl rollcall scale %d$3", s.Common.Wanted))
+	}
+	return hint
 }

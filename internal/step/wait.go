@@ -125,17 +125,17 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 	case errors.Is(err, errWaiting) && denied != nil:
 		return denied
 	case errors.Is(err, errWaiting):
-		after := w.limit.Floor
+		after, hint := w.limit.Floor, "fix the cause, then run again to resume"
 		if w.limit.Blocks > 0 {
 			after = waited().Round(time.Second)
 			switch {
 			case w.pulse.HaltSuspected():
-				last += "; the chain is halted"
+				last, hint = last+"; the chain is halted", "find the cause with: kubectl rollcall doctor"
 			case w.pulse.Idle():
 				last += "; the chain produces blocks only for transactions, and has none"
 			}
 		}
-		return fault.New(fault.TimedOut, "timed out after %s waiting for %s", after, w.what).Because("%s", last).Hint("fix the cause, then run again to resume")
+		return fault.New(fault.TimedOut, "timed out after %s waiting for %s", after, w.what).Because("%s", last).Hint("%s", hint)
 	case ctx.Err() != nil:
 		if cause := context.Cause(ctx); fault.CodeOf(cause) != fault.Unexpected {
 			return cause
