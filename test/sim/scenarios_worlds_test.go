@@ -14,6 +14,9 @@ var heavy = history.World{Stakes: history.Stakes{102, 84, 66, 138}}
 var _ = addScenarios(map[string]history.History{
 	"yield-to-exited-nodes": history.Generate(953),
 	"unreleased-key":        scenario(history.Setup{Arriving: true}, on(history.HandoverIn, 4), action{Kind: history.TakeKey, Validator: 4, N: 1}),
+	"scale-up-with-an-unreleased-key": scenario(history.Setup{Arriving: true, Unguarded: true}, on(history.HandoverIn, 4),
+		action{Kind: history.TakeKey, Validator: 4, N: 1}, action{Kind: history.ScaleSet, N: 4}, scaleTo(5).after(5*time.Second),
+		on(history.Backup, 0).after(20*time.Second)), // the pod runs before reconcile stops it again
 	"halt-height-of-an-indispensable-validator": scenario(history.Setup{Resyncs: true, Watcher: true, Each: true, World: heavy},
 		action{Kind: history.UpgradeAtHeight, N: 150}, nodeFault(history.LoseNode, 2, 25)),
 	"second-upgrade-of-a-straggler": scenario(history.Setup{Each: true, Watcher: true},

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/pending"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
@@ -106,6 +107,12 @@ func runPods(ctx context.Context, s *step.Session, c *census.Census, pods roster
 	}
 	if err := plan.RefuseCopy(n, c.Units, pods); err != nil {
 		return false, err
+	}
+	// mayStart has checked the roster's keys, but a pod gets the key in its Secret.
+	for _, o := range pods.Without(c.Units.Asked()) {
+		if err := gate.RefuseSecondSigner(ctx, s, o); err != nil {
+			return false, err
+		}
 	}
 	return s.Workload.Run(ctx, pods, s.Change())
 }
