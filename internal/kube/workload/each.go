@@ -24,6 +24,8 @@ type each struct {
 	clients  *kube.Clients
 	template string // a StatefulSet to copy; empty when others make the workloads
 	secret   string // spec.keys.secret
+	// replicated is true if other clusters have a copy of the network, and its validators have run.
+	replicated bool
 }
 
 // Order implements Workloads.
@@ -81,7 +83,15 @@ func (w *each) List(ctx context.Context) (*Units, error) {
 	if err != nil {
 		return nil, err
 	}
-	return u, selected.addTo(u)
+	if err := selected.addTo(u); err != nil {
+		return u, err
+	}
+	// Absent here is not absent everywhere, and all clusters share the status.
+	if w.replicated && len(owner) == 0 && len(u.Pods()) == 0 {
+		return nil, fault.New(fault.Config, "namespace %s of this member cluster has no workload of the network's validators", w.clients.Namespace).
+			Hint("run Rollcall in the member of spec.clusters that runs the validators; if that is this cluster, install their workloads again")
+	}
+	return u, nil
 }
 
 // list returns the namespace's StatefulSets by name, with only the node container of each template.

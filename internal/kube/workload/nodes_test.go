@@ -78,3 +78,18 @@ func TestASelectorFindsTheValidatorsPod(t *testing.T) {
 		})
 	}
 }
+
+func TestAMemberClusterWithoutWorkloadsReportsNoMissingPods(t *testing.T) {
+	t.Parallel()
+	n := withNodes(v1alpha1.NodeSpec{Name: "bob", Selector: "app=bob"})
+	n.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 1, JoinedHeight: 1}}
+	list := func(objects ...runtime.Object) error {
+		_, err := workload.New(&kube.Clients{Kube: fake.NewClientset(objects...), Namespace: "net"}, n).List(t.Context())
+		return err
+	}
+	require.NoError(t, list(), "in a single cluster, the pods are missing")
+
+	n.Spec.Clusters = &v1alpha1.ClustersSpec{Names: []string{"east", "west", "north"}}
+	require.Equal(t, fault.Config, fault.CodeOf(list()))
+	require.NoError(t, list(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "bob-1", Namespace: "net", Labels: map[string]string{"app": "bob"}}}))
+}

@@ -76,7 +76,8 @@ type Change struct {
 func New(c *kube.Clients, n *v1alpha1.ValidatorNetwork) Workloads {
 	o := roster.OrderOf(n)
 	if o.Named() {
-		return &each{clients: c, sets: sets{c, o}, template: n.Spec.Workload.Template, secret: n.Spec.Keys.Secret}
+		joined := slices.ContainsFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.JoinedHeight > 0 })
+		return &each{clients: c, sets: sets{c, o}, template: n.Spec.Workload.Template, secret: n.Spec.Keys.Secret, replicated: n.Spec.Clusters != nil && joined}
 	}
 	return NewSingle(c, o)
 }
