@@ -152,6 +152,14 @@ func refuseDisconnect(c *census.Census, v census.Validator) error {
 		Hint(dependentsHint, strings.Join(names, " "))
 }
 
+// RefuseRelay refuses to restart a node without a key through which validators reach the quorum.
+func RefuseRelay(c *census.Census, v census.Validator) error {
+	if relaysNothing(c, v) {
+		return nil
+	}
+	return refuseDisconnect(c, v)
+}
+
 // RefuseCutOff refuses to stop pods permanently if a signing validator reaches the others only through
 // them. Unlike after a restart, that validator would stay cut off until it is jailed.
 func RefuseCutOff(c *census.Census, leaving roster.Ordinals) error {

@@ -1,6 +1,7 @@
 package handover
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -151,7 +152,8 @@ func admitStakedKey(ctx context.Context, s *step.Session, k keys.Validator, id c
 		return m, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign", title, max(1, min(m.Floor, c.Height-plan.Silence))).
 			Hint("stop the process that signs, then get a new minimum signing height in the source network: kubectl rollcall handover NAME --out")
 	}
-	return m, err
+	s.ReadMesh(ctx, c)
+	return m, cmp.Or(err, plan.RefuseRelay(c, *v))
 }
 
 // restartLimit is how long a node may take that this operation has restarted.
