@@ -18,6 +18,7 @@ type situation struct {
 	desired  bool // the validator is to be a member after the run
 	named    bool // the run names the validator
 	anyNamed bool // the run names validators
+	remedy   bool // a validator that the run names has a transition of its own
 	resumed  bool // the run only finishes earlier work
 	running  bool // a census shows that the chain is not halted
 	resynced bool // an earlier attempt of the run has replaced the chain data
@@ -31,6 +32,7 @@ func situationOf(s *step.Session, c *census.Census, ordinal int) situation {
 		desired:    s.Wanted.Has(ordinal),
 		named:      slices.Contains(s.Common.Names, s.Order.Name(ordinal)),
 		anyNamed:   len(s.Common.Names) > 0,
+		remedy:     slices.ContainsFunc(network.InTransition(s.Network), func(o int) bool { return slices.Contains(s.Common.Names, s.Order.Name(o)) }),
 		resumed:    s.Common.Resume,
 		running:    producesBlocks(c),
 		resynced:   plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID),
@@ -67,6 +69,9 @@ var rules = map[operation.Name]rule{
 	operation.Roll: {takesOver: none, blockedBy: func(s situation) bool {
 		if s.named { // the restart supersedes the transition, but would leave a resync's request behind
 			return s.Kind == v1alpha1.TransitionResync && !s.stalled()
+		}
+		if s.remedy && s.stalled() { // two stalled validators would each wait for the other's remedy
+			return false
 		}
 		return s.anyNamed || plan.Finisher(s.Kind) != operation.Roll
 	}},

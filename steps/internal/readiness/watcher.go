@@ -32,8 +32,12 @@ func (t *troubles) stuck(ordinal int, cause string) *StuckError {
 	if p.Crashing != "" {
 		details = fmt.Sprintf("kubectl -n %s logs %s -c %s --previous", p.namespace, p.name, p.Crashing)
 	}
+	remedy := "fix the pod and run the command again"
+	if t.outdated.Has(ordinal) { // a paused rollout recreates the pod with the revision that fails
+		remedy = "the pod lacks its current template; deploy it with kubectl rollcall roll " + t.order.Name(ordinal) + ", and run the command again"
+	}
 	return &StuckError{ordinal, fault.New(fault.TimedOut, "%s failed to start", t.order.Title(ordinal)).Because("%s", cause).
-		Hint("fix the pod and run the command again; for details: %s", details)}
+		Hint("%s; for details: %s", remedy, details)}
 }
 
 // preparationTime is how long a pod's volumes and sandbox may take before the delay is reported, and how
@@ -51,6 +55,8 @@ type troubles struct {
 	// prepare returns why a pod's containers have not been created.
 	prepare func(context.Context, *corev1.Pod) workload.Diagnosis
 	pods    map[int]*trouble
+	// outdated are the validators whose pods lack their current template.
+	outdated roster.Ordinals
 }
 
 type trouble struct {
@@ -62,7 +68,7 @@ type trouble struct {
 }
 
 func newTroubles(after time.Duration, order roster.Order, prepare func(context.Context, *corev1.Pod) workload.Diagnosis) *troubles {
-	return &troubles{after, order, prepare, map[int]*trouble{}}
+	return &troubles{after: after, order: order, prepare: prepare, pods: map[int]*trouble{}}
 }
 
 // see updates the troubles of the validators' pods.
@@ -116,6 +122,7 @@ func NewWatcher(s *step.Session, p Patience) *Watcher {
 
 // Observe updates what is known about the validators' pods.
 func (w *Watcher) Observe(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) {
+	w.troubles.outdated = slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !u.Each[o].Old })
 	w.troubles.see(ctx, u.Pods(), ordinals, time.Now())
 }
 

@@ -136,10 +136,10 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 }
 
 // passRetired creates the pods that OrderedReady holds back behind the unready pod of a validator that
-// leaves. That pod may never be ready again. The note is for a run that lacks the permission.
+// leaves, or whose key has moved. That pod may never be ready again. The note is for a run that lacks the permission.
 func passRetired(ctx context.Context, s *step.Session, u *workload.Units) (note string, err error) {
 	blocks := func(o int) bool { return u.Each[o].Pod != nil && !workload.Ready(u.Each[o].Pod) }
-	if s.Held == nil || !slices.ContainsFunc(u.Asked().Without(s.Wanted), blocks) {
+	if s.Held == nil || !slices.ContainsFunc(u.Asked().Without(localMembers(s)), blocks) {
 		return "", nil
 	}
 	return gate.New(s, readiness.Patience{}).StartHeldBack(ctx, u)

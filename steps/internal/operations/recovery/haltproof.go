@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -37,6 +38,7 @@ type haltProof struct {
 	first, height int64
 	since         time.Time          // when height was first seen
 	stopped       map[types.UID]bool // pods whose node container was seen not running
+	unknown       roster.Ordinals    // members that may be signing, at the last poll without a census
 }
 
 // proveHalt waits until none of the network's validators can be contributing to blocks, and returns
@@ -95,7 +97,7 @@ func (p *haltProof) withoutCensus(ctx context.Context) (missing string, err erro
 	pods := u.Pods()
 	running := slices.Sorted(maps.Keys(pods))
 	nodes, _ := p.s.Nodes(ctx, running)
-	var unknown []string
+	p.unknown = nil
 	for _, o := range running {
 		pod := pods[o]
 		p.stopped[pod.UID] = p.stopped[pod.UID] || !nodeRuns(pod)
@@ -103,16 +105,37 @@ func (p *haltProof) withoutCensus(ctx context.Context) (missing string, err erro
 		p.see(n.Height)
 		down := responds && (n.Peers == 0 || n.CatchingUp) || !responds && p.stopped[pod.UID] && !workload.Ready(pod)
 		if e := network.Entry(p.s.Network, o); !down && (e == nil || plan.InSet(*e)) {
-			unknown = append(unknown, u.Order.Title(o)+", whose node runs and may be signing, to report the chain's state")
+			p.unknown = append(p.unknown, o)
 		}
 	}
 	switch {
-	case len(unknown) > 0:
-		return fault.Several(unknown), nil
+	case len(p.unknown) > 0 && !p.tooFewLeft(u):
+		var all []string
+		for _, o := range p.unknown {
+			all = append(all, u.Order.Title(o)+", whose node runs and may be signing, to report the chain's state")
+		}
+		return fault.Several(all), nil
 	case time.Since(p.since) < downFor:
 		return fmt.Sprintf("%s without a block on any node", downFor), nil
 	}
 	return p.starting(u), nil
+}
+
+// tooFewLeft reports whether the members that may be signing have no quorum even within this network.
+// The roster does not show external validators, so their kubelets must also report them as not ready.
+func (p *haltProof) tooFewLeft(u *workload.Units) bool {
+	var power quorum.Power
+	for _, e := range p.s.Network.Status.Roster {
+		power.Total += e.Power
+	}
+	for _, o := range p.unknown {
+		e, pod := network.Entry(p.s.Network, o), u.Each[o].Pod
+		if e == nil || e.Power == 0 || workload.Ready(pod) || workload.NodeLost(pod) {
+			return false
+		}
+		power.Live += e.Power
+	}
+	return !power.OK()
 }
 
 // starting names a new pod that may end the halt by itself; empty if there is none.

@@ -25,6 +25,15 @@ func TestWhatProvesAHalt(t *testing.T) {
 			}
 		}
 	}
+	othersCrash := func(first func(*steptest.Validator)) func(*steptest.Fake) {
+		return func(f *steptest.Fake) {
+			f.LastBlock, f.Validators[0].Down = steptest.LongAgo, true
+			first(f.Validators[0])
+			for _, v := range f.Validators[1:] {
+				v.Crash()
+			}
+		}
+	}
 	for name, c := range map[string]struct {
 		change  func(*steptest.Fake)
 		height  int64
@@ -35,6 +44,8 @@ func TestWhatProvesAHalt(t *testing.T) {
 		"two more blocks":              {change: func(f *steptest.Fake) { f.LastBlock = steptest.Height + 2 }, refusal: "the chain is not halted"},
 		"an idle chain":                {change: func(f *steptest.Fake) { f.LastBlock, f.Idle = steptest.LongAgo, true }, refusal: "the chain is not halted"},
 		"every node crashes":           {change: each((*steptest.Validator).Crash)},
+		"one unready node hangs":       {change: othersCrash((*steptest.Validator).Unready)},
+		"one ready node is hidden":     {change: othersCrash(func(*steptest.Validator) {}), refusal: "may be signing"},
 		"no node has caught up":        {change: each(func(v *steptest.Validator) { v.CatchingUp = true }), height: steptest.LongAgo},
 		"ready nodes do not respond":   {change: each(func(v *steptest.Validator) { v.Down = true }), refusal: "may be signing"},
 		"running nodes do not respond": {change: each(func(v *steptest.Validator) { v.Down = true; v.Unready() }), refusal: "may be signing"},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -364,6 +365,13 @@ func (d *deployment) stallable(ordinals roster.Ordinals) roster.Ordinals {
 func (d *deployment) fail(ctx context.Context, cause error) error {
 	if !fault.Is(cause, fault.TimedOut) || ctx.Err() != nil || !d.started {
 		return cause
+	}
+	// A later halt has another cause, and recover refuses an upgrade that is not applied.
+	if c := d.gate.Last; c != nil && c.Height > d.record.Height+census.Window && !d.record.Applied && d.record.Name != "" && len(c.Observers()) > 0 {
+		d.record.Applied = true
+		if err := d.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetUpgradeRecord(n, d.record) }); err != nil {
+			return err
+		}
 	}
 	hint := "nothing is rolled back, because the previous binary cannot continue; fix the cause and run kubectl rollcall upgrade, or, if the image is wrong: kubectl rollcall upgrade IMAGE"
 	switch {
