@@ -97,8 +97,8 @@ func (r Rolling) Next(n *v1alpha1.ValidatorNetwork, c *census.Census, left roste
 // withConsent returns the command that restarts exactly the validators that are left, with pauses.
 func (r Rolling) withConsent(c *census.Census, left roster.Ordinals) string {
 	values := operation.Values{operation.ParamAllowPause: "true", operation.ParamNoRollback: strconv.FormatBool(r.NoRollback)}
-	for o, unit := range c.Units.Each {
-		if unit.Pod != nil && !left.Has(o) && (unit.Old || !r.Fresh) { // a roll without names could include it
+	for _, v := range c.Validators {
+		if v.Pod != nil && !left.Has(v.Ordinal) && (c.Units.Each[v.Ordinal].Old || !r.Fresh) { // a roll without names could include it
 			values[operation.ParamNames] = strings.Join(c.Units.Order.Names(left), ",")
 			break
 		}

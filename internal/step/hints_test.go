@@ -35,3 +35,12 @@ func TestAWrappedHintIsAdaptedAndStillReportedAsTheNextStep(t *testing.T) {
 	require.ErrorIs(t, err, inner)
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 }
+
+func TestARepairNeverHasTheConsentToAPause(t *testing.T) {
+	t.Parallel()
+	s := &step.Session{}
+	s.Common.AllowPause = true
+	require.True(t, s.MayPause())
+	s.Common.Repair = true
+	require.False(t, s.MayPause())
+}
