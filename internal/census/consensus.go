@@ -87,8 +87,8 @@ func (t *Taker) consensus(ctx context.Context, c *Census, o Options) error {
 }
 
 // sourcesFor returns the nodes from which consensus is read, the best first. The subjects' own
-// nodes count only if no other node of the network does, and then after the witnesses. The only
-// validator of a chain has no peers, and is its own source.
+// nodes count only if no other node of the network does, and then after the witnesses. A validator
+// that decides blocks alone needs no peers, and is its own source.
 func (t *Taker) sourcesFor(ctx context.Context, c *Census, subjects []int) []Source {
 	if len(c.Observers()) == 0 {
 		for _, v := range c.Validators {

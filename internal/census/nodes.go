@@ -12,6 +12,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -93,14 +94,13 @@ func unreachable(c *Census) error {
 		Hint("check the pods and spec.chain.rpc of the ValidatorNetwork: kubectl rollcall doctor")
 }
 
-// Lone reports whether a validator's node is that of the chain's only member, and
-// returns that set.
+// Lone reports whether a validator's node produces blocks without a peer, and returns the consensus set.
 func (t *Taker) Lone(ctx context.Context, ordinal int, n *chain.Node) (chain.Set, bool) {
 	if n == nil || n.Peers > 0 || n.CatchingUp || n.Height == 0 {
 		return chain.Set{}, false
 	}
 	set, err := t.Adapter.Set(ctx, t.endpoint(ordinal), n.Height)
-	return set, err == nil && len(set.Members) == 1 && n.Runs(set.Members[0].Address)
+	return set, err == nil && slices.ContainsFunc(set.Members, func(m chain.Member) bool { return n.Runs(m.Address) && decidesAlone(set, m) })
 }
 
 // Synced reports whether a validator's node has caught up with the chain, and
@@ -130,9 +130,14 @@ func (c *Census) Synced(v *Validator) (bool, string) {
 // isolated reports whether a validator's node responds, needs peers and has none.
 func (c *Census) isolated(v *Validator) bool { return v.Node != nil && v.Node.Peers == 0 && !c.lone(v) }
 
-// lone reports whether a validator is the only member of the set: it needs no peers.
+// lone reports whether a validator has more than two thirds of the power: it needs no peers.
 func (c *Census) lone(v *Validator) bool {
-	return len(c.Set.Members) == 1 && c.Set.Members[0].Address == v.Identity.Address
+	m, member := c.Set.Find(v.Identity.Address)
+	return member && decidesAlone(c.Set, m)
+}
+
+func decidesAlone(set chain.Set, m chain.Member) bool {
+	return len(set.Members) == 1 || quorum.Power{Total: set.Power(), Live: m.Power}.OK()
 }
 
 // Observers returns the ordinals of synced nodes other than the subjects, the
