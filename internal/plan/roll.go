@@ -136,7 +136,7 @@ func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ord
 	}
 	switch {
 	case len(silent) > 0 && len(silent)+len(unavailable) > 1 && justReady(c, silent[0]):
-		return nil, c.Title(silent[0].Ordinal) + " to sign: its pod has just started, and the chain may already depend on it", nil
+		return nil, c.Title(silent[0].Ordinal) + " to sign: its pod has just started or signed, and the chain may depend on it", nil
 	case len(silent) > 0:
 		return idleBatch(c, silent, 1)
 	case len(outside) > 0:
@@ -194,7 +194,8 @@ func justReady(c *census.Census, v census.Validator) bool {
 	}
 	// A slow node is ready long after its start.
 	recently := c.Taken.Sub(workload.Readiness(v.Pod).LastTransitionTime.Time) < lagBlocks*c.Interval
-	return (c.Streak(v.Identity.Address) > 0 || recently) && !control.Disabled("returning-member")
+	missedAVote := c.SignedLately(v.Identity.Address) && !c.Halted()
+	return (c.Streak(v.Identity.Address) > 0 || recently || missedAVote) && !control.Disabled("returning-member")
 }
 
 // dependable reports whether a member is Available beyond doubt. While the chain pauses, its last
