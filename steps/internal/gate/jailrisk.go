@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // CheckJailRisk sets the height at which the chain would jail a restarted validator, and refuses
@@ -40,22 +41,44 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 	if Revertible(t) {
 		need, what = 2*outage, "a restart and its rollback take"
 	}
-	if signs && budget < need && !control.Disabled("restart-jail-risk") {
-		hint := "run the command again after the validator has signed more blocks; if it has missed none, lower spec.safety.restartSeconds"
-		if budget >= outage {
-			hint += ", or give up the rollback with --no-rollback"
-		}
-		switch {
-		case grace > g.restartTime():
-			hint = fmt.Sprintf("if the node stops well within its grace period of %s, set spec.safety.restartSeconds to the time of a restart; otherwise %s", grace, hint)
-		case outage == g.slowest:
-			hint = "an earlier restart of this run took that long; find out why, then run the command again"
-		}
+	// A pod that has just been recreated would sign again in time, if no trial came in between.
+	returning := starting && Revertible(t) && c.Taken.Sub(v.Pod.CreationTimestamp.Time) < g.restartTime()
+	if (signs || returning) && budget < need && !control.Disabled("restart-jail-risk") {
 		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Interval), what, need.Round(time.Second)).
-			Hint("%s", hint)
+			Hint("%s", g.jailRiskHint(budget, grace, outage))
 	}
 	t.JailHeight = c.Height + blocks
 	return refuseBlindTrial(c, v.Ordinal, t, blocks)
+}
+
+func (g *Gate) jailRiskHint(budget, grace, outage time.Duration) string {
+	hint := "run the command again after the validator has signed more blocks; if it has missed none, lower spec.safety.restartSeconds"
+	if budget >= outage {
+		hint += ", or give up the rollback with --no-rollback"
+	}
+	switch {
+	case grace > g.restartTime():
+		hint = fmt.Sprintf("if the node stops well within its grace period of %s, set spec.safety.restartSeconds to the time of a restart; otherwise %s", grace, hint)
+	case outage == g.slowest:
+		hint = "an earlier restart of this run took that long; find out why, then run the command again"
+	}
+	return hint
+}
+
+// setLateDeadline gives a jail deadline to the trial of a validator that was silent before it, once its
+// node has synced. The earlier cause has then passed, and a rollback could still save the validator.
+func (g *Gate) setLateDeadline(ctx context.Context, c *census.Census, v *census.Validator, t *v1alpha1.Transition) error {
+	if t.JailHeight > 0 || t.Pause || !RestartsOnly(t) || !Revertible(t) || control.Disabled("late-deadline") {
+		return nil
+	}
+	if synced, _ := c.Synced(v); !synced || c.Interval <= 0 || c.Halted() || c.Streak(v.Identity.Address) > 0 {
+		return nil
+	}
+	blocks := MayMiss(ctx, g.s, v)
+	if blocks < 2*g.RestartBlocks(c) {
+		return nil
+	}
+	return g.Edit(ctx, roster.Ordinals{v.Ordinal}, func(t *v1alpha1.Transition) { t.Height, t.JailHeight = c.Height, c.Height+blocks })
 }
 
 // isStarting reports whether a pod's validator may be about to sign. A pod is ready some blocks before that.

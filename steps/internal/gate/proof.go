@@ -280,6 +280,9 @@ func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (waiting
 		if p.failure = p.Overtaken(ctx, c, o); p.failure != nil {
 			return "", p.failure
 		}
+		if err := p.setLateDeadline(ctx, c, v, t); err != nil {
+			return "", err
+		}
 		all = append(all, c.Title(o)+" "+missing)
 		p.jailed = p.jailed && t.JailHeight == 0 && v != nil && v.Record.Status == chain.Jailed
 	}
