@@ -80,8 +80,9 @@ func (m *mover) begin(ctx context.Context) error {
 		return err
 	}
 	e, t := network.Entry(m.s.Network, m.Ordinal), network.Transition(m.s.Network, m.Ordinal)
-	// A stalled release starts over, with another restart.
-	if t == nil || t.Kind != v1alpha1.TransitionHandover || t.MinSigningHeight != m.Floor || t.Stalled != "" && m.Floor == 0 {
+	// A stalled release starts over with another restart, unless only an upgrade may replace the pod.
+	restarts := m.Floor == 0 && plan.PodPredates(m.s.Network, u.Each[m.Ordinal]) == nil
+	if t == nil || t.Kind != v1alpha1.TransitionHandover || t.MinSigningHeight != m.Floor || t.Stalled != "" && restarts {
 		t = gate.Start(v1alpha1.TransitionHandover, m.Floor, u.Each[m.Ordinal])
 		t.ToKey, t.RemoteSigner, t.MinSigningHeight = e.Address, true, m.Floor
 		if e.RemoteSigner { // the pod has no key

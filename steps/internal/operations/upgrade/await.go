@@ -231,20 +231,25 @@ func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind roster.Ordinals)
 		}
 		switch {
 		case !unit.Asked:
-		case leaving && !w.started, !leaving && w.belowHeight(ctx, f, o):
+		case leaving && !w.started, !leaving && w.belowHeight(ctx, f, o) && !w.needsPrevious(ctx, f, o):
 			behind = append(behind, o)
 		case leaving:
 		case w.retriesCrash(ctx, f, o):
 			w.next.halted = append(w.next.halted, o)
 		case w.needs(o, unit) && holdsSignersKey(ctx, w.s, o):
 			behind, w.withheld = append(behind, o), w.withheld.And(roster.Ordinals{o})
+		case w.needsPrevious(ctx, f, o):
+			w.next.early = append(w.next.early, o)
 		case w.needs(o, unit):
 			w.next.halted = append(w.next.halted, o)
-		case !w.pending(o) && f.early(ctx, o, w.upgrade()) && f.mayDowngrade(w.record, o, w.stopped):
-			w.next.early = append(w.next.early, o)
 		}
 	}
 	return behind
+}
+
+// needsPrevious reports whether a pod has got a new binary below the height, and may get the previous one again.
+func (w *waiter) needsPrevious(ctx context.Context, f *Facts, ordinal int) bool {
+	return !w.pending(ordinal) && f.mayDowngrade(w.record, ordinal, w.stopped) && f.early(ctx, ordinal, w.upgrade())
 }
 
 // belowHeight reports whether a validator needs the new binary, and has not halted for it.

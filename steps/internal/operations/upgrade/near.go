@@ -53,6 +53,9 @@ func RefuseNear(ctx context.Context, s *step.Session, c *census.Census) (chain.U
 			return u, err
 		}
 	}
+	if c.Halted() && c.Height < u.Height && slices.ContainsFunc(c.Validators, broken) {
+		return u, nil
+	}
 	return u, fault.New(fault.Refused, "upgrade %q is due at height %d, and the chain is at height %d", u.Name, u.Height, c.Height).
 		Hint("run again after the upgrade; follow it with: kubectl rollcall upgrade")
 }
