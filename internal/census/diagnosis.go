@@ -185,8 +185,11 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 	worst := slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(findings[a].power, findings[b].power) })
 	switch f := findings[worst]; {
 	case f.power > 0 && (!able.OK() || ours < total):
-		if d.explain(worst, f); worst == CauseAppHash {
+		switch d.explain(worst, f); worst {
+		case CauseAppHash:
 			d.adviseCopy(reports, f.names)
+		case CauseBinaryFails:
+			d.adviseRepair(reports, f.names)
 		}
 	case starting.power > 0 && (!(quorum.Power{Total: total, Live: able.Live - starting.power}).OK() || ours < total):
 		d.explain(CauseStarting, starting)
@@ -214,7 +217,7 @@ func (d *Diagnosis) explain(cause Cause, f finding) {
 		d.Remedy, d.Command = "find out which side is right, give all nodes its binary, and replace the data of the other side", "resync NAME"
 	case CauseBinaryFails:
 		what = "the chain binary fails"
-		d.Remedy, d.Command = "read the logs; resync a node whose data is damaged, or correct the pod template and restart all nodes with a fixed image", "recover --image IMAGE"
+		d.Remedy, d.Command = "correct the pod template, and restart all nodes with a fixed image", "recover --image IMAGE"
 	case CauseTooLittlePower:
 		what = "too little voting power is online, because no node is running"
 		d.Remedy, d.Command = "fix the pods that cannot start, and bring back the missing pods", "recover"

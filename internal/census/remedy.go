@@ -67,3 +67,13 @@ func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
 		}
 	}
 }
+
+// adviseRepair adds the remedy for damaged data, which fails like a faulty binary. Only the log
+// distinguishes the two.
+func (d *Diagnosis) adviseRepair(reports []nodeReport, failing []string) {
+	repair := "use a backup of its volume"
+	if i := slices.IndexFunc(reports, func(r nodeReport) bool { return r.node != nil && !slices.Contains(failing, r.name) }); i >= 0 {
+		repair = fmt.Sprintf("run kubectl rollcall resync %s --from %s", failing[0], reports[i].name)
+	}
+	d.Remedy = fmt.Sprintf("if the log of %s shows damaged data, %s; otherwise %s", failing[0], repair, d.Remedy)
+}

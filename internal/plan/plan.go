@@ -187,10 +187,10 @@ func Direction(op string, c *census.Census, wanted roster.Ordinals) error {
 	switch count, running := len(wanted), c.Running(); {
 	case operation.Of(op).OnlyStakes() && count < running && !Replacing(c, wanted):
 		return fault.New(fault.Config, "scale-up to %d: %d validators are already running", count, running).
-			Hint("use scale-down to lower the number")
+			Hint("use scale-down to lower the number: kubectl rollcall scale %d", count)
 	case operation.Of(op).ScalesDown() && count > running:
 		return fault.New(fault.Config, "scale-down to %d: only %d validators are running", count, running).
-			Hint("use scale-up to raise the number")
+			Hint("use scale-up to raise the number: kubectl rollcall scale %d", count)
 	}
 	return nil
 }

@@ -2,8 +2,11 @@ package network
 
 import (
 	appsv1 "k8s.io/api/apps/v1"
+	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -13,7 +16,12 @@ import (
 func ScalesDown(n *v1alpha1.ValidatorNetwork, order roster.Order, shared *appsv1.StatefulSet, wanted int) bool {
 	surplus := wanted < int(n.Status.Bonded)
 	if shared == nil {
-		return surplus
+		// As in Census.Running, a validator outside the consensus set counts until it is removed.
+		counted := slices.DeleteFunc(slices.Clone(n.Status.Roster), func(e v1alpha1.RosterEntry) bool {
+			v := census.Validator{Record: chain.Record{Status: chain.Status(e.State)}}
+			return !v.Staked() && !v.Elsewhere() || order.IsRetired(int(e.Ordinal))
+		})
+		return surplus || wanted < len(counted)
 	}
 	// An interrupted removal or a manual scale-down leaves the right number of pods and too many
 	// stakes, which a scale-up would not touch.

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -33,7 +34,10 @@ func (t *troubles) stuck(ordinal int, cause string) *StuckError {
 		details = fmt.Sprintf("kubectl -n %s logs %s -c %s --previous", p.namespace, p.name, p.Crashing)
 	}
 	remedy := "fix the pod and run the command again"
-	if t.outdated.Has(ordinal) { // a paused rollout recreates the pod with the revision that fails
+	switch {
+	case nodelog.Last(cause, nodelog.BinaryTooNew).Kind != nodelog.None:
+		remedy = "if its data predates an upgrade, run kubectl rollcall resync " + t.order.Name(ordinal) + "; otherwise " + remedy
+	case t.outdated.Has(ordinal): // a paused rollout recreates the pod with the revision that fails
 		remedy = "the pod lacks its current template; deploy it with kubectl rollcall roll " + t.order.Name(ordinal) + ", and run the command again"
 	}
 	return &StuckError{ordinal, fault.New(fault.TimedOut, "%s failed to start", t.order.Title(ordinal)).Because("%s", cause).

@@ -67,7 +67,7 @@ func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, 
 			return false, p.WaitFor, nil
 		case !moves && pulse.Ended() && waited >= settle.Floor:
 			return false, "", fault.New(fault.Refused, "the chain is halted: it has been at height %d for %s; %s", c.Height, waited.Round(time.Second), c.Power).
-				Hint("restore the pods that were stopped last; no transaction is sent to a halted chain")
+				Hint("restore the pods that were stopped last; no transaction is sent to a halted chain; find the cause with: kubectl rollcall doctor")
 		case !moves:
 			return false, fmt.Sprintf("a block after height %d%s", c.Height, c.Takes(1)), nil
 		case p.Refusal == nil:
