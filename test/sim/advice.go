@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"context"
 	"regexp"
 	"slices"
 	"strconv"
@@ -24,9 +25,12 @@ import (
 // maxAdvice is the number of messages after which a network must have settled.
 const maxAdvice = 6
 
+// byDoctor starts a diagnosis.
+const byDoctor = "doctor: "
+
 var (
 	commandLine = regexp.MustCompile(`kubectl rollcall (roll|scale|remove|replace|reinstate|upgrade|rotate|handover|unjail|resync|recover)\b((?: (?:validator-\d+|NAME|\d+|--[a-z-]+))*)`)
-	again       = regexp.MustCompile(`run (the command )?again`)
+	again       = regexp.MustCompile(`run (the command |the operation )?again`)
 	// repair matches a demand to remove a cause that Rollcall cannot remove.
 	repair = regexp.MustCompile(`\b(fix|revert|restore|find the cause|check|put) `)
 	// otherAdvice matches an edit or a command that the simulated user does not know.
@@ -84,6 +88,7 @@ func (w *world) repairData() {
 	if len(damaged) != 1 || !w.Resyncs || w.halted() || w.Unguarded && !w.ResyncsByJob() || w.lacksKey(damaged[0]) || w.chain.Validator(damaged[0].operator).Power == 0 {
 		return
 	}
+	w.restoreKeys() // the refusal of any command names this edit
 	// An upgrade leaves the previous image to a node that has not reached its height, and resync names this edit.
 	if set := w.cluster.StatefulSet(w.setName(damaged[0].index)); w.Each && !strings.HasPrefix(cluster.Main(&set.Spec.Template.Spec).Image, w.currentImage()) {
 		w.do(func() { w.editTemplate("", "") })
@@ -127,7 +132,7 @@ func (w *world) followAdvice() {
 			message = step.Line(j.err)
 		}
 		previous, w.lastTyped = message, nil
-		if !restoreKey.MatchString(message) {
+		if message = w.diagnosed(message); !restoreKey.MatchString(message) {
 			other = message
 		}
 		gist := numbers.ReplaceAllString(message, "")
@@ -148,6 +153,33 @@ func (w *world) followAdvice() {
 	}
 }
 
+// diagnosed returns doctor's diagnosis of a halt in place of a message that only refers to doctor.
+func (w *world) diagnosed(message string) string {
+	switch {
+	case !strings.HasSuffix(message, "kubectl rollcall doctor") || commandLine.MatchString(message):
+		return message
+	case w.condition(v1alpha1.ConditionReady):
+		return message + "; the cause has passed, so run again"
+	case !w.halted():
+		return message
+	}
+	j := &job{work: func(ctx context.Context, s *step.Session) error {
+		if err := cmp.Or(s.Find(ctx), s.Read(ctx)); err != nil {
+			return err
+		}
+		d, err := s.Diagnose(ctx)
+		if err == nil {
+			message = byDoctor + d.Message + "; " + d.Next()
+		}
+		return err
+	}}
+	w.do(func() { w.start("doctor", j) })
+	w.await("doctor does not end", func() bool { return j.ended })
+	w.must(j.err)
+	w.tracef("> %s", message)
+	return message
+}
+
 // follow does what a message advises, and reports false if the user does not know how.
 func (w *world) follow(message string, attempt int) bool {
 	edited := false
@@ -156,11 +188,11 @@ func (w *world) follow(message string, attempt int) bool {
 	switch {
 	case known:
 		w.typeCommand(a, message)
+	case edited:
+		w.repeatLastCommand(message)
 	case repair.MatchString(message) && w.hasMistake():
 		w.do(func() { w.correct(message) })
 		w.sleep(comeback + w.stopTime() + w.startTime())
-	case edited:
-		w.repeatLastCommand(message)
 	case waitForReconcile.MatchString(message):
 		w.sleep(10 * time.Minute)
 	default:
@@ -190,7 +222,8 @@ func (w *world) restoreKeys() (restored bool) {
 // giveUp judges a message that the user cannot follow, or has followed in vain.
 func (w *world) giveUp(message string, stuck bool) {
 	switch {
-	case (repair.MatchString(message) || modelRefusal.MatchString(message)) && w.needsRepair():
+	case (repair.MatchString(message) || modelRefusal.MatchString(message)) && w.needsRepair(),
+		(strings.HasPrefix(message, byDoctor) || strings.Contains(message, "a backup of its volume")) && w.hasOtherDamage():
 		w.exempt("advice: it needs a repair of data, a Secret or a binary by the user")
 	case !stuck && otherAdvice.MatchString(message), stuck && otherEdit.MatchString(message):
 		w.exempt("advice: the simulated user does not know the edit or the command")
@@ -213,6 +246,12 @@ func (w *world) advisedEdit(message string) bool {
 	case strings.Contains(message, "with pub_validator_key.json"):
 		a, _ := w.lastCommand()
 		w.edit(history.Action{Kind: history.PrepareHandover}, w.validators[a.Validator])
+	case strings.Contains(message, "restore the temporary key"):
+		w.withdrawUnacceptedKeys()
+	case strings.Contains(message, "correct the pod template") && w.hasMistake():
+		w.editTemplate("", "")
+	case strings.Contains(message, "remove the entry") && w.halted():
+		w.editUpgrades(history.Action{Kind: history.WithdrawUpgrades})
 	case power != nil && strings.Contains(message, "spec.stake.amount"):
 		w.patch(cluster.Networks, networkName, byHand, `{"spec":{"stake":{"amount":"%s000000stake"}}}`, power[1])
 	default:
@@ -257,7 +296,7 @@ func (w *world) advisedCommand(message string, attempt int) (a history.Action, k
 	matches := commandLine.FindAllStringSubmatch(message, -1)
 	if len(matches) == 0 {
 		a, known = w.lastCommand()
-		return a, known && again.MatchString(message)
+		return a, known && again.MatchString(message) && !strings.Contains(message, "again with --")
 	}
 	if strings.Contains(message, "kubectl rollcall scale N") { // the user would have to choose the count
 		return a, false
@@ -276,6 +315,8 @@ func (w *world) advisedCommand(message string, attempt int) (a history.Action, k
 			a.Validator, named = w.firstUnavailable(), true
 		case word == "--allow-pause":
 			a.AllowPause = true
+		case word == "--in":
+			a.Kind = history.HandoverIn
 		case word == "--out":
 			a.Kind = history.HandoverOut
 		case word == "--snapshot":
@@ -315,6 +356,7 @@ func (w *world) typeCommand(a history.Action, message string) (j *job) {
 		}
 	})
 	w.sleep(time.Second)
+	w.awaitWatcher() // as the plugin does, with its default of --lock-wait
 	w.do(func() { j = w.command(a, w.validators[a.Validator]) })
 	w.lastTyped = j
 	return j

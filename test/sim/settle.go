@@ -34,7 +34,7 @@ func (w *world) settle() {
 	w.tracef("> reconcile until the network has settled")
 	deadline, failures, repairs := time.Now().Add(settleLimit+w.slowness()), 0, 0
 	for pause := 3 * time.Second; w.Violation == nil; pause = min(pause+time.Second, 15*time.Second) {
-		w.await("the lock is not released", func() bool { return w.watcher == nil || w.watcher.ended || w.lockHolder() != w.watcher.name })
+		w.awaitWatcher()
 		calm := w.calm()
 		j := w.reconcile()
 		if failures++; !j.locked || j.err == nil {
@@ -53,6 +53,11 @@ func (w *world) settle() {
 			w.violate(Finished, "reconcile reports %d successful repairs, and starts another one", maxRepairs)
 		}
 	}
+}
+
+// awaitWatcher waits until the watcher does not hold the lock.
+func (w *world) awaitWatcher() {
+	w.await("the lock is not released", func() bool { return w.watcher == nil || w.watcher.ended || w.lockHolder() != w.watcher.name })
 }
 
 func (w *world) commandRuns() bool {

@@ -24,7 +24,7 @@ func (w *world) runStandby(v *validator) {
 	if private || v.container.running() && v.container.key == key {
 		s.heldAt = time.Now()
 	}
-	if s.heldAt.IsZero() || time.Since(s.heldAt) < s.takeover {
+	if s.node != nil || s.heldAt.IsZero() || time.Since(s.heldAt) < s.takeover {
 		return
 	}
 	w.tracef("the standby of %s starts", v.name)

@@ -280,6 +280,9 @@ func (w *world) runSigners() {
 		}
 		if n := v.elsewhere; n != nil && n.Failure != "" {
 			w.chain.Stop(n)
+			if n.Disk.Diverged { // its operator follows the fork
+				n.Forked, n.Disk = w.chain.Forked(), &chainmodel.Disk{Stored: w.chain.Height(), Executed: w.chain.Height()}
+			}
 			n.Version, n.Failure, n.Exited = w.currentVersion(), "", false
 			w.chain.Start(n)
 		}

@@ -115,7 +115,8 @@ func (c *Chain) Follow(now time.Time) {
 	}
 	c.partition()
 	for _, n := range c.nodes {
-		if n.Failure != "" || now.Before(n.SyncsAt) || n.cutOff || len(c.Peers(n)) == 0 && !c.onlyValidator(n) {
+		decided := n.Synced && n.Disk.Signed == c.Height() // with more than two thirds of the power, it needs no peer
+		if n.Failure != "" || now.Before(n.SyncsAt) || n.cutOff || !decided && len(c.Peers(n)) == 0 && !c.onlyValidator(n) {
 			continue
 		}
 		d := n.Disk

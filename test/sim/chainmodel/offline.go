@@ -38,7 +38,7 @@ func (a *Adapter) CheckSigned(ctx context.Context, prepared chain.Unsigned, sign
 	}
 	r, err := a.queryAny(ctx, Query{Method: methodCheck, Tx: Tx{Operator: prepared.Account}})
 	if err == nil && strconv.FormatInt(r.Sequence, 10) != prepared.Sequence {
-		return fault.New(fault.Refused, "the transaction is stale, or was already used")
+		return fault.New(fault.Refused, "the transaction is stale, or was already used").Hint("run the operation again")
 	}
 	return err
 }
@@ -64,7 +64,7 @@ func authorize(tx Tx, k keys.Validator, sequence int64, origin chain.Origin) err
 	case signed == nil:
 		return &chain.SignatureRequired{Unsigned: next}
 	case string(signed) != Sign(next):
-		return fault.New(fault.Refused, "the transaction is stale")
+		return fault.New(fault.Refused, "the transaction is stale").Hint("run the operation again")
 	}
 	return nil
 }
