@@ -38,7 +38,7 @@ var (
 	// modelRefusal matches an error that the model of the adapter has worded.
 	modelRefusal = regexp.MustCompile(`(stake|unjail|rotate) valoper\w+: `)
 	// otherEdit matches an edit that precedes a command, and that the simulated user does not know.
-	otherEdit        = regexp.MustCompile(`spec\.\w+|p2p\.\w+|rollcall-node image|mount a ConfigMap|annotate --overwrite`)
+	otherEdit        = regexp.MustCompile(`spec\.\w+|p2p\.\w+|rollcall-node image|mount a ConfigMap|annotate --overwrite|stop the other process`)
 	largestPower     = regexp.MustCompile(`the largest power that may join now is ([1-9]\d*)`)
 	restoreKey       = regexp.MustCompile(`restore the (staked|private) key`)
 	waitForReconcile = regexp.MustCompile(`reconcile (continues|completes)`)

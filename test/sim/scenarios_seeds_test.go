@@ -30,5 +30,6 @@ var _ = addScenarios(map[string]history.History{
 	"trial-of-a-returning-pod":              history.Worlds(4563),
 	"early-binary-of-another-template":      history.Worlds(4278),
 	"new-validator-with-old-data":           history.Worlds(3438),
-	// END
+	"members-beside-an-unreleased-key":      history.Worlds(898),
+	"new-validator-without-peers":           history.Pauses(68),
 })

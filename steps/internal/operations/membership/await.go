@@ -130,9 +130,27 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 	case stuck != nil:
 		return nil, errors.Join(s.AskForSigners(stuck, []int{stuck.Ordinal}), rollBack(ctx, s, stuck.Ordinal))
 	case err != nil:
-		return nil, s.AskForSigners(err, slices.Collect(maps.Keys(missing)))
+		unready := slices.Sorted(maps.Keys(missing))
+		return nil, s.AskForSigners(adviseRedial(ctx, s, err, unready), unready)
 	}
 	return late, nil
+}
+
+// adviseRedial names the remedy for a timeout if a node has no peers. A node resolves its peers' names
+// only at its start, so another scale-up would wait in vain.
+func adviseRedial(ctx context.Context, s *step.Session, err error, unready []int) error {
+	if ctx.Err() != nil || !fault.Is(err, fault.TimedOut) {
+		return err
+	}
+	nodes, _ := s.Nodes(ctx, unready) // the error names the nodes that do not respond
+	for _, o := range unready {
+		if n, responds := nodes[o]; responds && n.Peers == 0 {
+			return fault.RewriteHints(err, func(string) string {
+				return fmt.Sprintf("%s has no peers; check its peer settings, then restart it: kubectl rollcall roll %s", s.Order.Title(o), s.Order.Name(o))
+			})
+		}
+	}
+	return err
 }
 
 // passRetired creates the pods that OrderedReady holds back behind the unready pod of a validator that

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -108,13 +109,17 @@ func runPods(ctx context.Context, s *step.Session, c *census.Census, pods roster
 	if err := plan.RefuseCopy(n, c.Units, pods); err != nil {
 		return false, err
 	}
-	// mayStart has checked the roster's keys, but a pod gets the key in its Secret.
+	// mayStart has checked the roster's keys, but a pod gets the key in its Secret. The pods that do
+	// not depend on a refused one still start, because their validators may be missing blocks.
+	var refusal error
 	for _, o := range pods.Without(c.Units.Asked()) {
 		if err := gate.RefuseSecondSigner(ctx, s, o); err != nil {
-			return false, err
+			refusal = cmp.Or(refusal, err)
+			pods = slices.DeleteFunc(slices.Clone(pods), func(other int) bool { return other == o || other > o && c.Units.Set != nil })
 		}
 	}
-	return s.Workload.Run(ctx, pods, s.Change())
+	changed, err = s.Workload.Run(ctx, pods, s.Change())
+	return changed, cmp.Or(err, refusal)
 }
 
 // mayStop refuses to take away a pod that consensus still counts on.
