@@ -140,6 +140,9 @@ type Record struct {
 	Operator string
 	// Foreign is true when Address is another one than that of the Identity asked for.
 	Foreign bool
+	// Stakeless is true on a chain whose consensus set no stake decides. Status is then Bonded for a
+	// member of the set and Unstaked for any other key, and no transaction of Rollcall changes it.
+	Stakeless bool
 }
 
 // Identity is a validator's public identity on the chain. Operator and Address
@@ -272,6 +275,7 @@ type Rotator interface {
 
 // Jailer is an Adapter of a chain that jails whoever misses too many blocks.
 type Jailer interface {
-	// MayMiss returns how many more blocks in a row a validator may miss.
+	// MayMiss returns how many more blocks in a row a validator may miss; negative if the chain has
+	// answered that it does not count missed blocks.
 	MayMiss(ctx context.Context, id Identity) (blocks int64, err error)
 }

@@ -51,10 +51,15 @@ func New(c v1alpha1.ChainSpec, endpoints []chain.Endpoint, client ...comet.Optio
 // OnCometBFT reports whether an adapter asks its chain by CometBFT's RPC alone.
 func OnCometBFT(adapter string) bool { return adapter == "cosmos" || adapter == "cometbft" }
 
+// Stakeless reports whether a chain's records are chain.Record.Stakeless. Its validators have no operators.
+func Stakeless(c v1alpha1.ChainSpec) bool {
+	return c.Adapter == "cosmos" && cosmos.Stakeless(c.Options)
+}
+
 // OperatorEntry is the entry of a validator's Secret that holds its operator key,
 // empty on chains whose validators have none.
 func OperatorEntry(s v1alpha1.ValidatorNetworkSpec) string {
-	if s.Chain.Adapter == "cometbft" {
+	if s.Chain.Adapter == "cometbft" || Stakeless(s.Chain) {
 		return ""
 	}
 	return s.Keys.OperatorEntry

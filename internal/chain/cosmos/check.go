@@ -22,6 +22,9 @@ const (
 
 // Check implements chain.Adapter. All options that are wrong are named at once.
 func (a *Adapter) Check(ctx context.Context, validators []chain.Identity) error {
+	if a.stakeless {
+		return a.Use(ctx, a.checkStakeless)
+	}
 	return a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
 		s, err := a.readStaking(ctx, e)
 		if err != nil {
@@ -285,10 +288,10 @@ func (a *Adapter) chosen(ctx context.Context, e chain.Endpoint, records []valida
 			return nil
 		}
 		if again {
-			return fault.New(fault.Refused, "the consensus set of chain %s does not come from its x/staking module: of %d members, "+
+			return fault.New(fault.Refused, "the consensus set of chain %s %w: of %d members, "+
 				"only %d are bonded there; a stake would be locked and never join the set",
-				a.ChainID(), len(set.Members), in).
-				Hint("Rollcall cannot manage this chain's validators; see docs/reference/chains.md")
+				a.ChainID(), errOtherSet, len(set.Members), in).
+				Hint(stakelessHint)
 		}
 		// A change of the records reaches the set two blocks later.
 		want := height + comet.ChangeDelay

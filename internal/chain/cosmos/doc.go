@@ -1,4 +1,4 @@
-// Package cosmos is the chain adapter for Cosmos SDK chains with x/staking, x/slashing and
+// Package cosmos is the chain adapter for Cosmos SDK chains on
 // CometBFT; docs/reference/compatibility.md lists the tested chains. It needs only the nodes' RPC
 // port, and signs transactions in the calling process or prepares them for an offline signer.
 //
@@ -39,6 +39,7 @@
 //	commissionMaxChangeRate  0.01     maximum daily change of that commission rate
 //	minSelfDelegation        1        minimum self-delegation of a new validator, in tokens
 //	txTimeoutBlocks          20       number of blocks in which a transaction can be included, 2 to 10000
+//	validatorSet             staking  consensus for a chain whose set does not come from x/staking; no transaction is sent then
 //	haltAfter                1m       a wait fails after this long without a block, but at least ten block times; 1s to 24h
 //	createEmptyBlocks        true     set to false if the chain produces blocks only for transactions and its nodes do not serve consensus_state, from which the adapter detects that
 package cosmos

@@ -122,6 +122,9 @@ func (a *Adapter) sending(op operator, origin chain.Origin) func(context.Context
 // effect reads the state, decides, and does what was decided, and begins again when
 // what came back says that the state has changed in between.
 func (a *Adapter) effect(ctx context.Context, op operator, decide decision, do func(_ context.Context, p plan, moreGas bool) (chain.Receipt, error)) (chain.Receipt, error) {
+	if a.stakeless {
+		return chain.Receipt{}, chain.RefuseStakeless("send a transaction for consensus key " + op.address)
+	}
 	var (
 		sequences, refusals int
 		moreGas             bool

@@ -57,13 +57,17 @@ type fakeNode struct {
 	set []chain.Member
 	// answers to queries by their path, instead of the fake's own.
 	answers  map[string]message
-	balances map[string]int64 // by account, in what the staking denomination is
-	denom    string           // that is staked
-	strange  bool             // nobody has heard of the operator's account
-	key      string           // type of the key that the account has signed with
-	old      bool             // an SDK before 0.47, which doesn't know AccountInfo
-	noIndex  bool             // transactions can't be looked up
-	noResult bool             // results of blocks aren't kept
+	refusals map[string]outcome // of queries, by their path
+	// earlier are the answers about a state before the latest one, by their path.
+	earlier  map[string]message
+	requests map[string][]byte // the last query of each path
+	balances map[string]int64  // by account, in what the staking denomination is
+	denom    string            // that is staked
+	strange  bool              // nobody has heard of the operator's account
+	key      string            // type of the key that the account has signed with
+	old      bool              // an SDK before 0.47, which doesn't know AccountInfo
+	noIndex  bool              // transactions can't be looked up
+	noResult bool              // results of blocks aren't kept
 	raw      map[string][]byte
 	blocks   map[int64][]string // hashes of their transactions
 	history  []comet.FoundTx    // what a search for the account's transactions finds
@@ -88,7 +92,7 @@ type outcome struct {
 func newFake(t *testing.T) *fakeNode {
 	t.Helper()
 	f := &fakeNode{t: t, chainID: "fake-1", height: 10, sequence: 7, included: map[string]comet.TxResult{}, own: 50000000, denom: "stake",
-		answers: map[string]message{}, balances: map[string]int64{}, raw: map[string][]byte{}, blocks: map[int64][]string{}}
+		requests: map[string][]byte{}, answers: map[string]message{}, balances: map[string]int64{}, raw: map[string][]byte{}, blocks: map[int64][]string{}}
 	op := mustOperator(t, nil, words12)
 	f.record = &validator{operator: op.valoper, pubKey: op.consensus, status: bondUnbonded, tokens: big.NewInt(50000000), minSelf: big.NewInt(1)}
 	f.others = []validator{somebody(t, 1, 100), somebody(t, 2, 100)}
@@ -229,7 +233,7 @@ func (f *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 		answer(map[string]any{"n_peers": "1"})
 	case "abci_query":
 		data, _ := hex.DecodeString(request.Params.Data)
-		answer(map[string]any{"response": f.query(request.Params.Path, data)})
+		answer(map[string]any{"response": f.query(request.Params.Path, data, height)})
 	case "broadcast_tx_sync":
 		f.broadcast(w, request.Params.Tx, answer)
 	case "tx":
@@ -324,12 +328,19 @@ func (f *fakeNode) broadcast(w http.ResponseWriter, tx []byte, answer func(any))
 	answer(map[string]any{"code": r.code, "codespace": map[bool]string{true: "sdk"}[r.code != 0], "log": r.log, "hash": hash})
 }
 
-func (f *fakeNode) query(path string, request []byte) map[string]any {
+func (f *fakeNode) query(path string, request []byte, height int64) map[string]any {
 	ok := func(value message) map[string]any {
 		return map[string]any{"code": 0, "height": fmt.Sprint(f.height), "value": base64.StdEncoding.EncodeToString(value)}
 	}
 	no := func(codespace string, code uint32, log string) map[string]any {
 		return map[string]any{"code": code, "codespace": codespace, "log": log, "height": "0"}
+	}
+	f.requests[path] = request
+	if o, set := f.refusals[path]; set {
+		return no(o.codespace, o.code, o.log)
+	}
+	if m, set := f.earlier[path]; set && 0 < height && height < f.height {
+		return ok(m)
 	}
 	if m, set := f.answers[path]; set {
 		return ok(m)

@@ -2,15 +2,20 @@ package cosmos
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/big"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 const pathSlashing = "/cosmos.slashing.v1beta1.Query/Params"
+
+var errNoSlashing = errors.New("no x/slashing module")
 
 // decimals of the numbers below 1 in the SDK's parameters.
 const decimals = 18
@@ -70,6 +75,9 @@ func parseMissed(raw []byte) (missed int64, err error) {
 // chain may allow more.
 func (a *Adapter) MayMiss(ctx context.Context, id chain.Identity) (blocks int64, err error) {
 	d, err := a.Downtime(ctx, id)
+	if errors.Is(err, errNoSlashing) {
+		return -1, nil
+	}
 	return d.Left(), err
 }
 
@@ -81,12 +89,25 @@ func (a *Adapter) Downtime(ctx context.Context, id chain.Identity) (d chain.Down
 	}
 	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
 		p, height, err := ask(ctx, a, e, pathSlashing, nil, 0, parsePatience)
+		if isUnknownPath(err) {
+			return fault.New(fault.Chain, "chain %s has %w", a.ChainID(), errNoSlashing)
+		}
 		if err != nil {
-			return err
+			return unanswered(err)
 		}
 		missed, _, err := ask(ctx, a, e, pathSigning, message(nil).str(1, valcons), height, parseMissed)
 		d = chain.Downtime{Missed: missed, Allowed: p.most()}
-		return unlessNotFound(err)
+		return unanswered(unlessNotFound(err))
 	})
 	return d, err
+}
+
+// unanswered makes the failure of a query that the application implements a fault.Transient, so that
+// another node is asked, and a restart does not continue as if there were no jail deadline.
+func unanswered(err error) error {
+	r, refused := errors.AsType[*Refusal](err)
+	if refused && fault.Is(err, fault.Chain) && !isUnknownPath(err) && !strings.Contains(r.Log, "code = Unimplemented") {
+		return fault.New(fault.Transient, "%w", r)
+	}
+	return err
 }

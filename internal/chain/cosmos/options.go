@@ -32,6 +32,7 @@ var defaults = map[string]string{
 	"txTimeoutBlocks":         "20", // a transaction is valid for this many blocks
 	"haltAfter":               "1m", // without a block for this long, a wait ends: the chain has halted
 	"createEmptyBlocks":       "true",
+	SetOption:                 fromStaking,
 }
 
 // Ordinal as the option operatorIndex stands for each validator's own.
@@ -76,6 +77,7 @@ type settings struct {
 	timeoutBlocks  int64
 	haltAfter      time.Duration
 	onDemand       bool // blocks are made only for transactions
+	stakeless      bool // the consensus set does not come from x/staking
 }
 
 // commission holds shares of the rewards, 0 to 1.
@@ -98,6 +100,9 @@ func parseSettings(options map[string]string) (settings, error) {
 		},
 	}
 	s.readAddresses(o)
+	if s.stakeless = Stakeless(options); !s.stakeless && o.Text(SetOption) != fromStaking {
+		o.Bad(SetOption, fromStaking+" or "+fromConsensus)
+	}
 	if !denomForm.MatchString(s.denom) {
 		o.Bad("denom", "a denomination such as stake")
 	}
@@ -221,6 +226,9 @@ func (s settings) power(tokens *big.Int) int64 {
 // Power returns the voting power that a stake stands for, by the chain option
 // powerReduction. The error is a fault.Config.
 func (s settings) Power(amount string) (int64, error) {
+	if s.stakeless {
+		return 0, nil
+	}
 	tokens, err := s.amount(amount)
 	if err != nil {
 		return 0, err

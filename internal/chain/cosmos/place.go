@@ -53,9 +53,13 @@ func (a *Adapter) place(ctx context.Context, e chain.Endpoint, f facts, v entran
 	if err := a.chosen(ctx, e, all, f.height); err != nil {
 		return err
 	}
+	limit, err := a.limitOf(ctx, e, f, all)
+	if err != nil {
+		return err
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	seats, reserved := []seat{self}, maps.Clone(a.places)
+	seats, reserved := []seat{}, maps.Clone(a.places)
 	delete(reserved, v.valoper)
 	for i, other := range all {
 		switch {
@@ -63,17 +67,20 @@ func (a *Adapter) place(ctx context.Context, e chain.Endpoint, f facts, v entran
 		case bytes.Equal(other.pubKey, v.consensus):
 			return fault.New(fault.Refused, "consensus key %s is used by another validator, %s (%s)", v.address, other.operator, other.moniker).
 				Hint("give this validator its own consensus key; two validators must never share a key")
-		case other.status == bondBonded && !other.jailed:
+		case other.bonded():
 			seats = append(seats, seat{other.operator, a.power(other.tokens), &all[i]})
 			delete(reserved, other.operator)
 		}
 	}
+	// A bonded validator beyond the limit has no place to lose.
+	slices.SortFunc(seats, byRank)
+	seats = append(seats[:min(len(seats), limit.size)], self)
 	for operator, power := range reserved {
 		seats = append(seats, seat{operator: operator, power: power})
 	}
-	if limit := f.params.maxValidators; len(seats) > limit {
+	if len(seats) > limit.size {
 		slices.SortFunc(seats, byRank)
-		if v.mayWait && slices.Contains(seats[limit:], self) {
+		if v.mayWait && slices.Contains(seats[limit.size:], self) {
 			return nil
 		}
 		if err := refuseFullSet(self, seats, limit, v.displace); err != nil {
@@ -85,10 +92,10 @@ func (a *Adapter) place(ctx context.Context, e chain.Endpoint, f facts, v entran
 }
 
 // refuseFullSet returns an error unless all of the ranked seats beyond limit may be displaced.
-func refuseFullSet(self seat, ranked []seat, limit int, displace chain.Displace) error {
-	last, out := ranked[limit-1], ranked[limit:]
+func refuseFullSet(self seat, ranked []seat, limit setLimit, displace chain.Displace) error {
+	last, out := ranked[limit.size-1], ranked[limit.size:]
 	full := func(format string, args ...any) *fault.Error {
-		return fault.New(fault.Refused, "the set is full (max_validators %d): "+format, append([]any{limit}, args...)...)
+		return fault.New(fault.Refused, "the set is full (%s %d): "+format, append([]any{limit.name, limit.size}, args...)...)
 	}
 	var addresses []string
 	for _, s := range out {
@@ -96,17 +103,17 @@ func refuseFullSet(self seat, ranked []seat, limit int, displace chain.Displace)
 		case s == self && last.record != nil:
 			return full("a validator with power %d would stay inactive; the lowest active validator is %s (%s) with power %d",
 				self.power, last.operator, last.record.moniker, last.power).
-				Hint("raise spec.stake.amount, or the staking parameter max_validators")
+				Hint("raise spec.stake.amount, or the chain's %s", limit.name)
 		case s.record == nil:
 			return full("it has no place for all validators that are currently being staked").
-				Hint("request fewer validators, or raise the staking parameter max_validators")
+				Hint("request fewer validators, or raise the chain's %s", limit.name)
 		}
 		addresses = append(addresses, keys.Address(s.record.pubKey))
 	}
 	lowest := out[len(out)-1]
 	refusal := full("power %d would displace validator %s (%s) with power %d", self.power, lowest.operator, lowest.record.moniker, lowest.power)
 	if displace == nil {
-		return refusal.Hint("unstake a validator first, or raise the staking parameter max_validators")
+		return refusal.Hint("unstake a validator first, or raise the chain's %s", limit.name)
 	}
 	if err := displace(addresses); err != nil {
 		return refusal.Because("%w", err)

@@ -20,14 +20,14 @@ func TestWhoMayBeDisplacedFromAFullSet(t *testing.T) {
 		asked = addresses
 		return nil
 	}
-	require.NoError(t, refuseFullSet(self, []seat{large, self, small}, 2, allow))
+	require.NoError(t, refuseFullSet(self, []seat{large, self, small}, setLimit{size: 2}, allow))
 	require.Equal(t, []string{keys.Address(key)}, asked)
 
 	for cause, err := range map[string]error{
-		"would displace validator small": refuseFullSet(self, []seat{large, self, small}, 2, nil),
-		"that is ours":                   refuseFullSet(self, []seat{large, self, small}, 2, func([]string) error { return errors.New("that is ours") }),
-		"would stay inactive":            refuseFullSet(self, []seat{large, self}, 1, allow),
-		"currently being staked":         refuseFullSet(self, []seat{large, self, reserved}, 2, allow),
+		"would displace validator small": refuseFullSet(self, []seat{large, self, small}, setLimit{size: 2}, nil),
+		"that is ours":                   refuseFullSet(self, []seat{large, self, small}, setLimit{size: 2}, func([]string) error { return errors.New("that is ours") }),
+		"would stay inactive":            refuseFullSet(self, []seat{large, self}, setLimit{size: 1}, allow),
+		"currently being staked":         refuseFullSet(self, []seat{large, self, reserved}, setLimit{size: 2}, allow),
 	} {
 		require.ErrorContains(t, err, cause)
 		require.Equal(t, fault.Refused, fault.CodeOf(err))

@@ -73,6 +73,9 @@ func (a *Adapter) read(ctx context.Context, e chain.Endpoint, id chain.Identity)
 		},
 		func() (err error) {
 			f.signing, _, err = ask(ctx, a, e, pathSigning, message(nil).str(1, valcons), f.height, parseSigning)
+			if isUnknownPath(err) { // without x/slashing there is neither a jail time nor a tombstone
+				return nil
+			}
 			return unlessNotFound(err)
 		},
 	)
@@ -165,6 +168,9 @@ func (f facts) status() chain.Status {
 func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, error) {
 	if _, err := a.valcons(id.Address); err != nil {
 		return chain.Record{}, err
+	}
+	if a.stakeless {
+		return a.recordFromSet(ctx, id)
 	}
 	if id.Operator == "" {
 		return a.recordOfKey(ctx, id)

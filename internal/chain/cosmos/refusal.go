@@ -149,6 +149,8 @@ func (r *Refusal) fault() error {
 		return e.Hint("the chain does not accept this key type: set the chain option operatorKey to the other type (secp256k1 or ethsecp256k1)")
 	case r.isSDK(codeOutOfGas):
 		return e.Hint("raise the chain option gasAdjustment")
+	case isUnknownPath(r) && strings.HasPrefix(r.What, "/cosmos.staking."):
+		return e.Hint("the chain has no x/staking module; " + stakelessHint)
 	case r.isSDK(codeUnknownRequest) && r.Stage == StageQuery:
 		return e.Hint("check that the endpoint is a node of a Cosmos SDK chain")
 	}

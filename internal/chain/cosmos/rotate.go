@@ -66,6 +66,8 @@ func (a *Adapter) explainRotation(err error) error {
 	const back = "restore the old key in the Secret; the validator's pod still uses that key"
 	var r *Refusal
 	switch {
+	case a.stakeless:
+		return fault.RewriteHints(err, func(string) string { return back })
 	case !fault.Is(err, fault.Chain):
 		return err
 	case !errors.As(err, &r): // too little for the fees

@@ -10,17 +10,21 @@ import (
 )
 
 // Survey returns the options that the chain itself determines: the address prefixes, the
-// denomination, the power reduction and the type of the operators' keys. It does not depend on
-// the adapter's own options, and omits values that are the default for the others.
+// denomination, the power reduction and the type of the operators' keys. Of the adapter's own
+// options it depends only on SetOption. It omits values that are the default for the others.
 func (a *Adapter) Survey(ctx context.Context) (options map[string]string, err error) {
 	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		s, err := a.readStaking(ctx, e)
+		s, decides, err := a.surveyStaking(ctx, e)
 		if err != nil {
 			return err
 		}
 		begins, err := a.prefixes(ctx, e, s.records)
 		if err != nil {
 			return err
+		}
+		if !decides {
+			options = stakelessOptions(begins)
+			return nil
 		}
 		// Before version 0.46 the SDK does not report the prefix of accounts.
 		begins.account = cmp.Or(begins.account, strings.TrimSuffix(begins.operator, "valoper"))

@@ -172,7 +172,7 @@ func TestOptions(t *testing.T) {
 	})
 	require.True(t, fault.Is(err, fault.Config), "%v", err)
 	for _, part := range []string{
-		`unknown option "gasprice"`, "validatorPrefix)", "denom", "bech32Prefix", "coinType", "gasPrice", "gasAdjustment",
+		`unknown option "gasprice"`, "validatorSet)", "denom", "bech32Prefix", "coinType", "gasPrice", "gasAdjustment",
 		"haltAfter \"1h30\"", "powerReduction", "minSelfDelegation", "commissionRate", "txTimeoutBlocks \"0\"",
 	} {
 		require.ErrorContains(t, err, part)

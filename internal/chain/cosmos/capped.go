@@ -1,0 +1,87 @@
+package cosmos
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+)
+
+const pathProvider = "/interchain_security.ccv.provider.v1.Query/QueryParams"
+
+var _ chain.Capped = (*Adapter)(nil)
+
+func (v validator) bonded() bool { return v.status == bondBonded && !v.jailed }
+
+// Excluded implements chain.Capped. It compares the next block's set with the state that has decided it.
+func (a *Adapter) Excluded(ctx context.Context, id chain.Identity) (excluded bool, err error) {
+	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
+		node, err := a.Status(ctx, e)
+		if err != nil || node.Height < comet.ChangeDelay {
+			return err
+		}
+		set, err := a.Client.Set(ctx, e, node.Height+1)
+		if _, member := set.Find(id.Address); err != nil || member {
+			return err
+		}
+		v, _, err := ask(ctx, a, e, pathValidator, message(nil).str(1, id.Operator), set.Height-comet.ChangeDelay, parseValidatorResponse)
+		excluded = err == nil && v.bonded() && keys.Address(v.pubKey) == id.Address
+		return unlessNotFound(err)
+	})
+	return excluded, err
+}
+
+// setLimit is the size of a full consensus set.
+type setLimit struct {
+	size int
+	name string // of the parameter
+}
+
+// limitOf returns the lowest limit that the chain declares or shows. records are those of f.height.
+func (a *Adapter) limitOf(ctx context.Context, e chain.Endpoint, f facts, records []validator) (setLimit, error) {
+	limit := setLimit{f.params.maxValidators, "max_validators"}
+	declared, _, err := ask(ctx, a, e, pathProvider, nil, f.height, parseProviderLimit)
+	if err != nil && !isUnknownPath(err) {
+		return limit, err
+	}
+	if declared > 0 && declared < limit.size {
+		return setLimit{declared, "max_provider_consensus_validators"}, nil
+	}
+	set, err := a.Client.Set(ctx, e, f.height+1)
+	if err != nil || countBonded(records) <= len(set.Members) || f.height < comet.ChangeDelay {
+		return limit, err
+	}
+	// A validator that was bonded in the last block is only on its way into the set.
+	earlier, err := a.validators(ctx, e, set.Height-comet.ChangeDelay)
+	if size := len(set.Members); size > 0 && countBonded(earlier) > size {
+		limit = setLimit{size, "consensus set size"}
+	}
+	return limit, err
+}
+
+func countBonded(records []validator) (n int) {
+	for _, v := range records {
+		if v.bonded() {
+			n++
+		}
+	}
+	return n
+}
+
+// parseProviderLimit reads max_provider_consensus_validators; 0 for a version without it.
+func parseProviderLimit(raw []byte) (limit int, err error) {
+	inner, err := sub(raw, 1)
+	if err != nil {
+		return 0, err
+	}
+	err = fields(inner, func(f field) error {
+		if f.is(12, protowire.VarintType) {
+			limit = int(min(f.varint, 1<<30))
+		}
+		return nil
+	})
+	return limit, err
+}

@@ -1,0 +1,84 @@
+package cosmos
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// SetOption is the option that specifies where the members of the consensus set are read. It is an
+// option, and not detected by each run, so that one node's wrong answer cannot hide every stake.
+const SetOption = "validatorSet"
+
+// The values of SetOption.
+const (
+	fromStaking   = "staking"
+	fromConsensus = "consensus"
+)
+
+const stakelessHint = "to operate the validators without transactions, set the chain option " + SetOption + " to " + fromConsensus
+
+var errOtherSet = errors.New("does not come from its x/staking module")
+
+// Stakeless reports whether the options describe a chain whose set does not come from x/staking.
+func Stakeless(options map[string]string) bool {
+	return strings.TrimSpace(options[SetOption]) == fromConsensus
+}
+
+// recordFromSet is Record by the consensus set of the next block.
+func (a *Adapter) recordFromSet(ctx context.Context, id chain.Identity) (r chain.Record, err error) {
+	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
+		node, err := a.Status(ctx, e)
+		if err != nil {
+			return err
+		}
+		set, err := a.Client.Set(ctx, e, node.Height+1)
+		if err != nil {
+			return err
+		}
+		r = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: node.Height, Stakeless: true}
+		if m, found := set.Find(id.Address); found {
+			r.Status, r.Power, r.Address = chain.Bonded, m.Power, m.Address
+		}
+		return nil
+	})
+	return r, err
+}
+
+// checkStakeless compares only the prefixes, which the queries of x/slashing need.
+func (a *Adapter) checkStakeless(ctx context.Context, e chain.Endpoint) error {
+	problems, err := a.checkPrefixes(ctx, e, nil)
+	if problems != nil {
+		return fault.New(fault.Config, "the chain options do not match chain %s: %s", a.ChainID(), strings.Join(problems, "; ")).
+			Hint("correct spec.chain.options of the ValidatorNetwork")
+	}
+	return err
+}
+
+// surveyStaking reads x/staking. decides is false only if the options specify so, if the application
+// answers that it has no such module, or if the module's validators are not those of the set.
+func (a *Adapter) surveyStaking(ctx context.Context, e chain.Endpoint) (s stakingState, decides bool, err error) {
+	if a.stakeless {
+		return s, false, nil
+	}
+	if s, err = a.readStaking(ctx, e); err == nil {
+		err = a.chosen(ctx, e, s.records, s.height)
+	}
+	if isUnknownPath(err) || errors.Is(err, errOtherSet) {
+		return s, false, nil
+	}
+	return s, true, err
+}
+
+func stakelessOptions(p addressPrefixes) map[string]string {
+	account := cmp.Or(p.account, strings.TrimSuffix(p.consensus, "valcons"), defaults["bech32Prefix"])
+	options := map[string]string{SetOption: fromConsensus, "bech32Prefix": account}
+	if p.consensus != "" && p.consensus != account+"valcons" {
+		options["consensusPrefix"] = p.consensus
+	}
+	return options
+}

@@ -1,0 +1,79 @@
+package cosmos
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+)
+
+var (
+	missingModule = outcome{codespace: spaceSDK, code: codeUnknownRequest, log: "unknown query path: unknown request"}
+	// The SDK gives an internal error the code of an unknown path.
+	failedQuery = outcome{codespace: spaceSDK, code: codeUnknownRequest, log: "rpc error: code = Internal desc = read error: unknown request"}
+)
+
+func TestSurveyFindsWhatDecidesTheSet(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		change           func(*fakeNode)
+		stakeless, fails bool
+	}{
+		"x/staking":        {change: func(*fakeNode) {}},
+		"no x/staking":     {change: func(f *fakeNode) { f.refusals = map[string]outcome{pathParams: missingModule} }, stakeless: true},
+		"a provider chain": {change: func(f *fakeNode) { f.set = []chain.Member{{PubKey: bytes.Repeat([]byte{9}, 32), Power: 1}} }, stakeless: true},
+		"a failed query":   {change: func(f *fakeNode) { f.refusals = map[string]outcome{pathParams: failedQuery} }, fails: true},
+	} {
+		f := newFake(t)
+		c.change(f)
+		options, err := adapterFor(t, f).Survey(t.Context())
+		require.Equal(t, c.fails, err != nil, "%s: %v", name, err)
+		require.Equal(t, c.stakeless, Stakeless(options), name)
+	}
+}
+
+func TestWithoutStakingTheSetIsTheRecordAndNothingIsSent(t *testing.T) {
+	t.Parallel()
+	f := newFake(t)
+	f.still, f.refusals = true, map[string]outcome{pathParams: missingModule}
+	member := chain.Identity{Address: keys.Address(f.others[0].pubKey)}
+	require.ErrorContains(t, second(adapterFor(t, f).Record(t.Context(), member)), stakelessHint)
+
+	a := adapterWith(t, map[string]string{SetOption: fromConsensus}, f)
+	require.NoError(t, a.Check(t.Context(), []chain.Identity{member}))
+	r, err := a.Record(t.Context(), member)
+	require.NoError(t, err)
+	require.Equal(t, chain.Record{Status: chain.Bonded, Tokens: "0", Power: 100, Height: 10, Address: member.Address, Stakeless: true}, r)
+	r, err = a.Record(t.Context(), mustOperator(t, nil, words12).identity())
+	require.NoError(t, err)
+	require.Equal(t, chain.Unstaked, r.Status)
+
+	own := chain.UnstakeRequest{Keys: mustValidator(t, words12)}
+	for _, err := range []error{
+		second(a.Stake(t.Context(), request(t, words12))), second(a.Unstake(t.Context(), own)), second(a.Unjail(t.Context(), own)), a.PreflightRotate(t.Context(), own),
+	} {
+		require.Equal(t, fault.Refused, fault.CodeOf(err), "%v", err)
+	}
+	require.Empty(t, f.sent())
+	require.ErrorContains(t, second(parseSettings(map[string]string{SetOption: "poa"})), "staking or consensus")
+}
+
+func TestOnlyAMissingSlashingModuleMeansNoJailDeadline(t *testing.T) {
+	t.Parallel()
+	id := mustOperator(t, nil, words12).identity()
+	f := newcomer(t)
+	f.refusals = map[string]outcome{pathSlashing: missingModule, pathSigning: missingModule}
+	blocks, err := adapterFor(t, f).MayMiss(t.Context(), id)
+	require.NoError(t, err)
+	require.Negative(t, blocks)
+	require.NoError(t, second(adapterFor(t, f).Record(t.Context(), id)))
+
+	f = newcomer(t)
+	f.refusals = map[string]outcome{pathSlashing: failedQuery, pathSigning: failedQuery}
+	require.Equal(t, fault.Transient, fault.CodeOf(second(adapterFor(t, f).MayMiss(t.Context(), id))))
+	require.Error(t, second(adapterFor(t, f).Record(t.Context(), id)))
+}

@@ -1,0 +1,20 @@
+package chain
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// Capped is an Adapter of chains whose consensus set may omit bonded validators, as the Cosmos Hub's does.
+type Capped interface {
+	// Excluded reports whether a validator has been bonded long enough to be in the consensus set, and is not.
+	Excluded(ctx context.Context, id Identity) (bool, error)
+}
+
+// RefuseStakeless is the error for an action that needs a transaction where Record.Stakeless is true.
+func RefuseStakeless(action string) *fault.Error {
+	return fault.New(fault.Refused, "cannot %s: the chain's validator set does not come from x/staking", action).
+		Hint("change the set through the chain's authority or provider chain (add a key only once its node is synced), " +
+			"then run kubectl rollcall scale N or kubectl rollcall remove NAME")
+}
