@@ -59,6 +59,9 @@ type Validator struct {
 	Retired string
 	// Divergence describes an app hash that differs from the chain's. Only CompareAppHashes sets it.
 	Divergence string
+	// Excluded is true if the chain bonds the validator, but gives it no place in the consensus set.
+	// Record.Status is then Waiting.
+	Excluded bool
 }
 
 // Power in the consensus set; 0 when it isn't in it.
@@ -331,6 +334,7 @@ func (t *Taker) records(ctx context.Context, c *Census) error {
 			c.rotated(v)
 		}
 	}
+	t.markExcluded(ctx, c)
 	return fault.ByOrdinal(errs)
 }
 

@@ -115,6 +115,10 @@ func standing(v Validator) (Reason, string) {
 		return "", ""
 	case s == chain.Jailed:
 		return ReasonJailed, "the validator is jailed"
+	case v.Record.Stakeless:
+		return ReasonOutsideActiveSet, "the chain's authority or provider chain has not put the validator's key into the consensus set"
+	case v.Excluded:
+		return ReasonOutsideActiveSet, "the validator is bonded, but the consensus set has fewer places than x/staking has bonded validators"
 	case s == chain.Waiting, s == chain.Bonded:
 		return ReasonOutsideActiveSet, "the validator is staked but not in the active set"
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -78,7 +79,7 @@ func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
 func (t *Taker) identities(ctx context.Context, ordinals []int) (map[int]chain.Identity, error) {
 	ids := map[int]chain.Identity{}
 	for _, r := range t.Network.Status.Roster {
-		if r.Address != "" && (r.Operator != "" || chain.Status(r.State) == chain.Unstaked) {
+		if r.Address != "" && (r.Operator != "" || chain.Status(r.State) == chain.Unstaked || adapters.Stakeless(t.Network.Spec.Chain)) {
 			ids[int(r.Ordinal)] = chain.Identity{Operator: r.Operator, Address: r.Address}
 		}
 	}
