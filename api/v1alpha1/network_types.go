@@ -249,6 +249,7 @@ type LockSpec struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.wanted) || (has(oldSelf.wanted) && oldSelf.wanted == self.wanted) || self.wanted <= self.safety.maxValidators",message="the desired count (spec.wanted) must not be above safety.maxValidators"
 // +kubebuilder:validation:XValidation:rule="!has(self.wanted) || (has(oldSelf.wanted) && oldSelf.wanted == self.wanted) || self.wanted >= self.safety.minValidators",message="the desired count (spec.wanted) must not be below safety.minValidators"
 // +kubebuilder:validation:XValidation:rule="!has(oldSelf.token) || !has(self.token) || self.token >= oldSelf.token",message="fenced: a run with a higher token has changed this network; start a new run"
+// +kubebuilder:validation:XValidation:rule="has(self.stake) || has(self.chain.options) && 'validatorSet' in self.chain.options && self.chain.options['validatorSet'] == 'consensus'",message="set stake.amount, unless the chain option validatorSet is consensus",reason="FieldValueRequired",fieldPath=".stake"
 type ValidatorNetworkSpec struct {
 	// Validators is the validator count for use in manifests. It takes effect when a manifest
 	// changes the value, not when an unchanged manifest is applied again. Runs also write their
@@ -283,8 +284,11 @@ type ValidatorNetworkSpec struct {
 	// +kubebuilder:default={}
 	Workload WorkloadSpec `json:"workload,omitempty"`
 	// +kubebuilder:default={}
-	Keys  KeysSpec  `json:"keys,omitempty"`
-	Stake StakeSpec `json:"stake"`
+	Keys KeysSpec `json:"keys,omitempty"`
+	// Stake specifies the self-delegation of each new validator. It is required unless the chain
+	// option validatorSet is consensus.
+	// +optional
+	Stake StakeSpec `json:"stake,omitzero"`
 	// +kubebuilder:default={}
 	Safety SafetySpec `json:"safety,omitempty"`
 	// +kubebuilder:default={}

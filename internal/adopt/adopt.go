@@ -4,7 +4,7 @@
 // Propose only reads: Kubernetes objects, and the nodes through the API server's proxy. Applying a
 // proposal changes no existing workload, Service or Secret, and sends no transaction. A node that
 // has no pod, or that the selector excludes, is not seen, so its key is not compared with the
-// others. Only Cosmos SDK chains with x/staking are supported.
+// others. Only Cosmos SDK chains are supported.
 package adopt
 
 import (

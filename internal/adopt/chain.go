@@ -35,13 +35,18 @@ func (a *adoption) queryChain(ctx context.Context) (err error) {
 	if err := a.connect(a.network.Spec.Chain.Options); err != nil {
 		return err
 	}
+	stakeless := cosmos.Stakeless(a.network.Spec.Chain.Options)
+	if stakeless && (a.Stake != "" || len(a.OperatorKeys) > 0) {
+		return fault.New(fault.Config, "the validator set of chain %s does not come from x/staking, so Rollcall sends no transaction", a.chainID()).
+			Hint("omit --stake and --operator-key")
+	}
 	errs := forEach(a.nodes, func(v *node) (err error) {
 		if v.record, err = a.adapter.Record(ctx, chain.Identity{Address: v.status.Address}); err != nil {
 			return fmt.Errorf("read the staking record of %s: %w", v.name, err)
 		}
 		return nil
 	})
-	if err := cmp.Or(errs...); err != nil || a.existing != nil {
+	if err := cmp.Or(errs...); err != nil || a.existing != nil || stakeless {
 		return err
 	}
 	return a.proposeTerms(ctx)
@@ -80,13 +85,15 @@ func (a *adoption) connect(options map[string]string) (err error) {
 
 // survey returns the chain options of a new network.
 func (a *adoption) survey(ctx context.Context) (map[string]string, error) {
-	if err := a.connect(nil); err != nil {
+	given := maps.Clone(a.ChainOptions)
+	maps.DeleteFunc(given, func(name, _ string) bool { return name != cosmos.SetOption })
+	if err := a.connect(given); err != nil {
 		return nil, err
 	}
 	options, err := a.adapter.Survey(ctx)
 	if fault.Is(err, fault.Chain) {
 		return nil, fault.New(fault.Config, "chain %s does not answer the queries of the Cosmos SDK's x/staking module", a.chainID()).Because("%w", err).
-			Hint("describe the network manually, with another adapter: docs/reference/chains.md")
+			Hint("if its validator set does not come from x/staking, add --chain-option validatorSet=consensus; for other adapters, see docs/reference/chains.md")
 	}
 	if err != nil {
 		return nil, err

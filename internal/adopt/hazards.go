@@ -42,6 +42,8 @@ func (a *adoption) findHazards(ctx context.Context) error {
 	for _, v := range a.with(Validator) {
 		if v.record.Status != chain.Bonded {
 			a.warn(fmt.Sprintf("%s is %s, so it does not sign and verify fails", v.name, v.record.Status), "after the adoption: kubectl rollcall doctor")
+		} else if v.status.VotingPower == 0 && !v.status.CatchingUp {
+			a.warn(v.name+" is bonded but not in the consensus set, which may have fewer places than x/staking has bonded validators", "after the adoption: kubectl rollcall status")
 		}
 	}
 	return nil

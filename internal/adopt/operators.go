@@ -88,7 +88,7 @@ func (a *adoption) keysOf(ctx context.Context, v *node) (keys.Validator, error) 
 	k := keys.Validator{Ordinal: ordinal, Consensus: v.key, Operator: v.newOperatorKey, Source: "--operator-key " + v.name}
 	entry, own := order.Expand(a.network.Spec.Keys.OperatorEntry, ordinal), census.OperatorSecretName(a.network, ordinal)
 	for _, name := range []string{v.source.secret, own} {
-		if name == "" || a.network.Spec.Keys.Offline {
+		if name == "" || a.network.Spec.Keys.Offline || adapters.Stakeless(a.network.Spec.Chain) {
 			continue
 		}
 		data, err := a.secret(ctx, name)

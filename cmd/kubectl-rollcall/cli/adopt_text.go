@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/adopt"
+	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 )
 
 // writeAdoption prints what adopt has found, and the changes that it proposes.
@@ -18,7 +19,11 @@ func writeAdoption(w io.Writer, p *adopt.Proposal, changes []string) error {
 	for _, name := range slices.Sorted(maps.Keys(spec.Chain.Options)) {
 		options = append(options, name+"="+spec.Chain.Options[name])
 	}
-	fmt.Fprintf(w, "Chain:    %q at height %d\nOptions:  %s\nStake:    %s for each later validator\n\n", spec.Chain.ChainID, p.Height, strings.Join(options, " "), spec.Stake.Amount)
+	stake, stakeless := spec.Stake.Amount+" for each later validator", adapters.Stakeless(spec.Chain)
+	if stakeless {
+		stake = "none; the validator set does not come from x/staking, so Rollcall sends no transaction"
+	}
+	fmt.Fprintf(w, "Chain:    %q at height %d\nOptions:  %s\nStake:    %s\n\n", spec.Chain.ChainID, p.Height, strings.Join(options, " "), stake)
 
 	t := newTable(w)
 	fmt.Fprintln(t, "NAME\tROLE\tWORKLOAD\tADDRESS\tCONSENSUS KEY\tSTATE\tPOWER\tOPERATOR\tROLLCALL CAN")
@@ -28,7 +33,7 @@ func writeAdoption(w io.Writer, p *adopt.Proposal, changes []string) error {
 		switch {
 		case v.Role == adopt.Ignored:
 			notes = append(notes, fmt.Sprintf("%s has no stake. To make it a candidate, add: --spare %[1]s", v.Name))
-		case v.Role == adopt.Spare && v.Account == "" && !spec.Keys.Offline:
+		case v.Role == adopt.Spare && v.Account == "" && !spec.Keys.Offline && !stakeless:
 			notes = append(notes, fmt.Sprintf("%s can be staked only with its operator key. Now or later, add: --operator-key %[1]s=FILE", v.Name))
 		case v.Operator == "" && v.Account != "":
 			notes = append(notes, fmt.Sprintf("%s would be staked from account %s.", v.Name, v.Account))
