@@ -207,6 +207,9 @@ func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted rost
 	if err := RefuseCopy(n, c.Units, wanted); err != nil {
 		return nil, err
 	}
+	if err := RefuseStakeless(op, c, wanted); err != nil {
+		return nil, err
+	}
 	p.pods(c, wanted)
 	now, stay := c.Power, []int64(nil)
 	if operation.Of(op).Stakes {

@@ -24,6 +24,8 @@ func MakeUnjail(c *census.Census, wanted roster.Ordinals, ordinal int) (*Plan, e
 		return nil, fault.New(fault.Refused, "another network has the key of %s", title).Hint("unjail the validator in that network")
 	case v.Record.Status == chain.Tombstoned:
 		return nil, refuseTombstoned(c.Units.Order, ordinal)
+	case !v.Staked() && v.Record.Stakeless:
+		return nil, chain.RefuseStakeless("unjail " + title)
 	case !v.Staked():
 		return nil, fault.New(fault.Refused, "%s is not jailed: it has no stake", title).Hint("stake it: kubectl rollcall scale %d", len(wanted))
 	}

@@ -86,7 +86,7 @@ func (f *finder) unstaked(v *census.Validator, name string) {
 		found = "is running, but was unstaked outside Rollcall"
 	}
 	f.up[v.Ordinal] = true
-	f.add(Unstaked, name, found, f.answer("repair: stake"))
+	f.add(Unstaked, name, found, f.changesSet(v, "repair: stake"))
 }
 
 func (f *finder) leaver(v *census.Validator, name string) {
@@ -107,5 +107,5 @@ func (f *finder) leaver(v *census.Validator, name string) {
 	if f.n.Spec.Safety.ProtectDelegations {
 		answer = "not repaired: spec.safety.protectDelegations is set"
 	}
-	f.add(Staked, name, found, f.answer(answer))
+	f.add(Staked, name, found, f.changesSet(v, answer))
 }

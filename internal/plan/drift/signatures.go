@@ -10,6 +10,9 @@ import (
 
 // needsUser returns why only a user can continue a repair; empty if nothing is in its way.
 func (f *finder) needsUser(r *Repair) string {
+	if err := plan.RefuseStakeless(r.Operation, f.c, f.wanted); err != nil {
+		return err.Error()
+	}
 	changing := plan.Leaving(f.c, f.wanted)
 	switch {
 	case operation.Of(r.Operation).ScalesDown() && plan.ProtectDelegations(f.n, f.c, f.wanted, false) != nil:

@@ -105,6 +105,9 @@ func admitTemporaryKey(ctx context.Context, s *step.Session, k keys.Validator, i
 // MayArrive refuses a validator whose operator has no stake under another consensus key. id has
 // the temporary key of its node in this network.
 func MayArrive(s *step.Session, ordinal int, id chain.Identity, r chain.Record) error {
+	if r.Stakeless && r.Status == chain.Unstaked { // no operator links the temporary key to the arriving key
+		return nil
+	}
 	switch r.Status {
 	case chain.Bonded, chain.Waiting, chain.Jailed:
 	default:

@@ -77,6 +77,9 @@ func (rot *rotation) jailWindow(ctx context.Context, ordinal int) (height, block
 	r, errRecord := rot.s.Adapter.Record(ctx, id)
 	withNew, errNew := jailer.MayMiss(ctx, id)
 	withOld, errOld := jailer.MayMiss(ctx, chain.Identity{Operator: operator, Address: t.FromKey})
+	if withNew < 0 { // the chain does not count missed blocks
+		return 0, 0, nil
+	}
 	return r.Height, min(withNew, withOld), errors.Join(errRecord, errNew, errOld)
 }
 
