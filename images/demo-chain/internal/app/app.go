@@ -4,7 +4,8 @@
 // that it can be upgraded by a vote, and nothing else.
 //
 // It guarantees the behaviour of those modules as released; its only state machine code is the
-// optional defects for tests of recovery. It does not guarantee that its state can be exported or
+// optional defects for tests of recovery, and the genesis of its proof-of-authority variant.
+// It does not guarantee that its state can be exported or
 // read by another release: demo networks are made, used and thrown away.
 package app
 
@@ -34,6 +35,7 @@ import (
 	"cosmossdk.io/depinject"
 	"github.com/cosmos/cosmos-sdk/baseapp"
 	"github.com/cosmos/cosmos-sdk/client/flags"
+	"github.com/cosmos/cosmos-sdk/codec"
 	"github.com/cosmos/cosmos-sdk/runtime"
 	servertypes "github.com/cosmos/cosmos-sdk/server/types"
 	"github.com/cosmos/cosmos-sdk/types/module"
@@ -58,7 +60,7 @@ import (
 const Name = "demo-chain"
 
 // Config is the wiring of the modules, for depinject.
-func Config() depinject.Config { return wiring(modules()) }
+func Config() depinject.Config { return wiring(modules("")) }
 
 func wiring(modules []*appv1alpha1.ModuleConfig) depinject.Config {
 	basics := map[string]module.AppModuleBasic{
@@ -68,8 +70,8 @@ func wiring(modules []*appv1alpha1.ModuleConfig) depinject.Config {
 	return depinject.Configs(depinject.Supply(basics), appconfig.Compose(&appv1alpha1.Config{Modules: modules}))
 }
 
-// modules are those of a chain, but for the ones that it lacks.
-func modules(lacks ...string) []*appv1alpha1.ModuleConfig {
+// modules are those of a chain, but for the ones that it lacks. authority plans the upgrades; x/gov if empty.
+func modules(authority string, lacks ...string) []*appv1alpha1.ModuleConfig {
 	without := func(all ...string) []string {
 		return slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(lacks, name) })
 	}
@@ -92,7 +94,7 @@ func modules(lacks ...string) []*appv1alpha1.ModuleConfig {
 			PreBlockers: before,
 			// Slashing counts the last block's signatures before staking
 			// computes the next validator set.
-			BeginBlockers: []string{"mint", "distribution", "slashing", "evidence", "staking"},
+			BeginBlockers: without("mint", "distribution", "slashing", "evidence", "staking"),
 			EndBlockers:   without(release.EndBlockers...),
 			// genutil delivers the genesis transactions: after the accounts,
 			// balances and parameters they need.
@@ -114,7 +116,7 @@ func modules(lacks ...string) []*appv1alpha1.ModuleConfig {
 		{Name: "mint", Config: appconfig.WrapAny(&mintmodulev1.Module{})},
 		{Name: "genutil", Config: appconfig.WrapAny(&genutilmodulev1.Module{})},
 		{Name: "consensus", Config: appconfig.WrapAny(&consensusmodulev1.Module{})},
-		{Name: "upgrade", Config: appconfig.WrapAny(&upgrademodulev1.Module{})},
+		{Name: "upgrade", Config: appconfig.WrapAny(&upgrademodulev1.Module{Authority: authority})},
 		{Name: "tx", Config: appconfig.WrapAny(&txconfigv1.Config{})},
 	}
 	return slices.DeleteFunc(all, func(m *appv1alpha1.ModuleConfig) bool { return slices.Contains(lacks, m.Name) })
@@ -122,27 +124,36 @@ func modules(lacks ...string) []*appv1alpha1.ModuleConfig {
 
 // lacking are the modules that the chain of this home began without: its blocks have no room
 // for their state. Networks of earlier releases have no votes, and so no upgrades.
-func lacking(home string) []string {
+// authority is the account that governs a proof-of-authority chain.
+func lacking(home string) (lacks []string, authority string) {
 	var genesis struct {
-		State map[string]json.RawMessage `json:"app_state"`
+		State struct {
+			Gov       json.RawMessage
+			Authority struct{ Address string }
+		} `json:"app_state"`
 	}
 	raw, err := os.ReadFile(filepath.Join(home, "config", "genesis.json"))
-	if err != nil || json.Unmarshal(raw, &genesis) != nil || genesis.State["gov"] != nil {
-		return nil // the node itself tells what is wrong with the file
+	if err != nil || json.Unmarshal(raw, &genesis) != nil || genesis.State.Gov != nil {
+		return nil, "" // the node itself tells what is wrong with the file
 	}
-	return []string{"gov", "upgrade"}
+	if authority = genesis.State.Authority.Address; authority != "" {
+		return stakeModules, authority
+	}
+	return []string{"gov", "upgrade"}, ""
 }
 
 // New builds the application on db and loads its last state.
 func New(logger release.Logger, db release.Database, opts servertypes.AppOptions, baseOpts ...func(*baseapp.BaseApp)) (*runtime.App, error) {
 	var builder *runtime.AppBuilder
+	var cdc codec.Codec
 	var upgrades *release.Upgrades
 	home, _ := opts.Get(flags.FlagHome).(string)
-	lacks, made := lacking(home), []any{&builder}
-	if lacks == nil {
+	lacks, authority := lacking(home)
+	made := []any{&builder, &cdc}
+	if !slices.Contains(lacks, "upgrade") {
 		made = append(made, &upgrades)
 	}
-	if err := depinject.Inject(depinject.Configs(wiring(modules(lacks...)), depinject.Supply(logger, opts)), made...); err != nil {
+	if err := depinject.Inject(depinject.Configs(wiring(modules(authority, lacks...)), depinject.Supply(logger, opts)), made...); err != nil {
 		return nil, fmt.Errorf("wire application modules: %w", err)
 	}
 	if upgrades != nil {
@@ -155,6 +166,9 @@ func New(logger release.Logger, db release.Database, opts servertypes.AppOptions
 	built := release.Build(builder, db, baseOpts...)
 	if err := built.RegisterStreamingServices(opts, nil); err != nil {
 		return nil, fmt.Errorf("register streaming services: %w", err)
+	}
+	if authority != "" {
+		appointValidators(built, cdc)
 	}
 	err := built.Load(false)
 	if err == nil {

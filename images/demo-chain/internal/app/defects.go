@@ -24,7 +24,7 @@ func addDefects(a *runtime.App) error {
 		case panicAt:
 			panic(fmt.Sprintf("defect at height %d, as DEMO_CHAIN_PANIC specifies", panicAt))
 		case divergeAt:
-			ctx.KVStore(a.UnsafeFindStoreKey("mint")).Set([]byte("\xffdefect"), []byte{1})
+			ctx.KVStore(a.UnsafeFindStoreKey("bank")).Set([]byte("\xffdefect"), []byte{1})
 		}
 		return a.BeginBlocker(ctx)
 	})

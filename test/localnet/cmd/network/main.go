@@ -23,7 +23,7 @@ import (
 
 func main() {
 	var o options
-	flag.StringVar(&o.app, "app", "", "kvstore for CometBFT's own application, whose validators have power but no funds")
+	flag.StringVar(&o.app, "app", "", "kvstore for CometBFT's own application, whose validators have power but no funds; authority for the demo chain without x/staking")
 	flag.StringVar(&o.program, "program", "", "the chain's; the demo chain if empty, which is built")
 	flag.StringVar(&o.prefix, "prefix", "cosmos", "of the chain's addresses")
 	flag.StringVar(&o.denom, "denom", "stake", "what the chain stakes")
@@ -32,6 +32,7 @@ func main() {
 	flag.StringVar(&o.fee, "genesis-fee", "", "what each validator's transaction in the genesis pays, on chains that want some")
 	flag.StringVar(&o.chainID, "chain-id", "rollcall-demo-1", "the network's chain id")
 	flag.IntVar(&o.validators, "validators", 4, "validators staked in the genesis")
+	flag.StringVar(&o.powers, "powers", "", "voting power of each staked validator, such as 40,25,20,15; equal if empty")
 	flag.IntVar(&o.accounts, "accounts", 16, "validators with keys and funds, those of the genesis included")
 	flag.IntVar(&o.maxValidators, "max-validators", 20, "size limit of the validator set")
 	flag.DurationVar(&o.unbondingTime, "unbonding-time", 20*time.Second, "time until undelegated stake is free")

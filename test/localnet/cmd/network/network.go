@@ -26,13 +26,15 @@ const (
 	balance, power = "10000", "100"
 	// kvstore is CometBFT's own application, which the demo chain's program has, too.
 	kvstore = "kvstore"
+	// authority is the demo chain's variant whose application sets the validators.
+	authority = "authority"
 )
 
 type options struct {
-	app, program, prefix, denom, fee, chainID, seed, keyType string
-	options                                                  map[string]string
-	validators, accounts, maxValidators, signedBlocksWindow  int
-	unbondingTime                                            time.Duration
+	app, program, prefix, denom, fee, chainID, seed, keyType, powers string
+	options                                                          map[string]string
+	validators, accounts, maxValidators, signedBlocksWindow          int
+	unbondingTime                                                    time.Duration
 }
 
 // network is what was made: the public side, the genesis, and for each validator the entries
@@ -81,9 +83,14 @@ func (o options) make(ctx context.Context) (*network, error) {
 		made.keys, of.Validators = append(made.keys, content), append(of.Validators, v)
 	}
 	made.summary = of.Summary()
-	if o.app == kvstore {
+	switch {
+	case o.app == kvstore:
 		made.genesis, err = kvstoreGenesis(defaults, of)
-	} else {
+	case o.app == authority:
+		made.genesis, err = authorityGenesis(defaults, of)
+	case o.powers != "":
+		made.genesis, err = unequalGenesis(defaults, of, strings.Split(o.powers, ","), unit)
+	default:
 		made.genesis, _, err = genesis.Make(defaults, of)
 	}
 	return made, err
@@ -122,6 +129,11 @@ func (o options) state(defaults []byte) map[string]any {
 // kvstoreGenesis is for an application that takes its validators from CometBFT, and knows no
 // funds.
 func kvstoreGenesis(defaults []byte, of genesis.Network) ([]byte, error) {
+	return change(defaults, map[string]any{"app_name": kvstore, "app_state": map[string]any{}, "consensus": consensusOf(of)})
+}
+
+// consensusOf is the section of a genesis that lists the validators for CometBFT.
+func consensusOf(of genesis.Network) map[string]any {
 	var all []any
 	for _, v := range of.Validators[:of.Staked] {
 		all = append(all, map[string]any{
@@ -129,7 +141,7 @@ func kvstoreGenesis(defaults []byte, of genesis.Network) ([]byte, error) {
 			"pub_key": map[string]any{"type": "tendermint/PubKeyEd25519", "value": []byte(v.Keys.Consensus)},
 		})
 	}
-	return change(defaults, map[string]any{"app_name": kvstore, "app_state": map[string]any{}, "consensus": map[string]any{"validators": all}})
+	return map[string]any{"validators": all}
 }
 
 // change sets fields of a JSON object.
