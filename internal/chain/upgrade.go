@@ -31,3 +31,16 @@ type UpgradeHistory interface {
 	// AppliedUpgrade returns the height at which a node applied the named upgrade; 0 if it has not.
 	AppliedUpgrade(ctx context.Context, e Endpoint, name string) (height int64, err error)
 }
+
+// Proposal is an upgrade that becomes the chain's plan if a vote passes.
+type Proposal struct {
+	ID uint64
+	Upgrade
+}
+
+// Governed is an Upgrader whose chain may vote on its upgrades.
+type Governed interface {
+	// ProposedUpgradesAt returns the upgrades in their voting period, by one node's last state. A
+	// chain without governance has none.
+	ProposedUpgradesAt(ctx context.Context, e Endpoint) ([]Proposal, error)
+}

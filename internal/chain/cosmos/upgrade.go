@@ -57,6 +57,14 @@ func parseUpgrade(raw []byte) (u chain.Upgrade, err error) {
 	if err != nil || plan == nil {
 		return u, err
 	}
+	u, err = parsePlan(plan)
+	if err == nil && (u.Name == "" || u.Height <= 0) {
+		err = fmt.Errorf("%w: an upgrade without name or height", errWire)
+	}
+	return u, err
+}
+
+func parsePlan(plan []byte) (u chain.Upgrade, err error) {
 	err = fields(plan, func(f field) error {
 		switch {
 		case f.is(1, protowire.BytesType):
@@ -66,8 +74,5 @@ func parseUpgrade(raw []byte) (u chain.Upgrade, err error) {
 		}
 		return nil
 	})
-	if err == nil && (u.Name == "" || u.Height <= 0) {
-		err = fmt.Errorf("%w: an upgrade without name or height", errWire)
-	}
 	return u, err
 }
