@@ -72,6 +72,10 @@ type WorkloadSpec struct {
 	// +listMapKey=name
 	// +optional
 	Nodes []NodeSpec `json:"nodes,omitempty"`
+	// Cosmovisor specifies whether Cosmovisor switches the nodes' binary at an upgrade. If absent, it
+	// is detected by DAEMON_NAME in the node container's env, or by its command.
+	// +optional
+	Cosmovisor *bool `json:"cosmovisor,omitempty"`
 }
 
 // KeysSpec specifies where each validator's keys are stored. The ValidatorNetwork never contains
@@ -206,7 +210,7 @@ type DriftSpec struct {
 	// +kubebuilder:default=adopt
 	Policy DriftPolicy `json:"policy,omitempty"`
 	// Roll makes reconcile roll out a changed pod template, one validator at a time, and verify that
-	// each resumes signing. The rollout is deferred while the chain has an upgrade planned.
+	// each resumes signing. The rollout is deferred while the chain plans or votes on an upgrade.
 	// +optional
 	Roll bool `json:"roll,omitempty"`
 }

@@ -21,22 +21,24 @@ const NamePlaceholder = "{name}"
 // the ordinals of the shared StatefulSet. A run identifies a validator by its ordinal, which is its
 // pod's ordinal or its index in the list.
 type Order struct {
-	set       string // spec.workload.statefulSet
-	namespace string
-	names     []string // nil with a shared StatefulSet
-	listed    int      // of the names; those after them are in the roster only
-	retired   []string
-	members   []string // accepted by the last plan; see Members
-	preferred []string // candidates that join before the others
-	keys      v1alpha1.KeysSpec
-	nodes     []v1alpha1.NodeSpec
-	pods      map[int]string // that the selectors match; see WithPods
-	first     int            // lowest ordinal of the shared StatefulSet
+	set        string // spec.workload.statefulSet
+	namespace  string
+	names      []string // nil with a shared StatefulSet
+	listed     int      // of the names; those after them are in the roster only
+	retired    []string
+	members    []string // accepted by the last plan; see Members
+	preferred  []string // candidates that join before the others
+	keys       v1alpha1.KeysSpec
+	nodes      []v1alpha1.NodeSpec
+	pods       map[int]string // that the selectors match; see WithPods
+	first      int            // lowest ordinal of the shared StatefulSet
+	cosmovisor *bool
 }
 
 // OrderOf returns the order that a network describes. It starts at ordinal 0: see StartingAt.
 func OrderOf(n *v1alpha1.ValidatorNetwork) Order {
 	o := Order{set: n.Spec.Workload.StatefulSet, namespace: n.Namespace, retired: Retired(n), keys: n.Spec.Keys, nodes: n.Spec.Workload.Nodes}.withMembers(n)
+	o.cosmovisor = n.Spec.Workload.Cosmovisor
 	if !o.Named() && len(n.Spec.Workload.Names) > 0 && len(o.nodes) > 0 {
 		o.set = NamePlaceholder
 	}
@@ -51,6 +53,9 @@ func OrderOf(n *v1alpha1.ValidatorNetwork) Order {
 	}
 	return o
 }
+
+// Cosmovisor returns spec.workload.cosmovisor; nil if it is absent.
+func (o Order) Cosmovisor() *bool { return o.cosmovisor }
 
 // Retired returns the retired validators. If a manifest has replaced the object and dropped
 // spec.retired, the last accepted list applies.

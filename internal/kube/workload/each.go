@@ -59,7 +59,7 @@ func (w *each) List(ctx context.Context) (*Units, error) {
 			return nil, fault.New(fault.Config, "StatefulSet %s is described as both %s and %s", name, w.order.Title(other), w.order.Title(ordinal)).
 				Hint("give each validator its own StatefulSet in spec.workload.nodes")
 		}
-		unit := unitOf(s, 0)
+		unit := unitOf(w.order, s, 0)
 		if !unit.Asked {
 			unit.Lacks = "StatefulSet " + name + " is scaled to 0"
 		}

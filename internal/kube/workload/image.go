@@ -15,8 +15,6 @@ const (
 	defaultContainerAnnotation = "kubectl.kubernetes.io/default-container"
 	// rpcPort and p2pPort are CometBFT's defaults.
 	rpcPort, p2pPort = 26657, 26656
-	// cosmovisorVariable names the binary that cosmovisor runs. Cosmovisor requires it.
-	cosmovisorVariable = "DAEMON_NAME"
 )
 
 // nodeContainer returns the container that runs the chain node: the default container of
@@ -52,11 +50,6 @@ func NodeContainer(p *corev1.Pod) corev1.Container {
 
 func templateNode(s *appsv1.StatefulSet) corev1.Container {
 	return nodeContainer(s.Spec.Template.Annotations, s.Spec.Template.Spec.Containers)
-}
-
-// runsCosmovisor reports whether cosmovisor starts the chain node.
-func runsCosmovisor(c corev1.Container) bool {
-	return slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == cosmovisorVariable })
 }
 
 // Image implements Workloads.

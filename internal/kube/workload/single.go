@@ -106,7 +106,7 @@ func (w *Single) List(ctx context.Context) (*Units, error) {
 func UnitsOf(o roster.Order, s *appsv1.StatefulSet) *Units {
 	u := &Units{Order: o.StartingAt(start(s)), Set: s, Each: map[int]Unit{}}
 	for ordinal := start(s); ordinal < start(s)+Replicas(s); ordinal++ {
-		u.Each[ordinal] = unitOf(s, ordinal-start(s))
+		u.Each[ordinal] = unitOf(o, s, ordinal-start(s))
 	}
 	return u
 }

@@ -119,11 +119,11 @@ type Unit struct {
 func (u Unit) CanCreate(revision string) bool { return revision == u.Template || revision == u.Current }
 
 // unitOf is the unit at an index of a StatefulSet, counted from its first ordinal.
-func unitOf(s *appsv1.StatefulSet, index int) Unit {
+func unitOf(o roster.Order, s *appsv1.StatefulSet, index int) Unit {
 	node := templateNode(s)
 	u := Unit{
 		Asked: index < Replicas(s), Template: s.Status.UpdateRevision, Next: nextRevision(s, index), Image: node.Image,
-		Unobserved: !observed(s), Paused: paused(s), Override: override(s), Switches: runsCosmovisor(node), HaltHeight: HaltHeight(node),
+		Unobserved: !observed(s), Paused: paused(s), Override: override(s), Switches: runsCosmovisor(o, node), HaltHeight: HaltHeight(node),
 		Images: Images(&s.Spec.Template.Spec),
 	}
 	u.Unpinnable = u.Override == OverridePinned && rolledOut(s)

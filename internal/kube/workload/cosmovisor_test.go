@@ -1,0 +1,35 @@
+package workload
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+func TestCosmovisorIsDetectedOrSpecified(t *testing.T) {
+	t.Parallel()
+	variable := corev1.Container{Env: []corev1.EnvVar{{Name: "DAEMON_NAME", Value: "gaiad"}}}
+	script := func(text string) corev1.Container { return corev1.Container{Command: []string{"sh", "-c", text}} }
+	for name, c := range map[string]struct {
+		node  corev1.Container
+		field *bool
+		want  bool
+	}{
+		"the variable":       {variable, nil, true},
+		"the command":        {corev1.Container{Command: []string{"/bin/cosmovisor"}, Args: []string{"run", "start"}}, nil, true},
+		"an inline script":   {script("set -e\nexec cosmovisor run start"), nil, true},
+		"a comment":          {script("# cosmovisor run start\ngaiad start"), nil, false},
+		"only its directory": {script("/home/cosmovisor/current/bin/gaiad start"), nil, false},
+		"specified":          {script("/start.sh"), new(true), true},
+		"denied":             {variable, new(false), false},
+	} {
+		n, set := &v1alpha1.ValidatorNetwork{}, &appsv1.StatefulSet{}
+		n.Spec.Workload.Cosmovisor, set.Spec.Replicas, set.Spec.Template.Spec.Containers = c.field, new(int32(1)), []corev1.Container{c.node}
+		require.Equal(t, c.want, UnitsOf(roster.OrderOf(n), set).RunCosmovisor(roster.Ordinals{0}), name)
+	}
+}
