@@ -34,7 +34,7 @@ const (
 	EventReconnecting        = "Reconnecting"        // A validator without peers is restarted.
 	EventRevisionRestored    = "RevisionRestored"    // A pod got a template that was edited during a transition, and was rolled back.
 	EventTemplateReverted    = "TemplateReverted"    // An upgrade or a recovery has reverted a pending change of the pod template.
-	EventUpgradeUnprepared   = "UpgradeUnprepared"   // The chain plans an upgrade that Rollcall would not carry out, or whose image cannot be pulled.
+	EventUpgradeUnprepared   = "UpgradeUnprepared"   // The chain plans or votes on an upgrade that Rollcall would not carry out, or whose image cannot be pulled.
 	EventHaltHeightAbandoned = "HaltHeightAbandoned" // The halt height is removed, because too little time remains to restart every node.
 	EventRotationAbandoned   = "RotationAbandoned"   // A rotation has ended, and the chain still has the previous key.
 	EventResyncRefused       = "ResyncRefused"       // A resync has failed, and the validator keeps its chain data.

@@ -75,6 +75,8 @@ const (
 	ReasonNothingToDeploy   = "NothingToDeploy"
 	ReasonPreflightFailed   = "PreflightFailed"
 	ReasonHaltHeightRefused = "HaltHeightRefused"
+	ReasonProposalInVoting  = "ProposalInVoting"
+	ReasonCosmovisor        = "Cosmovisor" // the condition is false
 )
 
 // The values of BondState.

@@ -138,6 +138,9 @@ func (p picture) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 		{v1alpha1.ConditionDrifted, yellow}, {v1alpha1.ConditionStalled, red}, {v1alpha1.ConditionUpgradeUnprepared, red},
 	} {
 		c := meta.FindStatusCondition(n.Status.Conditions, kind.name)
+		if c != nil && c.Reason == v1alpha1.ReasonCosmovisor {
+			row("Upgrade", c.Message)
+		}
 		if c == nil || c.Status != metav1.ConditionTrue {
 			continue
 		}

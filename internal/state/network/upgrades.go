@@ -72,18 +72,18 @@ func SetUpgradeRecord(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatu
 	n.Status.Upgrades = n.Status.Upgrades[:min(len(n.Status.Upgrades), maxUpgradeRecords)]
 }
 
-// SetUpgradeUnprepared sets the condition of that name; an empty reason clears it. It reports
-// whether the condition changed.
+// SetUpgradeUnprepared sets the condition of that name; an empty reason clears it. With
+// ReasonCosmovisor it is false, and keeps the message. It reports whether the condition changed.
 func SetUpgradeUnprepared(n *v1alpha1.ValidatorNetwork, reason, message string) bool {
 	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
-	was := c != nil && c.Status == metav1.ConditionTrue
+	was := c != nil && (c.Status == metav1.ConditionTrue || c.Reason == v1alpha1.ReasonCosmovisor)
 	switch {
 	case reason == "" && !was, was && c.Reason == reason && c.Message == clip(message):
 		return false
 	case reason == "":
 		condition(n, v1alpha1.ConditionUpgradeUnprepared, false, v1alpha1.ReasonPrepared, "the chain plans no upgrade that Rollcall cannot carry out")
 	default:
-		condition(n, v1alpha1.ConditionUpgradeUnprepared, true, reason, clip(message))
+		condition(n, v1alpha1.ConditionUpgradeUnprepared, reason != v1alpha1.ReasonCosmovisor, reason, clip(message))
 	}
 	return true
 }

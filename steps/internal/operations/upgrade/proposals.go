@@ -1,0 +1,83 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// votes are the upgrade proposals in their voting period.
+type votes struct {
+	proposals []chain.Proposal
+	unknown   bool
+	// cosmovisor is true if the pods need the new binary before the height, and no entry in spec.upgrades.
+	cosmovisor bool
+}
+
+// readVotes must precede the query for the chain's plan: a proposal that passes between the two is
+// then in both answers, not in neither. A failure is no error, so that it delays no other repair.
+func readVotes(ctx context.Context, s *step.Session, c *census.Census) votes {
+	governed, ok := s.Adapter.(chain.Governed)
+	if !ok {
+		return votes{}
+	}
+	if c == nil || c.Halted() || len(s.Sources(c)) == 0 {
+		return votes{unknown: true}
+	}
+	all, err := governed.ProposedUpgradesAt(ctx, s.Sources(c)[0].Endpoint)
+	if err != nil {
+		s.Log.Warn("the chain's upgrade proposals are unknown", "error", step.Line(err))
+	}
+	// x/upgrade rejects a plan whose height has passed.
+	all = slices.DeleteFunc(all, func(p chain.Proposal) bool { return p.Height <= c.Height })
+	return votes{proposals: all, unknown: err != nil, cosmovisor: c.Units.RunCosmovisor(s.Wanted)}
+}
+
+// hold returns why reconcile must not roll out a pod template, which may have the proposed binary;
+// empty if it may.
+func (v votes) hold() string {
+	switch {
+	case v.cosmovisor:
+	case v.unknown:
+		return "the chain's upgrade proposals are unknown"
+	case len(v.proposals) > 0:
+		return describeVote(v.proposals[0])
+	}
+	return ""
+}
+
+// announce adds the votes to the reason and the message of UpgradeUnprepared that the chain's plan has
+// given. A problem of the plan comes first. An earlier warning stays while the votes are unknown.
+func (v votes) announce(s *step.Session, reason, message string) (string, string) {
+	if reason != "" {
+		return reason, message
+	}
+	if c := meta.FindStatusCondition(s.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared); v.unknown && c != nil && c.Reason == v1alpha1.ReasonProposalInVoting {
+		return c.Reason, c.Message
+	}
+	for _, p := range v.proposals {
+		switch {
+		case v.cosmovisor && network.UpgradeEntry(s.Network, p.Name) == nil:
+			return v1alpha1.ReasonCosmovisor, describeVote(p) + "; " + cosmovisorAdvice
+		case slices.ContainsFunc(s.Wanted, s.Order.WatchOnly):
+			return v1alpha1.ReasonProposalInVoting, describeVote(p) + "; prepare the upgrade with the tool that manages the pods"
+		case network.UpgradeEntry(s.Network, p.Name) == nil:
+			return v1alpha1.ReasonProposalInVoting, fmt.Sprintf("%s; add its name and image to spec.upgrades: kubectl -n %s edit vnet %s", describeVote(p), s.Network.Namespace, s.Network.Name)
+		}
+	}
+	return "", ""
+}
+
+func describeVote(p chain.Proposal) string {
+	// Any account can submit a proposal, with a name of any length.
+	return fmt.Sprintf("the chain is voting on %s (proposal %d)", Describe(fault.Clip(p.Name, 253), p.Height), p.ID)
+}
