@@ -102,7 +102,7 @@ func MakeUpgrade(c *census.Census, scope roster.Ordinals, u chain.Upgrade, begun
 	}
 	if p.Empty() && !begun && c.Height <= u.Height {
 		return nil, fault.New(fault.Config, "there is nothing to deploy for upgrade %s at height %d: all pods have the current pod template, with image %s", strconv.Quote(u.Name), u.Height, up.From).
-			Hint("specify the new image, or put it in the pod template, which is not deployed before the height; if cosmovisor switches the binary, set DAEMON_NAME in the template")
+			Hint("specify the new image, or put it in the pod template, which is not deployed before the height; if cosmovisor switches the binary, set spec.workload.cosmovisor to true")
 	}
 	if left := u.Height - c.Height; left > 0 && c.Interval > 0 {
 		p.Takes = census.Blocks(int(left), c.Interval)

@@ -284,6 +284,8 @@ func (f *finder) mayRoll(waiting roster.Ordinals) (answer string, rolls bool) {
 		return "deferred until all validators are signing", false
 	case f.failed(waiting):
 		return "not repaired: a roll of this template failed; fix the template, or run kubectl rollcall roll", false
+	case f.o.Upgrades.Hold != "":
+		return "deferred while " + f.o.Upgrades.Hold + "; if the template does not belong to an upgrade, run kubectl rollcall roll", false
 	case len(plan.Indispensable(f.c, waiting)) > 0:
 		return "not repaired: a restart would pause the chain; run kubectl rollcall roll --allow-pause", false
 	}

@@ -24,6 +24,8 @@ type Upgrades struct {
 	Actionable         bool
 	// HaltRefusal is why the next halt height of spec.upgrades must not be set; empty if it may.
 	HaltRefusal string
+	// Hold is why a pod template may belong to an upgrade that is not planned yet; empty if it cannot.
+	Hold string
 }
 
 // accepted reports the work that a user has requested and that no run is doing, and returns the

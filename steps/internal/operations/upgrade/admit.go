@@ -111,7 +111,7 @@ func RecordUnprepared(ctx context.Context, s *step.Session, reason, message stri
 	if err != nil {
 		return err
 	}
-	if s.Network = n; reason != "" {
+	if s.Network = n; reason != "" && reason != v1alpha1.ReasonCosmovisor {
 		s.Event(ctx, network.Warning, v1alpha1.ConditionUpgradeUnprepared, message)
 	}
 	return nil

@@ -99,6 +99,7 @@ func readmit(ctx context.Context, s *step.Session, u plan.Upgrading, next Next) 
 	unset, admitted := Admit(ctx, s, &u)
 	reason, message, err := Unprepared(u.Name, u.Height, admitted)
 	if err == nil {
+		reason, message = votes{unknown: true}.announce(s, reason, message) // only reconcile reads the votes
 		err = RecordUnprepared(ctx, s, reason, message)
 	}
 	switch {

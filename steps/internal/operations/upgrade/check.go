@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
@@ -28,6 +29,7 @@ func Check(ctx context.Context, s *step.Session, c *census.Census) (u drift.Upgr
 	if !ok {
 		return u, nil
 	}
+	voting := readVotes(ctx, s, c)
 	var f *Facts
 	var planned chain.Upgrade
 	var away time.Duration
@@ -61,6 +63,8 @@ func Check(ctx context.Context, s *step.Session, c *census.Census) (u drift.Upgr
 	if err != nil {
 		return u, err
 	}
+	u.Hold = voting.hold()
+	reason, message = voting.announce(s, reason, message)
 	if control.Disabled("reconcile-upgrades") {
 		u.Due, u.Actionable = false, false
 	}
@@ -93,6 +97,9 @@ func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain
 			return reason, message, admitted
 		}
 		u.HaltRefusal = step.Line(admitted)
+		if reason == v1alpha1.ReasonCosmovisor { // a note must not hide the refusal
+			reason, message = "", ""
+		}
 		return cmp.Or(reason, ReasonHaltHeight), cmp.Or(message, u.HaltRefusal), nil
 	}
 	return reason, message, nil
@@ -100,6 +107,13 @@ func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain
 
 // checkPlanned returns why a planned upgrade would not be carried out; no reason if it would.
 func checkPlanned(ctx context.Context, s *step.Session, planned chain.Upgrade, away time.Duration) (reason, message string, err error) {
+	u, err := s.Workload.List(ctx)
+	if err != nil {
+		return "", "", err
+	}
+	if reason, message = underCosmovisor(s, u, planned); reason != "" {
+		return reason, message, nil
+	}
 	what := Describe(planned.Name, planned.Height)
 	if i := slices.IndexFunc(s.Wanted, s.Order.WatchOnly); i >= 0 {
 		return ReasonNoChange, "the chain plans " + what + ", but Rollcall cannot restart " + s.Order.Title(s.Wanted[i]) + "; deploy the upgrade with the tool that manages the pods", nil
@@ -107,10 +121,6 @@ func checkPlanned(ctx context.Context, s *step.Session, planned chain.Upgrade, a
 	entry := network.UpgradeEntry(s.Network, planned.Name)
 	if entry == nil {
 		return ReasonNoEntry, "the chain plans " + what + ", but spec.upgrades has no entry for it; run: kubectl rollcall upgrade IMAGE", nil
-	}
-	u, err := s.Workload.List(ctx)
-	if err != nil {
-		return "", "", err
 	}
 	up := &plan.Upgrading{Upgrade: planned, Requested: entry.Image}
 	if p, err := plan.MakeUpgrade(&census.Census{Units: u}, Scope(ctx, s, u), planned, false, entry.Image); err == nil {
