@@ -182,7 +182,7 @@ spec:
                   roll:
                     description: |-
                       Roll makes reconcile roll out a changed pod template, one validator at a time, and verify that
-                      each resumes signing. The rollout is deferred while the chain has an upgrade planned.
+                      each resumes signing. The rollout is deferred while the chain plans or votes on an upgrade.
                     type: boolean
                 type: object
               keys:
@@ -333,7 +333,9 @@ spec:
                     type: boolean
                 type: object
               stake:
-                description: StakeSpec specifies the self-delegation of each new validator.
+                description: |-
+                  Stake specifies the self-delegation of each new validator. It is required unless the chain
+                  option validatorSet is consensus.
                 properties:
                   amount:
                     description: Amount to stake, with its denomination, for example
@@ -480,6 +482,11 @@ spec:
                 default: {}
                 description: WorkloadSpec identifies the objects that run the validators.
                 properties:
+                  cosmovisor:
+                    description: |-
+                      Cosmovisor specifies whether Cosmovisor switches the nodes' binary at an upgrade. If absent, it
+                      is detected by DAEMON_NAME in the node container's env, or by its command.
+                    type: boolean
                   names:
                     description: |-
                       Names lists the current and future validators in the order in which they join. It requires
@@ -597,7 +604,6 @@ spec:
                   rule: '!has(self.template) || has(self.statefulSet) && self.statefulSet.contains(''{name}'')'
             required:
             - chain
-            - stake
             type: object
             x-kubernetes-validations:
             - message: validators must not be above safety.maxValidators
@@ -613,6 +619,11 @@ spec:
             - message: 'fenced: a run with a higher token has changed this network;
                 start a new run'
               rule: '!has(oldSelf.token) || !has(self.token) || self.token >= oldSelf.token'
+            - fieldPath: .stake
+              message: set stake.amount, unless the chain option validatorSet is consensus
+              reason: FieldValueRequired
+              rule: has(self.stake) || has(self.chain.options) && 'validatorSet' in
+                self.chain.options && self.chain.options['validatorSet'] == 'consensus'
           status:
             description: ValidatorNetworkStatus is the observed state of a network.
             properties:

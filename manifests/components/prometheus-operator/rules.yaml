@@ -165,5 +165,5 @@ spec:
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: "The chain in namespace {{ $labels.namespace }} plans an upgrade that Rollcall cannot carry out, and will halt at its height."
-            runbook: kubectl rollcall status shows the cause; kubectl rollcall upgrade IMAGE adds the image to spec.upgrades
+            summary: "The chain in namespace {{ $labels.namespace }} plans or votes on an upgrade that Rollcall cannot carry out, and would halt at its height."
+            runbook: kubectl rollcall status shows the cause and the next command; docs/guides/chain-upgrade.md

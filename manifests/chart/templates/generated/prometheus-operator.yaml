@@ -182,8 +182,8 @@ spec:
         severity: critical
     - alert: RollcallUpgradeUnprepared
       annotations:
-        runbook: kubectl rollcall status shows the cause; kubectl rollcall upgrade IMAGE adds the image to spec.upgrades
-        summary: The chain in namespace {{"{{"}} $labels.namespace }} plans an upgrade that Rollcall cannot carry out, and will halt at its height.
+        runbook: kubectl rollcall status shows the cause and the next command; docs/guides/chain-upgrade.md
+        summary: The chain in namespace {{"{{"}} $labels.namespace }} plans or votes on an upgrade that Rollcall cannot carry out, and would halt at its height.
       expr: max by (namespace, network) (rollcall_network_condition{type="UpgradeUnprepared"}) == 1 or on (namespace) rollcall_upgrade_unprepared == 1
       for: 5m
       labels:
