@@ -123,6 +123,9 @@ func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
 
 // Power implements chain.Adapter.
 func (a *Adapter) Power(amount string) (int64, error) {
+	if amount == "" { // only a network without x/staking has no spec.stake
+		return 0, nil
+	}
 	tokens, err := strconv.ParseInt(strings.TrimSuffix(amount, "stake"), 10, 64)
 	if err != nil {
 		return 0, fault.New(fault.Config, "parse amount: %w", err)
@@ -153,6 +156,12 @@ func (a *Adapter) PlannedUpgrade(ctx context.Context) (chain.Upgrade, error) {
 func (a *Adapter) PlannedUpgradeAt(ctx context.Context, e chain.Endpoint) (chain.Upgrade, error) {
 	r, err := a.query(ctx, e, Query{Method: methodPlan})
 	return r.Plan, err
+}
+
+// ProposedUpgradesAt implements chain.Governed.
+func (a *Adapter) ProposedUpgradesAt(ctx context.Context, e chain.Endpoint) ([]chain.Proposal, error) {
+	r, err := a.query(ctx, e, Query{Method: MethodProposals})
+	return r.Proposals, err
 }
 
 // AppliedUpgrade implements chain.UpgradeHistory.
@@ -216,6 +225,8 @@ func (a *Adapter) simulate(ctx context.Context, tx Tx) (Answer, error) {
 	for {
 		r, err := a.queryAny(ctx, Query{Method: methodCheck, Tx: tx})
 		switch {
+		case err == nil && r.Record.Stakeless:
+			return r, chain.RefuseStakeless(string(tx.Message))
 		case err != nil || r.Done || r.Refusal == "":
 			return r, err
 		case !r.Early:

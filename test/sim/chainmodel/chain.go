@@ -87,6 +87,10 @@ type Chain struct {
 	// Late reports whether a vote is left out of a block that has a quorum without it; nil for never.
 	Late    func() bool
 	Mempool Mempool
+	// Stakeless removes x/staking and x/slashing: only Appoint changes the set.
+	Stakeless bool
+	// Proposals are in their voting period.
+	Proposals []chain.Proposal
 
 	blocks   []block          // by height; index 0 is the genesis
 	sets     [][]chain.Member // by height, up to two above the last block
@@ -239,7 +243,7 @@ func (c *Chain) punish(b *block, twice []string) {
 			v.Status = chain.Tombstoned
 			c.DoubleSigned(*v)
 		}
-		if v.Status != chain.Bonded {
+		if v.Status != chain.Bonded || c.Stakeless {
 			continue
 		}
 		if left := b.Height - c.Window; left >= max(1, v.countedFrom) && slices.Contains(c.blocks[left].missed, v.Operator) {

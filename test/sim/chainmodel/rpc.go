@@ -24,6 +24,8 @@ const (
 	// MethodPeers lists the peers, and MethodMayMiss reads the missed blocks of a validator.
 	MethodPeers   Method = "net_info"
 	MethodMayMiss Method = "signing_info"
+	// MethodProposals lists the upgrades in their voting period.
+	MethodProposals Method = "proposals"
 	// MethodBroadcast is the only method that changes the chain.
 	MethodBroadcast Method = "broadcast"
 )
@@ -44,6 +46,7 @@ type Answer struct {
 	Record     chain.Record
 	MayMiss    int64
 	Plan       chain.Upgrade
+	Proposals  []chain.Proposal
 	Inspection chain.Inspection
 	// AppHash is the one in the header of the block of a Set.
 	AppHash string
@@ -106,10 +109,11 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 				JailedUntil: v.JailedUntil, Height: d.Executed, Address: v.Key, Operator: v.Operator,
 			}
 		}
+		c.hideStake(app, q.Tx.Key, &a)
 	case methodInspect:
 		a.Inspection = c.inspection(d)
-	case methodPlan:
-		a.Plan = app.plan
+	case methodPlan, MethodProposals:
+		a.Plan, a.Proposals = app.plan, slices.Clone(c.Proposals)
 	case methodApplied:
 		a.Applied = c.upgrades[:c.Version(d.Executed)-1]
 	default:

@@ -19,6 +19,10 @@ func (c *Chain) answerTx(n *Node, q Query, a *Answer) {
 	app := &c.blocks[n.Disk.Executed]
 	switch q.Method {
 	case methodCheck:
+		if c.Stakeless {
+			a.Record.Stakeless = true
+			return
+		}
 		err := app.check(q.Tx, app.Time)
 		a.Done, a.Early, a.Sequence = errors.Is(err, errDone), errors.Is(err, errTooEarly), app.sequence(q.Tx.Operator)
 		if err != nil {
