@@ -375,7 +375,7 @@ func (w *world) readRoster() {
 			continue
 		}
 		for _, e := range w.network().Status.Roster {
-			if e.Operator == v.operator && (chain.Status(e.State) == chain.Moved || e.Transition != nil && e.Transition.Resync == nil && e.Transition.MinSigningHeight > 0) {
+			if w.hasEntry(v, e) && (chain.Status(e.State) == chain.Moved || e.Transition != nil && e.Transition.Resync == nil && e.Transition.MinSigningHeight > 0) {
 				w.startSigner(v, chain.Status(e.State) == chain.Moved)
 			}
 		}

@@ -78,7 +78,7 @@ func (w *world) owner(pod string) *validator {
 // entry returns a validator's roster entry; the zero value if it has none.
 func (w *world) entry(v *validator) v1alpha1.RosterEntry {
 	if n := w.network(); n != nil {
-		if i := slices.IndexFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.Operator == v.operator }); i >= 0 {
+		if i := slices.IndexFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return w.hasEntry(v, e) }); i >= 0 {
 			return n.Status.Roster[i]
 		}
 	}
