@@ -217,6 +217,9 @@ func (c *crowd) query(path, data string) map[string]any {
 	if path == "/cosmos.upgrade.v1beta1.Query/CurrentPlan" {
 		return map[string]any{"code": 0, "height": fmt.Sprint(c.height()), "value": ""}
 	}
+	if !strings.HasPrefix(path, "/cosmos.staking.") {
+		return map[string]any{"code": 6, "codespace": "sdk", "log": "unknown query path", "height": "0"}
+	}
 	request, err := hex.DecodeString(data)
 	const operator = 2 // the bytes before the address: field 1 and its length
 	if i, ok := c.byOwner[string(request[min(operator, len(request)):])]; err == nil && ok && path == "/cosmos.staking.v1beta1.Query/Validator" {

@@ -78,7 +78,7 @@ func (a *Adapter) MayMiss(ctx context.Context, id chain.Identity) (blocks int64,
 	if errors.Is(err, errNoSlashing) {
 		return -1, nil
 	}
-	return d.Left(), err
+	return d.Left(), unanswered(err)
 }
 
 // Downtime implements chain.DowntimeReporter.
@@ -93,17 +93,17 @@ func (a *Adapter) Downtime(ctx context.Context, id chain.Identity) (d chain.Down
 			return fault.New(fault.Chain, "chain %s has %w", a.ChainID(), errNoSlashing)
 		}
 		if err != nil {
-			return unanswered(err)
+			return err
 		}
 		missed, _, err := ask(ctx, a, e, pathSigning, message(nil).str(1, valcons), height, parseMissed)
 		d = chain.Downtime{Missed: missed, Allowed: p.most()}
-		return unanswered(unlessNotFound(err))
+		return unlessNotFound(err)
 	})
 	return d, err
 }
 
 // unanswered makes the failure of a query that the application implements a fault.Transient, so that
-// another node is asked, and a restart does not continue as if there were no jail deadline.
+// a restart does not continue as if there were no jail deadline.
 func unanswered(err error) error {
 	r, refused := errors.AsType[*Refusal](err)
 	if refused && fault.Is(err, fault.Chain) && !isUnknownPath(err) && !strings.Contains(r.Log, "code = Unimplemented") {
