@@ -1,4 +1,4 @@
-//go:build e2e && (adopt || foreign)
+//go:build e2e && (adopt || foreign || layouts)
 
 package interactions
 

@@ -55,6 +55,8 @@ type audit struct {
 	haltExpected bool
 	// plannedJails are the consensus addresses of the validators that a scenario gets jailed.
 	plannedJails []string
+	// noSlashing is true for a chain without x/slashing, which has no jailings to read.
+	noSlashing bool
 }
 
 // mayHalt reports whether a halt is planned around a height. A header has the time of the previous
@@ -132,6 +134,9 @@ func (n *network) auditChain(ctx context.Context, t *testing.T) error {
 			require.Less(t, b.Time.Sub(a.last.Time), haltThreshold, "unplanned halt before block %d", b.Height)
 		}
 		a.last, a.txs = b, a.txs+b.Txs
+	}
+	if a.noSlashing {
+		return nil
 	}
 	jailed, err := everJailed(ctx, n.chain())
 	for _, address := range jailed {

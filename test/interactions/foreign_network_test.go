@@ -1,4 +1,4 @@
-//go:build e2e && foreign
+//go:build e2e && (foreign || layouts)
 
 package interactions
 
@@ -26,15 +26,23 @@ type plainOptions struct {
 	SlowPod     string
 	SlowSeconds int
 
-	Image, Peers string // set by startPlain
+	// Genesis has further flags for makeGenesis.
+	Genesis      []string
+	VotingPeriod string // 2s by default
+
+	// Set by startPlain.
+	Image, Peers string
+	Validators   int
 }
 
-// startPlain starts four validators in a StatefulSet that knows nothing of Rollcall, and installs Rollcall's chart.
+// startPlain starts the site's validators in a StatefulSet that knows nothing of Rollcall, and installs Rollcall's chart.
 func startPlain(t *testing.T, s *adoptSite, o plainOptions) {
 	t.Helper()
 	cacheDNS(t)
-	document, keys := makeGenesis(t, "-chain-id", s.namespace, "-validators=4", "-accounts=4", "-signed-blocks-window=1200")
-	s.createConfigMap(t, "chain", map[string][]byte{"genesis.json": withQuickVotes(t, document)})
+	o.Validators = s.validators
+	count := fmt.Sprint(s.validators)
+	document, keys := makeGenesis(t, append([]string{"-chain-id", s.namespace, "-validators", count, "-accounts", count, "-signed-blocks-window=1200"}, o.Genesis...)...)
+	s.createConfigMap(t, "chain", map[string][]byte{"genesis.json": withQuickVotes(t, document, cmp.Or(o.VotingPeriod, "2s"))})
 	var peers []string
 	for i, k := range keys {
 		s.createSecret(t, validator(i)+"-keys", k.files())
@@ -51,7 +59,7 @@ func startPlain(t *testing.T, s *adoptSite, o plainOptions) {
 	require.NoError(t, template.Must(template.ParseFiles("testdata/plain.yaml")).Execute(&manifest, o))
 	execute(t, manifest.String(), "kubectl", "-n", s.namespace, "apply", "-f", "-")
 	s.installRollcall(t, adoptHelm4, true)
-	s.awaitNodes(t, 4)
+	s.awaitNodes(t, s.validators)
 }
 
 func newPlainSite(t *testing.T, name string) *adoptSite {
@@ -71,12 +79,15 @@ func plainImage(t *testing.T, s *adoptSite, tag string, env ...string) string {
 	return loadImage(t, s.namespace+"-"+tag, binary(t, "demo-chain"), flags...)
 }
 
-// withQuickVotes lets one validator pass a proposal within seconds.
-func withQuickVotes(t *testing.T, document string) []byte {
+// withQuickVotes lets one validator pass a proposal within the voting period.
+func withQuickVotes(t *testing.T, document, period string) []byte {
 	t.Helper()
 	var g map[string]any
 	require.NoError(t, json.Unmarshal([]byte(document), &g))
-	for name, value := range map[string]string{"voting_period": "2s", "expedited_voting_period": "1s", "quorum": "0.1"} {
+	if _, votes, _ := unstructured.NestedFieldNoCopy(g, "app_state", "gov"); !votes {
+		return []byte(document)
+	}
+	for name, value := range map[string]string{"voting_period": period, "expedited_voting_period": "1s", "quorum": "0.1"} {
 		require.NoError(t, unstructured.SetNestedField(g, value, "app_state", "gov", "params", name))
 	}
 	changed, err := json.Marshal(g)
@@ -99,4 +110,17 @@ func cacheDNS(t *testing.T) {
 		kubectl("", "rollout", "restart", "deployment/coredns")
 		kubectl("", "rollout", "status", "deployment/coredns")
 	})
+}
+
+// foreignPanic makes every node panic at one height, and returns it once the chain is there. Only the
+// containers restart, so the pods keep their addresses.
+func foreignPanic(t *testing.T, s *adoptSite) int64 {
+	t.Helper()
+	height := s.height(t) + 30
+	s.audit.plannedHalts = append(s.audit.plannedHalts, height)
+	for i := range s.validators {
+		s.kubectl(t, "exec", validator(i), "--", "busybox", "sh", "-c", fmt.Sprintf("echo %d >/home/node/panic-height && kill 1", height))
+	}
+	s.until(t, "the height of the panic", func() bool { return s.audit.height >= height })
+	return height
 }

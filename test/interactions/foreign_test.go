@@ -3,7 +3,6 @@
 package interactions
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 
@@ -62,19 +61,6 @@ func foreignLife(t *testing.T, name string, o plainOptions, limits ...string) {
 	require.Greater(t, s.height(t), height)
 	s.awaitReady(t, metav1.ConditionTrue)
 	require.NotEqual(t, metav1.ConditionTrue, s.condition(t, v1alpha1.ConditionStalled))
-}
-
-// foreignPanic makes every node panic at one height, and returns it once the chain is there. Only the
-// containers restart, so the pods keep their addresses.
-func foreignPanic(t *testing.T, s *adoptSite) int64 {
-	t.Helper()
-	height := s.height(t) + 30
-	s.audit.plannedHalts = append(s.audit.plannedHalts, height)
-	for i := range s.validators {
-		s.kubectl(t, "exec", validator(i), "--", "busybox", "sh", "-c", fmt.Sprintf("echo %d >/home/node/panic-height && kill 1", height))
-	}
-	s.until(t, "the height of the panic", func() bool { return s.audit.height >= height })
-	return height
 }
 
 // With this setting a node does not start on a halted chain, so the upgrade must be refused before its height.

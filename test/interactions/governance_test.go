@@ -30,8 +30,12 @@ func (n *network) planUpgrade(t *testing.T, name string, blocks int64) int64 {
 
 func (n *network) planUpgradeAt(t *testing.T, name string, height int64) {
 	t.Helper()
-	n.passProposal(t, fmt.Sprintf(`{"@type": "/cosmos.upgrade.v1beta1.MsgSoftwareUpgrade", "authority": %q, "plan": {"name": %q, "height": "%d"}}`, govAuthority, name, height))
+	n.passProposal(t, upgradeMessage(govAuthority, name, height))
 	t.Logf("height %d: the chain plans upgrade %s at height %d", n.audit.height, name, height)
+}
+
+func upgradeMessage(authority, name string, height int64) string {
+	return fmt.Sprintf(`{"@type": "/cosmos.upgrade.v1beta1.MsgSoftwareUpgrade", "authority": %q, "plan": {"name": %q, "height": "%d"}}`, authority, name, height)
 }
 
 func (n *network) cancelUpgrade(t *testing.T) {

@@ -4,7 +4,7 @@
 # selects two short scenarios. NETWORKS is the number of networks that run at the same time.
 #
 # run.sh soak: plays random histories instead, from seed SEED (default 1) for the time SOAK (20m).
-# run.sh live|recovery|adopt|foreign|nodes [REGEXP]: runs the tests behind that build tag, whose names
+# run.sh live|recovery|adopt|foreign|layouts|nodes [REGEXP]: runs the tests behind that build tag, whose names
 # start with TestLive, TestRecovery and so on. REGEXP selects some, as for "go test -run".
 #
 # NODES is the number of Kubernetes nodes: 4 for the suite "nodes", otherwise 1 by default.
@@ -16,7 +16,7 @@ export ROLLCALL_CLUSTER=${ROLLCALL_CLUSTER:-rollcall-interactions}
 known=$(sed -n 's/^\t*scenario{"\([a-z-]*\)",.*/\1/p' test/interactions/suite_test.go)
 suite='' pattern=''
 case ${1:-} in
-soak | live | recovery | adopt | foreign | nodes)
+soak | live | recovery | adopt | foreign | layouts | nodes)
 	suite=$1 pattern=${2:-^Test${1^}} known=''
 	set --
 	;;

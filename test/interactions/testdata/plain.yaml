@@ -39,7 +39,7 @@ metadata:
   name: validator
 spec:
   serviceName: nodes
-  replicas: 4
+  replicas: {{ .Validators }}
   podManagementPolicy: {{ .Policy }}
   selector:
     matchLabels: {app.kubernetes.io/component: validator}
@@ -73,7 +73,7 @@ spec:
         - name: keys
           projected:
             sources:
-              {{- range $i := 4 }}
+              {{- range $i := .Validators }}
               - secret:
                   name: validator-{{ $i }}-keys
                   items:
