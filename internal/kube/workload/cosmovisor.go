@@ -21,6 +21,18 @@ func runsCosmovisor(o roster.Order, c corev1.Container) bool {
 	if specified := o.Cosmovisor(); specified != nil {
 		return *specified
 	}
+	return showsCosmovisor(c)
+}
+
+// cosmovisorMark stands for the evidence of Cosmovisor in an abridged pod, which has no arguments.
+func cosmovisorMark(c corev1.Container) []corev1.EnvVar {
+	if !showsCosmovisor(c) {
+		return nil
+	}
+	return []corev1.EnvVar{{Name: cosmovisorVariable}}
+}
+
+func showsCosmovisor(c corev1.Container) bool {
 	if slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == cosmovisorVariable }) {
 		return true
 	}
