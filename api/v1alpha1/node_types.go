@@ -5,9 +5,10 @@ package v1alpha1
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.statefulSet) || !has(self.selector)",message="statefulSet and selector are mutually exclusive"
 // +kubebuilder:validation:XValidation:rule="!has(self.publicKey) || !has(self.consensusEntry)",message="publicKey and consensusEntry are mutually exclusive"
+// +kubebuilder:validation:XValidation:rule="!has(self.signsFor) || has(self.selector)",message="signsFor requires selector"
 type NodeSpec struct {
 	// Name of the validator: an entry of spec.workload.names, or the name of a pod of the shared
-	// StatefulSet.
+	// StatefulSet. With signsFor it is any other name.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Name string `json:"name"`
@@ -49,4 +50,10 @@ type NodeSpec struct {
 	// +kubebuilder:validation:MaxLength=44
 	// +optional
 	PublicKey string `json:"publicKey,omitempty"`
+	// SignsFor makes this entry a further node of the named validator, behind the same remote signer.
+	// Both entries need a selector, so Rollcall restarts neither node.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	// +optional
+	SignsFor string `json:"signsFor,omitempty"`
 }

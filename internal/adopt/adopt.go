@@ -65,6 +65,8 @@ type node struct {
 	key    ed25519.PublicKey
 	// absent is true for a future pod of a shared StatefulSet. pod is then built from the template.
 	absent bool
+	// further are the other nodes behind its remote signer. They are not in adoption.nodes.
+	further []*node
 
 	name       string
 	set        *appsv1.StatefulSet // at most one of set and deployment
@@ -107,8 +109,8 @@ type adoption struct {
 func Propose(ctx context.Context, c *kube.Clients, o Options) (*Proposal, error) {
 	a := &adoption{Options: o, clients: c, secrets: map[string]map[string][]byte{}}
 	for _, stage := range []func(context.Context) error{
-		a.takeInventory, a.findNodes, a.findNetwork, a.queryChain, a.assignRoles,
-		a.findKeys, a.describe, a.checkFutureSpares, a.checkOperatorKeys, a.findHazards,
+		a.takeInventory, a.findNodes, a.checkSharedKeys, a.findNetwork, a.groupSharedKeys, a.queryChain, a.assignRoles,
+		a.findKeys, a.describe, a.describeFurtherNodes, a.checkFutureSpares, a.checkOperatorKeys, a.findHazards,
 	} {
 		if err := stage(ctx); err != nil {
 			return nil, err

@@ -71,7 +71,7 @@ func (a *adoption) findNodes(ctx context.Context) error {
 		return err
 	}
 	a.identifyWorkloads()
-	return refuseSharedKeys(a.nodes)
+	return nil
 }
 
 // forEach calls do for every node, concurrently, and returns the errors in the same order.
@@ -230,7 +230,7 @@ func refuseSharedKeys(nodes []*node) error {
 		if other, taken := pods[v.status.Address]; taken {
 			return fault.New(fault.Refused, "pods %s and %s run with the same consensus key %s", other, v.pod.Name, v.status.Address).
 				Because("two processes with one key double-sign, and the chain then slashes the validator and bans it permanently").
-				Hint("stop one of the pods now; only if both use one remote signer, exclude all but one with --selector")
+				Hint("stop one of the pods now; only if both use one remote signer, give them priv_validator_laddr as a flag or a variable and no private key, or exclude all but one with --selector")
 		}
 		pods[v.status.Address] = v.pod.Name
 	}

@@ -40,7 +40,10 @@ func (a *adoption) findNetwork(ctx context.Context) error {
 			continue
 		}
 		for _, p := range units.Pods() {
-			a.nodes = slices.DeleteFunc(a.nodes, func(v *node) bool { return v.pod.Name == p.Name })
+			if i := slices.IndexFunc(a.nodes, func(v *node) bool { return v.pod.Name == p.Name }); i >= 0 {
+				key := a.nodes[i].status.Address // its further nodes also belong to that network
+				a.nodes = slices.DeleteFunc(a.nodes, func(v *node) bool { return v.status.Address == key })
+			}
 		}
 		if len(a.nodes) == 0 {
 			return fault.New(fault.Refused, "the nodes of chain %s belong to ValidatorNetwork %s, so %s must not manage them", id, n.Name, a.Network).

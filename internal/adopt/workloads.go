@@ -118,14 +118,14 @@ func (v *node) persistent() bool {
 // ownsSet reports whether Rollcall can restart the node through a StatefulSet of its own. Without
 // a persistent volume, a restart would lose the signing state.
 func (v *node) ownsSet() bool {
-	return v.set != nil && workload.Replicas(v.set) == 1 && v.pod.Name == roster.PodName(v.set.Name, 0) && v.persistent()
+	return v.set != nil && workload.Replicas(v.set) == 1 && v.pod.Name == roster.PodName(v.set.Name, 0) && v.persistent() && len(v.further) == 0
 }
 
 // sharedSet returns the StatefulSet that runs all the given nodes and several pods; nil if there is
 // none. Rollcall then manages all of its pods, so each must be a node that was queried.
 func (a *adoption) sharedSet(nodes []*node) (*appsv1.StatefulSet, error) {
 	set := nodes[0].set
-	if set == nil || workload.Replicas(set) < 2 || slices.ContainsFunc(nodes, func(v *node) bool { return v.set != set || !v.persistent() }) {
+	if set == nil || workload.Replicas(set) < 2 || slices.ContainsFunc(nodes, func(v *node) bool { return v.set != set || !v.persistent() || len(v.further) > 0 }) {
 		return nil, nil
 	}
 	for _, ordinal := range workload.UnitsOf(roster.Order{}, set).Asked() {

@@ -46,10 +46,27 @@ func (o Order) PublicKey(ordinal int) ed25519.PublicKey {
 // WatchOnly reports whether a validator's pod is found by a selector. Its workload is never changed.
 func (o Order) WatchOnly(ordinal int) bool { return o.Named() && o.Node(ordinal).Selector != "" }
 
+// FurtherNodes returns the entries of the nodes that share a validator's remote signer.
+func (o Order) FurtherNodes() (further []v1alpha1.NodeSpec) {
+	for _, n := range o.nodes {
+		if n.SignsFor != "" {
+			further = append(further, n)
+		}
+	}
+	return further
+}
+
 // RefuseRestart returns a fault.Refused error if a validator is WatchOnly.
 func (o Order) RefuseRestart(ordinal int) error {
 	if !o.WatchOnly(ordinal) {
 		return nil
+	}
+	for _, n := range o.FurtherNodes() {
+		if n.SignsFor == o.Name(ordinal) {
+			return fault.New(fault.Refused, "Rollcall cannot restart %s", o.Title(ordinal)).
+				Because("node %s shares its remote signer, so a signature does not prove that a restarted node works", n.Name).
+				Hint("use the tool that manages the pods, for one node at a time, and after each run: kubectl rollcall status")
+		}
 	}
 	return fault.New(fault.Refused, "Rollcall cannot restart %s", o.Title(ordinal)).
 		Because("its pod is found by the selector %s and has no StatefulSet of its own, so Rollcall controls neither when its next pod starts nor with which image and key", o.Node(ordinal).Selector).

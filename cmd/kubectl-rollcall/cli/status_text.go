@@ -115,6 +115,15 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 	if p.census == nil {
 		return
 	}
+	for _, further := range p.census.Units.Further {
+		state := paint(w, yellow, "it has no pod")
+		if reason, problem := census.PodProblem(further.Pod, p.census.Taken); reason == "" {
+			state = "pod " + further.Pod.Name + " is ready"
+		} else if further.Pod != nil {
+			state = paint(w, yellow, problem)
+		}
+		row("Shared signer", fmt.Sprintf("%s is a further node of %s; %s", further.Name, p.census.Title(further.Ordinal), state))
+	}
 	for _, v := range p.census.Validators {
 		name := roster.OrderOf(n).Name(v.Ordinal)
 		if h := p.census.Health(v); live.NeedsAttention(h) && !slices.Contains(retired, name) {

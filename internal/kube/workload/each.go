@@ -69,9 +69,13 @@ func (w *each) List(ctx context.Context) (*Units, error) {
 	if err != nil {
 		return nil, err
 	}
+	if u.Further, err = furtherNodes(w.order); err != nil {
+		return nil, err
+	}
 	// Pods of releases have no label in common.
 	err = eachPod(ctx, w.clients, "", func(p *corev1.Pod) {
 		selected.see(p)
+		u.seeFurther(p)
 		c := metav1.GetControllerOf(p)
 		if c == nil {
 			return

@@ -139,6 +139,8 @@ type Units struct {
 	// Set runs all of them; nil when each has a StatefulSet of its own.
 	Set  *appsv1.StatefulSet
 	Each map[int]Unit // by ordinal
+	// Further are the entries of spec.workload.nodes with signsFor.
+	Further []FurtherNode
 	// CopyImage is the node image in the StatefulSet that spec.workload.template names; empty without one.
 	CopyImage string
 	// foreign: others start and stop the pods.
