@@ -516,7 +516,7 @@ spec:
                         name:
                           description: |-
                             Name of the validator: an entry of spec.workload.names, or the name of a pod of the shared
-                            StatefulSet.
+                            StatefulSet. With signsFor it is any other name.
                           maxLength: 63
                           minLength: 1
                           type: string
@@ -553,6 +553,13 @@ spec:
                           maxLength: 1024
                           minLength: 1
                           type: string
+                        signsFor:
+                          description: |-
+                            SignsFor makes this entry a further node of the named validator, behind the same remote signer.
+                            Both entries need a selector, so Rollcall restarts neither node.
+                          maxLength: 63
+                          minLength: 1
+                          type: string
                         statefulSet:
                           description: StatefulSet is the name of the validator's
                             own StatefulSet, which has one pod.
@@ -567,6 +574,8 @@ spec:
                         rule: '!has(self.statefulSet) || !has(self.selector)'
                       - message: publicKey and consensusEntry are mutually exclusive
                         rule: '!has(self.publicKey) || !has(self.consensusEntry)'
+                      - message: signsFor requires selector
+                        rule: '!has(self.signsFor) || has(self.selector)'
                     maxItems: 1000
                     type: array
                     x-kubernetes-list-map-keys:
