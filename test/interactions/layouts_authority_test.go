@@ -39,6 +39,7 @@ func TestLayoutsWithoutStaking(t *testing.T) {
 	require.Contains(t, s.run(t, fault.Refused, "scale", "3", "--without-argo"), "does not come from x/staking")
 	require.Equal(t, pods, s.podUIDs(t))
 
+	s.pauseRollout(t)
 	s.changeTemplate(t)
 	operate("roll")
 

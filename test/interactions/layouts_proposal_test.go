@@ -20,6 +20,7 @@ func TestLayoutsUpgradeProposal(t *testing.T) {
 	defer s.close(t)
 	startPlain(t, s, plainOptions{VotingPeriod: "3600s"})
 	s.adopt(t)
+	s.pauseRollout(t)
 	patch := func(spec string) {
 		s.kubectl(t, "patch", "vnet", s.namespace, "--type=merge", "-p", `{"spec":`+spec+`}`)
 	}

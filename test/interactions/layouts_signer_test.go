@@ -31,7 +31,7 @@ func TestLayoutsSharedSigner(t *testing.T) {
 	status := s.run(t, fault.OK, "status")
 	require.Contains(t, status, "1 in consensus, 1 signing")
 	require.Contains(t, status, "validator-1 is a further node of validator-0; pod validator-1 is ready")
-	s.rollcall(t, "verify", "--without-argo")
+	s.rollcall(t, "verify")
 
 	pods := s.podUIDs(t)
 	for _, command := range [][]string{{"roll"}, {"upgrade", s.image}, {"recover"}, {"resync", validator(0), "--yes"}, {"handover", validator(0)}, {"rotate", validator(0)}} {

@@ -1,0 +1,62 @@
+//go:build e2e && layouts
+
+package interactions
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+const crashingFlag = "--no-such-flag"
+
+func TestLayoutsOneValidator(t *testing.T) { rollWithPauses(t, "one", "100", crashingFlag) }
+
+// The failing node is ready, and has no peers.
+func TestLayoutsThreeValidators(t *testing.T) {
+	rollWithPauses(t, "three", "100,100,100", strings.Join(isolatingArgs, " "))
+}
+
+func TestLayoutsUnequalStakes(t *testing.T) {
+	rollWithPauses(t, "unequal", "40,25,20,15", crashingFlag)
+}
+
+// rollWithPauses rolls a network that cannot spare validator-0, and then gives that validator flags with which it fails.
+func rollWithPauses(t *testing.T, name, powers, failingFlags string) {
+	t.Helper()
+	t.Parallel()
+	s := newPlainSite(t, name)
+	defer s.close(t)
+	s.validators = strings.Count(powers, ",") + 1
+	startPlain(t, s, plainOptions{Genesis: []string{"-powers", powers}})
+	s.adopt(t)
+	s.pauseRollout(t)
+	roll := func(want fault.Code, args ...string) string {
+		t.Helper()
+		s.audit.haltExpected = true
+		out := s.run(t, want, append([]string{"roll", "--allow-pause", "--without-argo"}, args...)...)
+		t.Log(out)
+		s.awaitHealthy(t)
+		s.audit.haltExpected = false
+		s.awaitReady(t, metav1.ConditionTrue)
+		return out
+	}
+
+	pods, good := s.podUIDs(t), s.changeTemplate(t)
+	require.Contains(t, s.run(t, fault.Refused, "roll", "--without-argo"), "--allow-pause")
+	require.Equal(t, pods, s.podUIDs(t))
+	require.Contains(t, roll(fault.OK), "Pause: no blocks")
+	s.requireAllRestarted(t, pods)
+
+	pods = s.podUIDs(t)
+	s.kubectl(t, "set", "env", "statefulset/validator", "FLAGS="+failingFlags)
+	require.Contains(t, roll(fault.TimedOut, validator(0)), "rolled back")
+	s.requireOnlyRestarted(t, pods, 0)
+	for i := range s.validators {
+		require.Equal(t, good, revisionOf(s.pod(t, i)), validator(i))
+	}
+}
