@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 const crashingFlag = "--no-such-flag"
@@ -54,7 +55,7 @@ func rollWithPauses(t *testing.T, name, powers, failingFlags string) {
 
 	pods = s.podUIDs(t)
 	s.kubectl(t, "set", "env", "statefulset/validator", "FLAGS="+failingFlags)
-	require.Contains(t, roll(fault.TimedOut, validator(0)), "rolled back")
+	require.Contains(t, roll(fault.TimedOut, roster.OrderOf(s.resource(t)).Name(0)), "rolled back")
 	s.requireOnlyRestarted(t, pods, 0)
 	for i := range s.validators {
 		require.Equal(t, good, revisionOf(s.pod(t, i)), validator(i))
