@@ -24,6 +24,7 @@ type each struct {
 	clients  *kube.Clients
 	template string // a StatefulSet to copy; empty when others make the workloads
 	secret   string // spec.keys.secret
+	images   declaredImages
 	// replicated is true if other clusters have a copy of the network, and its validators have run.
 	replicated bool
 }
@@ -85,6 +86,9 @@ func (w *each) List(ctx context.Context) (*Units, error) {
 		}
 	})
 	if err != nil {
+		return nil, err
+	}
+	if err := w.images.restore(ctx, w.clients, u); err != nil {
 		return nil, err
 	}
 	if err := selected.addTo(u); err != nil {

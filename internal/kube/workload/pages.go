@@ -38,7 +38,7 @@ func eachPod(ctx context.Context, c *kube.Clients, selector string, see func(*co
 			return "", kube.Explain(err, "list", "pods", c.Namespace, "")
 		}
 		for _, p := range l.Items { // a copy, so that a kept pod does not keep its page in memory
-			p.Spec, p.ManagedFields = abridged(&p), nil
+			p.Spec, p.ManagedFields = abridged(&p), imageEdits(&p)
 			if reflect.DeepEqual(p.Spec.Containers, previous) {
 				p.Spec.Containers = previous
 			}

@@ -42,6 +42,7 @@ const conflictRetries = 8
 type Single struct {
 	statefulSet
 	sets
+	images declaredImages
 }
 
 // statefulSet is one that runs validators.
@@ -98,6 +99,9 @@ func (w *Single) List(ctx context.Context) (*Units, error) {
 	u := UnitsOf(w.order, s)
 	for o, p := range pods {
 		u.has(o, p)
+	}
+	if err := w.images.restore(ctx, w.clients, u); err != nil {
+		return nil, err
 	}
 	return u, nil
 }

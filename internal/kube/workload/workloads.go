@@ -26,7 +26,8 @@ import (
 type Workloads interface {
 	// Order returns who the validators are.
 	Order(ctx context.Context) (roster.Order, error)
-	// List returns what runs now.
+	// List returns what runs now. A pod's node container has the image of its revision, even if
+	// admission has rewritten that image.
 	List(ctx context.Context) (*Units, error)
 	// Run has the pods of Units.After run and no others. It reports whether that changed
 	// anything.
@@ -84,7 +85,7 @@ func New(c *kube.Clients, n *v1alpha1.ValidatorNetwork) Workloads {
 
 // NewSingle returns the workloads of a network with one StatefulSet.
 func NewSingle(c *kube.Clients, o roster.Order) *Single {
-	return &Single{statefulSet{c, o.Pattern()}, sets{c, o}}
+	return &Single{statefulSet: statefulSet{c, o.Pattern()}, sets: sets{c, o}}
 }
 
 // Unit is what runs one validator.
