@@ -23,8 +23,9 @@ const perPage = 100
 
 // Obstacle returns why no Kubernetes node would accept the successor of a pod that runs on a node;
 // empty if one would. template returns the successor's spec, or nil if that is the pod's own. An
-// error, such as a missing permission to read Nodes, means that the answer is unknown.
-func Obstacle(ctx context.Context, c *kube.Clients, podName, nodeName string, template func() (*corev1.PodSpec, error)) (string, error) {
+// error, such as a missing permission to read Nodes, means that the answer is unknown. With
+// autoscaler, a node that has yet to be created counts too.
+func Obstacle(ctx context.Context, c *kube.Clients, podName, nodeName string, autoscaler bool, template func() (*corev1.PodSpec, error)) (string, error) {
 	node, err := c.Kube.CoreV1().Nodes().Get(ctx, nodeName, metav1.GetOptions{})
 	if err != nil {
 		return "", err
@@ -49,9 +50,13 @@ func Obstacle(ctx context.Context, c *kube.Clients, podName, nodeName string, te
 	if err != nil {
 		return "", err
 	}
-	if found, err := anyNode(ctx, c, func(n *corev1.Node) bool {
-		return rejection(pod, n) == "" && !slices.ContainsFunc(volumes, func(v *nodeaffinity.NodeSelector) bool { return !v.Match(n) })
-	}); found || err != nil {
+	canMount := func(n *corev1.Node) bool {
+		return !slices.ContainsFunc(volumes, func(v *nodeaffinity.NodeSelector) bool { return !v.Match(n) })
+	}
+	if autoscaler && pod.Spec.NodeSelector[corev1.LabelHostname] == "" && canMount(provisioned(pod, node)) {
+		return "", nil
+	}
+	if found, err := anyNode(ctx, c, func(n *corev1.Node) bool { return rejection(pod, n) == "" && canMount(n) }); found || err != nil {
 		return "", err
 	}
 	if len(volumes) > 0 {

@@ -39,7 +39,8 @@ func RefuseNoReturn(ctx context.Context, s *step.Session, u *workload.Units, ord
 	if unit.Pod == nil || unit.Pod.Spec.NodeName == "" || control.Disabled("restart-schedulable") {
 		return nil
 	}
-	why, err := schedule.Obstacle(ctx, s.Clients, unit.Pod.Name, unit.Pod.Spec.NodeName, func() (*corev1.PodSpec, error) {
+	autoscaler := s.Network != nil && s.Network.Annotations[schedule.AutoscalerAnnotation] == "true"
+	why, err := schedule.Obstacle(ctx, s.Clients, unit.Pod.Name, unit.Pod.Spec.NodeName, autoscaler, func() (*corev1.PodSpec, error) {
 		if revision == unit.Revision {
 			return nil, nil
 		}
@@ -55,8 +56,12 @@ func RefuseNoReturn(ctx context.Context, s *step.Session, u *workload.Units, ord
 	if why == "" {
 		return nil
 	}
+	alternative := ""
+	if !autoscaler {
+		alternative = "; if an autoscaler creates the node, annotate the ValidatorNetwork with " + schedule.AutoscalerAnnotation + "=true"
+	}
 	return fault.New(fault.Refused, "%s is not restarted, because its pod could not be scheduled again", u.Order.Title(ordinal)).Because("%s", why).
-		Hint("make the node schedulable, for example with kubectl uncordon %s, then run the command again", unit.Pod.Spec.NodeName)
+		Hint("make the node schedulable, for example with kubectl uncordon %s, then run the command again%s", unit.Pod.Spec.NodeName, alternative)
 }
 
 // errUnscheduled is in the error of a restart whose new pod found no Kubernetes node, for a reason other
