@@ -61,11 +61,15 @@ func (t *target) operate(cmd *cobra.Command, op operation.Operation, flags runne
 	if err := step.Assign(&t.planned, values); err != nil {
 		return err
 	}
-	if err := checkSources(cmd, t.planned); err != nil {
+	private, err := t.checkSources(cmd, values)
+	if err != nil {
 		return err
 	}
 	if err := t.confirm(cmd, op, values); err != nil {
 		return err
+	}
+	if private != nil {
+		return t.submitPrivate(cmd, flags, values, private)
 	}
 	if !isDryRun(values) || op.Command.PlanInCluster {
 		return t.submit(cmd, flags, values)

@@ -31,6 +31,8 @@ type finishedJob struct {
 	log  bytes.Buffer
 	err  error
 	lock string // the DeploymentLock, held by the Workflow roll-x; empty for none
+	// routes replace the responses for the paths with these suffixes.
+	routes map[string]http.HandlerFunc
 
 	created atomic.Pointer[batchv1.Job] // what the plugin has submitted last
 }
@@ -100,6 +102,12 @@ func (j *finishedJob) cluster(t *testing.T) string {
 		"spec":{"replicas":2,"selector":{"matchLabels":{"app":"validator"}}}}`
 	return kubeconfig(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
+		for suffix, handler := range j.routes {
+			if strings.HasSuffix(r.URL.Path, suffix) {
+				handler(w, r)
+				return
+			}
+		}
 		switch {
 		case strings.Contains(r.URL.Path, "/cronjobs/"):
 			fmt.Fprintf(w, `{"apiVersion":"batch/v1","kind":"CronJob","spec":{"jobTemplate":{"spec":{"template":{"spec":{"containers":[

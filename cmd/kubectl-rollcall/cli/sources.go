@@ -6,19 +6,44 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
-	"github.com/rollcall-dev/rollcall/steps/plan"
 )
 
 // checkSources checks where a run takes its image or its chain data from, before any object stores them.
-func checkSources(cmd *cobra.Command, c plan.Config) error {
-	if err := operation.CheckImage(c.Image); c.Image != "" && err != nil {
+// It returns a snapshot's URL if that has credentials, and can be passed in a Secret.
+func (t *target) checkSources(cmd *cobra.Command, values operation.Values) (*secretURL, error) {
+	if err := operation.CheckImage(t.planned.Image); t.planned.Image != "" && err != nil {
+		return nil, err
+	}
+	request, err := t.planned.Request()
+	public := chain.WithoutCredentials(request.Snapshot)
+	if err != nil || public == request.Snapshot {
+		return nil, err
+	}
+	if isDryRun(values) { // it downloads nothing
+		values[operation.ParamSnapshot] = public
+		return nil, nil
+	}
+	private, err := t.secretURL(cmd.Context(), request.Snapshot)
+	if fault.Is(err, fault.Config) { // the nodes and the Roles of 0.3.0 allow only a literal URL
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the URL has a user or a query, and every viewer of the namespace can read it in the run\n"+
+			"cause: %v\nnext:  see docs/reference/snapshots.md#private-archives\n", err)
+		return nil, nil
+	}
+	return private, err
+}
+
+// submitPrivate submits a run that has only a reference to its snapshot's URL. The URL stays in the
+// Secret unless the run is known to have succeeded, because reconcile may have to finish the resync.
+func (t *target) submitPrivate(cmd *cobra.Command, flags runner, values operation.Values, u *secretURL) error {
+	if err := u.store(cmd.Context()); err != nil {
 		return err
 	}
-	request, err := c.Request()
-	if err == nil && chain.WithoutCredentials(request.Snapshot) != request.Snapshot {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: the URL has a user or a query, and every viewer of the namespace can read it in the run.\n"+
-			"To keep credentials in a Secret, use --snapshot '{ROLLCALL_RPC_SNAPSHOT}'; see docs/reference/snapshots.md#private-archives")
+	values[operation.ParamSnapshot] = "{" + u.entry + "}"
+	err := t.submit(cmd, flags, values)
+	if err == nil && flags.wait {
+		u.remove(cmd.Context(), cmd.ErrOrStderr())
 	}
 	return err
 }

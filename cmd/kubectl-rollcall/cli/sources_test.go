@@ -1,6 +1,10 @@
 package cli
 
 import (
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -11,7 +15,7 @@ import (
 
 const privateArchive = "https://ann:s3cret@example.com/a.tar?token=s3cret"
 
-func TestAURLWithCredentialsGetsAWarningBeforeTheQuestion(t *testing.T) {
+func TestAURLThatNoSecretCanHoldGetsAWarningBeforeTheQuestion(t *testing.T) {
 	t.Parallel()
 	for address, warns := range map[string]bool{privateArchive: true, "https://example.com/a.tar": false, "{ROLLCALL_RPC_SNAPSHOT}": false} {
 		var j finishedJob
@@ -20,6 +24,54 @@ func TestAURLWithCredentialsGetsAWarningBeforeTheQuestion(t *testing.T) {
 		require.Equal(t, warns, strings.HasPrefix(screen.String(), "warning: "), address)
 		require.NotContains(t, screen.String(), "s3cret")
 		require.Contains(t, j.variables(), "SNAPSHOT="+address)
+	}
+}
+
+// withSnapshotSecret serves a Secret in which validator-1 has privateArchive, and a pod with a node
+// container. It returns the Secret's patches.
+func withSnapshotSecret(j *finishedJob, node string) <-chan string {
+	patches := make(chan string, 2)
+	j.routes = map[string]http.HandlerFunc{
+		"/pods/validator-1": func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"apiVersion":"v1","kind":"Pod","spec":{"containers":[%s]}}`, node)
+		},
+		"/secrets": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusConflict) },
+		"/secrets/rollcall-snapshots": func(w http.ResponseWriter, r *http.Request) {
+			if body, _ := io.ReadAll(r.Body); r.Method == http.MethodPatch && !r.URL.Query().Has("dryRun") {
+				patches <- string(body)
+			}
+			fmt.Fprintf(w, `{"apiVersion":"v1","kind":"Secret","data":{"ROLLCALL_RPC_STORED_1_A":%q}}`, base64.StdEncoding.EncodeToString([]byte(privateArchive)))
+		},
+	}
+	return patches
+}
+
+func TestAURLWithCredentialsIsPassedInASecret(t *testing.T) {
+	t.Parallel()
+	const current = `{"command":["rollcall-node"],"envFrom":[{"secretRef":{"name":"rollcall-snapshots"}}]}`
+	for name, c := range map[string]struct {
+		node, suffix, submitted string
+		patches                 int
+		warns, fails            bool
+	}{
+		"a repeated command":    {node: current, submitted: `{ROLLCALL_RPC_STORED_1_A}`, patches: 1},
+		"another URL":           {node: current, suffix: "2", submitted: `{ROLLCALL_RPC_STORED_1_\w{8}}`, patches: 1},
+		"a failed run":          {node: current, suffix: " --wait", fails: true, submitted: `{\w+}`, patches: 1},
+		"a dry run":             {node: current, suffix: " --dry-run", submitted: `https://example.com/a.tar`},
+		"without rollcall-node": {node: `{}`, submitted: `{\w+}`, patches: 1},
+		"a node of 0.3.0":       {node: `{"command":["rollcall-node"]}`, submitted: `https://ann:.*`, warns: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var j finishedJob
+			patches := withSnapshotSecret(&j, c.node)
+			out, log, err := typed(t, append(strings.Fields("resync validator-1 --yes --wait=false --snapshot "+privateArchive+c.suffix), j.cluster(t))...)
+			require.Equal(t, c.fails, err != nil, err)
+			require.NotContains(t, out+log, "s3cret")
+			require.Equal(t, c.warns, strings.Contains(log, "warning: "), log)
+			require.Regexp(t, "(?m)^SNAPSHOT="+c.submitted+"$", strings.Join(j.variables(), "\n"))
+			require.Len(t, patches, c.patches, "only a success removes the entry")
+		})
 	}
 }
 

@@ -192,6 +192,8 @@ spec:
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             # Public CA certificates for HTTPS endpoints, because the chain's image may have none.
             - !existing {name: SSL_CERT_FILE, value: /rollcall/ca-certificates.crt}
+          # kubectl rollcall resync keeps a snapshot URL with credentials in this Secret.
+          envFrom: [{secretRef: {name: rollcall-snapshots, optional: true}}]
           # Shows the cause of a failed start in `kubectl describe pod`.
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

@@ -1,12 +1,14 @@
 package resync
 
 import (
-	"slices"
+	"context"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 )
 
 // A snapshot's address may refer to a variable. Only the container that downloads the archive
@@ -16,9 +18,32 @@ import (
 // contents of an envFrom are unknown; a node that lacks the variable starts on its previous data.
 func requireVariables(node corev1.Container, address, validator string) error {
 	for _, name := range chain.CredentialVariables(address) {
-		if len(node.EnvFrom) == 0 && !slices.ContainsFunc(node.Env, func(e corev1.EnvVar) bool { return e.Name == name }) {
+		if !nodepod.MayHave(node, name) {
 			return fault.New(fault.Config, "container %s of %s has no variable %s", node.Name, validator, name).
-				Hint("add it to the pod template, with a secretKeyRef to Secret %s, then run: kubectl rollcall roll %s --no-rollback", chain.CredentialSecret, validator)
+				Hint("add it to the pod template, with a secretKeyRef to Secret %s, then run: kubectl rollcall roll %s --no-rollback", nodepod.SecretOf(name), validator)
+		}
+	}
+	return nil
+}
+
+// requirePodVariables is requireVariables for a pod that keeps its revision.
+func requirePodVariables(ctx context.Context, c *kube.Clients, pod, address, validator string) error {
+	if len(chain.CredentialVariables(address)) == 0 {
+		return nil
+	}
+	node, err := nodepod.Container(ctx, c, pod)
+	if err != nil {
+		return err
+	}
+	return requireVariables(node, address, validator)
+}
+
+// requireSettings refuses an address that a Job could not resolve. The run loads the same Secret, but
+// not the URLs that the plugin has stored.
+func requireSettings(address string) error {
+	for _, name := range chain.CredentialVariables(address) {
+		if _, err := chain.FillCredentials("{" + name + "}"); err != nil && nodepod.SecretOf(name) == chain.CredentialSecret {
+			return err
 		}
 	}
 	return nil
@@ -29,7 +54,7 @@ func requireVariables(node corev1.Container, address, validator string) error {
 func variablesFor(address string) (env []corev1.EnvVar) {
 	for _, name := range chain.CredentialVariables(address) {
 		env = append(env, corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
-			LocalObjectReference: corev1.LocalObjectReference{Name: chain.CredentialSecret}, Key: name, Optional: new(true),
+			LocalObjectReference: corev1.LocalObjectReference{Name: nodepod.SecretOf(name)}, Key: name, Optional: new(true),
 		}}})
 	}
 	return env

@@ -33,3 +33,18 @@ func TestThePlanNamesOnlyTheHostOfAnArchive(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "https://example.com", Describe(r))
 }
+
+func TestAStoredURLComesFromItsOwnSecret(t *testing.T) {
+	t.Parallel()
+	const stored, setting = "{ROLLCALL_RPC_STORED_2_X}", "{ROLLCALL_RPC_UNSET}"
+	require.Equal(t, "rollcall-snapshots", variablesFor(stored)[0].ValueFrom.SecretKeyRef.Name)
+	require.NoError(t, requireSettings(stored))
+	require.Error(t, requireSettings(setting))
+
+	node := corev1.Container{EnvFrom: []corev1.EnvFromSource{{SecretRef: &corev1.SecretEnvSource{}}}}
+	require.Error(t, requireVariables(node, stored, "validator-2"))
+	require.NoError(t, requireVariables(node, setting, "validator-2"))
+	node.EnvFrom[0].SecretRef.Name = "rollcall-snapshots"
+	require.NoError(t, requireVariables(node, stored, "validator-2"))
+	require.Error(t, requireVariables(node, setting, "validator-2"))
+}

@@ -49,11 +49,12 @@ func (rs *resyncer) planTransition(ctx context.Context, c *census.Census, v cens
 	}
 	if nodepod.Runs(workload.TemplateNode(set)) {
 		r.Home = ""
-		node := workload.TemplateNode(set)
-		if v.Pod != nil && t.FromRevision == t.ToRevision {
-			node = workload.NodeContainer(v.Pod)
+		if name := rs.s.Order.Name(v.Ordinal); v.Pod != nil && t.FromRevision == t.ToRevision {
+			err = requirePodVariables(ctx, rs.s.Clients, v.Pod.Name, r.Snapshot, name)
+		} else {
+			err = requireVariables(workload.TemplateNode(set), r.Snapshot, name)
 		}
-		if err = requireVariables(node, r.Snapshot, rs.s.Order.Name(v.Ordinal)); err == nil {
+		if err == nil {
 			err = rs.checkNodeReplacer(ctx, c, v, t, r)
 		}
 	} else {

@@ -16,7 +16,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -47,7 +46,7 @@ func (rs *resyncer) checkJobReplacer(ctx context.Context, c *census.Census, v ce
 		return "", fault.New(fault.Refused, "StatefulSet %s has a pending pod template, which the resync would deploy", set.Name).
 			Hint("revert the template, or deploy it first: kubectl rollcall roll %s --no-rollback", rs.s.Order.Name(v.Ordinal))
 	}
-	if _, err := chain.FillCredentials(r.Snapshot); err != nil { // the run and the Job read the same Secret
+	if err := requireSettings(r.Snapshot); err != nil {
 		return "", err
 	}
 	if home, err = restorejob.Home(set, r.Home); err != nil || rs.s.Held == nil {
