@@ -51,6 +51,8 @@ spec:
             - {name: HOME, value: /tmp}
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+          # kubectl rollcall resync keeps a snapshot URL with credentials in this Secret.
+          envFrom: [{secretRef: {name: rollcall-snapshots, optional: true}}]
           # Shows the cause of a failed start in `kubectl describe pod`.
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
