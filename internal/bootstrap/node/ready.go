@@ -6,12 +6,17 @@ import (
 	"net/http"
 	"time"
 
+	chains "github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 // readyTimeout is below the two seconds that the probe allows.
 const readyTimeout = 1500 * time.Millisecond
+
+// The kubelet probes at most once a second. A probe of a syncing node is held for most of that second,
+// so that the pod is ready as soon as the node is. The hold is below a probe's default timeout.
+const syncHold, syncPoll = 900 * time.Millisecond, 100 * time.Millisecond
 
 // serveReady answers /readyz with 200 while the node has blocks, is not catching up, is not
 // behind its peers, and its consensus has not failed. On a chain that lacks a quorum all nodes
@@ -34,6 +39,9 @@ func ready(m *monitor) http.Handler {
 	client := comet.New(comet.WithTimeout(readyTimeout))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		n, err := client.Status(r.Context(), m.rpc)
+		if err == nil && n.CatchingUp {
+			n = awaitSynced(r.Context(), client, m.rpc, n)
+		}
 		why := m.unready()
 		switch {
 		case err != nil:
@@ -49,4 +57,16 @@ func ready(m *monitor) http.Handler {
 		}
 		fmt.Fprintf(w, "height %d\n", n.Height)
 	})
+}
+
+// awaitSynced returns a node's status once the node has caught up, or the given status after syncHold.
+func awaitSynced(ctx context.Context, client *comet.Client, rpc chains.Endpoint, syncing chains.Node) chains.Node {
+	ctx, cancel := context.WithTimeout(ctx, syncHold)
+	defer cancel()
+	for range ticks(ctx, syncPoll) {
+		if n, err := client.Status(ctx, rpc); err == nil && !n.CatchingUp {
+			return n
+		}
+	}
+	return syncing
 }
