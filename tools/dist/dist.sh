@@ -98,6 +98,10 @@ YAML
 say "SBOMs"
 go -C tools/sbom build -o "$tmp/cyclonedx-gomod" github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod
 for cmd in rollcall rollcall-node kubectl-rollcall; do
-	CGO_ENABLED=0 "$tmp/cyclonedx-gomod" app -json -licenses=false -noserial -notimestamp -main "cmd/$cmd" -output "$OUT/$cmd.cdx.json" . 2>/dev/null
+	CGO_ENABLED=0 "$tmp/cyclonedx-gomod" app -json -licenses=false -noserial -notimestamp -main "cmd/$cmd" -output "$OUT/$cmd.cdx.json" . 2>"$tmp/sbom.log" || {
+		cat "$tmp/sbom.log" >&2
+		[ -d .git ] || echo "dist: cyclonedx-gomod cannot read a linked worktree or an export; run make dist in a clone" >&2
+		exit 1
+	}
 done
 (cd "$OUT" && sha256sum -- * >SHA256SUMS && cat SHA256SUMS)
