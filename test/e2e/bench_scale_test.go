@@ -45,7 +45,7 @@ func (d *demo) benchScale(t *testing.T) {
 	ways := []*scaleWay{
 		{name: "the plugin with a workflow", goals: map[int]float64{5: 1.4, 4: 1.5}, scale: func(to int) time.Duration { return d.byPlugin(t, to) }},
 		{name: "the plugin with a Job", goals: map[int]float64{5: 1.2}, scale: func(to int) time.Duration { return d.byPlugin(t, to, "--without-argo") }},
-		{name: "argo submit", goals: map[int]float64{5: 1.7, 4: 2.2}, scale: func(to int) time.Duration { return d.byRun(t, to) }},
+		{name: "argo submit", goals: map[int]float64{5: 1.7, 4: 2.2}, scale: func(to int) time.Duration { return d.bySubmit(t, to) }},
 	}
 	for range max(*rounds, fewestScaleRounds) {
 		for _, way := range append([]*scaleWay{baseline}, ways...) {
@@ -97,32 +97,63 @@ func (d *demo) byPlugin(t *testing.T, to int, flags ...string) time.Duration {
 
 	name := submittedRun.FindStringSubmatch(out)
 	require.NotNil(t, name, out)
-	pods := d.pods(t, runs.Run{Kind: name[1], Name: name[2]}.Pods())
+	d.reportSteps(t, runs.Run{Kind: name[1], Name: name[2]}, to, start, end)
+	return end.Sub(start)
+}
+
+// bySubmit scales with argo submit, and reports where the time went.
+func (d *demo) bySubmit(t *testing.T, to int) time.Duration {
+	t.Helper()
+	start := time.Now()
+	w := d.submit(t, map[int]string{5: "scale-up", 4: "scale-down"}[to], to, "network="+networkName)
+	end := w.submitted.Add(w.wait(t).succeeded(t).took)
+	d.reportSteps(t, runs.Run{Kind: "workflow", Name: w.name}, to, start, end)
+	return end.Sub(start)
+}
+
+// reportSteps divides a run's duration among its steps, by the times in its log.
+func (d *demo) reportSteps(t *testing.T, run runs.Run, to int, start, end time.Time) {
+	t.Helper()
+	pods := d.pods(t, run.Pods())
 	require.Len(t, pods, 1, "attempts")
 	var parts []string
 	previous := start
 	part := func(what string, until time.Time) {
 		parts, previous = append(parts, fmt.Sprintf("%s %.1f", what, until.Sub(previous).Seconds())), until
 	}
-	for line := range strings.Lines(d.log(t, namespace, pods[0].Name, "run")) {
-		var entry struct {
-			Time time.Time
-			Step string
-			Done int // the step's number, in the entry with its result
-		}
-		switch {
-		case json.Unmarshal([]byte(line), &entry) != nil || entry.Done == 0:
-		case entry.Done == 1:
-			part("pod start and "+entry.Step, entry.Time)
-		default:
-			part(entry.Step, entry.Time)
+	prefix := "pod start and "
+	for _, c := range pods[0].Spec.Containers {
+		for _, e := range stepResults(c.Name, d.log(t, namespace, pods[0].Name, c.Name)) {
+			part(prefix+e.Step, e.Time)
+			prefix = ""
 		}
 	}
 	part("exit", end)
 	bench.Report(t, bench.Figure{
-		Name: fmt.Sprintf("%s by %s %s", scaleTitle(to), name[1], name[2]), Kind: bench.Time, Value: end.Sub(start).Seconds(), Unit: "s", Detail: strings.Join(parts, ", "),
+		Name: fmt.Sprintf("%s by %s %s", scaleTitle(to), run.Kind, run.Name), Kind: bench.Time, Value: end.Sub(start).Seconds(), Unit: "s", Detail: strings.Join(parts, ", "),
 	})
-	return end.Sub(start)
+}
+
+// stepEntry is a line of a step's log.
+type stepEntry struct {
+	Time time.Time
+	Step string
+	Done int // the step's number, in the entry with its result; only the container "run" logs it
+}
+
+// stepResults returns the last entry of each step in a container's log.
+func stepResults(container, log string) (results []stepEntry) {
+	for line := range strings.Lines(log) {
+		var e stepEntry
+		switch {
+		case json.Unmarshal([]byte(line), &e) != nil:
+		case e.Done > 0:
+			results = append(results, e)
+		case e.Step == container && container != "run":
+			results = []stepEntry{e}
+		}
+	}
+	return results
 }
 
 // byHand takes 4 validators to 5, or back. It returns how long that took with the
