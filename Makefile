@@ -115,8 +115,12 @@ test-chart: ### the chart with real Helm 3 and 4: values, equality with kustomiz
 	$(call say,the Helm chart)
 	@test/gotest.sh . -tags adopt -count=1 -timeout 30m ./tools/chart
 
-test-shared: ### the packaged chart on an API server with the policies of a shared cluster; over 10 minutes
-	$(call say,a shared cluster)
+test-shared: test-shared-api ### operations by a namespace's admin under cluster policies, and the guides' transcripts; RECORD=1 rewrites those
+	$(call say,a shared cluster: operations on the embedded cluster)
+	@test/interactions/run.sh shared '$(ONLY)'
+
+test-shared-api: ### the packaged chart on an API server with the policies of a shared cluster; over 10 minutes
+	$(call say,a shared cluster: permissions and admission)
 	@test/gotest.sh . -tags integration,adopt -count=1 -timeout 30m -run '^TestShared' ./tools/dist
 
 test-live: ## one validator on a chain that others run, with its operator key outside the cluster; ONLY=REGEXP selects tests
@@ -301,7 +305,7 @@ bench-snapshot: ### of make bench, only the unpacking of a 2 GiB lz4 snapshot; n
 	$(call need,lz4,lz4)
 	@test/gotest.sh . -tags bench -count=1 -timeout 30m -v -run '^TestSnapshot$$' ./test/bench
 
-bench-cold: ### a first `make demo` with empty caches, with prebuilt Kubernetes and from source: the phases and the ratio; about 20 minutes
+bench-cold: ### a first `make demo` with empty caches, against version 0.3.0 or AGAINST: the phases, and the ratio of the times until a proven scale-up
 	@test/bench-cold.sh
 
 session: ### run README's quick start on the embedded cluster and record it in test/e2e/testdata/session.txt
@@ -340,7 +344,7 @@ lint-vulnerabilities: ### govulncheck on the released binaries; needs the Go vul
 	@"$$(test/tool.sh govulncheck)" ./cmd/...
 
 # Every build tag of a test suite in this module. test/sim is a module of its own.
-LINT_TAGS = adopt,bench,browser,chain,daemons,e2e,foreign,integration,live,long,nodes,record,recovery,soak
+LINT_TAGS = adopt,bench,browser,chain,daemons,e2e,foreign,integration,live,long,nodes,record,recovery,shared,soak
 lint-static: ### gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lint
 	$(call say,lint)
 	@test -z "$$(gofmt -l api cmd internal steps test images tools workflows)" || { gofmt -l api cmd internal steps test images tools workflows; exit 1; }

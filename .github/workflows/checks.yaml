@@ -27,7 +27,7 @@ jobs:
       - uses: actions/checkout@v5
         with: {persist-credentials: false}
       - uses: ./.github/actions/run-as-root
-        with: {command: make lint-actions test-chart test-shared}
+        with: {command: make lint-actions test-chart test-shared-api}
   # Go is set up as in release.yaml, and the build does not run as root.
   dist:
     runs-on: ubuntu-24.04

@@ -4,10 +4,8 @@ package interactions
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,98 +13,16 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/rand"
 
 	"github.com/rollcall-dev/rollcall/test/leaks"
 )
 
-// chartRelease is what a user downloads: a directory with the packaged chart and the plugin.
-type chartRelease struct {
-	dir   string
-	helms string // a directory for each version of Helm
-}
-
-const chartArchive = "rollcall-1.2.3.tgz"
-
-// chartPackage builds a release as make dist does, for this host's architecture only, and loads its image.
-func chartPackage(t *testing.T) chartRelease {
-	t.Helper()
-	const image = "local.test/rollcall-release"
-	r, work := chartRelease{dir: t.TempDir(), helms: t.TempDir()}, t.TempDir()
-	inCheckout := func(args ...string) string {
-		return execute(t, "", "env", append([]string{"--chdir=../.."}, args...)...)
-	}
-	native, archive := filepath.Join(work, "native"), filepath.Join(work, "image.tar")
-	inCheckout("images/rollcall/image.sh", "bin", "--tag", image+":v1.2.3", "--oci", native)
-	index := inCheckout("go", "-C", "images/build", "run", "./cmd/image", "index", "--tag", image+":v1.2.3", "--oci", archive, native)
-	digest := regexp.MustCompile(`sha256:[0-9a-f]{64}`).FindString(index)
-	inCheckout("go", "run", "./tools/dist", "-image", image, "-digest", digest, "-version", "v1.2.3", "-output", work)
-	execute(t, "", "cluster", clusterArgs("load", archive)...)
-	execute(t, "", "cp", filepath.Join(work, chartArchive), binary(t, "kubectl-rollcall"), r.dir)
-	for _, name := range []string{"helm3", "helm4"} {
-		require.NoError(t, os.Mkdir(filepath.Join(r.helms, name), 0o755))
-		require.NoError(t, os.Symlink(strings.TrimSpace(inCheckout("test/tool.sh", name)), filepath.Join(r.helms, name, "helm")))
-	}
-	return r
-}
-
-// shell returns a function that runs a command line in the release's directory, outside the checkout.
-func (r chartRelease) shell(n *network, helm string) func(t *testing.T, line string) string {
-	return func(t *testing.T, line string) (output string) {
-		t.Helper()
-		path := strings.Join([]string{r.dir, filepath.Join(r.helms, helm), os.Getenv("PATH")}, ":")
-		var err error
-		done := make(chan struct{})
-		go func() {
-			defer close(done)
-			output, err = tryExecute(t, "", "env", "--chdir="+r.dir, "PATH="+path, "sh", "-c", "exec 2>&1; "+line+" -n "+n.namespace)
-		}()
-		n.until(t, line, func() bool {
-			select {
-			case <-done:
-				return true
-			default:
-				return false
-			}
-		})
-		require.NoError(t, err)
-		t.Logf("$ %s\n%s", line, output)
-		return output
-	}
-}
-
-// chartChain starts a devnet's validators, and leaves nothing of Rollcall in their namespace.
-func chartChain(t *testing.T) *network {
-	t.Helper()
-	n := newNetwork(t, options{name: "chart"}, t.TempDir())
-	t.Cleanup(func() {
-		if t.Failed() {
-			out, _ := tryExecute(t, "", "kubectl", "-n", n.namespace, "get", "pods,jobs,workflows,events")
-			t.Log(out)
-		}
-		n.delete(t)
-	})
-	n.apply(t, slices.DeleteFunc(n.manifest(t), func(o *unstructured.Unstructured) bool {
-		return o.GetLabels()["app.kubernetes.io/name"] == "rollcall" || strings.HasPrefix(o.GetName(), "rollcall-network-")
-	}))
-	n.awaitHealthy(t)
-	n.kubectl(t, "delete", "validatornetwork", n.namespace) // only the genesis Job needed it
-	return n
-}
-
-// chartData identifies the objects that an uninstall must keep, and the running pods.
-func (n *network) chartData(t *testing.T) string {
-	t.Helper()
-	const identities = `jsonpath={range .items[*]}{.kind} {.metadata.name} {.metadata.uid} {.metadata.deletionTimestamp}{"\n"}{end}`
-	return n.kubectl(t, "get", "-o", identities, "-l", "app.kubernetes.io/name!=rollcall,owner!=helm", "secrets,configmaps,persistentvolumeclaims,roles,validatornetworks") +
-		n.kubectl(t, "get", "-o", identities, "-l", validatorSelector, "pods")
-}
-
 func TestAdoptChartAndPluginOfAReleaseAlone(t *testing.T) {
 	t.Parallel()
 	r := chartPackage(t)
-	n := chartChain(t)
+	n := newNetwork(t, options{name: "chart"}, t.TempDir())
+	chartChain(t, n, n.manifest(t))
 	uninstall := func(t *testing.T, sh func(*testing.T, string) string) {
 		t.Helper()
 		data, status := n.chartData(t), n.resource(t).Status

@@ -4,10 +4,11 @@
 # selects two short scenarios. NETWORKS is the number of networks that run at the same time.
 #
 # run.sh soak: plays random histories instead, from seed SEED (default 1) for the time SOAK (20m).
-# run.sh live|recovery|adopt|foreign|layouts|nodes [REGEXP]: runs the tests behind that build tag, whose names
+# run.sh live|recovery|adopt|foreign|layouts|shared|nodes [REGEXP]: runs the tests behind that build tag, whose names
 # start with TestLive, TestRecovery and so on. REGEXP selects some, as for "go test -run".
 #
 # NODES is the number of Kubernetes nodes: 4 for the suite "nodes", otherwise 1 by default.
+# RECORD=1 rewrites the transcripts of the suite "shared", which the guides quote.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export CGO_ENABLED=0 GOGC=400 GOFLAGS="-trimpath -buildvcs=false -gcflags=all=-dwarf=false"
@@ -16,7 +17,7 @@ export ROLLCALL_CLUSTER=${ROLLCALL_CLUSTER:-rollcall-interactions}
 known=$(sed -n 's/^\t*scenario{"\([a-z-]*\)",.*/\1/p' test/interactions/suite_test.go)
 suite='' pattern=''
 case ${1:-} in
-soak | live | recovery | adopt | foreign | layouts | nodes)
+soak | live | recovery | adopt | foreign | layouts | shared | nodes)
 	suite=$1 pattern=${2:-^Test${1^}} known=''
 	set --
 	;;

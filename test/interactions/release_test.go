@@ -1,0 +1,95 @@
+//go:build e2e && (adopt || shared)
+
+package interactions
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+)
+
+// chartRelease is what a user downloads: a directory with the packaged chart, the manifests and the plugin.
+type chartRelease struct {
+	dir   string
+	helms string // a directory for each version of Helm
+}
+
+const chartArchive = "rollcall-1.2.3.tgz"
+
+// chartPackage builds a release as make dist does, for this host's architecture only, and loads its image.
+func chartPackage(t *testing.T) chartRelease {
+	t.Helper()
+	const image = "local.test/rollcall-release"
+	r, work := chartRelease{dir: t.TempDir(), helms: t.TempDir()}, t.TempDir()
+	inCheckout := func(args ...string) string {
+		return execute(t, "", "env", append([]string{"--chdir=../.."}, args...)...)
+	}
+	native, archive := filepath.Join(work, "native"), filepath.Join(work, "image.tar")
+	inCheckout("images/rollcall/image.sh", "bin", "--tag", image+":v1.2.3", "--oci", native)
+	index := inCheckout("go", "-C", "images/build", "run", "./cmd/image", "index", "--tag", image+":v1.2.3", "--oci", archive, native)
+	digest := regexp.MustCompile(`sha256:[0-9a-f]{64}`).FindString(index)
+	inCheckout("go", "run", "./tools/dist", "-image", image, "-digest", digest, "-version", "v1.2.3", "-output", r.dir)
+	execute(t, "", "cluster", clusterArgs("load", archive)...)
+	execute(t, "", "cp", binary(t, "kubectl-rollcall"), r.dir)
+	for _, name := range []string{"helm3", "helm4"} {
+		require.NoError(t, os.Mkdir(filepath.Join(r.helms, name), 0o755))
+		require.NoError(t, os.Symlink(strings.TrimSpace(inCheckout("test/tool.sh", name)), filepath.Join(r.helms, name, "helm")))
+	}
+	return r
+}
+
+// shell returns a function that runs a command line in the release's directory, outside the checkout.
+func (r chartRelease) shell(n *network, helm string) func(t *testing.T, line string) string {
+	return func(t *testing.T, line string) (output string) {
+		t.Helper()
+		path := strings.Join([]string{r.dir, filepath.Join(r.helms, helm), os.Getenv("PATH")}, ":")
+		var err error
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			output, err = tryExecute(t, "", "env", "--chdir="+r.dir, "PATH="+path, "sh", "-c", "exec 2>&1; "+line+" -n "+n.namespace)
+		}()
+		n.until(t, line, func() bool {
+			select {
+			case <-done:
+				return true
+			default:
+				return false
+			}
+		})
+		require.NoError(t, err)
+		t.Logf("$ %s\n%s", line, output)
+		return output
+	}
+}
+
+// chartChain starts a devnet's validators, and leaves nothing of Rollcall in their namespace.
+func chartChain(t *testing.T, n *network, manifest []*unstructured.Unstructured) {
+	t.Helper()
+	t.Cleanup(func() {
+		if t.Failed() {
+			out, _ := tryExecute(t, "", "kubectl", "-n", n.namespace, "get", "pods,jobs,workflows,events")
+			t.Log(out)
+		}
+		n.delete(t)
+	})
+	n.apply(t, slices.DeleteFunc(manifest, func(o *unstructured.Unstructured) bool {
+		return o.GetLabels()["app.kubernetes.io/name"] == "rollcall" || strings.HasPrefix(o.GetName(), "rollcall-network-")
+	}))
+	n.awaitHealthy(t)
+	n.kubectl(t, "delete", "validatornetwork", n.namespace) // only the genesis Job needed it
+}
+
+// chartData identifies the objects that an uninstall must keep, and the running pods.
+func (n *network) chartData(t *testing.T) string {
+	t.Helper()
+	const identities = `jsonpath={range .items[*]}{.kind} {.metadata.name} {.metadata.uid} {.metadata.deletionTimestamp}{"\n"}{end}`
+	return n.kubectl(t, "get", "-o", identities, "-l", "app.kubernetes.io/name!=rollcall,owner!=helm", "secrets,configmaps,persistentvolumeclaims,roles,validatornetworks") +
+		n.kubectl(t, "get", "-o", identities, "-l", validatorSelector, "pods")
+}

@@ -1,0 +1,38 @@
+//go:build e2e && shared
+
+package interactions
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// These examples have a devnet of their own, because they leave it with a stopped member.
+func TestSharedExamplesOfTheGuides(t *testing.T) {
+	n := newNetwork(t, options{name: "guides", jailAfter: 540}, t.TempDir())
+	defer n.delete(t)
+	n.start(t)
+	plugin, jobs := recorder{network: n}, recorder{n, []string{"--without-argo"}}
+
+	backup := filepath.Join(n.dir, "demo.yaml")
+	plugin.record(t, "backup", fault.OK, "backup --to "+backup)
+	require.NoError(t, os.WriteFile(backup, []byte(strings.Replace(readFile(t, backup), "validators: 4", "validators: 5", 1)), 0o600))
+	plugin.record(t, "restore-refused", fault.Config, "restore "+backup)
+
+	jobs.record(t, "scale-refused", fault.Config, "scale 3")
+	jobs.record(t, "remove-refused", fault.Config, "remove validator-2")
+	jobs.record(t, "rotate-unchanged", fault.OK, "rotate validator-2")
+	jobs.record(t, "handover-refused", fault.Config, "handover validator-2")
+	jobs.record(t, "replace", fault.OK, "replace validator-2")
+
+	n.kubectl(t, "scale", "statefulset/validator", "--replicas=4") // one of the four members stops
+	n.kubectl(t, "wait", "--for=delete", "pod/validator-4", "--timeout=5m")
+	jobs.record(t, "roll-refused", fault.Refused, "roll validator-1")
+	jobs.record(t, "resync-refused", fault.Refused, "resync validator-1 --yes")
+}
