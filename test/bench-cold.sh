@@ -1,29 +1,37 @@
 #!/usr/bin/env bash
-# bench-cold.sh: measures a first `make demo` twice, with prebuilt Kubernetes and with the build from
-# source, and prints the time of each phase and the ratio. Each run has a copy of the last commit and
-# empty caches, in a directory that is removed afterwards. Ctrl-C prints the phases so far.
+# bench-cold.sh: measures a first `make demo` of the last commit and of version 0.3.0, and prints the time
+# of each phase and the ratio of the times until the scale-up is proven. Each run has a copy of its commit
+# and empty caches, in a directory that is removed afterwards. Ctrl-C prints the phases so far.
+#
+# AGAINST is another commit to compare with, "source" for the last commit with Kubernetes built from
+# source, or "none".
 #
 # CPU time is the whole host's, so nothing else should run. Results are the files that Go has added
 # to its cache, mostly compiled packages.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 target=0.6
+against=${AGAINST:-e28d76e}
+[[ $against =~ ^(source|none)$ ]] || git rev-parse -q --verify "$against^{commit}" >/dev/null ||
+	{ echo "error: this clone has no commit $against; run git fetch --unshallow, or set AGAINST" >&2; exit 2; }
+kubernetes=source
+! command -v micromamba >/dev/null || kubernetes=prebuilt
 top=$(mktemp -d "${TMPDIR:-/tmp}/rollcall-cold.XXXXXX")
 dir=$top/run
 export ROLLCALL_CLUSTER=rollcall-cold XDG_CACHE_HOME=$dir/cache GOPATH=$dir/go GOMODCACHE=$dir/go/pkg/mod GOCACHE=$dir/build
 export MAMBA_ROOT_PREFIX=$dir/mamba CONDA_PKGS_DIRS=$dir/mamba/pkgs
 unset KUBE_CONTEXT IMAGES ARGO VERBOSE ROLLCALL_STATE ROLLCALL_DEMO_CHAIN MAKEFLAGS
 
-# mark KUBERNETES PHASE records seconds, CPU seconds and results at the start of a phase.
+# mark RUN PHASE records seconds, CPU seconds and results at the start of a phase.
 mark() {
 	printf '%(%s)T %s %s %s\n' -1 \
 		"$(awk -v hz="$(getconf CLK_TCK)" '/^cpu /{printf "%d", ($2 + $3 + $4) / hz}' /proc/stat)" \
 		"$(find "$GOCACHE" -name '*-a' | wc -l)" "$2" >>"$top/$1"
 }
 
-# show KUBERNETES prints the phases of that run.
+# show RUN prints the phases of that run.
 show() {
-	awk -v title="KUBERNETES=$1" '
+	awk -v title="$1 run" '
 		NR == 1 { first = $0; print "\n" title "\n    wall        CPU  results  phase" }
 		NR > 1 { row($1 - at, $2 - cpu, $3 - results, what) }
 		{ at = $1; cpu = $2; results = $3; $1 = $2 = $3 = ""; sub(/^ +/, ""); what = $0 }
@@ -32,7 +40,8 @@ show() {
 	' "$top/$1"
 }
 
-seconds() { awk 'NR == 1 { first = $1 } { last = $1 } END { print last - first }' "$top/$1"; }
+# seconds RUN prints the time until the phase that follows the scale-up.
+seconds() { awk 'NR == 1 { first = $1 } scaled { print $1 - first; exit } /kubectl rollcall scale/ { scaled = 1 }' "$top/$1"; }
 
 remove_run() {
 	local code=0
@@ -44,12 +53,15 @@ remove_run() {
 }
 
 running=
+# measure RUN COMMIT KUBERNETES
 measure() {
 	mkdir -p "$GOCACHE"
 	git -c advice.detachedHead=false clone -q . "$dir/rollcall"
+	git -C "$dir/rollcall" checkout -q --detach "$(git rev-parse "$2")"
+	echo "$1 run: $(git rev-parse --short "$2") with KUBERNETES=$3"
 	running=$1
 	mark "$1" "starting make"
-	KUBERNETES=$1 make --no-print-directory -C "$dir/rollcall" demo 2>&1 | while IFS= read -r line; do
+	KUBERNETES=$3 make --no-print-directory -C "$dir/rollcall" demo 2>&1 | while IFS= read -r line; do
 		[[ $line != "==> "* ]] || mark "$1" "${line#==> * }"
 		printf '%s\n' "$line"
 	done
@@ -62,12 +74,12 @@ end() {
 	code=$?
 	trap - EXIT INT TERM
 	[ -z "$running" ] || mark "$running" end
-	for kubernetes in prebuilt source; do
-		[ ! -e "$top/$kubernetes" ] || show "$kubernetes"
+	for run in current reference; do
+		[ ! -e "$top/$run" ] || show "$run"
 	done
-	if [ "$code" = 0 ] && [ -e "$top/prebuilt" ]; then
-		awk -v a="$(seconds prebuilt)" -v b="$(seconds source)" -v target="$target" 'BEGIN {
-			printf "\nprebuilt over source: %.2f (%d s over %d s); target: at most %s, %s\n", a / b, a, b, target, a / b <= target ? "met" : "MISSED"
+	if [ "$code" = 0 ] && [ -e "$top/reference" ]; then
+		awk -v a="$(seconds current)" -v b="$(seconds reference)" -v against="$against" -v target="$target" 'BEGIN {
+			printf "\ntime until a proven scale-up, over that of %s: %.2f (%d s over %d s); target: at most %s, %s\n", against, a / b, a, b, target, a / b <= target ? "met" : "MISSED"
 		}'
 	fi
 	remove_run || code=1
@@ -78,9 +90,9 @@ trap end EXIT
 trap 'exit 130' INT TERM
 
 # The first run installs missing Debian packages for both, so this order cannot flatter the ratio.
-if command -v micromamba >/dev/null; then
-	measure prebuilt
-else
-	echo "micromamba is not on the PATH: measuring only the build from source, without a ratio"
-fi
-measure source
+measure current HEAD "$kubernetes"
+case $against in
+none) ;;
+source) measure reference HEAD source ;;
+*) measure reference "$against" "$kubernetes" ;;
+esac

@@ -12,6 +12,7 @@ CHAIN=${CHAIN:-cosmos}                # the kind of chain: cosmos, cometbft or e
 WORKLOADS=${WORKLOADS:-one}           # one StatefulSet for all validators, or each its own
 IMAGES=${IMAGES:-}                    # a folder with the images, which aren't built then
 NS=rollcall-demo
+argo_later=                           # set while the demo runs without Argo
 VERSION=$(git describe --tags --always --dirty 2>/dev/null || echo dev)
 
 # Every program is built with the same flags, here and in test/: packages that two
@@ -34,7 +35,7 @@ Usage: test/demo/demo.sh COMMAND
   build    build the binaries and the images
   up       start the cluster, Argo, a chain of 4 validators and Rollcall
   run      scale from 4 to 5 validators and show which validators sign
-  demo     up, then run
+  demo     up, then run; if Argo is not built yet, a Job scales first, and Argo follows
   down     stop the embedded cluster and remove its files
   env      print the shell settings that point kubectl and argo at the cluster
 
@@ -74,6 +75,11 @@ tools() {
 	compile test/argo ./cmd/argo-testbed
 }
 
+cluster_tool() {
+	phase "building the test cluster's tool" "first run: about 40 s"
+	compile test/cluster ./cmd/cluster
+}
+
 # from_source succeeds if KUBERNETES names the release that is built from its Go modules.
 from_source() {
 	local asked=${KUBERNETES:-source}
@@ -102,6 +108,7 @@ install_kubernetes() {
 build_argo() {
 	local estimate="about 3 min"
 	! from_source || estimate="about 1 min" # Kubernetes has compiled the packages that both use
+	[ -z "$argo_later" ] || estimate="about 2 min" # so has Rollcall
 	[ "${ARGO:-lean}" = lean ] || estimate="about 7 min"
 	phase "building Argo Workflows" "first run: $estimate"
 	bin/argo-testbed "$@" build >/dev/null
@@ -150,8 +157,7 @@ prepare() {
 # control_plane builds what the tests on API servers and chains need, and writes the release of
 # Kubernetes to out/kubernetes.
 control_plane() {
-	phase "building the test cluster's tool" "first run: about 1 min"
-	compile test/cluster ./cmd/cluster
+	cluster_tool
 	install_kubernetes --control-plane
 	if from_source; then
 		phase "building Kubernetes" "first run: about 8 min"
@@ -163,7 +169,9 @@ control_plane() {
 
 build() {
 	kind_of_chain
-	phase "building Rollcall" "first run: about 40 s"
+	local estimate="about 40 s"
+	[ -z "$argo_later" ] || from_source || estimate="about 3 min" # with the client libraries of Kubernetes
+	phase "building Rollcall" "first run: $estimate"
 	mkdir -p out
 	compile . ./cmd/rollcall ./cmd/rollcall-node ./cmd/kubectl-rollcall
 	images/rollcall/image.sh bin --tag local.test/rollcall:dev --output out/rollcall.tar >out/rollcall.image
@@ -194,6 +202,28 @@ start_cluster() {
 # argo_testbed works on the embedded cluster, whose Argo it keeps.
 argo_testbed() { bin/argo-testbed --kubeconfig "$KUBECONFIG" "$@"; }
 
+argo_is_built() { [ -x bin/argo-testbed ] && [ "$(bin/argo-testbed paths built)" = true ]; }
+
+install_argo() {
+	build_argo --kubeconfig "$KUBECONFIG"
+	phase "installing Argo Workflows" "about 15 s"
+	# shellcheck disable=SC2046 # one archive a word
+	cluster load $(argo_testbed images)
+	argo_testbed install
+}
+
+# argo_objects 1|0 prints the overlay's objects that need Argo's CRDs, or the others.
+argo_objects() {
+	kubectl kustomize "$OVERLAY" | awk -v wanted="$1" '
+		/^apiVersion: / { selected = ($2 ~ /^argoproj.io/) == wanted } # the first line of each object
+		selected'
+}
+
+# overlay prints the objects that the cluster can accept now.
+overlay() {
+	if [ -n "$argo_later" ]; then argo_objects 0; else kubectl kustomize "$OVERLAY"; fi
+}
+
 # target sets kubectl's and argo's cluster.
 target() {
 	if [ -n "$CONTEXT" ]; then
@@ -205,6 +235,7 @@ target() {
 		return
 	fi
 	eval "$(cluster env)"
+	[ -z "$argo_later" ] || return 0
 	PATH=$(dirname "$(argo_testbed paths argo)"):$PATH
 	export PATH
 }
@@ -253,15 +284,11 @@ up() {
 		start_log out/demo.log
 	fi
 	if [ -z "$CONTEXT" ]; then
-		tools
+		if [ -n "$argo_later" ]; then cluster_tool; else tools; fi
 		[ -n "$IMAGES" ] || start_precompiler
 		start_cluster
 		target
-		build_argo --kubeconfig "$KUBECONFIG"
-		phase "installing Argo Workflows" "about 15 s"
-		# shellcheck disable=SC2046 # one archive a word
-		cluster load $(argo_testbed images)
-		argo_testbed install
+		[ -n "$argo_later" ] || install_argo
 	else
 		phase "checking cluster $CONTEXT"
 		target
@@ -291,11 +318,11 @@ shared() {
 	local replicas
 	replicas=$(number statefulset/validator .spec.replicas)
 	if keep_replicas "$replicas"; then
-		kubectl kustomize "$OVERLAY" | apply_nodes validator
+		overlay | apply_nodes validator
 	else
 		# Nothing keeps the number here: the manifest's 4 would stop validators that are
 		# still in consensus.
-		kubectl kustomize "$OVERLAY" | sed "s/^  replicas: 4\$/  replicas: $replicas/" | apply_nodes validator
+		overlay | sed "s/^  replicas: 4\$/  replicas: $replicas/" | apply_nodes validator
 	fi
 	await_genesis
 	await_pods validator
@@ -308,7 +335,7 @@ each() {
 	for node in 0 1 2 3; do
 		kubectl kustomize "$OVERLAY/node" | sed "s/validator-0/validator-$node/g" | apply_nodes "validator-$node-node" >/dev/null
 	done
-	kubectl kustomize "$OVERLAY" | kubectl apply --server-side --force-conflicts -f -
+	overlay | kubectl apply --server-side --force-conflicts -f -
 	await_genesis
 	for node in 0 1 2 3; do
 		await_pods "validator-$node-node"
@@ -392,10 +419,23 @@ run() {
 	wanted=$(number statefulset/validator .spec.replicas)
 	[ "$WORKLOADS" = one ] || wanted=$(number vnet/demo .status.wanted)
 	[ "$wanted" -ge 5 ] || wanted=5
-	plugin "about 25 s" scale "$wanted" --reason demo
+	plugin "about 25 s" scale "$wanted" --reason demo ${argo_later:+--without-argo}
 	phase "kubectl get vnet"
 	kubectl -n $NS get vnet
 	plugin "" verify
+}
+
+# add_argo completes a demo that has started without Argo, and ends it with a workflow.
+add_argo() {
+	[ -n "${VERBOSE:-}" ] || resume_log out/demo.log
+	phase "the scale-up is proven; adding Argo Workflows" "first run: about 20 s"
+	renice -n 10 -p $$ >/dev/null # the compilers must not make the validators miss blocks
+	compile test/argo ./cmd/argo-testbed
+	install_argo
+	argo_objects 1 | kubectl apply --server-side --force-conflicts -f -
+	await_signatures
+	stop_log
+	plugin "a workflow; about 25 s" roll validator-4 --reason demo
 }
 
 # suggest VALIDATORS prints the commands to try next.
@@ -431,8 +471,10 @@ up)
 	suggest 5
 	;;
 demo)
+	[ -n "$CONTEXT" ] || argo_is_built || argo_later=yes
 	up
 	run
+	[ -z "$argo_later" ] || add_argo
 	suggest 7
 	;;
 env)
