@@ -32,7 +32,7 @@ func (r recorder) record(t *testing.T, name string, want fault.Code, command str
 }
 
 // varying matches the names of runs, hashes and numbers.
-var varying = regexp.MustCompile(`(?i:workflow|job)[ /][a-z-]+-\w{5}\b|[0-9A-F]{40,}|\d+`)
+var varying = regexp.MustCompile(`(?i:workflow|job)[ /][a-z-]+-\w{5}\b|[0-9A-Fa-f]{40,}|\d+`)
 
 func (r recorder) compare(t *testing.T, name, command, output string) {
 	t.Helper()
