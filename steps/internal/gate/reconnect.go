@@ -86,7 +86,7 @@ func (g *Gate) Reconnect(ctx context.Context, u *workload.Units, restarted roste
 	if len(groups) == 0 || control.Disabled("reconnect") {
 		return "", nil
 	}
-	victim, group, note := g.chooseRedial(ctx, u, m, groups, func(o int) bool { return halted || restarted.Has(o) || r.signing.Has(o) })
+	victim, group, note := g.chooseRedial(ctx, u, m, groups, g.mayRedial(u, restarted, halted))
 	if r.active = group != nil; !r.active {
 		return note, nil
 	}
@@ -102,6 +102,15 @@ func (g *Gate) Reconnect(ctx context.Context, u *workload.Units, restarted roste
 		return note + ", and is restarted once DNS caches have expired", nil
 	}
 	return note, g.redial(ctx, u, victim)
+}
+
+// mayRedial returns the test for the validators that Reconnect may restart. While a template on trial
+// pauses the chain, its rollback comes before the restart of any other validator.
+func (g *Gate) mayRedial(u *workload.Units, restarted roster.Ordinals, halted bool) func(ordinal int) bool {
+	if g.ownsPause(u, restarted) && g.trial(restarted) != nil {
+		return restarted.Has
+	}
+	return func(o int) bool { return halted || restarted.Has(o) || g.links.signing.Has(o) }
 }
 
 // signsNow reports whether a current census shows a validator's vote, which proves a connection
