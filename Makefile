@@ -48,7 +48,7 @@ CI_SUITES = test-lock-timing test-steps-slow test-chain test-e2e-ci test-interac
 CI_BESIDE = lint-static test-fuzz
 E2E_BESIDE = test-installation test-lock-sample
 LONG_SUITES = test-race test-sim test-sim-controls test-mutants test-chains test-lock test-steps-long test-e2e-all test-names \
-	test-interactions test-live test-recovery test-adopt test-shared test-foreign test-nodes test-soak test-soak-nodes test-fuzz \
+	test-interactions test-live test-recovery test-adopt test-shared test-foreign test-layouts test-nodes test-soak test-soak-nodes test-fuzz \
 	test-browser test-keys test-daemons test-versions
 
 test: ## the tests for every change, cheapest first: unit tests, the documentation, the simulator, real API servers and a real chain
@@ -134,6 +134,10 @@ test-adopt: test-chart ## adoption of other charts' validators, and Rollcall's o
 test-foreign: ## rolls, an upgrade and a recovery on plain StatefulSets without rollcall-node; ONLY=REGEXP selects tests
 	$(call say,networks that others built on the embedded cluster)
 	@test/interactions/run.sh foreign '$(ONLY)'
+
+test-layouts: ### small and unequal networks, and a chain without x/staking, on the embedded cluster; ONLY=REGEXP selects tests
+	$(call say,other layouts on the embedded cluster)
+	@test/interactions/run.sh layouts '$(ONLY)'
 
 test-recovery: ## damaged volumes, halted chains and growth after an upgrade, on the embedded cluster; ONLY selects tests
 	$(call say,recovery on the embedded cluster)
@@ -344,7 +348,7 @@ lint-vulnerabilities: ### govulncheck on the released binaries; needs the Go vul
 	@"$$(test/tool.sh govulncheck)" ./cmd/...
 
 # Every build tag of a test suite in this module. test/sim is a module of its own.
-LINT_TAGS = adopt,bench,browser,chain,daemons,e2e,foreign,integration,live,long,nodes,record,recovery,shared,soak
+LINT_TAGS = adopt,bench,browser,chain,daemons,e2e,foreign,integration,layouts,live,long,nodes,record,recovery,shared,soak
 lint-static: ### gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lint
 	$(call say,lint)
 	@test -z "$$(gofmt -l api cmd internal steps test images tools workflows)" || { gofmt -l api cmd internal steps test images tools workflows; exit 1; }

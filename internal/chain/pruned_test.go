@@ -49,10 +49,10 @@ func TestTheFirstBlockHasTheTimeOfTheGenesis(t *testing.T) {
 
 func TestASingleHaltDoesNotChangeThePace(t *testing.T) {
 	t.Parallel()
-	pace := func(gaps ...time.Duration) time.Duration {
+	pace := func(gaps ...int) time.Duration {
 		ks := []chain.Commit{{Height: 10, Time: time.Unix(1700000000, 0)}}
 		for i, gap := range gaps {
-			ks = append(ks, chain.Commit{Height: ks[i].Height + 1, Time: ks[i].Time.Add(gap * time.Second)})
+			ks = append(ks, chain.Commit{Height: ks[i].Height + 1, Time: ks[i].Time.Add(time.Duration(gap) * time.Second)})
 		}
 		return chain.Pace(ks)
 	}

@@ -36,14 +36,12 @@ func RefuseNear(ctx context.Context, s *step.Session, c *census.Census) (chain.U
 		return chain.Upgrade{}, nil
 	}
 	u, err := a.PlannedUpgradeAt(ctx, sources[0].Endpoint)
-	// Such a node needs a restart to reach the height at all.
-	broken := func(v census.Validator) bool { return c.Stuck(v) || v.Pod != nil && workload.Trouble(v.Pod) != "" }
 	switch {
 	case errors.Is(err, chain.ErrNoUpgrades):
 		return u, nil
 	case err == nil && u.Height > 0 && plan.PendingHaltHeight(s.Network, c, s.Wanted).Abandoned == u.Height: // it will not take place
 		return u, nil
-	case err == nil && sources[0].Witness > 0 && slices.ContainsFunc(c.Validators, broken):
+	case err == nil && sources[0].Witness > 0 && hasBrokenNode(c):
 		return u, nil
 	case err != nil || network.UpgradeEntry(s.Network, u.Name) == nil || Away(u.Height, c.Height, c.Interval) > Near:
 		return u, err
@@ -53,11 +51,16 @@ func RefuseNear(ctx context.Context, s *step.Session, c *census.Census) (chain.U
 			return u, err
 		}
 	}
-	if c.Halted() && c.Height < u.Height && slices.ContainsFunc(c.Validators, broken) {
+	if c.Halted() && c.Height < u.Height && hasBrokenNode(c) {
 		return u, nil
 	}
 	return u, fault.New(fault.Refused, "upgrade %q is due at height %d, and the chain is at height %d", u.Name, u.Height, c.Height).
 		Hint("run again after the upgrade; follow it with: kubectl rollcall upgrade")
+}
+
+// hasBrokenNode reports whether a node needs a restart to reach an upgrade's height at all.
+func hasBrokenNode(c *census.Census) bool {
+	return slices.ContainsFunc(c.Validators, func(v census.Validator) bool { return c.Stuck(v) || v.Pod != nil && workload.Trouble(v.Pod) != "" })
 }
 
 // AdmitKeyRestart checks that a validator's pod can be restarted with the key in its Secret, in time
