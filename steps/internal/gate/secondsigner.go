@@ -35,7 +35,7 @@ func RefuseSecondSigner(ctx context.Context, s *step.Session, ordinal int) error
 	switch recorded, title := keys.Address(ks[ordinal].Consensus) == e.Address, s.Order.Title(ordinal); {
 	case arriving && !recorded:
 		return fault.New(fault.Refused, "the Secret of %s holds a key that no handover has accepted, so its next pod could double-sign", title).
-			Hint("restore the temporary key in the Secret, or finish the move: kubectl rollcall handover %s --in --floor HEIGHT", s.Order.Name(ordinal))
+			Hint("finish the move with kubectl rollcall handover %s --in --floor HEIGHT, or restore the temporary key in the Secret and run again", s.Order.Name(ordinal))
 	case !arriving && recorded:
 		return fault.New(fault.Refused, "the Secret of %s holds the private key of another signer, so its next pod could double-sign", title).
 			Hint("replace the private key in the Secret with its public key, then run the command again")
