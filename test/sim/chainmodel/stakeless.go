@@ -11,7 +11,7 @@ import (
 // Appoint replaces or adds a validator's record, as the chain's authority does.
 func (c *Chain) Appoint(v Validator) {
 	others := slices.DeleteFunc(slices.Clone(c.Validators()), func(other Validator) bool { return other.Operator == v.Operator })
-	c.head().validators = append(others, v)
+	c.head().validators = slices.Concat(others, []Validator{v})
 }
 
 // hideStake leaves of an answer about a key what the consensus set shows, if the chain is Stakeless.
