@@ -27,7 +27,6 @@ func Scale(ctx context.Context, s *step.Session, finishers pending.Finishers, pa
 	if err != nil {
 		return step.Result{}, err
 	}
-	from := c.Running()
 	if err := direction(s, c); err != nil {
 		return step.Result{}, err
 	}
@@ -62,15 +61,21 @@ func Scale(ctx context.Context, s *step.Session, finishers pending.Finishers, pa
 	if !changed {
 		return step.Result{Message: fmt.Sprintf("already scaled to %d pods", len(pods))}, nil
 	}
-	msg := fmt.Sprintf("StatefulSet %s scaled from %d to %d at height %d", s.Network.Spec.Workload.StatefulSet, from, len(s.Wanted), c.Height)
-	if s.Order.Named() {
-		msg = fmt.Sprintf("scaled to %d validator pods at height %d, from %d", len(pods), c.Height, from)
-	}
+	msg := describeScaling(c, pods)
 	s.Event(ctx, network.Normal, "Scaled", msg)
 	if operation.Of(s.Part()).OnlyStakes() {
 		err = finishers.FinishOnceRunning(ctx, s, patience)
 	}
 	return step.Result{Message: msg}, err
+}
+
+// describeScaling counts pods, and not validators: the pod of a retired validator or a candidate runs too.
+func describeScaling(before *census.Census, pods roster.Ordinals) string {
+	from := len(before.Units.Asked())
+	if set := before.Units.Set; set != nil {
+		return fmt.Sprintf("StatefulSet %s scaled from %d to %d at height %d", set.Name, from, len(pods), before.Height)
+	}
+	return fmt.Sprintf("scaled to %d validator pods at height %d, from %d", len(pods), before.Height, from)
 }
 
 // direction checks that the number of pods has not moved past the desired count since the plan.

@@ -168,3 +168,12 @@ func TestMayStart(t *testing.T) {
 		})
 	}
 }
+
+func TestAReplacementCountsThePodOfTheRetiredValidator(t *testing.T) {
+	t.Parallel()
+	n, set := &v1alpha1.ValidatorNetwork{}, &appsv1.StatefulSet{}
+	n.Spec.Workload.StatefulSet, n.Spec.Retired = "validator", []string{"validator-2"}
+	set.Name, set.Spec.Replicas = "validator", new(int32(4))
+	c := &census.Census{Height: 15, Units: workload.UnitsOf(roster.OrderOf(n), set)}
+	require.Equal(t, "StatefulSet validator scaled from 4 to 5 at height 15", describeScaling(c, c.Units.After(roster.Ordinals{0, 1, 3, 4})))
+}
