@@ -163,7 +163,9 @@ func (f *finder) record() {
 			lost = append(lost, f.order.Name(v.Ordinal))
 		}
 	}
-	if len(lost) > 0 {
+	// An adopted network has had neither a run nor a roster. This reconciliation records the roster.
+	adopted := f.n.Spec.Drift.Policy == v1alpha1.DriftReport && f.o.Token == 0 && len(f.n.Status.Roster) == 0
+	if len(lost) > 0 && !adopted {
 		f.needed = true
 		f.add(StateLost, f.n.Kind+" "+f.n.Name, "has no status for these members of the consensus set: "+strings.Join(lost, ", "), f.answer("repair: rebuild the status from the chain"))
 	}

@@ -407,3 +407,13 @@ func TestARepairWaitsForAnOfflineSignatureOnceThePodsRun(t *testing.T) {
 		require.Equal(t, c.waits, r.Repair == nil, name)
 	}
 }
+
+func TestAnAdoptedNetworkHasLostNoState(t *testing.T) {
+	t.Parallel()
+	s := settled(5)
+	s.n.Spec.Drift.Policy, s.n.Status, s.o.Token = v1alpha1.DriftReport, v1alpha1.ValidatorNetworkStatus{}, 0
+	require.Empty(t, drift.Find(s.n, s.c, s.o).Differences)
+	require.True(t, network.Changes(s.n, s.c), "the reconciliation still records the roster")
+	s.o.Token = 3
+	require.Equal(t, string(drift.StateLost), drift.Find(s.n, s.c, s.o).Reason(), "the lock shows earlier runs")
+}
