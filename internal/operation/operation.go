@@ -60,6 +60,9 @@ type Operation struct {
 	// Restarts is true if the operation restarts validators or changes their signer, and moves no
 	// stake. Only its recorded plan shows how far it has come.
 	Restarts bool
+	// RollsBack is true if a run undoes a change that fails, and then exits with fault.TimedOut. Its Job is
+	// not retried after that code, because a retry would stop the validator again for the same change.
+	RollsBack bool
 	// Resumes is true if reconcile continues an interrupted run from its recorded request.
 	Resumes bool
 	// Retires is true if the named validators are added to spec.retired.

@@ -37,5 +37,5 @@ hold both, and the validator does not sign or --delete-first is set.`,
   kubectl rollcall resync validator-2 --from validator-0 --keep-old`,
 	},
 	// Reconcile only finishes a resync that a user has started.
-	Restarts: true, Unjails: true, Repairs: true,
+	Restarts: true, RollsBack: true, Unjails: true, Repairs: true,
 }

@@ -212,7 +212,7 @@ before the next one restarts. A validator that does not sign with a new template
   kubectl rollcall roll validator-2`,
 		},
 		Retry:    RetryRestarted,
-		Restarts: true, SelectsPods: true, Resumes: true, Repairs: true,
+		Restarts: true, SelectsPods: true, RollsBack: true, Resumes: true, Repairs: true,
 	},
 	upgradeOperation,
 	{

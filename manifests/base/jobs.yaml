@@ -389,7 +389,7 @@ spec:
               - {type: DisruptionTarget, status: "True"}
           # A retry cannot fix these exit codes.
           - action: FailJob
-            onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
+            onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 6, 7, 8]}
       template:
         metadata:
           labels:
@@ -840,7 +840,7 @@ spec:
               - {type: DisruptionTarget, status: "True"}
           # A retry cannot fix these exit codes.
           - action: FailJob
-            onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
+            onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 6, 7, 8]}
       template:
         metadata:
           labels:

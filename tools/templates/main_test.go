@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
@@ -95,4 +98,20 @@ func TestEveryOperationHasAWorkflowAndASuspendedCronJob(t *testing.T) {
 		require.True(t, *cronJobs[name].Spec.Suspend, name)
 		require.Contains(t, cronJobs[name].Spec.JobTemplate.Spec.Template.Spec.Containers[0].Env, corev1.EnvVar{Name: "ROLLCALL_OPERATION", Value: name})
 	}
+}
+
+// A retry would stop the validator again for the same pod template or archive, and replace the first error.
+func TestAJobIsNotRetriedAfterARollback(t *testing.T) {
+	t.Parallel()
+	var final []string
+	for document := range strings.SplitSeq(string(committed(t, "manifests/base/jobs.yaml")), "\n---\n") {
+		var c batchv1.CronJob
+		require.NoError(t, yaml.Unmarshal([]byte(document), &c))
+		for _, rule := range cmp.Or(c.Spec.JobTemplate.Spec.PodFailurePolicy, &batchv1.PodFailurePolicy{}).Rules {
+			if rule.Action == batchv1.PodFailurePolicyActionFailJob && slices.Contains(rule.OnExitCodes.Values, int32(fault.TimedOut)) {
+				final = append(final, c.Name)
+			}
+		}
+	}
+	require.ElementsMatch(t, []string{operation.Roll, operation.Resync}, final)
 }

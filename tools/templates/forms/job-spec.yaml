@@ -8,7 +8,7 @@ podFailurePolicy:
 [[include "ignoreDisruption" . 4]]
     # A retry cannot fix these exit codes.
     - action: FailJob
-      onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, 7, 8]}
+      onExitCodes: {containerName: run, operator: In, values: [2, 3, 4, 5, [[if .RollsBack]]6, [[end]]7, 8]}
 template:
   metadata:
     labels:
