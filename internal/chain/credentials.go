@@ -24,12 +24,26 @@ func IsCredentialReference(address string) bool {
 	return address != "" && credentialReference.FindString(address) == address
 }
 
-// WithoutCredentials returns a URL without its user, password and query. Other text is unchanged.
+// omitted replaces the parts of a URL that may hold credentials.
+const omitted = "/..."
+
+// WithoutCredentials returns a URL without its user, path and query, because providers put tokens into
+// each of them. Other text is unchanged.
 func WithoutCredentials(address string) string {
 	u, err := url.Parse(address)
-	if err != nil || u.User == nil && u.RawQuery == "" {
+	if err != nil || u.Host == "" || u.User == nil && u.RawQuery == "" && strings.Trim(u.Path, "/") == "" {
 		return address
 	}
-	u.User, u.RawQuery = nil, ""
-	return u.String()
+	return u.Scheme + "://" + u.Host + omitted
+}
+
+// IsRedacted reports whether WithoutCredentials has shortened a URL.
+func IsRedacted(address string) bool {
+	return strings.HasSuffix(address, omitted) && WithoutCredentials(address) == address
+}
+
+// MayHoldCredentials reports whether a URL may contain credentials. A URL that refers to variables has
+// its credentials in those.
+func MayHoldCredentials(address string) bool {
+	return WithoutCredentials(address) != address && !credentialReference.MatchString(address)
 }

@@ -11,24 +11,23 @@ import (
 )
 
 // checkSources checks where a run takes its image or its chain data from, before any object stores them.
-// It returns a snapshot's URL if that has credentials, and can be passed in a Secret.
+// It returns a snapshot's URL if that may have credentials, and can be passed in a Secret.
 func (t *target) checkSources(cmd *cobra.Command, values operation.Values) (*secretURL, error) {
 	if err := operation.CheckImage(t.planned.Image); t.planned.Image != "" && err != nil {
 		return nil, err
 	}
 	request, err := t.planned.Request()
-	public := chain.WithoutCredentials(request.Snapshot)
-	if err != nil || public == request.Snapshot {
+	if err != nil || !chain.MayHoldCredentials(request.Snapshot) {
 		return nil, err
 	}
 	if isDryRun(values) { // it downloads nothing
-		values[operation.ParamSnapshot] = public
+		values[operation.ParamSnapshot] = chain.WithoutCredentials(request.Snapshot)
 		return nil, nil
 	}
 	private, err := t.secretURL(cmd.Context(), request.Snapshot)
 	if fault.Is(err, fault.Config) { // the nodes and the Roles of 0.3.0 allow only a literal URL
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the URL has a user or a query, and every viewer of the namespace can read it in the run\n"+
-			"cause: %v\nnext:  see docs/reference/snapshots.md#private-archives\n", err)
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: every viewer of the namespace can read the URL in the run\n"+
+			"cause: %v\nnext:  if the URL has credentials, pass it in a Secret; see docs/reference/snapshots.md#private-archives\n", err)
 		return nil, nil
 	}
 	return private, err

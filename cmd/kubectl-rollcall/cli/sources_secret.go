@@ -18,6 +18,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // secretURL is a snapshot's URL as an entry of nodepod.SnapshotSecret.
@@ -33,6 +35,9 @@ func (t *target) secretURL(ctx context.Context, address string) (*secretURL, err
 	ordinal, known := order.Ordinal(t.value)
 	if !known {
 		return nil, fault.New(fault.Config, "%s is not a validator's name", t.value)
+	}
+	if err := t.acceptsReference(ctx, ordinal, address); err != nil {
+		return nil, err
 	}
 	set, err := workload.StatefulSetOf(ctx, c, order, ordinal)
 	if err != nil {
@@ -60,6 +65,23 @@ func (t *target) secretURL(ctx context.Context, address string) (*secretURL, err
 		}
 	}
 	return u, u.store(ctx, metav1.DryRunAll)
+}
+
+// acceptsReference returns a fault.Config if the run needs the URL itself.
+func (t *target) acceptsReference(ctx context.Context, ordinal int, address string) error {
+	if pending := network.Transition(t.network, ordinal); pending != nil && pending.Resync != nil && pending.Stalled == "" && pending.Resync.Snapshot == address {
+		return fault.New(fault.Config, "the command continues a resync that was started with this URL")
+	}
+	c := t.session.Clients
+	template, err := c.Kube.BatchV1().CronJobs(c.Namespace).Get(ctx, operation.Resync, metav1.GetOptions{})
+	if err != nil {
+		return kube.Explain(err, "get", "cronjobs.batch", c.Namespace, operation.Resync)
+	}
+	// An image's name need not show its version, but the pods of 0.3.0 lack this label.
+	if template.Spec.JobTemplate.Spec.Template.Labels["app.kubernetes.io/name"] != "rollcall" {
+		return fault.New(fault.Config, "the Rollcall in namespace %s is too old to take a URL from a Secret", c.Namespace)
+	}
+	return nil
 }
 
 // store adds the entry, and keeps the entries of other resyncs.

@@ -13,11 +13,11 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-const privateArchive = "https://ann:s3cret@example.com/a.tar?token=s3cret"
+const privateArchive = "https://ann:s3cret@example.com/s3cret.tar?token=s3cret"
 
 func TestAURLThatNoSecretCanHoldGetsAWarningBeforeTheQuestion(t *testing.T) {
 	t.Parallel()
-	for address, warns := range map[string]bool{privateArchive: true, "https://example.com/a.tar": false, "{ROLLCALL_RPC_SNAPSHOT}": false} {
+	for address, warns := range map[string]bool{privateArchive: true, "https://example.com/s3cret.tar": true, "https://example.com/{ROLLCALL_RPC_TOKEN}": false, "{ROLLCALL_RPC_SNAPSHOT}": false} {
 		var j finishedJob
 		var screen strings.Builder
 		require.NoError(t, answered(t, &j, "resync validator-1 --snapshot "+address, strings.NewReader("yes"), &screen))
@@ -34,6 +34,10 @@ func withSnapshotSecret(j *finishedJob, node string) <-chan string {
 	j.routes = map[string]http.HandlerFunc{
 		"/pods/validator-1": func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, `{"apiVersion":"v1","kind":"Pod","spec":{"containers":[%s]}}`, node)
+		},
+		"/cronjobs/resync": func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, `{"apiVersion":"batch/v1","kind":"CronJob","spec":{"jobTemplate":{"spec":{"template":{
+				"metadata":{"labels":{"app.kubernetes.io/name":"rollcall"}},"spec":{"containers":[{"name":"run"}]}}}}}}`)
 		},
 		"/secrets": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusConflict) },
 		"/secrets/rollcall-snapshots": func(w http.ResponseWriter, r *http.Request) {
@@ -57,7 +61,7 @@ func TestAURLWithCredentialsIsPassedInASecret(t *testing.T) {
 		"a repeated command":    {node: current, submitted: `{ROLLCALL_RPC_STORED_1_A}`, patches: 1},
 		"another URL":           {node: current, suffix: "2", submitted: `{ROLLCALL_RPC_STORED_1_\w{8}}`, patches: 1},
 		"a failed run":          {node: current, suffix: " --wait", fails: true, submitted: `{\w+}`, patches: 1},
-		"a dry run":             {node: current, suffix: " --dry-run", submitted: `https://example.com/a.tar`},
+		"a dry run":             {node: current, suffix: " --dry-run", submitted: `https://example.com/\.\.\.`},
 		"without rollcall-node": {node: `{}`, submitted: `{\w+}`, patches: 1},
 		"a node of 0.3.0":       {node: `{"command":["rollcall-node"]}`, submitted: `https://ann:.*`, warns: true},
 	} {
@@ -75,12 +79,37 @@ func TestAURLWithCredentialsIsPassedInASecret(t *testing.T) {
 	}
 }
 
+func TestAPathIsPassedInASecretUnlessThatBreaksTheRun(t *testing.T) {
+	t.Parallel()
+	const inPath, withReference = "https://example.com/s3cret/a.tar", "https://example.com/a.tar?token={ROLLCALL_RPC_TOKEN}"
+	for name, c := range map[string]struct {
+		address, submitted string
+		released           bool
+	}{
+		"a token in the path":      {address: inPath, submitted: "{ROLLCALL_RPC_STORED_1_"},
+		"an installation of 0.3.0": {address: inPath, submitted: inPath, released: true},
+		"a reference in the URL":   {address: withReference, submitted: withReference},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var j finishedJob
+			if withSnapshotSecret(&j, `{}`); c.released {
+				delete(j.routes, "/cronjobs/resync")
+			}
+			_, log, err := typed(t, "resync", "validator-1", "--yes", "--wait=false", "--snapshot", c.address, j.cluster(t))
+			require.NoError(t, err)
+			require.Equal(t, c.released, strings.Contains(log, "warning: "), log)
+			require.Contains(t, strings.Join(j.variables(), "\n"), "SNAPSHOT="+c.submitted)
+		})
+	}
+}
+
 func TestStatusOmitsTheCredentialsOfASnapshot(t *testing.T) {
 	t.Parallel()
 	n := recorded()
 	n.Status.Roster[1].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionResync, Resync: &v1alpha1.ResyncRequest{Snapshot: privateArchive}}
 	got := decoded[picture](t, "status", cluster(t, withNetwork(t, n)))
-	require.Equal(t, "https://example.com/a.tar", got.Network.Status.Roster[1].Transition.Resync.Snapshot)
+	require.Equal(t, "https://example.com/...", got.Network.Status.Roster[1].Transition.Resync.Snapshot)
 }
 
 func TestAnInvalidImageIsNotSubmitted(t *testing.T) {

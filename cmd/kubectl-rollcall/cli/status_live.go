@@ -37,7 +37,7 @@ type haltCause struct {
 func (p picture) withLiveValues() picture {
 	p.Network = p.Network.DeepCopy()
 	for _, e := range p.Network.Status.Roster {
-		if t := e.Transition; t != nil && t.Resync != nil {
+		if t := e.Transition; t != nil && t.Resync != nil && t.Resync.From == "" {
 			t.Resync.Snapshot = chain.WithoutCredentials(t.Resync.Snapshot)
 		}
 	}

@@ -25,7 +25,8 @@ func mayHoldCredential(e chain.Endpoint) bool {
 }
 
 // credentials returns the RPC addresses that may contain a credential, and the downloads that have
-// a user name or come from the host of such an address. A snapshot's query may be a signature.
+// a user name or come from the host of such an address. A snapshot's query may be a signature, and its
+// fragment, which no request includes, is how a user marks a token in the path.
 func (j *Join) credentials() (all []credential) {
 	if j == nil {
 		return nil
@@ -40,7 +41,7 @@ func (j *Join) credentials() (all []credential) {
 		}
 	}
 	for _, download := range []credential{{chain.CredentialPrefix + "GENESIS", chain.Endpoint(j.Genesis)}, {chain.CredentialPrefix + "SNAPSHOT", chain.Endpoint(j.Snapshot)}} {
-		if u, err := url.Parse(string(download.address)); err == nil && (u.User != nil || slices.Contains(hosts, u.Hostname()) || u.RawQuery != "" && string(download.address) == j.Snapshot) {
+		if u, err := url.Parse(string(download.address)); err == nil && (u.User != nil || slices.Contains(hosts, u.Hostname()) || u.RawQuery+u.Fragment != "" && string(download.address) == j.Snapshot) {
 			all = append(all, download)
 		}
 	}
@@ -90,4 +91,13 @@ func (o *Options) credentialAdvice() []string {
 		text += fmt.Sprintf(" \\\n    --from-literal=%s='%s'", c.variable, c.address)
 	}
 	return []string{text}
+}
+
+// snapshotAdvice reports a snapshot's URL in the manifest. To omit every URL with a path would keep the
+// nodes with a public snapshot from starting until the user has created a Secret.
+func (j *Join) snapshotAdvice() []string {
+	if !chain.MayHoldCredentials(j.public(j.Snapshot)) {
+		return nil
+	}
+	return []string{"The manifest contains the snapshot's URL. If its path has a token, append #private to the URL, and the nodes read it from a Secret."}
 }

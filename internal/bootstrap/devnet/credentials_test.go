@@ -12,3 +12,13 @@ func TestTheManifestHasNoPresignedSnapshotURL(t *testing.T) {
 	require.Equal(t, "{ROLLCALL_RPC_SNAPSHOT}", j.public(j.Snapshot))
 	require.Equal(t, j.Genesis, j.public(j.Genesis))
 }
+
+func TestASnapshotURLInTheManifestGetsAdviceThatWorks(t *testing.T) {
+	t.Parallel()
+	o := &Options{Join: &Join{Snapshot: "https://example.com/s3cret/data.tar"}}
+	require.Len(t, o.Advice(), 1)
+	require.Contains(t, o.Advice()[0], "append #private")
+	o.Join.Snapshot += "#private"
+	require.Equal(t, "{ROLLCALL_RPC_SNAPSHOT}", o.Join.public(o.Join.Snapshot))
+	require.NotContains(t, o.Advice()[0], "s3cret")
+}

@@ -133,7 +133,7 @@ func noImage(p profile.Profile) error {
 // Advice is what the person should know of a network that can be had.
 func (o *Options) Advice() (all []string) {
 	if o.Join != nil {
-		return o.credentialAdvice()
+		return append(o.credentialAdvice(), o.Join.snapshotAdvice()...)
 	}
 	if o.Validators < sturdy {
 		are := "validators: the chain halts if one validator is down"

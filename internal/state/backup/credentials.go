@@ -10,7 +10,7 @@ func omitCredentials(status fields) {
 		entry, _ := e.(map[string]any)
 		transition, _ := entry["transition"].(map[string]any)
 		resync, _ := transition["resync"].(map[string]any)
-		if address, ok := resync["snapshot"].(string); ok {
+		if address, ok := resync["snapshot"].(string); ok && resync["from"] == nil { // a validator's address has none
 			resync["snapshot"] = chain.WithoutCredentials(address)
 		}
 	}

@@ -14,13 +14,13 @@ func TestABackupHasNoCredentialsOfASnapshot(t *testing.T) {
 	t.Parallel()
 	status, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&v1alpha1.ValidatorNetworkStatus{Roster: []v1alpha1.RosterEntry{
 		{},
-		{Transition: &v1alpha1.Transition{Resync: &v1alpha1.ResyncRequest{Snapshot: "https://ann:s3cret@example.com/a.tar?token=s3cret"}}},
+		{Transition: &v1alpha1.Transition{Resync: &v1alpha1.ResyncRequest{Snapshot: "https://ann:s3cret@example.com/s3cret.tar?token=s3cret"}}},
 		{Transition: &v1alpha1.Transition{Resync: &v1alpha1.ResyncRequest{Snapshot: "{ROLLCALL_RPC_SNAPSHOT}"}}},
 	}})
 	require.NoError(t, err)
 	omitCredentials(status)
 	text := fmt.Sprint(status)
 	require.NotContains(t, text, "s3cret")
-	require.Contains(t, text, "https://example.com/a.tar")
+	require.Contains(t, text, "https://example.com/...")
 	require.Contains(t, text, "{ROLLCALL_RPC_SNAPSHOT}")
 }
