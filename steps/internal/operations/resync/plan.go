@@ -28,7 +28,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	if s.Held != nil && plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID) {
 		return step.Result{Message: "an earlier attempt of this run has replaced the data"}, nil
 	}
-	rs := &resyncer{gate.New(s, opts.Patience), s}
+	rs := &resyncer{Gate: gate.New(s, opts.Patience), s: s}
 	if _, err := rs.Units(ctx); err != nil {
 		return step.Result{}, err
 	}
@@ -42,7 +42,9 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 		return step.Result{}, fault.New(fault.Config, "%s is not a validator of this network yet", s.Common.Names[0]).Hint("list the validators with: kubectl rollcall status")
 	}
 	r := plan.Resyncing{Source: Describe(request), KeepOld: request.KeepOld, DeleteFirst: request.DeleteFirst, Run: s.Common.RunUID}
-	if rs.continues(o, c.Units.Each[o], request) {
+	if continues, err := rs.continues(ctx, o, c.Units.Each[o], request); err != nil {
+		return step.Result{}, err
+	} else if continues {
 		return planning.Accept(ctx, s, plan.MakeResync(c, *v, r))
 	}
 	s.CompareAppHashes(ctx, c)
@@ -72,6 +74,7 @@ func checkRequest(s *step.Session, source Source, confirmed bool) (request v1alp
 	if err != nil {
 		return request, err
 	}
+	warnOfLiteral(s.Log, request.Snapshot)
 	if s.Held != nil && !confirmed && !request.KeepOld {
 		return request, fault.New(fault.Config, "a resync deletes the chain data of %s", s.Common.Names[0]).
 			Hint("confirm with --yes, or keep the data with --keep-old (in a workflow: -p yes=true or -p keepOld=true)")
