@@ -144,6 +144,18 @@ func TestTheProgramFindsDefaultsThenSettingsThenThePodsOwn(t *testing.T) {
 	require.Equal(t, 42, code)
 }
 
+func TestARestartedContainerStartsWithoutAnAddressBook(t *testing.T) {
+	t.Parallel()
+	c := site(t)
+	_, err := run(t, c)
+	require.NoError(t, err)
+	book := filepath.Join(c.Memory, "addrbook.json")
+	write(t, book, `{"addrs": [{"addr": {"ip": "192.0.2.8", "port": 26656}}]}`)
+	_, err = run(t, c)
+	require.NoError(t, err)
+	require.NoFileExists(t, book)
+}
+
 func TestAVolumeOfAnotherKeyOrNetwork(t *testing.T) {
 	t.Parallel()
 	sign := func(t *testing.T, c Config) {

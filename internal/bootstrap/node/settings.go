@@ -17,6 +17,20 @@ import (
 // defaultsDir is where the program writes its default files.
 func (c Config) defaultsDir() string { return filepath.Join(c.Memory, "defaults") }
 
+// addressBook is the address book of a node that has all its peers in persistent_peers.
+func (c Config) addressBook() string { return filepath.Join(c.Memory, "addrbook.json") }
+
+// forgetAddresses removes the address book of a previous container. CometBFT starts its reactors in
+// random order, and PEX dials the book at once. A peer that connects before the consensus reactor has
+// started never gets this node's votes, so the validator may follow the chain and miss every block.
+// Persistent peers are dialed only after all reactors have started.
+func (c Config) forgetAddresses() error {
+	if err := os.Remove(c.addressBook()); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("remove the address book: %w", err)
+	}
+	return nil
+}
+
 // preferred are settings of CometBFT that people may choose otherwise. Rollcall asks what
 // became of a transaction; Celestia's nodes keep neither by default.
 func preferred() map[string]any {
@@ -62,7 +76,7 @@ func (c Config) configure(user settingsFiles, peers []string, remoteSigner bool)
 			return err
 		}
 	}
-	return nil
+	return c.forgetAddresses()
 }
 
 // decided are the settings of CometBFT that override the user's.
@@ -83,7 +97,7 @@ func (c Config) decided(peers []string, remoteSigner bool) map[string]any {
 	if c.Join.ChainID == "" {
 		// Not on the volume: a book of former pods' addresses keeps CometBFT from dialling the
 		// present ones. A node that has joined finds its chain by what it has written there.
-		put(all, map[string]any{"p2p": map[string]any{"addr_book_file": filepath.Join(c.Memory, "addrbook.json")}})
+		put(all, map[string]any{"p2p": map[string]any{"addr_book_file": c.addressBook()}})
 	}
 	if remoteSigner {
 		all["priv_validator_laddr"] = "tcp://" + at(SignerPort)
