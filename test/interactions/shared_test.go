@@ -43,7 +43,7 @@ func (s *sharedSite) installAndAdopt(t *testing.T) {
 	s.compare(t, "doctor-refused", "doctor", doctor.output.String())
 
 	s.helm(t, "helm4", "upgrade rollcall ./"+chartArchive+" --wait -f values.yaml")
-	s.until(t, "the watcher's first reconciliation", func() bool { return s.condition(t, v1alpha1.ConditionDrifted) == metav1.ConditionFalse })
+	s.until(t, "the watcher's first reconciliation", func() bool { return s.condition(t, v1alpha1.ConditionReady) == metav1.ConditionTrue })
 	s.record(t, "doctor", fault.OK, "doctor")
 }
 
