@@ -48,12 +48,17 @@ func RefuseDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workload.U
 		return why
 	}
 	var lost int64
+	var choices [][]census.Validator
 	for _, b := range open {
 		members, pods := coveredMembers(b, c, now)
 		if why := refuseRevisionChange(c, now, members); why != "" {
 			return why
 		}
-		members = members[:min(len(members), evictions(b, pods))]
+		allowed := evictions(b, len(pods))
+		for range min(allowed, len(pods), checkedEvictions) {
+			choices = append(choices, pods)
+		}
+		members = members[:min(len(members), allowed)]
 		for _, v := range members {
 			if !c.Power.MayStop(v.Power()) {
 				return fmt.Sprintf("the chain would halt without %s", c.Title(v.Ordinal))
@@ -63,7 +68,7 @@ func RefuseDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workload.U
 	}
 	switch {
 	case lost == 0 || c.Power.MayStop(lost):
-		return ""
+		return refuseDrainCut(c, choices)
 	case len(open) == 1:
 		return "the budget allows more concurrent evictions than the chain can tolerate: set its maxUnavailable to 1"
 	}
@@ -94,11 +99,11 @@ func refuseEveryDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workl
 }
 
 // coveredMembers returns the members of the consensus set whose pods the budget covers, the strongest
-// first, and how many validators' pods it covers in all.
-func coveredMembers(b pdb.Budget, c *census.Census, now *workload.Units) (members []census.Validator, pods int) {
+// first, and all validators whose pods it covers.
+func coveredMembers(b pdb.Budget, c *census.Census, now *workload.Units) (members, pods []census.Validator) {
 	for _, v := range c.Validators {
 		if pod := now.Each[v.Ordinal].Pod; pod != nil && b.Covers.Matches(labels.Set(pod.Labels)) {
-			pods++
+			pods = append(pods, v)
 			if v.Member != nil {
 				members = append(members, v)
 			}

@@ -21,6 +21,7 @@ func (o *Outcome) guard(ctx context.Context, s *step.Session, budgets []string, 
 	case o.found == nil:
 		o.Waits, o.Unguarded = g.Close(ctx, "no node reports which validators sign")
 	default:
+		s.ReadMesh(ctx, o.found)
 		o.Waits, o.Unguarded = g.Open(ctx, func(ctx context.Context) pdb.Judge {
 			// The census may be seconds old: a pod that has gone since then counts.
 			now, err := s.Workload.List(ctx)
