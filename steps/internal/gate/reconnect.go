@@ -205,7 +205,7 @@ func (g *Gate) refuseRedial(ctx context.Context, u *workload.Units, ordinal int)
 		return fault.New(fault.Refused, "Rollcall does not manage its pod")
 	case t != nil && (t.Stalled != "" || t.Kind == v1alpha1.TransitionResync || Untouched(unit, t)):
 		return fault.New(fault.Refused, "its %s is unfinished", plan.Noun(t.Kind))
-	case !unit.CanCreate(unit.Revision) || plan.PodPredates(g.s.Network, unit) != nil:
+	case !unit.CanCreate(unit.Revision) && !g.editedDuringUpgrade(u, ordinal) || plan.PodPredates(g.s.Network, unit) != nil:
 		return fault.New(fault.Refused, "its next pod would have another revision")
 	}
 	if err := RefuseNoReturn(ctx, g.s, u, ordinal, unit.Revision); err != nil {
@@ -214,10 +214,38 @@ func (g *Gate) refuseRedial(ctx context.Context, u *workload.Units, ordinal int)
 	return IntendRecordedKey(ctx, g.s, u, ordinal, &v1alpha1.Transition{})
 }
 
+// editedDuringUpgrade reports whether a validator with a pending upgrade has a template that no pod runs.
+// Its StatefulSet creates pods only from the template, so the edit keeps the node from returning as it is.
+func (g *Gate) editedDuringUpgrade(u *workload.Units, ordinal int) bool {
+	for _, other := range u.Each {
+		if other.Revision == u.Each[ordinal].Template {
+			return false
+		}
+	}
+	t := g.Pending(ordinal)
+	return t != nil && t.Kind == v1alpha1.TransitionUpgrade
+}
+
+// revertEdit makes a validator's revision the template again.
+func (g *Gate) revertEdit(ctx context.Context, u *workload.Units, ordinal int) error {
+	unit := u.Each[ordinal]
+	if _, err := g.s.Workload.RestoreTemplate(ctx, ordinal, unit.Revision, g.s.Change()); err != nil {
+		return err
+	}
+	g.s.Event(ctx, network.Warning, "TemplateReverted", fmt.Sprintf("the pending change of StatefulSet %s (revision %s) is reverted to reconnect %s; apply it again after the upgrade",
+		u.Order.StatefulSet(ordinal), unit.Template, u.Order.Name(ordinal)))
+	return nil
+}
+
 // redial restarts a node that is cut off, and keeps its revision. A pending transition stays as it is,
 // and the new pod has to prove it.
 func (g *Gate) redial(ctx context.Context, u *workload.Units, ordinal int) error {
 	unit, deadline, one := u.Each[ordinal], g.deadline(time.Now()), roster.Ordinals{ordinal}
+	if !unit.CanCreate(unit.Revision) {
+		if err := g.revertEdit(ctx, u, ordinal); err != nil {
+			return err
+		}
+	}
 	if g.Pending(ordinal) == nil {
 		var height int64
 		if g.Last != nil {
