@@ -31,5 +31,9 @@ var _ = addScenarios(map[string]history.History{
 	"early-binary-of-another-template":      history.Worlds(4278),
 	"new-validator-with-old-data":           history.Worlds(3438),
 	"members-beside-an-unreleased-key":      history.Worlds(898),
+	"drain-of-a-relay":                      history.Worlds(4503),
+	"template-edit-before-a-redial":         history.Worlds(3565),
+	"shared-template-edit-before-a-redial":  history.Worlds(2777),
+	"upgrade-without-any-node":              history.Worlds(4400),
 	"new-validator-without-peers":           history.Pauses(68),
 })

@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -36,7 +37,7 @@ func AwaitHeight(ctx context.Context, s *step.Session, t Target) (step.Result, e
 	if err := tryImage(ctx, s, p); err != nil {
 		return step.Result{}, err
 	}
-	added := false
+	added, answered, start := false, false, time.Now()
 	err = s.Wait(ctx, "the upgrade height", longest, pollEvery, func(ctx context.Context) (_ bool, _ string, err error) {
 		// Days may have passed since the network was read.
 		if err := s.Read(ctx); err != nil {
@@ -53,8 +54,9 @@ func AwaitHeight(ctx context.Context, s *step.Session, t Target) (step.Result, e
 			return false, "", err
 		}
 		if err := next.follow(ctx, s); err != nil {
-			return false, "", err
+			return false, "", unlessNeverAnswered(err, answered || time.Since(start) < answerLimit)
 		}
+		answered = true
 		if !s.Common.Resume && next.Away() > 0 {
 			if err := readmit(ctx, s, *u, next); err != nil {
 				return false, "", err
@@ -66,6 +68,16 @@ func AwaitHeight(ctx context.Context, s *step.Session, t Target) (step.Result, e
 		return next.Away() <= Near, next.String(), nil
 	})
 	return step.Result{Message: next.String()}, err
+}
+
+// unlessNeverAnswered makes errNoAnswer final once the run is not patient. A run that has waited for days
+// outlasts an outage, but a user who starts one during an outage needs to know that it cannot help.
+func unlessNeverAnswered(err error, patient bool) error {
+	if patient || !errors.Is(err, errNoAnswer) {
+		return err
+	}
+	return fault.New(fault.Refused, "no synced node responds, and none has halted for the upgrade; its entry stays in spec.upgrades").
+		Hint("find the cause with: kubectl rollcall doctor")
 }
 
 // AdmittedDraft plans the upgrade as soon as a node responds, and checks what could fail at its height.
