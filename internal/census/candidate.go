@@ -12,7 +12,7 @@ import (
 // A roster without any member was lost or is new, and shows nothing.
 func isCandidate(n *v1alpha1.ValidatorNetwork, ordinal int) bool {
 	staked := func(e v1alpha1.RosterEntry) bool {
-		return e.JoinedHeight > 0 || e.Transition != nil || Validator{Record: chain.Record{Status: chain.Status(e.State)}}.Staked()
+		return e.JoinedHeight > 0 || e.Transition != nil || chain.Status(e.State).Staked()
 	}
 	own := func(e v1alpha1.RosterEntry) bool { return int(e.Ordinal) == ordinal && staked(e) }
 	return slices.ContainsFunc(n.Status.Roster, staked) && !slices.ContainsFunc(n.Status.Roster, own)

@@ -73,13 +73,7 @@ func (v Validator) Power() int64 {
 }
 
 // Staked reports whether a validator has something to withdraw.
-func (v Validator) Staked() bool {
-	switch v.Record.Status {
-	case chain.Bonded, chain.Waiting, chain.Jailed, chain.Tombstoned:
-		return true
-	}
-	return false
-}
+func (v Validator) Staked() bool { return v.Record.Status.Staked() }
 
 // Elsewhere reports whether another network has the validator's key, as the roster says: what
 // the chain tells of it isn't this network's business then.

@@ -124,6 +124,9 @@ const (
 	Moved Status = "Elsewhere"
 )
 
+// Staked reports whether a validator has a stake that it has not begun to withdraw.
+func (s Status) Staked() bool { return s == Bonded || s == Waiting || s == Jailed || s == Tombstoned }
+
 // Record is a validator's stake record.
 type Record struct {
 	Status      Status

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -18,8 +17,8 @@ func ScalesDown(n *v1alpha1.ValidatorNetwork, order roster.Order, shared *appsv1
 	if shared == nil {
 		// As in Census.Running, a validator outside the consensus set counts until it is removed.
 		counted := slices.DeleteFunc(slices.Clone(n.Status.Roster), func(e v1alpha1.RosterEntry) bool {
-			v := census.Validator{Record: chain.Record{Status: chain.Status(e.State)}}
-			return !v.Staked() && !v.Elsewhere() || order.IsRetired(int(e.Ordinal))
+			status := chain.Status(e.State)
+			return !status.Staked() && status != chain.Moved || order.IsRetired(int(e.Ordinal))
 		})
 		return surplus || wanted < len(counted)
 	}

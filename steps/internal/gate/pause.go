@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -33,7 +34,7 @@ func (g *Gate) ownsPause(u *workload.Units, restarted roster.Ordinals) bool {
 			down += e.Power
 		}
 	}
-	return down == 0 || 3*down < total
+	return down == 0 || quorum.Power{Total: total, Live: total - down}.OK()
 }
 
 // pausePatience is how long blocks may fail to resume once the restarted node responds and has peers.
