@@ -35,5 +35,7 @@ var _ = addScenarios(map[string]history.History{
 	"template-edit-before-a-redial":         history.Worlds(3565),
 	"shared-template-edit-before-a-redial":  history.Worlds(2777),
 	"upgrade-without-any-node":              history.Worlds(4400),
+	"new-validator-that-diverges":           history.Worlds(4737),
+	"advice-of-a-stalled-rollback":          history.Worlds(4810),
 	"new-validator-without-peers":           history.Pauses(68),
 })

@@ -131,14 +131,14 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 		return nil, errors.Join(s.AskForSigners(stuck, []int{stuck.Ordinal}), rollBack(ctx, s, stuck.Ordinal))
 	case err != nil:
 		unready := slices.Sorted(maps.Keys(missing))
-		return nil, s.AskForSigners(adviseRedial(ctx, s, err, unready), unready)
+		return nil, s.AskForSigners(adviseRemedy(ctx, s, err, unready), unready)
 	}
 	return late, nil
 }
 
-// adviseRedial names the remedy for a timeout if a node has no peers. A node resolves its peers' names
-// only at its start, so another scale-up would wait in vain.
-func adviseRedial(ctx context.Context, s *step.Session, err error, unready []int) error {
+// adviseRemedy names the remedy for a timeout after which another scale-up would wait in vain: a node
+// resolves its peers' names only at its start, and never recovers from a wrong app hash.
+func adviseRemedy(ctx context.Context, s *step.Session, err error, unready []int) error {
 	if ctx.Err() != nil || !fault.Is(err, fault.TimedOut) {
 		return err
 	}
@@ -147,6 +147,18 @@ func adviseRedial(ctx context.Context, s *step.Session, err error, unready []int
 		if n, responds := nodes[o]; responds && n.Peers == 0 {
 			return fault.RewriteHints(err, func(string) string {
 				return fmt.Sprintf("%s has no peers; check its peer settings, then restart it: kubectl rollcall roll %s", s.Order.Title(o), s.Order.Name(o))
+			})
+		}
+	}
+	c, failed := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	if failed != nil {
+		return err
+	}
+	s.CompareAppHashes(ctx, c)
+	for _, o := range unready {
+		if v := c.Get(o); v != nil && v.Divergence != "" {
+			return fault.RewriteHints(err, func(string) string {
+				return fmt.Sprintf("%s has another app hash than the chain; replace its data: kubectl rollcall resync %s", s.Order.Title(o), s.Order.Name(o))
 			})
 		}
 	}
