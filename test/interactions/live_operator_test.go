@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -150,7 +152,13 @@ func liveSubmitBadFiles(t *testing.T, l *live) {
 		return l.wallet.Sign(t, edited)
 	}
 	good := l.wallet.Sign(t, request)
-	refuse(fault.Config, "it has no signature", request.Unsigned)
+	record := func(name string, code fault.Code, file, content string) {
+		t.Helper()
+		path := filepath.Join(n.dir, file)
+		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+		recorder{n, []string{"--without-argo"}}.record(t, name, code, "tx submit "+path)
+	}
+	record("tx-submit-refused", fault.Config, "unsigned.json", request.Unsigned)
 	refuse(fault.Refused, "was altered after it was prepared", signEdited(liveStake, "990000000"))
 	refuse(fault.Refused, "is for another chain", signEdited("chain="+chainID, "chain=other-1"))
 	refuse(fault.Refused, "the signature is for another chain", l.wallet.Sign(t, request, "--chain-id=other-1"))
@@ -170,7 +178,7 @@ func liveSubmitBadFiles(t *testing.T, l *live) {
 	var text bytes.Buffer
 	require.NoError(t, json.Indent(&text, []byte(l.wallet.Sign(t, l.request(t, 0), "--sign-mode=direct")), "", "  "))
 	windows := "\ufeff" + strings.ReplaceAll(text.String(), "\n", "\r\n")
-	n.rollcall(t, "tx", "submit", liveFile(t, windows), "--without-argo")
+	record("tx-submit", fault.OK, "signed.json", windows)
 	require.Contains(t, n.validatorSet(t), l.address(t, 0))
 	refuse(fault.Refused, "was already used", windows)
 	require.Equal(t, sent+2, n.transactions(t))

@@ -8,7 +8,7 @@
 # start with TestLive, TestRecovery and so on. REGEXP selects some, as for "go test -run".
 #
 # NODES is the number of Kubernetes nodes: 4 for the suite "nodes", otherwise 1 by default.
-# RECORD=1 rewrites the transcripts of the suite "shared", which the guides quote.
+# RECORD=1 rewrites the transcripts of the suites "shared" and "live", which the guides quote.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export CGO_ENABLED=0 GOGC=400 GOFLAGS="-trimpath -buildvcs=false -gcflags=all=-dwarf=false"
@@ -52,7 +52,7 @@ if [ -n "$suite" ] && ! "$out/interactions.test" -test.list "${pattern%%/*}" | g
 	exit 2
 fi
 # This build takes minutes the first time, and would starve a running chain.
-[[ " $selected " != *" killed-rotation "* && $suite != live ]] || go run ./test/daemons/cmd/daemon-binary demo-chain
+[[ " $selected " != *" killed-rotation "* && $suite != live && $suite != shared ]] || go run ./test/daemons/cmd/daemon-binary demo-chain
 
 cluster down # a run that was killed leaves its cluster behind
 cluster up

@@ -22,6 +22,8 @@ func TestSharedExamplesOfTheGuides(t *testing.T) {
 
 	backup := filepath.Join(n.dir, "demo.yaml")
 	plugin.record(t, "backup", fault.OK, "backup --to "+backup)
+	n.kubectl(t, "patch", "vnet", n.namespace, "--type=merge", "-p", `{"spec": {"safety": {"signedBlocks": 7}}}`)
+	plugin.record(t, "restore", fault.OK, "restore "+backup+" --yes")
 	require.NoError(t, os.WriteFile(backup, []byte(strings.Replace(readFile(t, backup), "validators: 4", "validators: 5", 1)), 0o600))
 	plugin.record(t, "restore-refused", fault.Config, "restore "+backup)
 
@@ -35,4 +37,30 @@ func TestSharedExamplesOfTheGuides(t *testing.T) {
 	n.kubectl(t, "wait", "--for=delete", "pod/validator-4", "--timeout=5m")
 	jobs.record(t, "roll-refused", fault.Refused, "roll validator-1")
 	jobs.record(t, "resync-refused", fault.Refused, "resync validator-1 --yes")
+}
+
+func TestSharedExamplesOfKeyChanges(t *testing.T) {
+	signer := signerBinary(t)
+	n := newNetwork(t, options{name: "key-guides", jailAfter: 540, rotatesKeys: true}, t.TempDir())
+	defer n.delete(t)
+	n.start(t)
+	jobs := recorder{n, []string{"--without-argo"}}
+
+	key := newKey(t, privateEntry)
+	n.replaceKey(t, 2, privateEntry, key)
+	jobs.record(t, "rotate", fault.OK, "rotate validator-2")
+	require.Contains(t, n.validatorSet(t), parseKey(t, key).Address)
+
+	n.replaceKey(t, 2, publicEntry, parseKey(t, key).Public)
+	p := n.submit(t, "handover", validator(2), "--without-argo")
+	var minHeight int64
+	n.during(t, p, "the minimum signing height", func() bool {
+		if transition := n.rosterEntry(t, 2).Transition; transition != nil {
+			minHeight = transition.MinSigningHeight
+		}
+		return minHeight > 0
+	})
+	n.startSigner(t, signer, 2, key, minHeight)
+	n.requireExit(t, p, fault.OK)
+	jobs.compare(t, "handover", "handover validator-2", p.output.String())
 }

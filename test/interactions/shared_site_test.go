@@ -56,13 +56,6 @@ func newSharedSite(t *testing.T) *sharedSite {
 	return s
 }
 
-func readFile(t *testing.T, path string) string {
-	t.Helper()
-	text, err := os.ReadFile(path)
-	require.NoError(t, err)
-	return string(text)
-}
-
 // fillMirror gives every loaded image its name in the mirror, because the cluster has no registry.
 func fillMirror(t *testing.T) {
 	t.Helper()

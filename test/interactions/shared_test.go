@@ -36,6 +36,7 @@ func TestSharedClusterIsOperatedByANamespaceAdmin(t *testing.T) {
 
 func (s *sharedSite) installAndAdopt(t *testing.T) {
 	s.helm(t, "helm4", "install rollcall ./"+chartArchive+" --skip-crds")
+	s.record(t, "adopt-refused", fault.Config, "adopt --selector app=typo")
 	s.record(t, "adopt", fault.OK, "adopt --yes --network "+s.namespace)
 	doctor := s.submit(t, "doctor", "--as=ann")
 	require.NotEqual(t, fault.OK, s.exitCode(t, doctor))

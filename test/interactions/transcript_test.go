@@ -1,4 +1,4 @@
-//go:build e2e && shared
+//go:build e2e && (shared || live)
 
 package interactions
 
@@ -44,7 +44,7 @@ func (r recorder) compare(t *testing.T, name, command, output string) {
 	}
 	printed := shapes(text)
 	for _, line := range shapes(examplesOf(t, "test/interactions/"+path)) {
-		assert.Contains(t, printed, line, "a guide quotes %s; to update it, run: RECORD=1 make test-shared", path)
+		assert.Contains(t, printed, line, "a guide quotes %s; to update it, run this suite with RECORD=1", path)
 	}
 }
 
@@ -68,4 +68,11 @@ func shapes(text string) (lines []string) {
 		lines = append(lines, strings.Join(strings.Fields(line), " "))
 	}
 	return slices.DeleteFunc(lines, func(line string) bool { return line == "" || line == "..." })
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	return string(text)
 }
