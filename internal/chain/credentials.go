@@ -37,11 +37,6 @@ func WithoutCredentials(address string) string {
 	return u.Scheme + "://" + u.Host + omitted
 }
 
-// IsRedacted reports whether WithoutCredentials has shortened a URL.
-func IsRedacted(address string) bool {
-	return strings.HasSuffix(address, omitted) && WithoutCredentials(address) == address
-}
-
 // MayHoldCredentials reports whether a URL may contain credentials. A URL that refers to variables has
 // its credentials in those.
 func MayHoldCredentials(address string) bool {

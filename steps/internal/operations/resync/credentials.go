@@ -5,13 +5,11 @@ import (
 	"log/slog"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
-	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 // A snapshot's address may refer to a variable. Only the container that downloads the archive
@@ -63,38 +61,11 @@ func variablesFor(address string) (env []corev1.EnvVar) {
 	return env
 }
 
-// warnOfLiteral reaches the users of argo submit and of Jobs, who get no warning from the plugin.
+// warnOfLiteral reaches the users of argo submit and of Jobs, who get no warning from the plugin. The status
+// keeps such a URL until the resync ends, because reconcile needs it to continue a killed run.
 func warnOfLiteral(log *slog.Logger, address string) {
 	if chain.MayHoldCredentials(address) {
 		log.Warn("every viewer of the namespace can read the snapshot's URL in this run; if the URL has credentials, revoke them after the resync, " +
 			"and pass the next URL in Secret " + nodepod.SnapshotSecret + ": see docs/reference/snapshots.md#private-archives")
 	}
-}
-
-// fullRequest returns the node's request with the parts of the URL that the status omits.
-func (r *nodeReplacer) fullRequest(ctx context.Context) (request nodeapi.Resync, err error) {
-	if request = r.request(r.ordinal); !chain.IsRedacted(request.Snapshot) {
-		return request, nil
-	}
-	if request.Snapshot = r.snapshot; request.Snapshot == "" {
-		request.Snapshot, err = r.requestedURL(ctx)
-	}
-	if err == nil && request.Snapshot == "" { // without a URL, the node would use state sync
-		err = revertError{fault.New(fault.TimedOut, "the run that had the snapshot's URL has ended, and the settings ConfigMap lacks its request").
-			Hint("run again: kubectl rollcall resync %s --snapshot URL", r.s.Order.Name(r.ordinal))}
-	}
-	return request, err
-}
-
-// requestedURL returns the URL of the pending resync from the settings ConfigMap; empty if that lacks the request.
-func (r *nodeReplacer) requestedURL(ctx context.Context) (string, error) {
-	// Existing Roles grant only patch on this ConfigMap, and the response to a patch has the entries.
-	settings, err := r.patch(ctx, map[string]*string{}, metav1.DryRunAll)
-	if err != nil {
-		return "", err
-	}
-	if request, err := nodeapi.ParseResync(settings.Data[r.entry()]); err == nil && request.ID == r.Pending(r.ordinal).Resync.ID {
-		return request.Snapshot, nil
-	}
-	return "", nil
 }

@@ -1,6 +1,8 @@
 package resync
 
 import (
+	"bytes"
+	"log/slog"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -47,4 +49,14 @@ func TestAStoredURLComesFromItsOwnSecret(t *testing.T) {
 	node.EnvFrom[0].SecretRef.Name = "rollcall-snapshots"
 	require.NoError(t, requireVariables(node, stored, "validator-2"))
 	require.Error(t, requireVariables(node, setting, "validator-2"))
+}
+
+func TestOnlyALiteralURLCausesAWarning(t *testing.T) {
+	t.Parallel()
+	for address, warns := range map[string]bool{"https://example.com/s3cret.tar": true, "{ROLLCALL_RPC_STORED_URL}": false, "": false} {
+		var log bytes.Buffer
+		warnOfLiteral(slog.New(slog.NewTextHandler(&log, nil)), address)
+		require.Equal(t, warns, log.Len() > 0, address)
+		require.NotContains(t, log.String(), "s3cret")
+	}
 }

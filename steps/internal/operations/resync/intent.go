@@ -22,18 +22,10 @@ import (
 
 // continues reports whether an earlier run has stopped a validator for the same request, so
 // that the gate only has to follow it.
-func (rs *resyncer) continues(ctx context.Context, ordinal int, unit workload.Unit, r v1alpha1.ResyncRequest) (bool, error) {
+func (rs *resyncer) continues(ordinal int, unit workload.Unit, r v1alpha1.ResyncRequest) bool {
 	t := rs.Pending(ordinal)
-	same := t != nil && t.Kind == v1alpha1.TransitionResync && t.Stalled == "" && (!gate.Untouched(unit, t) || !unit.Asked) &&
-		t.Resync.From == r.From && t.Resync.SHA256 == r.SHA256 && t.Resync.KeepOld == r.KeepOld
-	switch {
-	case !same || t.Resync.Snapshot == r.Snapshot || r.From != "":
-		return same, nil
-	case t.Resync.Home != "" || t.Resync.Snapshot != chain.WithoutCredentials(r.Snapshot):
-		return false, nil
-	}
-	address, err := (&nodeReplacer{rs, ordinal}).requestedURL(ctx)
-	return address == "" || address == r.Snapshot, err
+	return t != nil && t.Kind == v1alpha1.TransitionResync && t.Stalled == "" && (!gate.Untouched(unit, t) || !unit.Asked) &&
+		t.Resync.From == r.From && (t.Resync.Snapshot == r.Snapshot || r.From != "") && t.Resync.SHA256 == r.SHA256 && t.Resync.KeepOld == r.KeepOld
 }
 
 // planTransition returns the transition that replaces a validator's chain data. It refuses a resync whose
@@ -64,10 +56,6 @@ func (rs *resyncer) planTransition(ctx context.Context, c *census.Census, v cens
 		}
 		if err == nil {
 			err = rs.checkNodeReplacer(ctx, c, v, t, r)
-		}
-		// A later run finds the URL in the node's request. A resync by a Job has no such place while its pod stops.
-		if r.From == "" && chain.MayHoldCredentials(r.Snapshot) {
-			r.Snapshot = chain.WithoutCredentials(r.Snapshot)
 		}
 	} else {
 		r.Home, err = rs.checkJobReplacer(ctx, c, v, t, set, r)

@@ -88,12 +88,8 @@ func (rs *resyncer) reports(ctx context.Context, p *corev1.Pod) (nodeapi.Log, er
 }
 
 func (r *nodeReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
-	request, err := r.fullRequest(ctx)
-	if err != nil {
-		return nil, err
-	}
 	for attempt := 1; ; attempt++ {
-		if err := r.write(ctx, new(request.Encode())); err != nil {
+		if err := r.write(ctx, new(r.request(r.ordinal).Encode())); err != nil {
 			return nil, err
 		}
 		if err := r.Recreate(ctx, roster.Ordinals{r.ordinal}); fault.Is(err, fault.Refused) && attempt == 1 {
@@ -221,30 +217,23 @@ func (r *nodeReplacer) withdraw(ctx context.Context) error { return r.write(ctx,
 
 // write sets the validator's entry in the settings ConfigMap, or removes it if value is nil.
 func (r *nodeReplacer) write(ctx context.Context, value *string, dryRun ...string) error {
-	_, err := r.patch(ctx, map[string]*string{r.entry(): value}, dryRun...)
-	return err
-}
-
-func (r *nodeReplacer) entry() string { return nodeapi.ResyncEntry(r.s.Order.Name(r.ordinal)) }
-
-func (r *nodeReplacer) patch(ctx context.Context, entries map[string]*string, dryRun ...string) (*corev1.ConfigMap, error) {
 	set, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, r.ordinal)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	name, err := nodepod.SettingsConfigMap(set.Spec.Template.Spec, workload.TemplateNode(set))
 	if err != nil {
-		return nil, fault.New(fault.Config, "cannot pass a request to the rollcall-node of StatefulSet %s: %w", set.Name, err).
+		return fault.New(fault.Config, "cannot pass a request to the rollcall-node of StatefulSet %s: %w", set.Name, err).
 			Hint("mount a ConfigMap at that path, deploy the pod template with kubectl rollcall roll, and run the command again")
 	}
-	patch, err := json.Marshal(map[string]map[string]*string{"data": entries})
-	if err == nil && len(entries) > 0 {
+	patch, err := json.Marshal(map[string]map[string]*string{"data": {nodeapi.ResyncEntry(r.s.Order.Name(r.ordinal)): value}})
+	if err == nil {
 		err = r.s.Held.Check(ctx)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 	ns := r.s.Clients.Namespace
-	settings, err := r.s.Clients.Kube.CoreV1().ConfigMaps(ns).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
-	return settings, kube.Explain(err, "patch", "configmaps", ns, name)
+	_, err = r.s.Clients.Kube.CoreV1().ConfigMaps(ns).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
+	return kube.Explain(err, "patch", "configmaps", ns, name)
 }

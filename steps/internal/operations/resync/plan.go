@@ -28,7 +28,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	if s.Held != nil && plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID) {
 		return step.Result{Message: "an earlier attempt of this run has replaced the data"}, nil
 	}
-	rs := &resyncer{Gate: gate.New(s, opts.Patience), s: s}
+	rs := &resyncer{gate.New(s, opts.Patience), s}
 	if _, err := rs.Units(ctx); err != nil {
 		return step.Result{}, err
 	}
@@ -42,9 +42,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 		return step.Result{}, fault.New(fault.Config, "%s is not a validator of this network yet", s.Common.Names[0]).Hint("list the validators with: kubectl rollcall status")
 	}
 	r := plan.Resyncing{Source: Describe(request), KeepOld: request.KeepOld, DeleteFirst: request.DeleteFirst, Run: s.Common.RunUID}
-	if continues, err := rs.continues(ctx, o, c.Units.Each[o], request); err != nil {
-		return step.Result{}, err
-	} else if continues {
+	if rs.continues(o, c.Units.Each[o], request) {
 		return planning.Accept(ctx, s, plan.MakeResync(c, *v, r))
 	}
 	s.CompareAppHashes(ctx, c)

@@ -16,8 +16,6 @@ import (
 type resyncer struct {
 	*gate.Gate
 	s *step.Session
-	// snapshot is the URL in the run's parameters; empty if the run finishes another run's resync.
-	snapshot string
 }
 
 // Run carries out the recorded plan.
@@ -29,7 +27,7 @@ func Run(ctx context.Context, s *step.Session, source Source, patience readiness
 	if p.Resyncing == nil {
 		return step.Result{Message: "the plan has no data to replace"}, nil
 	}
-	o, rs := p.Subject(s.Order), &resyncer{Gate: gate.New(s, patience), s: s}
+	o, rs := p.Subject(s.Order), &resyncer{gate.New(s, patience), s}
 	if !p.Resyncing.Synced {
 		if err := replace(ctx, rs, o, source); err != nil {
 			return step.Result{}, err
@@ -65,12 +63,7 @@ func replace(ctx context.Context, rs *resyncer, ordinal int, source Source) erro
 		return err
 	}
 	u, err := rs.Pause(ctx)
-	if err != nil {
-		return err
-	}
-	rs.snapshot = request.Snapshot
-	continues, err := rs.continues(ctx, ordinal, u.Each[ordinal], request)
-	if err == nil && !continues {
+	if err == nil && !rs.continues(ordinal, u.Each[ordinal], request) {
 		err = rs.begin(ctx, ordinal, request)
 	}
 	if err != nil {
