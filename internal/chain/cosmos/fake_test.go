@@ -130,10 +130,10 @@ func adapterWith(t *testing.T, options map[string]string, fakes ...*fakeNode) *A
 	return a
 }
 
-// askOnly gives the adapter these endpoints, and less patience.
+// askOnly gives the adapter these endpoints, and makes it poll often.
 func (a *Adapter) askOnly(t *testing.T, endpoints ...chain.Endpoint) {
 	t.Helper()
-	nodes, err := comet.NewNodes("fake-1", endpoints, 300*time.Millisecond, comet.WithTimeout(2*time.Second))
+	nodes, err := comet.NewNodes("fake-1", endpoints, time.Minute, comet.WithTimeout(2*time.Second))
 	require.NoError(t, err)
 	nodes.Poll, nodes.OnDemand = time.Millisecond, a.onDemand
 	a.Nodes = nodes

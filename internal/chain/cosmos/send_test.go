@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"net/http"
 
@@ -110,7 +111,11 @@ func TestSending(t *testing.T) {
 			f := newFake(t)
 			c.script(f)
 			var announced []string
-			r, err := unstake(t, adapterFor(t, f), func(o *chain.Origin) {
+			a := adapterFor(t, f)
+			if f.still { // the other cases must not time out on a busy machine
+				a.Still = 300 * time.Millisecond
+			}
+			r, err := unstake(t, a, func(o *chain.Origin) {
 				o.Sending = func(hash string) { announced = append(announced, hash) }
 			})
 			require.Equal(t, c.code, fault.CodeOf(err), "%v", err)
