@@ -68,15 +68,20 @@ func Pace(ks []Commit) time.Duration {
 	return total / time.Duration(gaps)
 }
 
-// MedianInterval is the median time between the last blocks. Unlike the average, it is not
-// raised by an earlier halt among them.
-func MedianInterval(commits []Commit) time.Duration {
-	var gaps []time.Duration
+// Gaps returns the times between consecutive blocks.
+func Gaps(commits []Commit) (gaps []time.Duration) {
 	for i := 1; i < len(commits); i++ {
 		if previous := commits[i-1]; previous.Height > 1 { // the first block has the genesis time
 			gaps = append(gaps, commits[i].Time.Sub(previous.Time))
 		}
 	}
+	return gaps
+}
+
+// MedianInterval is the median time between the last blocks. Unlike the average, it is not
+// raised by an earlier halt among them.
+func MedianInterval(commits []Commit) time.Duration {
+	gaps := Gaps(commits)
 	if len(gaps) == 0 {
 		return 0
 	}

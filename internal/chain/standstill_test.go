@@ -115,3 +115,9 @@ func TestAChainThatWaitsForATransactionIsIdle(t *testing.T) {
 		require.False(t, s.Idle())
 	})
 }
+
+func TestTheTimeSinceTheGenesisIsNoGap(t *testing.T) {
+	t.Parallel()
+	commits := []chain.Commit{{Height: 1, Time: time.Unix(0, 0)}, {Height: 2, Time: time.Unix(60, 0)}, {Height: 3, Time: time.Unix(62, 0)}}
+	require.Equal(t, []time.Duration{2 * time.Second}, chain.Gaps(commits))
+}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -54,8 +55,8 @@ func (g *Gate) Census(ctx context.Context, subjects ...int) (*census.Census, err
 		return nil, err
 	}
 	g.Last = c
-	for i := 1; i < len(c.Commits); i++ {
-		g.Gap = max(g.Gap, c.Commits[i].Time.Sub(c.Commits[i-1].Time))
+	for _, gap := range chain.Gaps(c.Commits) {
+		g.Gap = max(g.Gap, gap)
 	}
 	return c, nil
 }
