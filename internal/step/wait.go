@@ -18,9 +18,6 @@ const progressEvery = 10 * time.Second
 // An API server that is starting answers requests before it has loaded the RBAC rules.
 const denialGrace = time.Minute
 
-// ResumeHint is the advice of a wait that has timed out.
-const ResumeHint = "fix the cause, then run again to resume"
-
 // errWaiting is the retryable "not yet".
 var errWaiting = errors.New("not yet")
 
@@ -128,7 +125,7 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 	case errors.Is(err, errWaiting) && denied != nil:
 		return denied
 	case errors.Is(err, errWaiting):
-		after, hint := w.limit.Floor, ResumeHint
+		after, hint := w.limit.Floor, "fix the cause, then run again to resume"
 		if w.limit.Blocks > 0 {
 			after = waited().Round(time.Second)
 			switch {

@@ -36,6 +36,5 @@ var _ = addScenarios(map[string]history.History{
 	"shared-template-edit-before-a-redial":  history.Worlds(2777),
 	"upgrade-without-any-node":              history.Worlds(4400),
 	"new-validator-that-diverges":           history.Worlds(4737),
-	"advice-of-a-stalled-rollback":          history.Worlds(4810),
 	"new-validator-without-peers":           history.Pauses(68),
 })

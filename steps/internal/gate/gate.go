@@ -10,7 +10,6 @@ package gate
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -117,9 +116,7 @@ func (g *Gate) Stall(ctx context.Context, ordinals roster.Ordinals, cause error)
 	if control.Disabled("stalled-advice") {
 		cause = fault.New(fault.CodeOf(cause), "the transition has stalled")
 	}
-	// Other commands quote this text when the transition blocks them, and repeating those does not help.
-	text := strings.ReplaceAll(step.Line(cause), "; "+step.ResumeHint+";", ";")
-	if err := g.Edit(ctx, ordinals, func(t *v1alpha1.Transition) { t.Stalled = text }); err != nil {
+	if err := g.Edit(ctx, ordinals, func(t *v1alpha1.Transition) { t.Stalled = step.Line(cause) }); err != nil {
 		return err
 	}
 	return cause
