@@ -40,7 +40,7 @@ type ChainSpec struct {
 // WorkloadSpec identifies the objects that run the validators.
 //
 // +kubebuilder:validation:XValidation:rule="(has(self.statefulSet) && self.statefulSet.contains('{name}')) == (has(self.names) && size(self.names) > 0) || has(self.names) && size(self.names) > 0 && has(self.nodes) && size(self.nodes) > 0",message="names must be set if and only if statefulSet contains {name}, unless nodes specifies the workloads"
-// +kubebuilder:validation:XValidation:rule="!has(self.nodes) || has(self.names) && size(self.names) > 0 || self.nodes.all(n, !has(n.statefulSet) && !has(n.selector))",message="statefulSet and selector in nodes require names"
+// +kubebuilder:validation:XValidation:rule="!has(self.nodes) || has(self.names) && size(self.names) > 0 || self.nodes.all(n, has(n.signsFor) || !has(n.statefulSet) && !has(n.selector))",message="statefulSet and selector in nodes require names or signsFor"
 // +kubebuilder:validation:XValidation:rule="!has(self.nodes) || !has(self.template)",message="nodes and template are mutually exclusive"
 // +kubebuilder:validation:XValidation:rule="!has(self.template) || has(self.statefulSet) && self.statefulSet.contains('{name}')",message="template requires {name} in statefulSet"
 type WorkloadSpec struct {
@@ -361,6 +361,11 @@ type RosterEntry struct {
 	// Transition is the restart, upgrade or key change that is in progress for the validator.
 	// +optional
 	Transition *Transition `json:"transition,omitempty"`
+	// FurtherNodes lists the validator's further nodes that have a transition in progress.
+	// +kubebuilder:validation:MaxItems=1000
+	// +listType=atomic
+	// +optional
+	FurtherNodes []FurtherNodeStatus `json:"furtherNodes,omitempty"`
 	// Prepared is the validator's last transaction for offline signing.
 	// +optional
 	Prepared *PreparedTx `json:"prepared,omitempty"`

@@ -5,18 +5,24 @@ package v1alpha1
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.statefulSet) || !has(self.selector)",message="statefulSet and selector are mutually exclusive"
 // +kubebuilder:validation:XValidation:rule="!has(self.publicKey) || !has(self.consensusEntry)",message="publicKey and consensusEntry are mutually exclusive"
-// +kubebuilder:validation:XValidation:rule="!has(self.signsFor) || has(self.selector)",message="signsFor requires selector"
+// +kubebuilder:validation:XValidation:rule="!has(self.signsFor) || has(self.statefulSet) || has(self.selector)",message="signsFor requires statefulSet or selector"
+// +kubebuilder:validation:XValidation:rule="!has(self.replica) || !has(self.selector)",message="replica and selector are mutually exclusive"
 type NodeSpec struct {
 	// Name of the validator: an entry of spec.workload.names, or the name of a pod of the shared
 	// StatefulSet. With signsFor it is any other name.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Name string `json:"name"`
-	// StatefulSet is the name of the validator's own StatefulSet, which has one pod.
+	// StatefulSet is the name of the validator's own StatefulSet. It has one pod, unless entries with
+	// signsFor describe the others.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	StatefulSet string `json:"statefulSet,omitempty"`
+	// Replica is the ordinal of the node's pod in a StatefulSet that runs several nodes of one validator.
+	// +kubebuilder:validation:Minimum=0
+	// +optional
+	Replica int32 `json:"replica,omitempty"`
 	// Selector is a label selector that matches only the validator's pod, for example
 	// app.kubernetes.io/instance=alice. Use it for a Deployment or an operator's pod. Rollcall never
 	// changes or restarts such a workload.
@@ -51,9 +57,18 @@ type NodeSpec struct {
 	// +optional
 	PublicKey string `json:"publicKey,omitempty"`
 	// SignsFor makes this entry a further node of the named validator, behind the same remote signer.
-	// Both entries need a selector, so Rollcall restarts neither node.
+	// No node of that validator may hold the private key.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	// +optional
 	SignsFor string `json:"signsFor,omitempty"`
+}
+
+// FurtherNodeStatus is the state of an entry of spec.workload.nodes with signsFor.
+type FurtherNodeStatus struct {
+	// Name of the entry.
+	// +kubebuilder:validation:MaxLength=63
+	Name string `json:"name"`
+	// Transition is the restart, upgrade or resync that is in progress for the node.
+	Transition Transition `json:"transition"`
 }

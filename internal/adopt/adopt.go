@@ -54,6 +54,7 @@ const (
 	Validator Role = "validator" // has a stake, and is added as a member
 	Spare     Role = "spare"     // has no stake, and is added as a candidate
 	Listed    Role = "listed"    // the network describes it already
+	Further   Role = "further"   // shares the remote signer of the node before it
 	Ignored   Role = "ignored"   // has no stake, and was not named
 )
 
@@ -67,6 +68,10 @@ type node struct {
 	absent bool
 	// further are the other nodes behind its remote signer. They are not in adoption.nodes.
 	further []*node
+	// siblings are all nodes behind that signer, if there are several.
+	siblings []*node
+	// described is true if the existing network has its pod.
+	described bool
 
 	name       string
 	set        *appsv1.StatefulSet // at most one of set and deployment

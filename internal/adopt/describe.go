@@ -152,10 +152,15 @@ func (a *adoption) entryOf(v *node) (v1alpha1.NodeSpec, error) {
 	if v.source.secret == "" && !v.absent {
 		entry.PublicKey = base64.StdEncoding.EncodeToString(v.key)
 	}
+	return a.locate(v, entry)
+}
+
+// locate adds a node's workload and RPC endpoint to its entry.
+func (a *adoption) locate(v *node, entry v1alpha1.NodeSpec) (v1alpha1.NodeSpec, error) {
 	switch {
-	case a.shared != nil:
+	case a.shared != nil && entry.SignsFor == "":
 	case v.ownsSet():
-		entry.StatefulSet = v.set.Name
+		entry.StatefulSet, entry.Replica = v.set.Name, v.replica()
 	default:
 		selector, err := a.selectorOf(v)
 		if err != nil {
@@ -200,7 +205,7 @@ func (a *adoption) deviations(order roster.Order, entry v1alpha1.NodeSpec) v1alp
 	}
 	// A selector changes what {pod} stands for.
 	n := *a.network
-	n.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{Name: entry.Name, StatefulSet: entry.StatefulSet, Selector: entry.Selector}}
+	n.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{Name: entry.Name, StatefulSet: entry.StatefulSet, Replica: entry.Replica, Selector: entry.Selector}}
 	order = a.orderOf(&n)
 	for value, template := range map[*string]string{&entry.RPC: n.Spec.Chain.RPC, &entry.Secret: n.Spec.Keys.Secret, &entry.ConsensusEntry: n.Spec.Keys.ConsensusEntry} {
 		if order.Expand(*value, ordinal) == order.Expand(template, ordinal) {

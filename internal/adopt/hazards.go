@@ -28,7 +28,7 @@ func (a *adoption) findHazards(ctx context.Context) error {
 	if _, err := a.clients.Kube.CoreV1().ServiceAccounts(a.namespace).Get(ctx, "rollcall", metav1.GetOptions{}); apierrors.IsNotFound(err) {
 		a.warn("Rollcall is not installed in namespace "+a.namespace+", so no operation can run", "install it: docs/guides/install.md")
 	}
-	for _, v := range a.with(Validator, Spare, Listed) {
+	for _, v := range a.managedNodes() {
 		if v.absent {
 			continue
 		}
@@ -63,7 +63,7 @@ func (a *adoption) checkEmergencies(ctx context.Context) {
 // workloads describes the running nodes of the proposed network.
 func (a *adoption) workloads() (nodes []hazard.Node) {
 	order := a.order()
-	for _, v := range a.with(Validator, Spare, Listed) {
+	for _, v := range a.managedNodes() {
 		if ordinal, _ := order.Ordinal(v.name); !v.absent {
 			n := hazard.NodeOf(v.pod.Name, v.set, v.pod)
 			n.RPC = order.Expand(cmp.Or(order.Node(ordinal).RPC, a.network.Spec.Chain.RPC), ordinal)

@@ -73,6 +73,12 @@ func (a *adoption) proposal() *Proposal {
 			found.Key, found.Restartable = v.source.String(), !order.WatchOnly(ordinal)
 		}
 		p.Nodes, p.Height = append(p.Nodes, found), max(p.Height, v.status.Height)
+		for _, further := range v.further {
+			ordinal, described := order.Ordinal(further.name)
+			found.Name, found.Role, found.Workload, found.Power, found.Restartable = further.name, Further, further.workload(), 0, described && !order.WatchOnly(ordinal)
+			found.Account = ""
+			p.Nodes = append(p.Nodes, found)
+		}
 	}
 	return p
 }

@@ -93,6 +93,9 @@ func (a *adoption) markListed(units *workload.Units) {
 		}
 		v := a.nodes[i]
 		v.name = units.Order.Name(ordinal)
+		if v.described = true; roster.IsFurther(ordinal) {
+			continue
+		}
 		if units.Set == nil || desired.Has(ordinal) || units.Order.IsRetired(ordinal) {
 			v.role = Listed
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // sharingKey returns the other nodes that report a node's consensus key.
@@ -39,9 +38,14 @@ func (a *adoption) signsRemotely(ctx context.Context, v *node) bool {
 }
 
 // groupSharedKeys keeps one node for each key, so that its power counts once. It prefers the node
-// that the network describes already.
+// that the network lists already, and then one that runs in a StatefulSet with other validators.
 func (a *adoption) groupSharedKeys(context.Context) error {
-	for _, v := range slices.Concat(a.with(Listed), a.nodes) {
+	amongValidators := slices.DeleteFunc(slices.Clone(a.nodes), func(v *node) bool {
+		return !slices.ContainsFunc(a.nodes, func(other *node) bool {
+			return v.set != nil && other.set == v.set && other.status.Address != v.status.Address
+		})
+	})
+	for _, v := range slices.Concat(a.with(Listed), amongValidators, a.nodes) {
 		others := a.sharingKey(v)
 		if len(others) == 0 || !slices.Contains(a.nodes, v) {
 			continue
@@ -49,51 +53,55 @@ func (a *adoption) groupSharedKeys(context.Context) error {
 		if err := a.refuseGroup(v, others); err != nil {
 			return err
 		}
-		v.further = others
+		v.further, v.siblings = others, append([]*node{v}, others...)
+		for _, other := range others {
+			other.siblings = v.siblings
+		}
 		a.nodes = slices.DeleteFunc(a.nodes, func(other *node) bool { return slices.Contains(others, other) })
-		a.warn(fmt.Sprintf("%s and %s get one consensus key from a remote signer: Rollcall counts one validator, and restarts none of these nodes", v.name, strings.Join(namesOf(others), ", ")),
+		a.warn(fmt.Sprintf("%s and %s get one consensus key from a remote signer, so Rollcall counts one validator", v.name, strings.Join(namesOf(others), ", ")),
 			"make sure that one signer serves all of them; two independent signers would double-sign")
 	}
 	return nil
 }
 
-// refuseGroup refuses further nodes for a validator that the existing network would restart, or count twice.
+// refuseGroup refuses further nodes that the existing network counts as validators.
 func (a *adoption) refuseGroup(v *node, others []*node) error {
-	if a.existing == nil {
-		return nil
-	}
-	order := roster.OrderOf(a.existing)
-	ordinal, _ := order.Ordinal(v.name)
-	refusal := fault.New(fault.Config, "%s and %s share a remote signer, which ValidatorNetwork %s does not describe", v.name, strings.Join(namesOf(others), ", "), a.Network)
-	switch {
-	case !order.Named():
-		return refusal.Hint("a shared StatefulSet has one node for each validator; exclude the further nodes with --selector")
-	case v.role == Listed && !order.WatchOnly(ordinal), slices.ContainsFunc(others, func(other *node) bool { return other.role == Listed }):
-		return refusal.Hint("list only %s, with a selector in spec.workload.nodes, and run the command again: kubectl -n %s edit vnet %s", v.name, a.namespace, a.Network)
+	for _, other := range others {
+		refusal := fault.New(fault.Config, "%s and %s share a remote signer, but ValidatorNetwork %s counts each as a validator", v.name, other.name, a.Network)
+		switch {
+		case a.shared != nil && other.set != nil && other.set.Name == a.shared.Name:
+			return refusal.Hint("run the further nodes in another StatefulSet than %s", a.shared.Name)
+		case other.role == Listed:
+			return refusal.Hint("list only %s in spec.workload, and run the command again: kubectl -n %s edit vnet %s", v.name, a.namespace, a.Network)
+		}
 	}
 	return nil
 }
 
+// managedNodes returns the nodes of the proposed network, each validator followed by its further nodes.
+func (a *adoption) managedNodes() (all []*node) {
+	for _, v := range a.with(Validator, Spare, Listed) {
+		all = append(append(all, v), v.further...)
+	}
+	return all
+}
+
 // describeFurtherNodes adds an entry for each further node that the network lacks.
 func (a *adoption) describeFurtherNodes(context.Context) error {
-	spec := &a.network.Spec.Workload
 	for _, v := range a.with(Validator, Spare, Listed) {
 		for _, further := range v.further {
-			selector, err := a.selectorOf(further)
+			if further.described {
+				continue
+			}
+			if _, taken := a.order().Ordinal(further.name); taken {
+				return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s: the name %s is taken", further.workload(), a.Network, further.name).
+					Hint("add it to spec.workload.nodes under another name, with signsFor: %s", v.name)
+			}
+			entry, err := a.locate(further, v1alpha1.NodeSpec{Name: further.name, SignsFor: v.name})
 			if err != nil {
 				return err
 			}
-			entry := v1alpha1.NodeSpec{Name: further.name, Selector: selector.String(), SignsFor: v.name}
-			switch {
-			case slices.ContainsFunc(spec.Nodes, func(e v1alpha1.NodeSpec) bool {
-				return e.SignsFor == v.name && (e.Name == entry.Name || e.Selector == entry.Selector)
-			}):
-			case slices.Contains(spec.Names, entry.Name):
-				return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s: a validator has the name %s", further.workload(), a.Network, entry.Name).
-					Hint("add it to spec.workload.nodes under another name, with selector: %s and signsFor: %s", entry.Selector, v.name)
-			default:
-				spec.Nodes = append(spec.Nodes, entry)
-			}
+			a.network.Spec.Workload.Nodes = append(a.network.Spec.Workload.Nodes, entry)
 		}
 	}
 	return nil

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -36,7 +35,7 @@ func sharingOneKey(t *testing.T, bobsFlag, bobsSecret string) *adoption {
 	return a
 }
 
-func TestNodesBehindOneSignerAreOneValidatorThatIsNotRestarted(t *testing.T) {
+func TestNodesBehindOneSignerAreOneValidator(t *testing.T) {
 	t.Parallel()
 	a, ctx := sharingOneKey(t, signerFlag, "other"), t.Context()
 	require.NoError(t, a.checkSharedKeys(ctx))
@@ -45,13 +44,15 @@ func TestNodesBehindOneSignerAreOneValidatorThatIsNotRestarted(t *testing.T) {
 	require.NoError(t, a.describe(ctx))
 	require.NoError(t, a.describeFurtherNodes(ctx))
 	require.Equal(t, []string{"alice"}, a.network.Spec.Workload.Names)
-	require.Equal(t, []v1alpha1.NodeSpec{{Name: "bob", Selector: "statefulset.kubernetes.io/pod-name=bob-chaind-0", SignsFor: "alice"}}, a.order().FurtherNodes())
-	require.ErrorContains(t, a.order().RefuseRestart(0), "node bob shares its remote signer")
+	order := a.order()
+	require.Equal(t, []string{"bob"}, order.Names(order.Siblings(0)))
+	require.Equal(t, []string{"alice-chaind", "bob-chaind"}, order.StatefulSets())
+	require.Contains(t, order.Node(order.Further()[0]).RPC, "bob")
+	require.ErrorContains(t, order.RefuseKeyChange(0), "shares its remote signer with bob")
 
 	a = sharingOneKey(t, signerFlag, "other")
-	a.existing, a.find("bob").role = a.network, Listed
-	a.existing.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}-chaind", Names: []string{"bob"}}
-	require.ErrorContains(t, a.groupSharedKeys(ctx), "list only bob, with a selector")
+	a.existing, a.find("alice").role, a.find("bob").role = a.network, Listed, Listed
+	require.ErrorContains(t, a.groupSharedKeys(ctx), "list only alice")
 }
 
 func TestANodeThatMayHoldASharedKeyIsAnEmergency(t *testing.T) {

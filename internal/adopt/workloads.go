@@ -115,17 +115,32 @@ func (v *node) persistent() bool {
 	})
 }
 
-// ownsSet reports whether Rollcall can restart the node through a StatefulSet of its own. Without
-// a persistent volume, a restart would lose the signing state.
+// ownsSet reports whether Rollcall can restart the node through a StatefulSet that runs only nodes
+// of its validator. Without a persistent volume, a restart would lose the signing state.
 func (v *node) ownsSet() bool {
-	return v.set != nil && workload.Replicas(v.set) == 1 && v.pod.Name == roster.PodName(v.set.Name, 0) && v.persistent() && len(v.further) == 0
+	if v.set == nil || !v.persistent() || int(v.replica()) >= workload.Replicas(v.set) {
+		return false
+	}
+	for replica := range workload.Replicas(v.set) {
+		runs := func(other *node) bool { return other.pod.Name == roster.PodName(v.set.Name, replica) }
+		if !runs(v) && !slices.ContainsFunc(v.siblings, runs) {
+			return false
+		}
+	}
+	return true
+}
+
+// replica returns the ordinal of the node's pod in its StatefulSet.
+func (v *node) replica() int32 {
+	ordinal, _ := roster.Ordinal(v.set.Name, v.pod.Name)
+	return int32(ordinal)
 }
 
 // sharedSet returns the StatefulSet that runs all the given nodes and several pods; nil if there is
 // none. Rollcall then manages all of its pods, so each must be a node that was queried.
 func (a *adoption) sharedSet(nodes []*node) (*appsv1.StatefulSet, error) {
 	set := nodes[0].set
-	if set == nil || workload.Replicas(set) < 2 || slices.ContainsFunc(nodes, func(v *node) bool { return v.set != set || !v.persistent() || len(v.further) > 0 }) {
+	if set == nil || workload.Replicas(set) < 2 || slices.ContainsFunc(nodes, func(v *node) bool { return v.set != set || !v.persistent() }) {
 		return nil, nil
 	}
 	for _, ordinal := range workload.UnitsOf(roster.Order{}, set).Asked() {

@@ -62,7 +62,7 @@ func call(f *Facts) *roll {
 	for i := range f.Network.Status.Roster {
 		e := &f.Network.Status.Roster[i]
 		o := int(e.Ordinal)
-		ours[e.Address], ready[e.Address] = true, workload.Ready(f.Pods[o])
+		ours[e.Address], ready[e.Address] = true, slices.ContainsFunc(order.NodesOf(roster.Ordinals{o}), func(node int) bool { return workload.Ready(f.Pods[node]) })
 		m := member{name: order.Name(o), pod: order.Pod(o), ordinal: o, address: e.Address, votes: letters(commits, e.Address), entry: e}
 		if p := f.Pods[o]; p != nil && order.WatchOnly(o) {
 			m.pod = p.Name

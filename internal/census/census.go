@@ -62,6 +62,8 @@ type Validator struct {
 	// Excluded is true if the chain bonds the validator, but gives it no place in the consensus set.
 	// Record.Status is then Waiting.
 	Excluded bool
+	// SharesSigner is true if other nodes sign for the same validator.
+	SharesSigner bool
 }
 
 // Power in the consensus set; 0 when it isn't in it.
@@ -102,6 +104,8 @@ type Census struct {
 	Commits    []chain.Commit // the last canonical ones, oldest first
 	Power      quorum.Power
 	Validators []Validator // by ordinal
+	// Further has the validators' further nodes, each with its validator's identity and standing.
+	Further []Validator
 	// Others are the addresses of members that aren't this deployment's.
 	Others []chain.Member
 	// Witnesses are those of spec.chain.witnesses, with their responses.
@@ -150,11 +154,15 @@ func (c *Census) Title(ordinal int) string {
 	return c.Units.Order.Title(ordinal)
 }
 
-// Get returns the validator with the ordinal, or nil.
+// Get returns the validator or the further node with the ordinal, or nil.
 func (c *Census) Get(ordinal int) *Validator {
-	for i := range c.Validators {
-		if c.Validators[i].Ordinal == ordinal {
-			return &c.Validators[i]
+	all := c.Validators
+	if roster.IsFurther(ordinal) {
+		all = c.Further
+	}
+	for i := range all {
+		if all[i].Ordinal == ordinal {
+			return &all[i]
 		}
 	}
 	return nil
@@ -220,7 +228,7 @@ func (t *Taker) Take(ctx context.Context, o Options) (*Census, error) {
 	known := map[int]bool{}
 	for ordinal, unit := range units.Each {
 		// Where each has a workload of its own, some are nodes for later, maybe without keys.
-		if units.Set != nil && (unit.Asked || unit.Pod != nil) {
+		if units.Set != nil && !roster.IsFurther(ordinal) && (unit.Asked || unit.Pod != nil) {
 			known[ordinal] = true
 		}
 	}
@@ -243,6 +251,7 @@ func (t *Taker) Take(ctx context.Context, o Options) (*Census, error) {
 		}
 		c.Validators = append(c.Validators, v)
 	}
+	c.addFurther()
 	if err := t.observe(ctx, c, o); err != nil {
 		return nil, noWitnessError{err}
 	}
@@ -285,7 +294,7 @@ func (t *Taker) observe(ctx context.Context, c *Census, o Options) (err error) {
 	if err := t.consensus(ctx, c, o); err != nil {
 		return err
 	}
-	rest = slices.DeleteFunc(rest, func(o int) bool { v := c.Get(o); return v.Member != nil || v.Node != nil })
+	rest = slices.DeleteFunc(rest, func(o int) bool { v := c.Get(o); return v.Member != nil && !v.SharesSigner || v.Node != nil })
 	if _, err := t.interview(ctx, c, rest); err != nil {
 		return err
 	}
@@ -297,7 +306,7 @@ func (t *Taker) observe(ctx context.Context, c *Census, o Options) (err error) {
 
 // running are the ordinals with a pod.
 func (c *Census) running() (all []int) {
-	for _, v := range c.Validators {
+	for _, v := range c.Nodes() {
 		if v.Pod != nil {
 			all = append(all, v.Ordinal)
 		}
@@ -329,6 +338,7 @@ func (t *Taker) records(ctx context.Context, c *Census) error {
 		}
 	}
 	t.markExcluded(ctx, c)
+	c.shareStanding()
 	return fault.ByOrdinal(errs)
 }
 

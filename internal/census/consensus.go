@@ -37,7 +37,7 @@ func (t *Taker) interviewees(ordinals []int) (first, rest []int) {
 // consensus reads the set and the last commits from the most advanced node, and
 // has a second node confirm them.
 func (t *Taker) consensus(ctx context.Context, c *Census, o Options) error {
-	for _, v := range c.Validators {
+	for _, v := range c.Nodes() {
 		if v.Node != nil && v.Node.Height > c.Height {
 			c.Height, c.BlockTime = v.Node.Height, v.Node.BlockTime
 		}
@@ -91,7 +91,7 @@ func (t *Taker) consensus(ctx context.Context, c *Census, o Options) error {
 // that decides blocks alone needs no peers, and is its own source.
 func (t *Taker) sourcesFor(ctx context.Context, c *Census, subjects []int) []Source {
 	if len(c.Observers()) == 0 {
-		for _, v := range c.Validators {
+		for _, v := range c.Nodes() {
 			if set, ok := t.Lone(ctx, v.Ordinal, v.Node); ok {
 				c.Set = set
 			}
@@ -172,7 +172,7 @@ const RecordedLead = 10
 // reset under its old ID has other keys and stakes.
 func (t *Taker) sameChain(c *Census) error {
 	var height int64
-	for _, v := range c.Validators {
+	for _, v := range c.Nodes() {
 		if v.Node == nil {
 			continue
 		}
@@ -202,7 +202,7 @@ func (t *Taker) sameChain(c *Census) error {
 // be the nodes that have lost their peers.
 func mostRespond(c *Census) bool {
 	var responding, failing int
-	for _, v := range c.Validators {
+	for _, v := range c.Nodes() {
 		if v.Node != nil {
 			responding++
 		} else if v.Pod != nil && v.NodeErr != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // ReasonDiverged is the reason of a validator whose node has computed another app hash than the chain.
@@ -19,18 +20,20 @@ const ReasonDiverged Reason = "Diverged"
 func (t *Taker) CompareAppHashes(ctx context.Context, c *Census) {
 	nodes, power := map[int]chain.Node{}, map[int]int64{}
 	var suspects []int
-	for _, v := range c.Validators {
+	for _, v := range c.Nodes() {
 		if v.Node == nil {
 			continue
 		}
-		nodes[v.Ordinal], power[v.Ordinal] = *v.Node, v.Power()
+		if nodes[v.Ordinal] = *v.Node; !roster.IsFurther(v.Ordinal) { // power counts once
+			power[v.Ordinal] = v.Power()
+		}
 		if v.Node.Height > 0 && (c.Halted() || c.Height-v.Node.Height > maxLag) {
 			suspects = append(suspects, v.Ordinal)
 		}
 	}
 	found := t.divergences(ctx, t.references(nodes, c.Witnesses), t.inspect(ctx, suspects), power)
-	for i := range c.Validators {
-		v := &c.Validators[i]
+	for _, node := range c.Nodes() {
+		v := c.Get(node.Ordinal)
 		v.Divergence = found[v.Ordinal]
 		if exit := workload.LastExit(v.Pod); v.NodeErr != nil && exit != nil && nodelog.WrongAppHash(exit.Message) {
 			v.Divergence = "the node has exited because its app hash differs from the chain's"

@@ -2,6 +2,7 @@ package census
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -115,7 +116,7 @@ func (c *Census) quorumRuns() bool {
 	power := c.Power
 	power.Live = power.Total
 	for _, v := range c.Validators {
-		if v.Pod == nil || v.NodeErr != nil && !workload.Ready(v.Pod) {
+		if !slices.ContainsFunc(c.NodesOf(v), func(n Validator) bool { return n.Pod != nil && (n.NodeErr == nil || workload.Ready(n.Pod)) }) {
 			power.Live -= v.Power()
 		}
 	}

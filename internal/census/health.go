@@ -83,6 +83,9 @@ func (c *Census) Health(v Validator) Verdict {
 	}
 	reason, message := PodProblem(v.Pod, c.Taken)
 	switch signs := c.Signs(v); {
+	case signs && reason == "" && v.SharesSigner && !c.Serves(v):
+		reason, message = c.silence(v)
+		return Verdict{Degraded, reason, message}
 	case signs && reason == "":
 		return Verdict{Healthy, ReasonSigning, ""}
 	case signs:

@@ -55,7 +55,9 @@ func (t *Taker) Keys(ctx context.Context, ordinals []int) (map[int]keys.Validato
 }
 
 func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
-	if key := roster.OrderOf(t.Network).PublicKey(ordinal); key != nil {
+	order := roster.OrderOf(t.Network)
+	ordinal = order.ValidatorOf(ordinal)
+	if key := order.PublicKey(ordinal); key != nil {
 		return withOperatorAddress(t.Network, keys.Validator{Ordinal: ordinal, Consensus: key, Source: "spec.workload.nodes"}), nil
 	}
 	name, ns := SecretName(t.Network, ordinal), t.Clients.Namespace

@@ -67,7 +67,7 @@ func (t *Taker) interview(ctx context.Context, c *Census, ordinals []int) (answe
 
 func unreachable(c *Census) error {
 	errs := map[int]error{}
-	for _, v := range c.Validators {
+	for _, v := range c.Nodes() {
 		if v.NodeErr != nil {
 			errs[v.Ordinal] = v.NodeErr
 		}
@@ -144,8 +144,9 @@ func decidesAlone(set chain.Set, m chain.Member) bool {
 // most advanced first.
 func (c *Census) Observers(subjects ...int) []int {
 	var vs []*Validator
-	for i := range c.Validators {
-		v := &c.Validators[i]
+	nodes := c.Nodes()
+	for i := range nodes {
+		v := &nodes[i]
 		if ok, _ := c.Synced(v); ok && !slices.Contains(subjects, v.Ordinal) {
 			vs = append(vs, v)
 		}

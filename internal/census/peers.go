@@ -32,7 +32,7 @@ func (t *Taker) Mesh(ctx context.Context, ordinals []int) mesh.Mesh {
 // ReadMesh adds the connections of the validators' nodes to a census that decides on a restart.
 func (t *Taker) ReadMesh(ctx context.Context, c *Census) {
 	var responsive []int
-	for _, v := range c.Validators {
+	for _, v := range c.Nodes() {
 		if v.Pod != nil && v.NodeErr == nil {
 			responsive = append(responsive, v.Ordinal)
 		}
@@ -42,7 +42,7 @@ func (t *Taker) ReadMesh(ctx context.Context, c *Census) {
 
 // explainIsolation reads the mesh only if a node has no peers, so that a healthy network pays nothing.
 func (t *Taker) explainIsolation(ctx context.Context, c *Census) {
-	if slices.ContainsFunc(c.Validators, func(v Validator) bool { return c.isolated(&v) }) {
+	if slices.ContainsFunc(c.Nodes(), func(v Validator) bool { return c.isolated(&v) }) {
 		t.ReadMesh(ctx, c)
 	}
 }

@@ -30,8 +30,9 @@ func (c *Census) Placement() domains.Set {
 		if v.Member == nil {
 			continue
 		}
-		h := domains.Holder{Name: c.Units.Order.Name(v.Ordinal), Location: zones.Locate(v.Pod), Power: v.Power(), Signs: c.Signs(v)}
-		if h.Signs && v.Pod == nil { // the last commits predate the loss of its pod
+		pod := c.Serving(v).Pod
+		h := domains.Holder{Name: c.Units.Order.Name(v.Ordinal), Location: zones.Locate(pod), Power: v.Power(), Signs: c.Signs(v)}
+		if h.Signs && pod == nil { // the last commits predate the loss of its pod
 			h.Signs, set.Power.Live = false, set.Power.Live-h.Power
 		}
 		set.Holders = append(set.Holders, h)

@@ -124,13 +124,15 @@ func (t *Taker) votingPower(ctx context.Context, nodes map[int]chain.Node, witne
 		}
 	}
 	power, total = map[int]int64{}, set.Power()
+	order := roster.OrderOf(t.Network)
 	for _, e := range t.Network.Status.Roster {
 		m, _ := set.Find(e.Address)
 		if len(set.Members) == 0 {
 			m.Power, total = e.Power, total+e.Power
 		}
 		if m.Power > 0 && chain.Status(e.State) != chain.Moved {
-			power[int(e.Ordinal)] = m.Power
+			own := order.NodesOf(roster.Ordinals{int(e.Ordinal)}) // the power is with the most advanced node
+			power[slices.MaxFunc(own, func(a, b int) int { return cmp.Compare(nodes[a].Height, nodes[b].Height) })] = m.Power
 		}
 	}
 	return power, total

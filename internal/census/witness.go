@@ -109,7 +109,7 @@ func misconfigured(w Witness, cause error) error {
 // front of them. They stop together with the validator that they are to observe.
 func (c *Census) rejectOwnWitnesses() {
 	for i := range c.Witnesses {
-		for _, v := range c.Validators {
+		for _, v := range c.Nodes() {
 			if w := &c.Witnesses[i]; w.Node != nil && w.Node.Address != "" && w.Node.Address == v.Identity.Address && !v.Elsewhere() {
 				w.reject(fault.New(fault.Config, "it is the node of %s", c.Title(v.Ordinal)))
 			}
@@ -230,8 +230,9 @@ func (t *Taker) compare(ctx context.Context, node Source, references []Source) e
 
 // mostAdvanced returns the validator whose node has the highest block; nil if none has responded.
 func (c *Census) mostAdvanced() (best *Validator) {
-	for i := range c.Validators {
-		if v := &c.Validators[i]; v.Node != nil && (best == nil || v.Node.Height > best.Node.Height) {
+	nodes := c.Nodes()
+	for i := range nodes {
+		if v := &nodes[i]; v.Node != nil && (best == nil || v.Node.Height > best.Node.Height) {
 			best = v
 		}
 	}
@@ -249,7 +250,7 @@ func (t *Taker) steer(c *Census) {
 		return
 	}
 	var outdated []chain.Endpoint
-	for _, v := range c.Validators {
+	for _, v := range c.Nodes() {
 		if v.Node != nil && c.Height-v.Node.Height > maxLag {
 			outdated = append(outdated, t.endpoint(v.Ordinal))
 		}

@@ -70,7 +70,7 @@ func survivable(n *v1alpha1.ValidatorNetwork, c *census.Census, batch []census.V
 		index[h.Name] = i
 	}
 	for i, v := range batch {
-		h := &set.Holders[index[c.Units.Order.Name(v.Ordinal)]]
+		h := &set.Holders[index[c.Units.Order.Name(c.Units.Order.ValidatorOf(v.Ordinal))]]
 		h.Signs, set.Power.Live = false, set.Power.Live-h.Power
 		if set.By(kind).IfLost != domains.Continues {
 			return max(i, 1)

@@ -46,6 +46,11 @@ func strongestGroup(c *census.Census, assume mesh.Assumption, stopped roster.Ord
 			signing[v.Ordinal] = v.Power()
 		}
 	}
+	for _, o := range stopped { // see oneNodeEach
+		if v := c.Get(o); v != nil && v.SharesSigner && !c.Redundant(*v) {
+			delete(signing, c.Units.Order.ValidatorOf(o))
+		}
+	}
 	var external int64
 	for _, m := range c.External() {
 		if c.Alive(m.Address) {
@@ -58,11 +63,12 @@ func strongestGroup(c *census.Census, assume mesh.Assumption, stopped roster.Ord
 		if g.Outside {
 			power = external
 		}
-		for _, o := range g.Ordinals {
+		validators := c.Units.Order.ValidatorsOf(g.Ordinals)
+		for _, o := range validators {
 			power += signing[o]
 		}
 		if power > best.Live {
-			best.Live, best.ordinals = power, g.Ordinals
+			best.Live, best.ordinals = power, validators
 		}
 	}
 	return best
@@ -71,7 +77,7 @@ func strongestGroup(c *census.Census, assume mesh.Assumption, stopped roster.Ord
 // knownMesh returns the connections on which a restart may rely. The peers of a node that has not
 // reported its ID list it like an outside node, which would seem to stay when that node stops.
 func knownMesh(c *census.Census, stopped roster.Ordinals) mesh.Mesh {
-	if slices.ContainsFunc(c.Validators, func(v census.Validator) bool { return unidentified(c, v, stopped) }) {
+	if slices.ContainsFunc(c.Nodes(), func(v census.Validator) bool { return unidentified(c, v, stopped) }) {
 		return c.Mesh.Identified()
 	}
 	return c.Mesh
@@ -81,7 +87,7 @@ func knownMesh(c *census.Census, stopped roster.Ordinals) mesh.Mesh {
 // nor responds counts as down, because a restart is its remedy.
 func unidentified(c *census.Census, v census.Validator, stopped roster.Ordinals) bool {
 	_, reported := c.Mesh[v.Ordinal]
-	signs := v.Member != nil && !v.Elsewhere() && c.Alive(v.Identity.Address)
+	signs := !powerless(c, v) && !v.Elsewhere() && c.Alive(v.Identity.Address)
 	return !reported && v.Pod != nil && (signs || stopped.Has(v.Ordinal) && v.Node != nil)
 }
 
@@ -89,7 +95,7 @@ func unidentified(c *census.Census, v census.Validator, stopped roster.Ordinals)
 // connected, unless the reported connections carry the quorum and the stop would break them.
 func connectedWithout(c *census.Census, stopped roster.Ordinals) reach {
 	before, after := strongestGroup(c, mesh.Reported, nil), strongestGroup(c, mesh.Reported, stopped)
-	if separated := before.ordinals.Without(stopped).Without(after.ordinals); before.OK() && (after.OK() || len(separated) > 0) {
+	if separated := before.ordinals.Without(c.Units.Order.ValidatorsOf(stopped)).Without(after.ordinals); before.OK() && (after.OK() || len(separated) > 0) {
 		return after
 	}
 	return strongestGroup(c, mesh.OutsideConnected, stopped)
@@ -127,11 +133,11 @@ func connectedPrefix(c *census.Census, batch []census.Validator, allowed func(*c
 func refuseDisconnect(c *census.Census, v census.Validator) error {
 	left := connectedWithout(c, roster.Ordinals{v.Ordinal})
 	var dependents, unknown roster.Ordinals
-	for _, other := range c.Validators {
+	for _, other := range c.Nodes() {
 		switch _, reported := c.Mesh[other.Ordinal]; {
 		case unidentified(c, other, roster.Ordinals{v.Ordinal}):
 			unknown = append(unknown, other.Ordinal)
-		case other.Ordinal == v.Ordinal || other.Member == nil || !c.Alive(other.Identity.Address) || left.ordinals.Has(other.Ordinal):
+		case other.Ordinal == v.Ordinal || powerless(c, other) || !c.Alive(other.Identity.Address) || left.ordinals.Has(c.Units.Order.ValidatorOf(other.Ordinal)):
 		case reported:
 			dependents = append(dependents, other.Ordinal)
 		default:
@@ -210,10 +216,10 @@ func Redial(n *v1alpha1.ValidatorNetwork, c *census.Census, refusal error, tried
 
 // CutOff returns the groups that cannot be contributing to blocks: they have no peer outside the
 // group, and too little power to decide alone. power has the validators' voting power by ordinal.
-func CutOff(m mesh.Mesh, power map[int]int64, total int64) (groups []roster.Ordinals) {
+func CutOff(order roster.Order, m mesh.Mesh, power map[int]int64, total int64) (groups []roster.Ordinals) {
 	for _, g := range m.Groups(mesh.OutsideConnected) {
 		within := quorum.Power{Total: total}
-		for _, o := range g.Ordinals {
+		for _, o := range order.ValidatorsOf(g.Ordinals) {
 			within.Live += power[o]
 		}
 		if !g.Outside && !within.OK() {

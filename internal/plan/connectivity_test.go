@@ -100,7 +100,7 @@ func TestOnlyNodesThatCannotBeVotingAreCutOff(t *testing.T) {
 		"[]":              {"1 2 3", "0", "0", "0"},
 	} {
 		_, c := connected(peers...)
-		require.Equal(t, want, fmt.Sprint(CutOff(c.Mesh, power, 400)), peers)
+		require.Equal(t, want, fmt.Sprint(CutOff(roster.Order{}, c.Mesh, power, 400)), peers)
 	}
 }
 

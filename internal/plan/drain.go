@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // Available reports whether the chain can rely on a validator while another one restarts: it is a
@@ -80,17 +81,19 @@ func refuseEveryDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workl
 	if c.Halted() {
 		return "the chain is halted"
 	}
+	if pending := network.InTransition(n); len(pending) > 0 {
+		return fmt.Sprintf("%s has a pending %s", c.Title(pending[0]), strings.ToLower(string(network.Transition(n, pending[0]).Kind)))
+	}
 	for _, e := range n.Status.Roster {
-		if e.Transition != nil {
-			return fmt.Sprintf("%s has a pending %s", c.Title(int(e.Ordinal)), strings.ToLower(string(e.Transition.Kind)))
-		}
 		if e.InFlight != nil {
 			return fmt.Sprintf("%s has a transaction in flight, which may change the consensus set", c.Title(int(e.Ordinal)))
 		}
 	}
 	blocks := min(int(n.Spec.Safety.SignedBlocks), census.Window)
-	for _, v := range c.Validators {
-		v.Pod = now.Each[v.Ordinal].Pod
+	for _, v := range c.Nodes() {
+		if v.Pod = now.Each[v.Ordinal].Pod; c.Redundant(v) {
+			return fmt.Sprintf("%s is not ready and synced, so its signer has fewer nodes", c.Title(v.Ordinal))
+		}
 		if v.Member != nil && (!Available(c, v) || !c.Proven(v.Identity.Address, workload.Started(v.Pod), blocks)) {
 			return fmt.Sprintf("%s has not signed %s since its pod started", c.Title(v.Ordinal), Count(blocks, "block"))
 		}
@@ -101,7 +104,7 @@ func refuseEveryDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workl
 // coveredMembers returns the members of the consensus set whose pods the budget covers, the strongest
 // first, and all validators whose pods it covers.
 func coveredMembers(b pdb.Budget, c *census.Census, now *workload.Units) (members, pods []census.Validator) {
-	for _, v := range c.Validators {
+	for _, v := range c.Nodes() {
 		if pod := now.Each[v.Ordinal].Pod; pod != nil && b.Covers.Matches(labels.Set(pod.Labels)) {
 			pods = append(pods, v)
 			if v.Member != nil {

@@ -52,7 +52,7 @@ func refuseDrainCut(c *census.Census, evictions [][]census.Validator) string {
 
 func describeCut(c *census.Census, evicted []census.Validator) string {
 	ordinals := slices.Compact(ordinalsOf(evicted))
-	for _, v := range c.Validators {
+	for _, v := range c.Nodes() {
 		if unidentified(c, v, ordinals) {
 			return fmt.Sprintf("the peers of %s are unknown: make the RPC method net_info of its node reachable", c.Title(v.Ordinal))
 		}

@@ -45,8 +45,8 @@ func (p *Pause) write(w io.Writer) {
 // Indispensable returns the signing validators among ordinals without which the others have no
 // quorum, even if all of them sign.
 func Indispensable(c *census.Census, ordinals roster.Ordinals) (found []census.Validator) {
-	for _, v := range c.Validators {
-		if ordinals.Has(v.Ordinal) && v.Member != nil && indispensable(c.Power, v) && c.Alive(v.Identity.Address) {
+	for _, v := range c.Nodes() {
+		if ordinals.Has(v.Ordinal) && !powerless(c, v) && indispensable(c.Power, v) && c.Alive(v.Identity.Address) {
 			found = append(found, v)
 		}
 	}
@@ -97,7 +97,7 @@ func (r Rolling) Next(n *v1alpha1.ValidatorNetwork, c *census.Census, left roste
 // withConsent returns the command that restarts exactly the validators that are left, with pauses.
 func (r Rolling) withConsent(c *census.Census, left roster.Ordinals) string {
 	values := operation.Values{operation.ParamAllowPause: "true", operation.ParamNoRollback: strconv.FormatBool(r.NoRollback)}
-	for _, v := range c.Validators {
+	for _, v := range c.Nodes() {
 		if v.Pod != nil && !left.Has(v.Ordinal) && (c.Units.Each[v.Ordinal].Old || !r.Fresh) { // a roll without names could include it
 			values[operation.ParamNames] = strings.Join(c.Units.Order.Names(left), ",")
 			break

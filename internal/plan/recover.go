@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // Recovering is the restart of a halted chain.
@@ -45,11 +46,10 @@ func MissingPods(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted roster.
 // Recovered returns the validators that a recovery restarts or starts. A validator keeps its pod
 // while its key or its data is being replaced, and while it needs the binary from before an upgrade.
 func Recovered(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted roster.Ordinals) (all roster.Ordinals) {
-	pods := u.Asked().And(MissingPods(n, u, wanted))
-	for _, e := range n.Status.Roster {
-		o, t := int(e.Ordinal), e.Transition
+	for _, o := range u.AskedNodes().And(MissingPods(n, u, wanted)) {
+		e, t := network.Entry(n, o), network.Transition(n, o)
 		busy := t != nil && slices.Contains([]v1alpha1.TransitionKind{v1alpha1.TransitionRotate, v1alpha1.TransitionHandover, v1alpha1.TransitionResync}, t.Kind)
-		if pods.Has(o) && (u.Set != nil || wanted.Has(o) || InSet(e)) && !busy && PodPredates(n, u.Each[o]) == nil {
+		if e != nil && (u.Set != nil || wanted.Has(int(e.Ordinal)) || InSet(*e)) && !busy && PodPredates(n, u.Each[o]) == nil {
 			all = append(all, o)
 		}
 	}
@@ -89,12 +89,10 @@ func RefuseRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals ro
 
 // MakeRecovery plans the restart of a chain that is halted at a height; 0 if no node responds.
 func MakeRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster.Ordinals, height int64, r Recovering) *Plan {
-	p := &Plan{Operation: operation.Recover, Wanted: len(ordinals), Replicas: len(u.Asked()), Height: height, Recovering: &r}
-	for _, e := range n.Status.Roster {
-		o, what := int(e.Ordinal), "restart"
+	p := &Plan{Operation: operation.Recover, Wanted: len(u.Order.ValidatorsOf(ordinals)), Replicas: len(u.Asked()), Height: height, Recovering: &r}
+	for _, o := range ordinals {
+		e, what := network.Entry(n, o), "restart"
 		switch unit := u.Each[o]; {
-		case !ordinals.Has(o):
-			continue
 		case !unit.Asked:
 			what, p.Added = "start", append(p.Added, u.Order.Name(o))
 		case unit.Old || r.Image != "" && r.Image != unit.Image:

@@ -44,7 +44,7 @@ func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Vali
 		return fault.New(fault.Refused, "the chain is halted at height %d, and may need %s, whose node shows no fault", c.Height, title).Hint("find the cause with: kubectl rollcall doctor")
 	case c.Halted():
 		return nil
-	case !c.Signs(*v) || !workload.Ready(v.Pod):
+	case !c.Signs(*v) || !workload.Ready(v.Pod) || c.Redundant(*v):
 		return nil
 	}
 	need := int64(Silence + signerStart)

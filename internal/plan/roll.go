@@ -78,7 +78,7 @@ func Covered(c *census.Census, wanted roster.Ordinals) roster.Ordinals {
 			others = append(others, v.Ordinal)
 		}
 	}
-	return wanted.And(others)
+	return c.Units.NodesOf(wanted.And(others))
 }
 
 // StartRoll decides which validators are restarted: the named ones; else those that lack the
@@ -99,7 +99,7 @@ func StartRoll(c *census.Census, wanted, named roster.Ordinals, before *Rolling)
 	case before != nil && !before.Fresh && len(before.Left(c)) > 0:
 		return *before
 	default:
-		r.Ordinals = wanted
+		r.Ordinals = c.Units.NodesOf(wanted)
 	}
 	if r.Fresh {
 		r.Template = c.Units.Templates(r.Ordinals)
@@ -119,9 +119,9 @@ func StartRoll(c *census.Census, wanted, named roster.Ordinals, before *Rolling)
 // signs is restarted while another member of this deployment is not Available.
 func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals, atOnce operation.AtOnce) (batch []census.Validator, waitFor string, refusal error) {
 	var silent, outside, signing, unavailable []census.Validator
-	for _, v := range c.Validators {
+	for _, v := range oneNodeEach(c, left) {
 		switch {
-		case v.Member == nil && left.Has(v.Ordinal):
+		case powerless(c, v) && left.Has(v.Ordinal):
 			outside = append(outside, v)
 		case v.Member == nil && v.Record.Status == chain.Bonded && !v.Record.Foreign && !control.Disabled("joining-member"):
 			unavailable = append(unavailable, v) // it enters the set within two blocks, and may not sign yet
@@ -154,6 +154,9 @@ func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ord
 	batch, refusal = signingBatch(n, c, signing, atOnce)
 	return batch, "", refusal
 }
+
+// powerless reports whether a node's restart takes no voting power away, whatever its validator signs.
+func powerless(c *census.Census, v census.Validator) bool { return v.Member == nil || c.Redundant(v) }
 
 // idleBatch returns up to most of the validators that do not sign. Their nodes may still relay votes.
 func idleBatch(c *census.Census, idle []census.Validator, most int) (batch []census.Validator, waitFor string, refusal error) {
@@ -218,7 +221,7 @@ func RefuseRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, ordinal int) 
 // pods are not ready. They go together, since no block can prove one of them alone. A ready node
 // may be one that the chain needs to continue.
 func RestartsWhileHalted(c *census.Census, left roster.Ordinals) (batch []census.Validator, refusal error) {
-	for _, v := range c.Validators {
+	for _, v := range c.Nodes() {
 		if left.Has(v.Ordinal) && v.Pod != nil && !workload.Ready(v.Pod) {
 			batch = append(batch, v)
 		}
@@ -247,8 +250,12 @@ func mayStop(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Va
 }
 
 func wouldHalt(c *census.Census, v census.Validator) string {
-	return fmt.Sprintf("restarting %s (power %d) would halt the chain: without it %d of %d power signs, and more than %d is needed",
-		c.Title(v.Ordinal), v.Power(), c.Power.Live-v.Power(), c.Power.Total, 2*c.Power.Total/3)
+	effect := "would halt the chain"
+	if v.SharesSigner {
+		effect = "could halt the chain, because no signature shows that another node of its signer votes"
+	}
+	return fmt.Sprintf("restarting %s (power %d) %s: without it %d of %d power signs, and more than %d is needed",
+		c.Title(v.Ordinal), v.Power(), effect, c.Power.Live-v.Power(), c.Power.Total, 2*c.Power.Total/3)
 }
 
 func refuseStop(c *census.Census, v census.Validator) error {
@@ -269,7 +276,7 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce 
 		what = "new template"
 	}
 	left := r.Left(c)
-	for _, v := range c.Validators {
+	for _, v := range c.Nodes() {
 		if left.Has(v.Ordinal) {
 			p.change(c, v, what, v.Power())
 		}
@@ -300,7 +307,7 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce 
 		var down int64
 		for _, v := range batch {
 			left = left.Without(roster.Ordinals{v.Ordinal})
-			if v.Member != nil && c.Alive(v.Identity.Address) {
+			if !powerless(c, v) && c.Alive(v.Identity.Address) {
 				down += v.Power()
 			}
 		}

@@ -20,7 +20,7 @@ func RunningRevision(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal in
 		return ""
 	}
 	for o, other := range u.Each {
-		if other.Revision != "" && (u.Set != nil || o == ordinal) {
+		if other.Revision != "" && u.SameSet(o, ordinal) {
 			pods[other.Revision]++
 		}
 	}

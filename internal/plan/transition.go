@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // Finisher is the operation whose steps finish a transition of a kind.
@@ -42,21 +43,19 @@ func Noun(kind v1alpha1.TransitionKind) string {
 // Unpinned returns the validators whose StatefulSet has its template in every pod, and would
 // still create a lost pod from an earlier revision: one of its pods is not ready.
 func Unpinned(n *v1alpha1.ValidatorNetwork, u *workload.Units) (ordinals roster.Ordinals) {
-	unproven := map[int]bool{}
-	for _, e := range n.Status.Roster {
-		unproven[int(e.Ordinal)] = e.Transition != nil
-	}
-	for _, o := range u.Asked() {
+	unproven := network.InTransition(n)
+	var unfinished roster.Ordinals
+	for _, o := range u.AskedNodes() {
 		switch unit := u.Each[o]; {
-		case unit.Old || unit.Pod == nil || unproven[o] || slices.Contains(n.Status.FailedRevisions, unit.Template):
-			if u.Set != nil {
-				return nil
-			}
+		case unit.Old || unit.Pod == nil || unproven.Has(o) || slices.Contains(n.Status.FailedRevisions, unit.Template):
+			unfinished = append(unfinished, o)
 		case unit.Paused && unit.Next != unit.Template:
 			ordinals = append(ordinals, o)
 		}
 	}
-	return ordinals
+	return slices.DeleteFunc(ordinals, func(o int) bool {
+		return slices.ContainsFunc(unfinished, func(other int) bool { return u.SameSet(o, other) })
+	})
 }
 
 // Obsolete reports whether a transition is the stalled restart of a validator that a user has removed
@@ -64,7 +63,7 @@ func Unpinned(n *v1alpha1.ValidatorNetwork, u *workload.Units) (ordinals roster.
 func Obsolete(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 	v, order := c.Get(ordinal), c.Units.Order
 	restarts := t.Kind == v1alpha1.TransitionRestart || t.Kind == v1alpha1.TransitionRollback || t.Kind == v1alpha1.TransitionUpgrade
-	return restarts && t.Stalled != "" && v != nil && v.Member == nil && !v.Staked() && slices.Contains(order.RetiredNames(), order.Name(ordinal))
+	return restarts && t.Stalled != "" && v != nil && v.Member == nil && !v.Staked() && slices.Contains(order.RetiredNames(), order.Name(order.ValidatorOf(ordinal)))
 }
 
 // Unblocked reports whether a stalled transition can continue, because its validator works again
@@ -75,7 +74,7 @@ func Unblocked(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 	case v == nil:
 		return false
 	case !unit.Asked && unit.Pod == nil:
-		return v.Member == nil && !v.Staked()
+		return v.Member == nil && !v.Staked() || c.Redundant(*v)
 	case Obsolete(c, ordinal, t):
 		return true
 	case t.Kind == v1alpha1.TransitionHandover && t.MinSigningHeight == 0:

@@ -66,8 +66,9 @@ func (a Asked) Next() (chain.Upgrade, error) {
 // template. begun is true when an earlier run has started it.
 func MakeUpgrade(c *census.Census, scope roster.Ordinals, u chain.Upgrade, begun bool, image string) (*Plan, error) {
 	up := &Upgrading{Upgrade: u, Requested: image, Entered: true, Total: c.Power.Total}
+	validators := len(c.Units.Order.ValidatorsOf(scope))
 	p := &Plan{
-		Operation: operation.Upgrade, Wanted: len(scope), Replicas: len(scope), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(),
+		Operation: operation.Upgrade, Wanted: validators, Replicas: validators, Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(),
 		Rolling: &Rolling{Ordinals: scope, Fresh: true, Upgrade: up},
 	}
 	var itself []census.Validator
@@ -76,7 +77,9 @@ func MakeUpgrade(c *census.Census, scope roster.Ordinals, u chain.Upgrade, begun
 		if found := c.Get(o); found != nil {
 			v = *found
 		}
-		up.Ours, up.From = up.Ours+v.Power(), cmp.Or(up.From, unit.Image)
+		if up.From = cmp.Or(up.From, unit.Image); !roster.IsFurther(o) {
+			up.Ours += v.Power()
+		}
 		lacks := image != "" && unit.Image != image
 		if lacks {
 			up.Image, up.From = image, unit.Image

@@ -87,7 +87,7 @@ func validators(n *v1alpha1.ValidatorNetwork, order roster.Order) roster.Ordinal
 			all = append(all, ordinal)
 		}
 	}
-	return all.And(order.Listed())
+	return all.And(order.Listed()).And(order.Further())
 }
 
 // Rules returns the permissions that operations need for some validators of a network.
@@ -95,10 +95,11 @@ func Rules(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) []r
 	var sets, pods, secrets, settings []string
 	for _, o := range ordinals {
 		// A validator whose consensus key is in no Secret may still have its operator key in one.
-		if order.PublicKey(o) == nil || order.Node(o).Secret != "" || n.Spec.Keys.OperatorSecret == "" {
-			secrets = append(secrets, census.SecretName(n, o))
+		v := order.ValidatorOf(o)
+		if order.PublicKey(v) == nil || order.Node(v).Secret != "" || n.Spec.Keys.OperatorSecret == "" {
+			secrets = append(secrets, census.SecretName(n, v))
 		}
-		secrets = append(secrets, census.OperatorSecretName(n, o))
+		secrets = append(secrets, census.OperatorSecretName(n, v))
 		if set := order.StatefulSet(o); set != "" {
 			sets, pods, settings = append(sets, set), append(pods, order.Pod(o)), []string{"chain-settings"}
 		}

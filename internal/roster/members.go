@@ -79,7 +79,7 @@ func (o Order) Members() Ordinals { return Ordinals(o.active(o.members)).And(nil
 // active returns the ordinals of the names that exist and are not retired, in the same order.
 func (o Order) active(names []string) (ordinals []int) {
 	for _, name := range names {
-		if ordinal, ok := o.Ordinal(name); ok && ordinal >= o.first && !o.IsRetired(ordinal) {
+		if ordinal, ok := o.validatorNamed(name); ok && ordinal >= o.first && !o.IsRetired(ordinal) {
 			ordinals = append(ordinals, ordinal)
 		}
 	}

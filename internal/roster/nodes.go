@@ -44,16 +44,8 @@ func (o Order) PublicKey(ordinal int) ed25519.PublicKey {
 }
 
 // WatchOnly reports whether a validator's pod is found by a selector. Its workload is never changed.
-func (o Order) WatchOnly(ordinal int) bool { return o.Named() && o.Node(ordinal).Selector != "" }
-
-// FurtherNodes returns the entries of the nodes that share a validator's remote signer.
-func (o Order) FurtherNodes() (further []v1alpha1.NodeSpec) {
-	for _, n := range o.nodes {
-		if n.SignsFor != "" {
-			further = append(further, n)
-		}
-	}
-	return further
+func (o Order) WatchOnly(ordinal int) bool {
+	return (o.Named() || IsFurther(ordinal)) && o.Node(ordinal).Selector != ""
 }
 
 // RefuseRestart returns a fault.Refused error if a validator is WatchOnly.
@@ -61,20 +53,19 @@ func (o Order) RefuseRestart(ordinal int) error {
 	if !o.WatchOnly(ordinal) {
 		return nil
 	}
-	for _, n := range o.FurtherNodes() {
-		if n.SignsFor == o.Name(ordinal) {
-			return fault.New(fault.Refused, "Rollcall cannot restart %s", o.Title(ordinal)).
-				Because("node %s shares its remote signer, so a signature does not prove that a restarted node works", n.Name).
-				Hint("use the tool that manages the pods, for one node at a time, and after each run: kubectl rollcall status")
-		}
-	}
 	return fault.New(fault.Refused, "Rollcall cannot restart %s", o.Title(ordinal)).
 		Because("its pod is found by the selector %s and has no StatefulSet of its own, so Rollcall controls neither when its next pod starts nor with which image and key", o.Node(ordinal).Selector).
 		Hint("use the tool that manages the pod, for one validator at a time, and after each run: kubectl rollcall verify")
 }
 
-// RefuseKeyChange returns a fault.Refused error if a validator's consensus key is in no Secret.
+// RefuseKeyChange returns a fault.Refused error if a validator's consensus key is in no Secret, or
+// serves several nodes.
 func (o Order) RefuseKeyChange(ordinal int) error {
+	if o.SharesSigner(ordinal) {
+		return fault.New(fault.Refused, "Rollcall cannot change the consensus key or the signer of %s", o.Title(ordinal)).
+			Because("it shares its remote signer with %s", fault.Several(o.Names(o.Siblings(ordinal)))).
+			Hint("stop the validator's further nodes, remove their entries from spec.workload.nodes, and run the command again")
+	}
 	if o.PublicKey(ordinal) == nil {
 		return nil
 	}

@@ -5,7 +5,6 @@ package roster
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,15 +29,16 @@ type Order struct {
 	preferred  []string // candidates that join before the others
 	keys       v1alpha1.KeysSpec
 	nodes      []v1alpha1.NodeSpec
-	pods       map[int]string // that the selectors match; see WithPods
-	first      int            // lowest ordinal of the shared StatefulSet
+	further    []v1alpha1.NodeSpec // the nodes with signsFor
+	pods       map[int]string      // that the selectors match; see WithPods
+	first      int                 // lowest ordinal of the shared StatefulSet
 	cosmovisor *bool
 }
 
 // OrderOf returns the order that a network describes. It starts at ordinal 0: see StartingAt.
 func OrderOf(n *v1alpha1.ValidatorNetwork) Order {
 	o := Order{set: n.Spec.Workload.StatefulSet, namespace: n.Namespace, retired: Retired(n), keys: n.Spec.Keys, nodes: n.Spec.Workload.Nodes}.withMembers(n)
-	o.cosmovisor = n.Spec.Workload.Cosmovisor
+	o.cosmovisor, o.further = n.Spec.Workload.Cosmovisor, furtherEntries(o.nodes)
 	if !o.Named() && len(n.Spec.Workload.Names) > 0 && len(o.nodes) > 0 {
 		o.set = NamePlaceholder
 	}
@@ -71,6 +71,9 @@ func (o Order) Named() bool { return strings.Contains(o.set, NamePlaceholder) }
 
 // Name returns a validator's name: that of the list, or its pod's.
 func (o Order) Name(ordinal int) string {
+	if IsFurther(ordinal) {
+		return o.furtherEntry(ordinal).Name
+	}
 	if !o.Named() {
 		return PodName(o.set, ordinal)
 	}
@@ -84,6 +87,9 @@ func (o Order) Name(ordinal int) string {
 func (o Order) Title(ordinal int) string {
 	o.set = cmp.Or(o.set, "validator") // the CRD's default
 	name := o.Name(ordinal)
+	if IsFurther(ordinal) {
+		return "node " + name
+	}
 	if strings.HasPrefix(name, "validator") {
 		return name
 	}
@@ -92,8 +98,17 @@ func (o Order) Title(ordinal int) string {
 
 // Ordinal is the inverse of Name.
 func (o Order) Ordinal(name string) (ordinal int, ok bool) {
+	ordinal, ok = o.validatorNamed(name)
+	if i := slices.IndexFunc(o.further, func(n v1alpha1.NodeSpec) bool { return n.Name == name }); !ok && i >= 0 {
+		return firstFurther + i, true
+	}
+	return ordinal, ok
+}
+
+func (o Order) validatorNamed(name string) (ordinal int, ok bool) {
 	if !o.Named() {
-		return Ordinal(o.set, name)
+		ordinal, ok = Ordinal(o.set, name)
+		return ordinal, ok && !IsFurther(ordinal)
 	}
 	i := slices.Index(o.names, name)
 	return i, i >= 0
@@ -102,7 +117,7 @@ func (o Order) Ordinal(name string) (ordinal int, ok bool) {
 // StatefulSet returns the name of the StatefulSet that runs a validator; empty if it is WatchOnly.
 func (o Order) StatefulSet(ordinal int) string {
 	switch {
-	case !o.Named():
+	case !o.Named() && !IsFurther(ordinal):
 		return o.set
 	case o.WatchOnly(ordinal):
 		return ""
@@ -116,8 +131,8 @@ func (o Order) Pod(ordinal int) string {
 	switch {
 	case o.WatchOnly(ordinal):
 		return cmp.Or(o.pods[ordinal], o.Name(ordinal))
-	case o.Named():
-		return PodName(o.StatefulSet(ordinal), 0)
+	case o.Named(), IsFurther(ordinal):
+		return PodName(o.StatefulSet(ordinal), int(o.Node(ordinal).Replica))
 	}
 	return PodName(o.set, ordinal)
 }
@@ -164,7 +179,7 @@ func (o Order) end() int {
 	if o.Named() {
 		return o.listed
 	}
-	return math.MaxInt
+	return firstFurther
 }
 
 // IsRetired reports whether a validator is retired.
@@ -174,8 +189,8 @@ func (o Order) IsRetired(ordinal int) bool { return slices.Contains(o.retired, o
 func (o Order) Retiring(names []string) (Order, error) {
 	o.retired = slices.Clone(o.retired)
 	for _, name := range names {
-		if _, ok := o.Ordinal(name); !ok {
-			return o, o.unknown(name)
+		if _, ok := o.validatorNamed(name); !ok {
+			return o, cmp.Or(o.RefuseFurther(name), o.unknown(name))
 		}
 		if !slices.Contains(o.retired, name) {
 			o.retired = append(o.retired, name)

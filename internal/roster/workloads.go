@@ -1,6 +1,7 @@
 package roster
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -23,17 +24,24 @@ func Ordinal(statefulSet, pod string) (int, bool) {
 }
 
 // StatefulSets returns the names of all StatefulSets that run, or may come to run, validators.
-func (o Order) StatefulSets() []string {
+func (o Order) StatefulSets() (names []string) {
 	if !o.Named() {
-		return []string{o.set}
+		names = []string{o.set}
 	}
-	names := make([]string, 0, len(o.names))
-	for ordinal := range o.names {
-		if !o.WatchOnly(ordinal) {
-			names = append(names, o.StatefulSet(ordinal))
+	for _, ordinal := range o.Separate() {
+		if name := o.StatefulSet(ordinal); name != "" && !(IsFurther(ordinal) && slices.Contains(names, name)) {
+			names = append(names, name)
 		}
 	}
 	return names
+}
+
+// Separate returns the nodes that do not run in a StatefulSet of all validators.
+func (o Order) Separate() (all Ordinals) {
+	for ordinal := range o.names {
+		all = append(all, ordinal)
+	}
+	return append(all, o.Further()...)
 }
 
 // ExpandFor expands a pattern of spec.keys for the template's validator, which need not be listed.
@@ -58,16 +66,6 @@ func (o Order) NameOf(set string) (name string, ok bool) {
 	}
 	name, ok = strings.CutSuffix(name, after)
 	return name, ok && name != ""
-}
-
-// Watched returns the validators that are found by a selector.
-func (o Order) Watched() (ordinals []int) {
-	for ordinal := range o.names {
-		if o.WatchOnly(ordinal) {
-			ordinals = append(ordinals, ordinal)
-		}
-	}
-	return ordinals
 }
 
 // Pattern returns the name of the shared StatefulSet or, if the order is Named, the pattern of the

@@ -2,6 +2,7 @@ package step
 
 import (
 	"context"
+	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -15,7 +16,11 @@ func (s *Session) Choose(ctx context.Context, f network.Facts) error {
 	if err != nil {
 		return err
 	}
-	leaving, err := now.Retiring(s.Common.Names)
+	validators := s.Common.Names
+	if operation.Of(s.Common.Operation).Restarts { // it may also name further nodes
+		validators = slices.DeleteFunc(slices.Clone(validators), func(name string) bool { return now.RefuseFurther(name) != nil })
+	}
+	leaving, err := now.Retiring(validators)
 	if err != nil {
 		return err
 	}
@@ -34,6 +39,9 @@ func (s *Session) Choose(ctx context.Context, f network.Facts) error {
 	}
 	return s.arrive(count)
 }
+
+// WantedNodes returns the desired validators with their further nodes.
+func (s *Session) WantedNodes() roster.Ordinals { return s.Order.NodesOf(s.Wanted) }
 
 // Arrives reports whether the run is the destination of a move between networks.
 func (c Common) Arrives() bool {

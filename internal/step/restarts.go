@@ -21,7 +21,7 @@ func (s *Session) refuseRestarts() (err error) {
 		subjects = append(subjects, o)
 	}
 	if len(subjects) == 0 {
-		subjects = s.Wanted
+		subjects = s.WantedNodes()
 		// A roll may concern only the StatefulSets with a new template. Its plan decides.
 		if op.SelectsPods && slices.ContainsFunc(subjects, func(o int) bool { return !s.Order.WatchOnly(o) }) {
 			return nil

@@ -194,6 +194,7 @@ func speakers(n *v1alpha1.ValidatorNetwork, wanted int) (some []int) {
 			some = append(some, o)
 		}
 	}
+	some = append(some, roster.OrderOf(n).Further()...)
 	return some[:min(len(some), enough)]
 }
 
@@ -369,7 +370,7 @@ func (s *Session) Change() workload.Change {
 
 // ID is a validator in the log: its number, or its name where each has one.
 func (s *Session) ID(ordinal int) any {
-	if s.Order.Named() {
+	if s.Order.Named() || roster.IsFurther(ordinal) {
 		return s.Order.Name(ordinal)
 	}
 	return ordinal

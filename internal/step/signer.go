@@ -16,7 +16,7 @@ func (s *Session) AskForSigners(err error, late []int) error {
 	}
 	var names []string
 	for _, o := range slices.Sorted(slices.Values(late)) {
-		if e := network.Entry(s.Network, o); e != nil && e.RemoteSigner {
+		if e := network.Entry(s.Network, o); e != nil && e.RemoteSigner || s.Order.SharesSigner(o) {
 			names = append(names, s.Order.Title(o))
 		}
 	}

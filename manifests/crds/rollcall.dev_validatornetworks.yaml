@@ -536,6 +536,12 @@ spec:
                           maxLength: 44
                           pattern: ^[A-Za-z0-9+/]{43}=$
                           type: string
+                        replica:
+                          description: Replica is the ordinal of the node's pod in
+                            a StatefulSet that runs several nodes of one validator.
+                          format: int32
+                          minimum: 0
+                          type: integer
                         rpc:
                           description: RPC is the URL of the validator's RPC endpoint.
                           maxLength: 512
@@ -556,13 +562,14 @@ spec:
                         signsFor:
                           description: |-
                             SignsFor makes this entry a further node of the named validator, behind the same remote signer.
-                            Both entries need a selector, so Rollcall restarts neither node.
+                            No node of that validator may hold the private key.
                           maxLength: 63
                           minLength: 1
                           type: string
                         statefulSet:
-                          description: StatefulSet is the name of the validator's
-                            own StatefulSet, which has one pod.
+                          description: |-
+                            StatefulSet is the name of the validator's own StatefulSet. It has one pod, unless entries with
+                            signsFor describe the others.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -574,8 +581,10 @@ spec:
                         rule: '!has(self.statefulSet) || !has(self.selector)'
                       - message: publicKey and consensusEntry are mutually exclusive
                         rule: '!has(self.publicKey) || !has(self.consensusEntry)'
-                      - message: signsFor requires selector
-                        rule: '!has(self.signsFor) || has(self.selector)'
+                      - message: signsFor requires statefulSet or selector
+                        rule: '!has(self.signsFor) || has(self.statefulSet) || has(self.selector)'
+                      - message: replica and selector are mutually exclusive
+                        rule: '!has(self.replica) || !has(self.selector)'
                     maxItems: 1000
                     type: array
                     x-kubernetes-list-map-keys:
@@ -604,9 +613,10 @@ spec:
                     == (has(self.names) && size(self.names) > 0) || has(self.names)
                     && size(self.names) > 0 && has(self.nodes) && size(self.nodes)
                     > 0
-                - message: statefulSet and selector in nodes require names
+                - message: statefulSet and selector in nodes require names or signsFor
                   rule: '!has(self.nodes) || has(self.names) && size(self.names) >
-                    0 || self.nodes.all(n, !has(n.statefulSet) && !has(n.selector))'
+                    0 || self.nodes.all(n, has(n.signsFor) || !has(n.statefulSet)
+                    && !has(n.selector))'
                 - message: nodes and template are mutually exclusive
                   rule: '!has(self.nodes) || !has(self.template)'
                 - message: template requires {name} in statefulSet
@@ -1012,6 +1022,174 @@ spec:
                       description: Address is the consensus address in uppercase hex.
                       maxLength: 128
                       type: string
+                    furtherNodes:
+                      description: FurtherNodes lists the validator's further nodes
+                        that have a transition in progress.
+                      items:
+                        description: FurtherNodeStatus is the state of an entry of
+                          spec.workload.nodes with signsFor.
+                        properties:
+                          name:
+                            description: Name of the entry.
+                            maxLength: 63
+                            type: string
+                          transition:
+                            description: Transition is the restart, upgrade or resync
+                              that is in progress for the node.
+                            properties:
+                              fromKey:
+                                description: FromKey is the consensus address before
+                                  a rotation.
+                                maxLength: 128
+                                type: string
+                              fromRevision:
+                                description: FromRevision is the StatefulSet revision
+                                  of that pod.
+                                maxLength: 253
+                                type: string
+                              height:
+                                description: Height of the chain when the change started.
+                                format: int64
+                                type: integer
+                              image:
+                                description: Image is the node image that a recovery
+                                  writes into the pod template.
+                                maxLength: 512
+                                type: string
+                              jailHeight:
+                                description: |-
+                                  JailHeight is the height at which the chain jails the validator if it signs nothing after
+                                  Height. It is absent when unknown.
+                                format: int64
+                                type: integer
+                              kind:
+                                description: Kind of the change.
+                                enum:
+                                - Restart
+                                - Rollback
+                                - Upgrade
+                                - Rotate
+                                - Handover
+                                - Resync
+                                - Recover
+                                type: string
+                              minSigningHeight:
+                                description: |-
+                                  MinSigningHeight is the height above which the new signer of a handover may sign. It is
+                                  absent until the previous signer is proven to have stopped. In a resync it is the height to
+                                  which the signing state is raised.
+                                format: int64
+                                type: integer
+                              noRollback:
+                                description: NoRollback is true when FromRevision
+                                  must not run again, for example after a data migration.
+                                type: boolean
+                              pause:
+                                description: |-
+                                  Pause is true when a user has accepted that the chain produces no blocks during this restart
+                                  and its rollback.
+                                type: boolean
+                              pod:
+                                description: Pod is the UID of the pod that the change
+                                  replaces.
+                                maxLength: 64
+                                type: string
+                              remoteSigner:
+                                description: RemoteSigner is true when a remote signer
+                                  holds ToKey.
+                                type: boolean
+                              resync:
+                                description: Resync is the request of a Resync transition.
+                                properties:
+                                  conclusion:
+                                    description: Conclusion is Revert once the run
+                                      returns to the previous data, and Discard while
+                                      a Job deletes it.
+                                    enum:
+                                    - Revert
+                                    - Discard
+                                    type: string
+                                  deleteFirst:
+                                    description: |-
+                                      DeleteFirst is true when the previous data may be deleted before the new data works, if the
+                                      volume cannot hold both.
+                                    type: boolean
+                                  from:
+                                    description: From is the validator whose data
+                                      is copied on a halted chain. Snapshot then has
+                                      its address.
+                                    maxLength: 253
+                                    type: string
+                                  home:
+                                    description: |-
+                                      Home is the home directory of a node that does not run rollcall-node. A Job then replaces the
+                                      data while the pod is stopped.
+                                    maxLength: 512
+                                    type: string
+                                  id:
+                                    description: ID identifies the request. A volume
+                                      carries out each ID once.
+                                    maxLength: 64
+                                    type: string
+                                  keepOld:
+                                    description: KeepOld is true when the previous
+                                      data stays on the volume after the new data
+                                      works.
+                                    type: boolean
+                                  replaced:
+                                    description: Replaced is true once the new data
+                                      is in place.
+                                    type: boolean
+                                  revertible:
+                                    description: Revertible is true while the new
+                                      data is in place, and the node can return to
+                                      the previous data.
+                                    type: boolean
+                                  sha256:
+                                    description: SHA256 is the digest of the archive,
+                                      in hex.
+                                    maxLength: 64
+                                    type: string
+                                  snapshot:
+                                    description: Snapshot is the URL of an archive.
+                                      Without it, the node uses state sync.
+                                    maxLength: 2048
+                                    type: string
+                                required:
+                                - id
+                                type: object
+                              side:
+                                description: Side is "in" or "out" for a handover
+                                  between two networks.
+                                enum:
+                                - in
+                                - out
+                                type: string
+                              stalled:
+                                description: Stalled is the reason why Rollcall cannot
+                                  continue, with the action that a user must take.
+                                maxLength: 1024
+                                type: string
+                              toKey:
+                                description: ToKey is the consensus address that the
+                                  new pod must run with.
+                                maxLength: 128
+                                type: string
+                              toRevision:
+                                description: ToRevision is the revision that the new
+                                  pod must have.
+                                maxLength: 253
+                                type: string
+                            required:
+                            - kind
+                            type: object
+                        required:
+                        - name
+                        - transition
+                        type: object
+                      maxItems: 1000
+                      type: array
+                      x-kubernetes-list-type: atomic
                     inFlight:
                       description: InFlight is the validator's transaction whose outcome
                         is not known yet.

@@ -24,7 +24,11 @@ type podProxy struct {
 func newPodProxy(c *kube.Clients, n *v1alpha1.ValidatorNetwork) *podProxy {
 	p := &podProxy{others: kube.FromOutside{Clients: c}, nodes: workload.ToNodes(c, n), pods: map[string]string{}}
 	order := roster.OrderOf(n)
+	ordinals := order.Further()
 	for o := range mostPods(n) {
+		ordinals = append(ordinals, o)
+	}
+	for _, o := range ordinals {
 		if u, err := url.Parse(string(census.Endpoint(n, o))); err == nil {
 			p.pods[u.Host] = order.Pod(o)
 		}

@@ -23,6 +23,22 @@ type liveValidator struct {
 	Power   int64              `json:"power"` // 0 outside the consensus set
 	Signing bool               `json:"signing"`
 	Health  census.Verdict     `json:"health"`
+	Nodes   []liveNode         `json:"nodes,omitempty"` // if several share its remote signer
+}
+
+type liveNode struct {
+	Name    string `json:"name"`
+	Serving bool   `json:"serving"`
+	Problem string `json:"problem,omitempty"`
+}
+
+func liveNodes(c *census.Census, v census.Validator) (all []liveNode) {
+	for _, node := range c.NodesOf(v) {
+		if node.SharesSigner {
+			all = append(all, liveNode{c.Units.Order.Name(node.Ordinal), c.Serves(node), c.NodeProblem(node)})
+		}
+	}
+	return all
 }
 
 // haltCause is the diagnosis of a halt.
@@ -37,8 +53,9 @@ type haltCause struct {
 func (p picture) withLiveValues() picture {
 	p.Network = p.Network.DeepCopy()
 	for _, e := range p.Network.Status.Roster {
-		if t := e.Transition; t != nil && t.Resync != nil && t.Resync.From == "" {
-			t.Resync.Snapshot = chain.WithoutCredentials(t.Resync.Snapshot)
+		omitCredentials(e.Transition)
+		for i := range e.FurtherNodes {
+			omitCredentials(&e.FurtherNodes[i].Transition)
 		}
 	}
 	if d := p.diagnosis; d != nil {
@@ -54,10 +71,16 @@ func (p picture) withLiveValues() picture {
 	for _, v := range c.Validators {
 		p.Live.Validators = append(p.Live.Validators, liveValidator{
 			Name: order.Name(v.Ordinal), Address: v.Identity.Address, State: v1alpha1.BondState(v.Record.Status),
-			Power: v.Power(), Signing: c.Signs(v), Health: c.Health(v),
+			Power: v.Power(), Signing: c.Signs(v), Health: c.Health(c.Serving(v)), Nodes: liveNodes(c, v),
 		})
 	}
 	return p
+}
+
+func omitCredentials(t *v1alpha1.Transition) {
+	if t != nil && t.Resync != nil && t.Resync.From == "" {
+		t.Resync.Snapshot = chain.WithoutCredentials(t.Resync.Snapshot)
+	}
 }
 
 func (p picture) whyNotLive() string { return step.Line(step.AdaptHints(step.Plugin, p.unread)) }

@@ -115,23 +115,30 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 	if p.census == nil {
 		return
 	}
-	for _, further := range p.census.Units.Further {
-		state := paint(w, yellow, "it has no pod")
-		if reason, problem := census.PodProblem(further.Pod, p.census.Taken); reason == "" {
-			state = "pod " + further.Pod.Name + " is ready"
-		} else if further.Pod != nil {
-			state = paint(w, yellow, problem)
-		}
-		row("Shared signer", fmt.Sprintf("%s is a further node of %s; %s", further.Name, p.census.Title(further.Ordinal), state))
-	}
 	for _, v := range p.census.Validators {
 		name := roster.OrderOf(n).Name(v.Ordinal)
-		if h := p.census.Health(v); live.NeedsAttention(h) && !slices.Contains(retired, name) {
+		if v.SharesSigner {
+			signerRows(w, p.census, v, row)
+		}
+		if h := p.census.Health(p.census.Serving(v)); live.NeedsAttention(h) && !slices.Contains(retired, name) {
 			row("Not signing", paint(w, yellow, name+": "+h.Message))
 			if advice := census.PodAdvice(v.Pod, p.census.Taken); advice != "" {
 				row("", advice)
 			}
 		}
+	}
+}
+
+// signerRows lists the nodes of a validator that has several.
+func signerRows(w io.Writer, c *census.Census, v census.Validator, row func(label, text string)) {
+	nodes := c.NodesOf(v)
+	row("Shared signer", fmt.Sprintf("%s has %d nodes", c.Title(v.Ordinal), len(nodes)))
+	for _, node := range nodes {
+		state := "ready and synced"
+		if problem := c.NodeProblem(node); problem != "" {
+			state = paint(w, yellow, problem)
+		}
+		row("", c.Units.Order.Name(node.Ordinal)+": "+state)
 	}
 }
 
@@ -163,12 +170,9 @@ func (p picture) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 
 // pendingRows lists accepted work that is not finished: transitions, and the entries of spec.upgrades.
 func pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
-	for _, e := range n.Status.Roster {
-		t := e.Transition
-		if t == nil {
-			continue
-		}
-		text := fmt.Sprintf("%s of %s since height %d", strings.ToLower(string(t.Kind)), roster.OrderOf(n).Name(int(e.Ordinal)), t.Height)
+	for _, o := range network.InTransition(n) {
+		t := network.Transition(n, o)
+		text := fmt.Sprintf("%s of %s since height %d", strings.ToLower(string(t.Kind)), roster.OrderOf(n).Name(o), t.Height)
 		if t.JailHeight > 0 {
 			text += fmt.Sprintf("; jailed at height %d unless it signs", t.JailHeight)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // OfNetwork is Find for the validators of a network that have a pod or should have one. It fails
@@ -35,6 +36,9 @@ func Nodes(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork, u
 			continue
 		}
 		set := units.Set
+		if roster.IsFurther(o) {
+			set = nil
+		}
 		if name := order.StatefulSet(o); set == nil && name != "" {
 			found, err := c.Kube.AppsV1().StatefulSets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
 			if err == nil {

@@ -36,8 +36,8 @@ func Claims(ctx context.Context, c *kube.Clients, o roster.Order) (map[string]Cl
 }
 
 func existingSets(ctx context.Context, c *kube.Clients, o roster.Order) (map[string]*appsv1.StatefulSet, error) {
-	if o.Named() {
-		return (&each{clients: c}).list(ctx)
+	if o.Named() || len(o.Further()) > 0 {
+		return listSets(ctx, c)
 	}
 	s, err := c.Kube.AppsV1().StatefulSets(c.Namespace).Get(ctx, o.Pattern(), metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {

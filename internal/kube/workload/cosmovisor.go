@@ -42,12 +42,7 @@ func showsCosmovisor(c corev1.Container) bool {
 // RunCosmovisor reports whether Cosmovisor runs in the pods of all these validators, and in the pods
 // that would replace them.
 func (u *Units) RunCosmovisor(ordinals roster.Ordinals) bool {
-	if slices.ContainsFunc(u.Further, func(n FurtherNode) bool {
-		return ordinals.Has(n.Ordinal) && !runsCosmovisor(u.Order, NodeContainer(n.Pod))
-	}) {
-		return false
-	}
-	return len(ordinals) > 0 && !slices.ContainsFunc(ordinals, func(o int) bool {
+	return len(ordinals) > 0 && !slices.ContainsFunc(u.NodesOf(ordinals), func(o int) bool {
 		unit := u.Each[o]
 		inPod := runsCosmovisor(u.Order, NodeContainer(unit.Pod))
 		if u.Order.WatchOnly(o) {

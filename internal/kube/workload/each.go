@@ -9,7 +9,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
@@ -34,7 +33,7 @@ func (w *each) Order(context.Context) (roster.Order, error) { return w.order, ni
 
 // List implements Workloads.
 func (w *each) List(ctx context.Context) (*Units, error) {
-	sets, err := w.list(ctx)
+	sets, err := listSets(ctx, w.clients)
 	if err != nil {
 		return nil, err
 	}
@@ -42,73 +41,27 @@ func (w *each) List(ctx context.Context) (*Units, error) {
 	if source := sets[w.template]; source != nil {
 		u.CopyImage = templateNode(source).Image
 	}
-	owner := map[types.UID]int{}
-	for ordinal := range w.order.NameCount() {
-		name := w.order.StatefulSet(ordinal)
-		s := sets[name]
-		switch {
-		case w.order.WatchOnly(ordinal):
-			continue
-		case s == nil:
-			u.Each[ordinal] = Unit{Lacks: "StatefulSet " + name + " does not exist and must be installed"}
-			continue
-		case Replicas(s) > 1:
-			return nil, fault.New(fault.Refused, "StatefulSet %s/%s has %d replicas: two processes with the same consensus key would double-sign", w.clients.Namespace, name, Replicas(s)).
-				Hint("kubectl -n %s scale statefulset %s --replicas=1", w.clients.Namespace, name)
-		}
-		if other, taken := owner[s.UID]; taken {
-			return nil, fault.New(fault.Config, "StatefulSet %s is described as both %s and %s", name, w.order.Title(other), w.order.Title(ordinal)).
-				Hint("give each validator its own StatefulSet in spec.workload.nodes")
-		}
-		unit := unitOf(w.order, s, 0)
-		if !unit.Asked {
-			unit.Lacks = "StatefulSet " + name + " is scaled to 0"
-		}
-		u.Each[ordinal], owner[s.UID] = unit, ordinal
-	}
-	selected, err := newSelection(w.order, w.order.Watched())
-	if err != nil {
-		return nil, err
-	}
-	if u.Further, err = furtherNodes(w.order); err != nil {
-		return nil, err
-	}
-	// Pods of releases have no label in common.
-	err = eachPod(ctx, w.clients, "", func(p *corev1.Pod) {
-		selected.see(p)
-		u.seeFurther(p)
-		c := metav1.GetControllerOf(p)
-		if c == nil {
-			return
-		}
-		if ordinal, ok := owner[c.UID]; ok {
-			u.has(ordinal, p)
-		}
-	})
-	if err != nil {
+	if err := u.addSeparate(ctx, w.clients, sets, w.order.Separate()); err != nil {
 		return nil, err
 	}
 	if err := w.images.restore(ctx, w.clients, u); err != nil {
 		return nil, err
 	}
-	if err := selected.addTo(u); err != nil {
-		return u, err
-	}
 	// Absent here is not absent everywhere, and all clusters share the status.
-	if w.replicated && len(owner) == 0 && len(u.Pods()) == 0 {
+	if w.replicated && len(u.Pods()) == 0 && !slices.ContainsFunc(w.order.StatefulSets(), func(name string) bool { return sets[name] != nil }) {
 		return nil, fault.New(fault.Config, "namespace %s of this member cluster has no workload of the network's validators", w.clients.Namespace).
 			Hint("run Rollcall in the member of spec.clusters that runs the validators; if that is this cluster, install their workloads again")
 	}
 	return u, nil
 }
 
-// list returns the namespace's StatefulSets by name, with only the node container of each template.
-func (w *each) list(ctx context.Context) (map[string]*appsv1.StatefulSet, error) {
+// listSets returns the namespace's StatefulSets by name, with only the node container of each template.
+func listSets(ctx context.Context, c *kube.Clients) (map[string]*appsv1.StatefulSet, error) {
 	sets := map[string]*appsv1.StatefulSet{}
 	return sets, pages(func(o metav1.ListOptions) (string, error) {
-		l, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).List(ctx, o)
+		l, err := c.Kube.AppsV1().StatefulSets(c.Namespace).List(ctx, o)
 		if err != nil {
-			return "", kube.Explain(err, "list", "statefulsets.apps", w.clients.Namespace, "")
+			return "", kube.Explain(err, "list", "statefulsets.apps", c.Namespace, "")
 		}
 		for i := range l.Items {
 			s := &l.Items[i]
@@ -166,7 +119,7 @@ func (w *each) set(name string) *statefulSet { return &statefulSet{clients: w.cl
 // toChange calls do for each StatefulSet that isn't as wanted: with the replicas that it
 // needs, or with the copy that is to be made. All problems are in one error.
 func (w *each) toChange(ctx context.Context, wanted roster.Ordinals, do func(name string, replicas int, missing *appsv1.StatefulSet) error) error {
-	sets, err := w.list(ctx)
+	sets, err := listSets(ctx, w.clients)
 	if err != nil {
 		return err
 	}

@@ -45,6 +45,13 @@ func (u *Units) HeldBack() (held roster.Ordinals) {
 
 // StartHeldBack creates the pods of u.HeldBack, with the revisions that the controller would use.
 func StartHeldBack(ctx context.Context, clients *kube.Clients, u *Units, c Change) error {
+	for _, o := range u.Order.Separate() { // the nodes of one validator may share a StatefulSet
+		if unit := u.Each[o]; unit.Asked && unit.Pod == nil && u.Shared(o) {
+			if err := (&statefulSet{clients, u.Order.StatefulSet(o)}).startHeldBack(ctx, c); err != nil {
+				return err
+			}
+		}
+	}
 	for _, o := range u.HeldBack() {
 		template, revision := u.Set.Spec.Template, u.Each[o].Next
 		if revision != u.Each[o].Template {

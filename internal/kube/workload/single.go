@@ -100,6 +100,15 @@ func (w *Single) List(ctx context.Context) (*Units, error) {
 	for o, p := range pods {
 		u.has(o, p)
 	}
+	if further := w.order.Further(); len(further) > 0 {
+		sets, err := listSets(ctx, w.clients)
+		if err == nil {
+			err = u.addSeparate(ctx, w.clients, sets, further)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
 	if err := w.images.restore(ctx, w.clients, u); err != nil {
 		return nil, err
 	}

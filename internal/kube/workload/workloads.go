@@ -139,9 +139,7 @@ type Units struct {
 	Order roster.Order
 	// Set runs all of them; nil when each has a StatefulSet of its own.
 	Set  *appsv1.StatefulSet
-	Each map[int]Unit // by ordinal
-	// Further are the entries of spec.workload.nodes with signsFor.
-	Further []FurtherNode
+	Each map[int]Unit // by ordinal, with the further nodes
 	// CopyImage is the node image in the StatefulSet that spec.workload.template names; empty without one.
 	CopyImage string
 	// foreign: others start and stop the pods.
@@ -151,7 +149,7 @@ type Units struct {
 // Asked are the validators whose pods are asked for.
 func (u *Units) Asked() (w roster.Ordinals) {
 	for _, o := range slices.Sorted(maps.Keys(u.Each)) {
-		if u.Each[o].Asked {
+		if u.Each[o].Asked && !roster.IsFurther(o) {
 			w = append(w, o)
 		}
 	}

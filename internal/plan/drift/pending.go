@@ -41,7 +41,7 @@ func (f *finder) accepted() (next *Repair) {
 		case t.Kind == v1alpha1.TransitionUpgrade: // reported with its upgrade
 		case t.Stalled != "" && (f.c == nil || !plan.Unblocked(f.c, o, t)):
 			f.add(TransitionPending, order.Name(o), found, t.Stalled)
-			if f.wanted.Has(o) && !f.halted() {
+			if f.wanted.Has(order.ValidatorOf(o)) && !f.halted() {
 				f.stops = append(f.stops, order.Name(o)+" "+found)
 			}
 			f.stalled = true
@@ -84,7 +84,7 @@ func (f *finder) strategies() (correctable bool) {
 	}
 	unpinned := plan.Unpinned(f.n, units)
 	var reported []string
-	for _, o := range units.Asked() {
+	for _, o := range units.AskedNodes() {
 		unit, set := units.Each[o], "StatefulSet "+units.Order.StatefulSet(o)
 		switch {
 		case slices.Contains(reported, set):

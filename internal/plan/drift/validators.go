@@ -6,6 +6,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Halted is the difference of a chain that produces no blocks.
@@ -28,6 +29,7 @@ func (f *finder) validator(v *census.Validator) {
 		f.leaver(v, name)
 		return
 	}
+	f.furtherNodes(v)
 	if f.diverged(v, name) || f.pod(v, name) {
 		return
 	}
@@ -48,10 +50,21 @@ func (f *finder) validator(v *census.Validator) {
 	}
 }
 
+// furtherNodes compares the further nodes of a desired validator.
+func (f *finder) furtherNodes(v *census.Validator) {
+	for _, node := range f.c.NodesOf(*v)[1:] {
+		if name := f.order.Name(node.Ordinal); !f.diverged(&node, name) && !f.pod(&node, name) && f.c.Redundant(node) {
+			f.silent(&node, name)
+		}
+	}
+}
+
 // silent reports a member that does not sign, whatever the state of its pod.
 func (f *finder) silent(v *census.Validator, name string) {
 	pod := f.order.Pod(v.Ordinal)
 	switch h := f.c.Health(*v); {
+	case f.c.Redundant(*v):
+		f.add(Silent, name, "does not vote, while another node of its signer does: "+h.Message, "not repaired: check the log (kubectl logs "+pod+")")
 	case h.State != census.Down, h.Reason == census.ReasonHalted:
 	case h.Reason == census.ReasonSilent:
 		f.add(Silent, name, "is ready and in the consensus set, but is not signing", "not repaired: check the log (kubectl logs "+pod+")")
@@ -82,7 +95,7 @@ func (f *finder) jailed(v *census.Validator, name string) {
 
 // pod compares a validator's pod, and reports whether that explains all the rest.
 func (f *finder) pod(v *census.Validator, name string) bool {
-	if !f.c.Units.Each[v.Ordinal].Asked && f.c.Units.Set != nil {
+	if !f.c.Units.Each[v.Ordinal].Asked && f.c.Units.Set != nil && !roster.IsFurther(v.Ordinal) {
 		return true // the target says so already
 	}
 	switch reason, problem := census.PodProblem(v.Pod, f.c.Taken); {

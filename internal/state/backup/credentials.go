@@ -8,6 +8,7 @@ func omitCredentials(status fields) {
 	roster, _ := status["roster"].([]any)
 	for _, e := range roster {
 		entry, _ := e.(map[string]any)
+		delete(entry, "furtherNodes") // a restore drops their transitions in any case
 		transition, _ := entry["transition"].(map[string]any)
 		resync, _ := transition["resync"].(map[string]any)
 		if address, ok := resync["snapshot"].(string); ok && resync["from"] == nil { // a validator's address has none

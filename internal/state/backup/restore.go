@@ -78,6 +78,7 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 // refer to pods and revisions of that time. Key transitions stay, because they guard a key.
 func dropPodTransitions(roster []v1alpha1.RosterEntry) {
 	for i, e := range roster {
+		roster[i].FurtherNodes = nil
 		if t := e.Transition; t != nil && t.Kind != v1alpha1.TransitionHandover && t.Kind != v1alpha1.TransitionRotate {
 			roster[i].Transition = nil
 		}

@@ -111,9 +111,10 @@ func (s *Store) Request(ctx context.Context, decide func(*v1alpha1.ValidatorNetw
 
 // KeepOrder makes later updates present the roster in the order of n's spec.workload.names. A
 // step identifies validators by their index in the list that it read. Without this, an edit of
-// the list during the step would make it write one validator's facts into another's entry.
+// the list during the step would make it write one validator's facts into another's entry. The
+// same holds for the further nodes in spec.workload.nodes.
 func (s *Store) KeepOrder(n *v1alpha1.ValidatorNetwork) {
-	order := listOrder{listed: slices.Clone(n.Spec.Workload.Names)}
+	order := listOrder{listed: slices.Clone(n.Spec.Workload.Names), nodes: slices.Clone(n.Spec.Workload.Nodes)}
 	for _, e := range n.Status.Roster {
 		if len(order.listed) > 0 && int(e.Ordinal) >= len(order.listed) {
 			order.unlisted = append(order.unlisted, e.Name)
@@ -125,7 +126,7 @@ func (s *Store) KeepOrder(n *v1alpha1.ValidatorNetwork) {
 // InKeptOrder returns the network in the order that KeepOrder has set.
 func (s *Store) InKeptOrder(n *v1alpha1.ValidatorNetwork) *v1alpha1.ValidatorNetwork {
 	order := s.order.Load()
-	if n == nil || order == nil || len(order.listed) == 0 || len(n.Spec.Workload.Names) == 0 || slices.Equal(order.listed, n.Spec.Workload.Names) {
+	if n == nil || order == nil || !order.differs(n.Spec.Workload) {
 		return n
 	}
 	n = n.DeepCopy()
@@ -134,9 +135,23 @@ func (s *Store) InKeptOrder(n *v1alpha1.ValidatorNetwork) *v1alpha1.ValidatorNet
 }
 
 // listOrder assigns ordinals to names: first the listed names, then those only in the roster.
-type listOrder struct{ listed, unlisted []string }
+type listOrder struct {
+	listed, unlisted []string
+	nodes            []v1alpha1.NodeSpec
+}
+
+// differs reports whether an edit may have changed the ordinals.
+func (o listOrder) differs(w v1alpha1.WorkloadSpec) bool {
+	if (len(o.listed) == 0) != (len(w.Names) == 0) {
+		return false
+	}
+	return !slices.Equal(o.listed, w.Names) || !slices.Equal(o.nodes, w.Nodes)
+}
 
 func (o listOrder) apply(n *v1alpha1.ValidatorNetwork) {
+	if n.Spec.Workload.Nodes = slices.Clone(o.nodes); len(o.listed) == 0 {
+		return
+	}
 	n.Spec.Workload.Names = slices.Clone(o.listed)
 	names := slices.Concat(o.listed, o.unlisted)
 	for i := range n.Status.Roster {
@@ -155,7 +170,7 @@ func (s *Store) updateInKeptOrder(ctx context.Context, token int64, e extent, mu
 		kept := s.InKeptOrder(n)
 		changed := mutate(kept)
 		if kept != n {
-			listOrder{listed: n.Spec.Workload.Names}.apply(kept)
+			listOrder{listed: n.Spec.Workload.Names, nodes: n.Spec.Workload.Nodes}.apply(kept)
 			*n = *kept
 		}
 		return changed

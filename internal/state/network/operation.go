@@ -223,8 +223,16 @@ func condition(n *v1alpha1.ValidatorNetwork, t string, on bool, reason, message 
 	})
 }
 
-// Entry returns the roster's entry of an ordinal, or nil.
+func validatorOf(n *v1alpha1.ValidatorNetwork, ordinal int) int {
+	if roster.IsFurther(ordinal) {
+		return roster.OrderOf(n).ValidatorOf(ordinal)
+	}
+	return ordinal
+}
+
+// Entry returns the roster's entry of a validator, or of the validator of a further node; nil if there is none.
 func Entry(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
+	ordinal = validatorOf(n, ordinal)
 	for i := range n.Status.Roster {
 		if int(n.Status.Roster[i].Ordinal) == ordinal {
 			return &n.Status.Roster[i]
@@ -241,6 +249,7 @@ func Ensure(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 	if e := Entry(n, ordinal); e != nil {
 		return e
 	}
+	ordinal = validatorOf(n, ordinal)
 	i := sort.Search(len(n.Status.Roster), func(i int) bool { return int(n.Status.Roster[i].Ordinal) > ordinal })
 	e := v1alpha1.RosterEntry{Ordinal: int32(ordinal), State: unknown}
 	if o := roster.OrderOf(n); o.Named() {

@@ -39,7 +39,7 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 		if e.Signing || (v.Member == nil && e.LeftHeight > 0) {
 			e.Tx = "" // proven
 		}
-		if v.Pod != nil && !c.Units.Order.IsRetired(v.Ordinal) && !skipped.Has(v.Ordinal) {
+		if c.Serving(v).Pod != nil && !c.Units.Order.IsRetired(v.Ordinal) && !skipped.Has(v.Ordinal) {
 			st.Validators++
 		}
 	}
@@ -134,10 +134,8 @@ func DescribeTransitions(n *v1alpha1.ValidatorNetwork) string {
 	const most = 5
 	var all []string
 	order := roster.OrderOf(n)
-	for _, e := range n.Status.Roster {
-		if e.Transition != nil {
-			all = append(all, strings.ToLower(string(e.Transition.Kind))+" of "+order.Name(int(e.Ordinal)))
-		}
+	for _, o := range InTransition(n) {
+		all = append(all, strings.ToLower(string(Transition(n, o).Kind))+" of "+order.Name(o))
 	}
 	if len(all) > most {
 		all = append(all[:most], fmt.Sprintf("and %d more", len(all)-most))

@@ -8,50 +8,82 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Transition returns a copy of a validator's pending transition; nil if there is none.
+// Transition returns a copy of a node's pending transition; nil if there is none.
 func Transition(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition {
-	if e := Entry(n, ordinal); e != nil {
+	e := Entry(n, ordinal)
+	switch {
+	case e == nil:
+		return nil
+	case !roster.IsFurther(ordinal):
 		return e.Transition.DeepCopy()
+	}
+	for _, node := range e.FurtherNodes {
+		if node.Name == roster.OrderOf(n).Name(ordinal) {
+			return node.Transition.DeepCopy()
+		}
 	}
 	return nil
 }
 
-// InTransition returns the validators with a pending transition.
+// InTransition returns the nodes with a pending transition. That of a further node ends with its
+// entry in spec.workload.nodes.
 func InTransition(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) {
 	for _, e := range n.Status.Roster {
 		if e.Transition != nil {
 			ordinals = append(ordinals, int(e.Ordinal))
 		}
+		for _, node := range e.FurtherNodes {
+			if o, described := furtherNode(n, e, node.Name); described {
+				ordinals = append(ordinals, o)
+			}
+		}
 	}
+	slices.Sort(ordinals)
 	return ordinals
 }
 
-// SetTransition records a validator's transition, or removes it when t is nil.
+func furtherNode(n *v1alpha1.ValidatorNetwork, e v1alpha1.RosterEntry, name string) (ordinal int, described bool) {
+	order := roster.OrderOf(n)
+	ordinal, _ = order.Ordinal(name)
+	return ordinal, roster.IsFurther(ordinal) && order.ValidatorOf(ordinal) == int(e.Ordinal)
+}
+
+// SetTransition records a node's transition, or removes it when t is nil.
 func SetTransition(n *v1alpha1.ValidatorNetwork, ordinal int, t *v1alpha1.Transition) {
 	if t = t.DeepCopy(); t != nil {
 		t.Stalled = clip(t.Stalled)
 	}
-	Ensure(n, ordinal).Transition = t
+	e := Ensure(n, ordinal)
+	e.FurtherNodes = slices.DeleteFunc(e.FurtherNodes, func(node v1alpha1.FurtherNodeStatus) bool {
+		o, described := furtherNode(n, *e, node.Name)
+		return !described || o == ordinal
+	})
+	if !roster.IsFurther(ordinal) {
+		e.Transition = t
+	} else if t != nil {
+		e.FurtherNodes = append(e.FurtherNodes, v1alpha1.FurtherNodeStatus{Name: roster.OrderOf(n).Name(ordinal), Transition: *t})
+		slices.SortFunc(e.FurtherNodes, func(a, b v1alpha1.FurtherNodeStatus) int { return strings.Compare(a.Name, b.Name) })
+	}
 }
 
 // CompleteTransition removes a proven transition and records its result.
 func CompleteTransition(n *v1alpha1.ValidatorNetwork, ordinal int) {
-	e := Entry(n, ordinal)
-	if e == nil || e.Transition == nil {
+	t := Transition(n, ordinal)
+	if t == nil {
 		return
 	}
-	if e.Transition.ToKey != "" {
-		e.RemoteSigner = e.Transition.RemoteSigner
+	if t.ToKey != "" {
+		Entry(n, ordinal).RemoteSigner = t.RemoteSigner
 	}
-	e.Transition = nil
+	SetTransition(n, ordinal, nil)
 }
 
 // stalledTransitions joins the reasons of the transitions that wait for a user.
 func stalledTransitions(n *v1alpha1.ValidatorNetwork) string {
 	var all []string
-	for _, e := range n.Status.Roster {
-		if e.Transition != nil && e.Transition.Stalled != "" {
-			all = append(all, e.Transition.Stalled)
+	for _, o := range InTransition(n) {
+		if t := Transition(n, o); t.Stalled != "" {
+			all = append(all, t.Stalled)
 		}
 	}
 	return clip(strings.Join(slices.Compact(all), "; "))

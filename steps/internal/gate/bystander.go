@@ -25,7 +25,7 @@ func (g *Gate) extendTrial(ctx context.Context, c *census.Census, batch roster.O
 	}
 	began := c.Taken.Add(-time.Duration(c.Height-trial.Height+1) * c.Interval)
 	found := map[int]*v1alpha1.Transition{}
-	for _, o := range g.s.Wanted {
+	for _, o := range g.s.WantedNodes() {
 		unit := c.Units.Each[o]
 		if unit.Revision != trial.ToRevision || g.Pending(o) != nil || !neverSigned(c, o) || unit.Pod.CreationTimestamp.Time.Before(began) {
 			continue
@@ -88,10 +88,10 @@ func (g *Gate) bystanders(ctx context.Context, failed roster.Ordinals) (found ro
 		return nil, err
 	}
 	c, _ := g.Census(ctx) // without a census, only readiness is evidence
-	untested := c != nil && !slices.ContainsFunc(c.Validators, func(v census.Validator) bool {
+	untested := c != nil && !slices.ContainsFunc(c.Nodes(), func(v census.Validator) bool {
 		return v.Member != nil && u.Each[v.Ordinal].Revision == trial.ToRevision && !neverSigned(c, v.Ordinal)
 	})
-	for _, o := range g.s.Wanted {
+	for _, o := range g.s.WantedNodes() {
 		unit := u.Each[o]
 		// A node outside the set has only synced with the revision, and would be staked or unjailed with it.
 		outside := untested && c.Get(o) != nil && c.Get(o).Member == nil && !c.Get(o).Elsewhere()
@@ -108,7 +108,7 @@ func neverSigned(c *census.Census, ordinal int) bool {
 		return false
 	}
 	v := c.Get(ordinal)
-	return v != nil && v.Member != nil && v.Pod != nil && !c.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
+	return v != nil && v.Member != nil && v.Pod != nil && (!c.Proven(v.Identity.Address, workload.Started(v.Pod), 1) || c.Redundant(*v))
 }
 
 // adoptBystanders gives the bystanders of a failed trial a transition, so that they are rolled back with it.

@@ -143,9 +143,9 @@ func (g *Gate) Pause(ctx context.Context) (*workload.Units, error) {
 		return nil, err
 	}
 	var open roster.Ordinals
-	for _, o := range u.Asked() {
+	for _, o := range u.AskedNodes() {
 		unit := u.Each[o]
-		if (g.s.Wanted.Has(o) || network.Entry(g.s.Network, o) != nil) && !unit.Paused || unit.Override == workload.OverrideRestart || unit.Unpinnable {
+		if (g.s.WantedNodes().Has(o) || network.Entry(g.s.Network, o) != nil) && !unit.Paused || unit.Override == workload.OverrideRestart || unit.Unpinnable {
 			open = append(open, o)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -30,6 +31,8 @@ func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v censu
 	unit := c.Units.Each[v.Ordinal]
 	t := Start(v1alpha1.TransitionRestart, c.Height, unit)
 	switch {
+	case unit.Pod == nil && !unit.Asked && roster.IsFurther(v.Ordinal):
+		return nil, fault.New(fault.Refused, "%s has no pod to restart", c.Title(v.Ordinal)).Because("%s", unit.Lacks).Hint("start it with the tool that manages its workload")
 	case unit.Pod == nil && !unit.Asked:
 		return nil, fault.New(fault.Refused, "%s has no pod to restart, because it has not been started", c.Title(v.Ordinal)).
 			Hint("finish the scale-up first: kubectl rollcall scale %d", len(s.Wanted))
@@ -56,6 +59,9 @@ func IntendKey(ctx context.Context, s *step.Session, c *census.Census, v census.
 	}
 	if v.Elsewhere() {
 		return RefuseSecondSigner(ctx, s, v.Ordinal)
+	}
+	if err := refuseOwnKey(ctx, s, v.Ordinal); err != nil {
+		return err
 	}
 	address, remote, err := SecretKey(ctx, s, v.Ordinal)
 	switch name := s.Order.Name(v.Ordinal); {

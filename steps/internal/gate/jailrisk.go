@@ -22,6 +22,9 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 	if t.Pause {
 		return nil // no block is produced that it could miss
 	}
+	if c.Redundant(v) {
+		return nil // the validator signs without this node
+	}
 	signs, starting := c.SignedLately(v.Identity.Address), isStarting(v.Pod, g.restartTime())
 	recovering := mayHaveRecovered(c, v) && Revertible(t) && !control.Disabled("recovering-deadline")
 	if !signs && !starting && !recovering {

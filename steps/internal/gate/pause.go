@@ -30,7 +30,7 @@ func (g *Gate) ownsPause(u *workload.Units, restarted roster.Ordinals) bool {
 	for _, e := range g.s.Network.Status.Roster {
 		o := int(e.Ordinal)
 		pod := u.Each[o].Pod
-		if total += e.Power; !restarted.Has(o) && (pod == nil || pod.DeletionTimestamp != nil || workload.NodeLost(pod) || workload.Trouble(pod) != "") {
+		if total += e.Power; !u.Order.ValidatorsOf(restarted).Has(o) && (pod == nil || pod.DeletionTimestamp != nil || workload.NodeLost(pod) || workload.Trouble(pod) != "") {
 			down += e.Power
 		}
 	}

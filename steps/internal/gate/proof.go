@@ -266,7 +266,7 @@ func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (waiting
 	for _, o := range p.left {
 		t, v := p.Pending(o), c.Get(o)
 		missing := p.Missing(c, o, t.Pod, 0)
-		if unit := u.Each[o]; !unit.Asked && unit.Pod == nil && (v == nil || v.Member == nil) {
+		if unit := u.Each[o]; !unit.Asked && unit.Pod == nil && (v == nil || v.Member == nil || c.Redundant(*v)) {
 			missing = "" // removed meanwhile
 		}
 		if p.failure = p.verdict(c, v, t, missing); p.failure != nil {

@@ -50,8 +50,8 @@ type reconnector struct {
 
 func (r *reconnector) noteSigning(c *census.Census) {
 	r.signing = nil
-	for _, v := range c.Validators {
-		if v.Member != nil && v.Pod != nil && c.Streak(v.Identity.Address) > 0 {
+	for _, v := range c.Nodes() {
+		if v.Member != nil && v.Pod != nil && !c.Redundant(v) && c.Streak(v.Identity.Address) > 0 {
 			r.signing = append(r.signing, v.Ordinal)
 		}
 	}
@@ -120,7 +120,7 @@ func (g *Gate) signsNow(ordinal int) bool {
 		return false
 	}
 	v := g.Last.Get(ordinal)
-	return v != nil && g.Last.Streak(v.Identity.Address) > 0 && g.Last.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
+	return v != nil && !g.Last.Redundant(*v) && g.Last.Streak(v.Identity.Address) > 0 && g.Last.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
 }
 
 // dialing returns a test for a validator whose restart may still connect the others.
@@ -163,16 +163,17 @@ func (g *Gate) cutOff(m mesh.Mesh, halted bool) []roster.Ordinals {
 		external := chain.Set{Members: c.External()}.Power()
 		reachable = quorum.Power{Total: external, Live: external}
 	}
+	responding := g.s.Order.ValidatorsOf(slices.Sorted(maps.Keys(m)))
 	for o, p := range power {
 		reachable.Total += p
-		if _, responds := m[o]; responds {
+		if responding.Has(o) {
 			reachable.Live += p
 		}
 	}
 	if reachable.Total == 0 || halted && !reachable.OK() {
 		return nil
 	}
-	return plan.CutOff(m, power, reachable.Total)
+	return plan.CutOff(g.s.Order, m, power, reachable.Total)
 }
 
 // chooseRedial returns the node to restart next, and its group. Without one, the group is nil, and the
@@ -296,7 +297,7 @@ func (g *Gate) ReconnectOthers(ctx context.Context) error {
 func (g *Gate) othersFellSilent() bool {
 	return g.Last != nil && slices.ContainsFunc(g.links.signing, func(o int) bool {
 		v := g.Last.Get(o)
-		return v != nil && v.Member != nil && g.Last.Streak(v.Identity.Address) == 0
+		return v != nil && v.Member != nil && (g.Last.Streak(v.Identity.Address) == 0 || g.Last.Redundant(*v))
 	})
 }
 

@@ -239,8 +239,8 @@ func (g *Gate) NoteFailure(ctx context.Context, changed, reverting roster.Ordina
 		failed = append(failed, g.Pending(o).ToRevision)
 	}
 	// Other validators' own StatefulSets usually wait with the same change.
-	for _, o := range u.Asked() {
-		if u.Set == nil && u.Each[o].Old && len(changed) > 0 {
+	for _, o := range u.AskedNodes() {
+		if u.Each[o].Old && len(changed) > 0 && (u.Set == nil || !u.SameSet(o, changed[0])) {
 			failed = append(failed, u.Each[o].Template)
 		}
 	}

@@ -16,6 +16,9 @@ import (
 // remote signer or another network may sign, so that a new pod would be a second signer. It returns a
 // fault.Transient if that is unknown.
 func RefuseSecondSigner(ctx context.Context, s *step.Session, ordinal int) error {
+	if err := refuseOwnKey(ctx, s, ordinal); err != nil {
+		return err
+	}
 	e := network.Entry(s.Network, ordinal)
 	if e == nil || e.Transition != nil && e.Transition.Kind == v1alpha1.TransitionRotate {
 		return nil

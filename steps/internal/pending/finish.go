@@ -79,7 +79,7 @@ func (f Finishers) FinishOnceRunning(ctx context.Context, s *step.Session, p rea
 		t := network.Transition(s.Network, o)
 		return t != nil && t.Stalled == "" && gate.RestartsOnly(t)
 	}
-	if !slices.ContainsFunc(s.Wanted, open) || control.Disabled("finish-after-halt") {
+	if !slices.ContainsFunc(s.WantedNodes(), open) || control.Disabled("finish-after-halt") {
 		return nil
 	}
 	limit := step.Limit{Blocks: 1, Floor: p.ReadyTimeout}
@@ -155,7 +155,7 @@ func reopen(t *v1alpha1.Transition) {
 // wasRemoved reports whether the validator of a transition has left the network.
 func wasRemoved(s *step.Session, c *census.Census, ordinal int, unit workload.Unit, t *v1alpha1.Transition) bool {
 	gone := !unit.Asked && unit.Pod == nil
-	stoppedForJob := t.Resync != nil && t.Resync.Home != "" && s.Wanted.Has(ordinal)
+	stoppedForJob := t.Resync != nil && t.Resync.Home != "" && s.WantedNodes().Has(ordinal)
 	return gone && !stoppedForJob && c != nil && plan.Unblocked(c, ordinal, t)
 }
 

@@ -29,7 +29,7 @@ type situation struct {
 func situationOf(s *step.Session, c *census.Census, ordinal int) situation {
 	return situation{
 		Transition: network.Transition(s.Network, ordinal),
-		desired:    s.Wanted.Has(ordinal),
+		desired:    s.WantedNodes().Has(ordinal),
 		named:      slices.Contains(s.Common.Names, s.Order.Name(ordinal)),
 		anyNamed:   len(s.Common.Names) > 0,
 		remedy:     slices.ContainsFunc(network.InTransition(s.Network), func(o int) bool { return slices.Contains(s.Common.Names, s.Order.Name(o)) }),

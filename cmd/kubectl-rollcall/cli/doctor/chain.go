@@ -55,9 +55,9 @@ func (x *examination) nodes(ctx context.Context) {
 	t.CompareAppHashes(ctx, c)
 	var problems []string
 	synced := 0
-	for _, v := range c.Validators {
+	for _, v := range c.Nodes() {
 		switch ok, why := c.Synced(&v); {
-		case !slices.Contains(x.ordinals(), v.Ordinal), v.Elsewhere():
+		case !slices.Contains(x.ordinals(), x.order.ValidatorOf(v.Ordinal)), v.Elsewhere():
 		case ok:
 			synced++
 		case v.NodeErr != nil:
@@ -112,7 +112,7 @@ func (x *examination) consensus(c *census.Census) {
 	}
 	fix := x.plugin("status") + ", and read the logs of the validators that are not signing"
 	for _, v := range c.Validators {
-		h, name := c.Health(v), x.order.Name(v.Ordinal)
+		h, name := c.Health(c.Serving(v)), x.order.Name(v.Ordinal)
 		if !slices.Contains(x.ordinals(), v.Ordinal) || !live.NeedsAttention(h) {
 			continue
 		}

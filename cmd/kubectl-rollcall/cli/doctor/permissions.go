@@ -197,7 +197,7 @@ func (x *examination) reachable() []int {
 		ordinals = slices.AppendSeq(ordinals, maps.Keys(x.units.Pods()))
 	}
 	slices.Sort(ordinals)
-	return slices.Compact(ordinals)
+	return x.order.NodesOf(ordinals).And(nil)
 }
 
 // withoutAccount returns the fix for a missing ServiceAccount of the runs.

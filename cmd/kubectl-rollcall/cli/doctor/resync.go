@@ -20,7 +20,7 @@ func (x *examination) resyncJob(ctx context.Context) {
 	var names []string
 	pods := x.units.Pods()
 	for _, o := range slices.Sorted(maps.Keys(pods)) {
-		if !x.order.WatchOnly(o) && !nodepod.Runs(workload.NodeContainer(pods[o])) {
+		if !x.order.WatchOnly(o) && !x.units.Shared(o) && !nodepod.Runs(workload.NodeContainer(pods[o])) {
 			names = append(names, x.order.Name(o))
 		}
 	}

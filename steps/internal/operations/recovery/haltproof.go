@@ -133,14 +133,16 @@ func (p *haltProof) tooFewLeft(u *workload.Units) bool {
 		if e == nil || e.Power == 0 || workload.Ready(pod) || workload.NodeLost(pod) {
 			return false
 		}
-		power.Live += e.Power
+	}
+	for _, o := range u.Order.ValidatorsOf(p.unknown) {
+		power.Live += network.Entry(p.s.Network, o).Power
 	}
 	return !power.OK()
 }
 
 // starting names a new pod that may end the halt by itself; empty if there is none.
 func (p *haltProof) starting(u *workload.Units) string {
-	for _, o := range u.Asked() {
+	for _, o := range u.AskedNodes() {
 		pod, limit := u.Each[o].Pod, plan.Outage
 		if pod != nil && !workload.Ready(pod) && gate.RunsWithoutCrash(pod) {
 			limit = max(limit, plan.RestartTime(p.s.Network)) // a restart would begin its start again

@@ -37,7 +37,10 @@ type jobReplacer struct {
 func (rs *resyncer) checkJobReplacer(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition, set *appsv1.StatefulSet, r v1alpha1.ResyncRequest) (home string, err error) {
 	title, unit := c.Title(v.Ordinal), c.Units.Each[v.Ordinal]
 	switch {
-	case c.Units.Set != nil:
+	case c.Units.Shared(v.Ordinal) && v.SharesSigner:
+		return "", fault.New(fault.Refused, "%s does not run rollcall-node, and its pod cannot be stopped alone in StatefulSet %s", title, set.Name).
+			Hint("the signer has the signing state, so delete the PersistentVolumeClaim of pod %s and then that pod, and let its node sync", rs.s.Order.Pod(v.Ordinal))
+	case c.Units.Shared(v.Ordinal):
 		return "", fault.New(fault.Refused, "%s does not run rollcall-node, and its pod cannot be stopped alone in StatefulSet %s", title, set.Name).
 			Hint("start the nodes through rollcall-node, or replace the validator: kubectl rollcall replace %s", rs.s.Order.Name(v.Ordinal))
 	case r.Snapshot == "":

@@ -37,7 +37,11 @@ func Run(ctx context.Context, s *step.Session, g *gate.Gate, p plan.Rolling, lim
 
 // Result is the result of a step whose restarted validators sign again.
 func Result(restarted int, g *gate.Gate) step.Result {
-	msg := fmt.Sprintf("%s restarted and signing again; longest gap between blocks %s", plan.Count(restarted, "validator"), g.Gap.Round(100*time.Millisecond))
+	noun := "validator"
+	if g.Last != nil && len(g.Last.Further) > 0 {
+		noun = "node"
+	}
+	msg := fmt.Sprintf("%s restarted and signing again; longest gap between blocks %s", plan.Count(restarted, noun), g.Gap.Round(100*time.Millisecond))
 	return step.Result{Message: msg, Outputs: map[string]string{"restarted": strconv.Itoa(restarted)}}
 }
 
@@ -196,7 +200,7 @@ func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, c
 		return false, "", err
 	}
 	for _, v := range chosen {
-		t.members = t.members || v.Member != nil
+		t.members = t.members || v.Member != nil && !v.SharesSigner // another node may give the signatures
 		if t.refusal == nil && !t.halted {
 			t.refusal = t.gate.CheckJailRisk(ctx, c, v, t.batch[v.Ordinal])
 		}

@@ -45,10 +45,11 @@ func (r *roller) refuseJailed(c *census.Census) error {
 	return nil
 }
 
-// quiet names a desired validator that is in the set and does not sign; empty when there is none.
+// quiet names a desired validator that is in the set and does not sign, or a restarted node that no
+// longer serves its signer; empty when there is none.
 func (r *roller) quiet(c *census.Census) string {
-	for _, v := range c.Validators {
-		if r.s.Wanted.Has(v.Ordinal) && v.Member != nil && !c.Alive(v.Identity.Address) {
+	for _, v := range c.Nodes() {
+		if r.s.Wanted.Has(v.Ordinal) && v.Member != nil && !c.Alive(v.Identity.Address) || r.times[v.Ordinal] > 0 && v.Pod != nil && c.Redundant(v) {
 			return c.Title(v.Ordinal)
 		}
 	}

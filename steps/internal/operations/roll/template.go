@@ -3,6 +3,7 @@ package roll
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -23,10 +24,7 @@ func (r *roller) templateChanged(c *census.Census) bool {
 
 // refuseTemplate ends a roll that would bring a template which no plan has shown.
 func (r *roller) refuseTemplate(ctx context.Context) error {
-	sets := r.Ordinals
-	if !r.s.Order.Named() {
-		sets = sets[:1]
-	}
+	sets := slices.CompactFunc(slices.Clone(r.Ordinals), func(a, b int) bool { return r.s.Order.StatefulSet(a) == r.s.Order.StatefulSet(b) })
 	var fields []metav1.ManagedFieldsEntry
 	for _, o := range sets {
 		if set, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, o); err == nil { // only the name is lost

@@ -56,7 +56,7 @@ func admitRestarts(ctx context.Context, s *step.Session, u *workload.Units, imag
 	if err != nil {
 		return err
 	}
-	running := slices.ContainsFunc(u.Asked(), func(o int) bool { return plan.RunningRevision(s.Network, u, o, image) != "" })
+	running := slices.ContainsFunc(u.AskedNodes(), func(o int) bool { return plan.RunningRevision(s.Network, u, o, image) != "" })
 	if f, blocks := hazards.Blocking(replaced && !running); blocks {
 		return fault.New(fault.Refused, "%s", f.Message).Hint("%s", f.Fix)
 	}

@@ -103,21 +103,16 @@ func (f *Facts) RefuseSplit(ctx context.Context, u chain.Upgrade) error {
 	var passing roster.Ordinals
 	var own, power int64
 	for _, e := range n.Status.Roster {
-		o := int(e.Ordinal)
-		pod := f.Units.Each[o].Pod
-		if own += e.Power; pod == nil || e.Power == 0 || f.halted(ctx, o, u) {
+		if own += e.Power; e.Power == 0 {
 			continue
 		}
-		passes := workload.HaltHeight(workload.NodeContainer(pod)) != entry.HaltHeight
-		if f.Nodes[o].Height >= u.Height && !passes {
-			executed, err := planner.executed(ctx, census.Endpoint(n, o))
-			if err != nil {
+		for _, o := range f.Units.NodesOf(roster.Ordinals{int(e.Ordinal)}) {
+			if passes, err := f.passes(ctx, planner, o, u, entry.HaltHeight); err != nil {
 				return err
+			} else if passes {
+				passing, power = append(passing, o), power+e.Power
+				break
 			}
-			passes = executed >= u.Height
-		}
-		if passes {
-			passing, power = append(passing, o), power+e.Power
 		}
 	}
 	if len(passing) == 0 {
@@ -137,4 +132,18 @@ func (f *Facts) RefuseSplit(ctx context.Context, u chain.Upgrade) error {
 	return haltRefusal{fault.New(fault.Refused, "%s (power %d of %d) did not halt at height %d, so the new binary would have no quorum; no pod was replaced",
 		fault.Several(f.Units.Order.Names(passing)), power, total, entry.HaltHeight).
 		Hint("remove the entry %s with kubectl -n %s edit vnet %s; if the chain is halted, then run: kubectl rollcall recover", entry.Name, n.Namespace, n.Name)}
+}
+
+// passes reports whether a node executes the block of an upgrade at a halt height with the previous binary.
+func (f *Facts) passes(ctx context.Context, planner haltPlanner, ordinal int, u chain.Upgrade, haltHeight int64) (bool, error) {
+	switch pod := f.Units.Each[ordinal].Pod; {
+	case pod == nil || f.halted(ctx, ordinal, u):
+		return false, nil
+	case workload.HaltHeight(workload.NodeContainer(pod)) != haltHeight:
+		return true, nil
+	case f.Nodes[ordinal].Height < u.Height:
+		return false, nil
+	}
+	executed, err := planner.executed(ctx, census.Endpoint(f.s.Network, ordinal))
+	return executed >= u.Height, err
 }

@@ -346,7 +346,7 @@ func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind ro
 			missing = "to get the new binary"
 		}
 		if missing == "" {
-			if v != nil && v.Member != nil {
+			if v != nil && v.Member != nil && !roster.IsFurther(o) {
 				w.next.signing++
 			}
 			continue
@@ -378,5 +378,5 @@ func (w *waiter) mayBeMigrating(ordinal int) bool {
 // network signs there.
 func (w *waiter) owed(ordinal int) bool {
 	e := network.Entry(w.s.Network, ordinal)
-	return w.s.Wanted.Has(ordinal) && (e == nil || chain.Status(e.State) != chain.Moved)
+	return w.s.WantedNodes().Has(ordinal) && (e == nil || chain.Status(e.State) != chain.Moved)
 }

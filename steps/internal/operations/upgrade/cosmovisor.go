@@ -20,9 +20,9 @@ func underCosmovisor(s *step.Session, u *workload.Units, planned chain.Upgrade) 
 	switch {
 	case network.UpgradeEntry(s.Network, planned.Name) != nil || !u.RunCosmovisor(s.Wanted):
 		return "", ""
-	case slices.ContainsFunc(s.Wanted, func(o int) bool { return u.Each[o].Old }):
+	case slices.ContainsFunc(s.WantedNodes(), func(o int) bool { return u.Each[o].Old }):
 		return ReasonNoEntry, message + ", and Cosmovisor may lack its binary, because a pod template is pending; run: kubectl rollcall roll"
-	case slices.ContainsFunc(s.Wanted, s.Order.WatchOnly):
+	case slices.ContainsFunc(s.WantedNodes(), s.Order.WatchOnly):
 		return v1alpha1.ReasonCosmovisor, message + "; " + cosmovisorAdvice
 	}
 	return v1alpha1.ReasonCosmovisor, message + "; " + cosmovisorAdvice + ", and follow the upgrade with: kubectl rollcall upgrade"

@@ -183,7 +183,7 @@ func (d *deployment) begin(ctx context.Context, next action) error {
 			// A key transition or a resync outlives the upgrade; a restart is superseded by it.
 			t := network.Transition(n, o)
 			outlives := t != nil && (t.Kind == v1alpha1.TransitionRotate || t.Kind == v1alpha1.TransitionHandover || t.Kind == v1alpha1.TransitionResync)
-			if !outlives && (u.Set != nil || d.s.Wanted.Has(o) || network.Entry(n, o) != nil) {
+			if !outlives && (u.Set != nil || d.s.WantedNodes().Has(o) || network.Entry(n, o) != nil) {
 				t = gate.Start(v1alpha1.TransitionUpgrade, d.record.Height, u.Each[o])
 				t.ToRevision, t.NoRollback = "", true
 				network.SetTransition(n, o, t)
@@ -249,7 +249,7 @@ func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, ha
 	var images, pins roster.Ordinals
 	for _, o := range d.scope {
 		unit := u.Each[o]
-		behind := u.Set == nil && !halted.Has(o) && d.awaitsHeight(o, unit)
+		behind := !u.Shared(o) && !halted.Has(o) && d.awaitsHeight(o, unit)
 		keepsPrevious := unit.Current != "" && unit.Override == "" // even with the image in its template
 		if d.lacksImage(unit, halted.Has(o)) && (!behind || keepsPrevious) {
 			images = append(images, o)

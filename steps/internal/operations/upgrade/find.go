@@ -196,7 +196,7 @@ func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 // planWarnings returns what a user should know before the height.
 func planWarnings(ctx context.Context, s *step.Session, u *workload.Units, up *plan.Upgrading, halted bool) (all []string) {
 	if network.UpgradeRecord(s.Network, up.Name) == nil {
-		unasked, err := UnaskedTemplates(ctx, s, u, u.Asked(), up.Requested, halted)
+		unasked, err := UnaskedTemplates(ctx, s, u, u.AskedNodes(), up.Requested, halted)
 		if err != nil {
 			all = append(all, "a pending change of the pod template may be deployed: "+step.Line(err))
 		}
@@ -233,7 +233,7 @@ func staged(s *step.Session, next Next, u *workload.Units) string {
 	if entry == nil || entry.Image == "" || s.Common.Resume {
 		return ""
 	}
-	for _, o := range u.Asked() {
+	for _, o := range u.AskedNodes() {
 		if unit := u.Each[o]; unit.Old && unit.Image != workload.NodeContainer(unit.Pod).Image && plan.Predates(s.Network, "", unit.Image) == nil {
 			return unit.Image
 		}

@@ -78,13 +78,13 @@ func failsTrial(t *v1alpha1.Transition, unit workload.Unit, upgrade v1alpha1.Upg
 // withdrawReadyTrials restores the proven template of each validator with a StatefulSet of its own whose
 // trial is unfinished. Its ready pod would otherwise pass for the running revision, and get the image.
 func withdrawReadyTrials(ctx context.Context, s *step.Session, g *gate.Gate, u *workload.Units, image string) error {
-	if u.Set != nil || image == "" {
+	if image == "" {
 		return nil
 	}
 	for _, o := range network.InTransition(s.Network) {
 		t, unit := g.Pending(o), u.Each[o]
 		onTrial := t.Kind == v1alpha1.TransitionRestart && t.Stalled == "" && gate.Revertible(t) && unit.Template == t.ToRevision
-		if !onTrial || !workload.Ready(unit.Pod) {
+		if !onTrial || u.Shared(o) || !workload.Ready(unit.Pod) {
 			continue
 		}
 		if _, err := s.Workload.RestoreTemplate(ctx, o, t.FromRevision, s.Change()); err != nil {

@@ -22,6 +22,11 @@ func preflight(ctx context.Context, s *step.Session, u *workload.Units) error {
 				return err
 			}
 		}
+		if s.Order.SharesSigner(o) {
+			if err := gate.RefuseSecondSigner(ctx, s, o); err != nil {
+				return err
+			}
+		}
 		if err := checkSecret(ctx, s, o); err != nil {
 			return err
 		}

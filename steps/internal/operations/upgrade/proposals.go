@@ -68,7 +68,7 @@ func (v votes) announce(s *step.Session, reason, message string) (string, string
 		switch {
 		case v.cosmovisor && network.UpgradeEntry(s.Network, p.Name) == nil:
 			return v1alpha1.ReasonCosmovisor, describeVote(p) + "; " + cosmovisorAdvice
-		case slices.ContainsFunc(s.Wanted, s.Order.WatchOnly):
+		case slices.ContainsFunc(s.WantedNodes(), s.Order.WatchOnly):
 			return v1alpha1.ReasonProposalInVoting, describeVote(p) + "; prepare the upgrade with the tool that manages the pods"
 		case network.UpgradeEntry(s.Network, p.Name) == nil:
 			return v1alpha1.ReasonProposalInVoting, fmt.Sprintf("%s; add its name and image to spec.upgrades: kubectl -n %s edit vnet %s", describeVote(p), s.Network.Namespace, s.Network.Name)

@@ -23,7 +23,7 @@ import (
 func Scope(ctx context.Context, s *step.Session, u *workload.Units) (scope roster.Ordinals) {
 	for _, o := range slices.Sorted(maps.Keys(u.Each)) {
 		unit := u.Each[o]
-		spare := u.Set == nil && !s.Wanted.Has(o) && network.Entry(s.Network, o) == nil
+		spare := u.Set == nil && !s.WantedNodes().Has(o) && network.Entry(s.Network, o) == nil
 		if unit.Image == "" || spare && unit.Pod != nil && s.Workload.MayRestart(ctx, unit.Pod) != nil {
 			continue
 		}
@@ -74,7 +74,7 @@ func (f *Facts) mayDowngrade(record v1alpha1.UpgradeStatus, ordinal int, stopped
 	if passed := max(f.Head, f.s.Network.Status.Height) > record.Height+1; passed && !f.Outside && len(u.Asked()) > 1 {
 		stopped = false // for another cause
 	}
-	return slices.Contains(record.PreviousRevisions, u.Each[ordinal].Current) && (u.Set == nil || stopped || control.Disabled("shared-downgrade"))
+	return slices.Contains(record.PreviousRevisions, u.Each[ordinal].Current) && (!u.Shared(ordinal) || stopped || control.Disabled("shared-downgrade"))
 }
 
 // Remaining describes what the newest started upgrade still lacks; empty when nothing. actionable
@@ -95,7 +95,7 @@ func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, a
 	if !record.Applied && !stalled {
 		return "no upgraded validator has signed a block yet", true
 	}
-	for _, o := range f.Units.Asked() {
+	for _, o := range f.Units.AskedNodes() {
 		if what, actionable = f.remainingOf(ctx, c, o, what); actionable {
 			return what, true
 		}
@@ -124,7 +124,7 @@ func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what s
 			return what, true
 		}
 		what += fmt.Sprintf(", and needs a snapshot from above height %d", record.Height)
-	case plan.NextPredates(n, unit) != nil && (f.Units.Set != nil || plan.PodPredates(n, unit) == nil):
+	case plan.NextPredates(n, unit) != nil && (f.Units.Shared(o) || plan.PodPredates(n, unit) == nil):
 		if what = "a lost pod of StatefulSet " + f.Units.Order.StatefulSet(o) + " would get the previous binary"; fixable(n, record, unit) {
 			return what, true
 		}

@@ -1,0 +1,113 @@
+package roster
+
+import (
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// A validator with a remote signer may have further nodes: the entries of spec.workload.nodes with
+// signsFor. A further node has an ordinal, so that it restarts like a validator's first node. It is
+// never a member, and has no key, stake or roster entry of its own.
+
+// firstFurther is the ordinal of the first further node. No StatefulSet has such an ordinal in practice.
+const firstFurther = 1_000_000_000
+
+// IsFurther reports whether an ordinal is that of a further node.
+func IsFurther(ordinal int) bool { return ordinal >= firstFurther }
+
+func furtherEntries(nodes []v1alpha1.NodeSpec) (further []v1alpha1.NodeSpec) {
+	for _, n := range nodes {
+		if n.SignsFor != "" {
+			further = append(further, n)
+		}
+	}
+	return further
+}
+
+// furtherEntry returns the entry of a further node; the zero value if the spec no longer has it.
+func (o Order) furtherEntry(ordinal int) v1alpha1.NodeSpec {
+	if i := ordinal - firstFurther; i < len(o.further) {
+		return o.further[i]
+	}
+	return v1alpha1.NodeSpec{}
+}
+
+// Further returns all further nodes.
+func (o Order) Further() (all Ordinals) {
+	for i := range o.further {
+		all = append(all, firstFurther+i)
+	}
+	return all
+}
+
+// ValidatorOf returns the validator for which a node signs; -1 if its entry names none.
+func (o Order) ValidatorOf(ordinal int) int {
+	if !IsFurther(ordinal) {
+		return ordinal
+	}
+	if validator, ok := o.validatorNamed(o.furtherEntry(ordinal).SignsFor); ok {
+		return validator
+	}
+	return -1
+}
+
+// ValidatorsOf returns the validators for which some nodes sign.
+func (o Order) ValidatorsOf(nodes Ordinals) Ordinals {
+	if len(o.further) == 0 {
+		return nodes
+	}
+	validators := make(Ordinals, len(nodes))
+	for i, node := range nodes {
+		validators[i] = o.ValidatorOf(node)
+	}
+	return validators.And(nil)
+}
+
+// NodesOf returns all nodes of some validators.
+func (o Order) NodesOf(validators Ordinals) Ordinals {
+	return append(slices.Clip(validators), slices.DeleteFunc(o.Further(), func(node int) bool { return !validators.Has(o.ValidatorOf(node)) })...)
+}
+
+// Siblings returns the other nodes that share a node's remote signer.
+func (o Order) Siblings(ordinal int) Ordinals {
+	if len(o.further) == 0 {
+		return nil
+	}
+	return o.NodesOf(Ordinals{o.ValidatorOf(ordinal)}).Without(Ordinals{ordinal})
+}
+
+// SharesSigner reports whether a node is one of several that sign for its validator.
+func (o Order) SharesSigner(ordinal int) bool { return len(o.Siblings(ordinal)) > 0 }
+
+// CheckFurther returns a fault.Config error if an entry with signsFor describes no further node.
+func (o Order) CheckFurther() error {
+	for _, n := range o.further {
+		_, isValidator := o.validatorNamed(n.Name)
+		_, known := o.validatorNamed(n.SignsFor)
+		var why string
+		switch {
+		case isValidator:
+			why = "a validator has the name " + n.Name
+		case !known:
+			why = "the network has no such validator"
+		case n.StatefulSet == o.set && !o.Named():
+			why = "each pod of StatefulSet " + o.set + " is a validator"
+		default:
+			continue
+		}
+		return fault.New(fault.Config, "entry %s of spec.workload.nodes cannot sign for %s", n.Name, n.SignsFor).Because("%s", why).
+			Hint("correct or remove the entry: kubectl -n %s edit vnet", o.namespace)
+	}
+	return nil
+}
+
+// RefuseFurther returns a fault.Config error if a name that must be a validator's is a further node's.
+func (o Order) RefuseFurther(name string) error {
+	if ordinal, _ := o.Ordinal(name); IsFurther(ordinal) {
+		validator := o.Node(ordinal).SignsFor
+		return fault.New(fault.Config, "%s is a further node of %s, and has no stake of its own", name, validator).Hint("name the validator instead: %s", validator)
+	}
+	return nil
+}

@@ -1,0 +1,69 @@
+package gate
+
+import (
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// refuseOwnKey returns a fault.Refused if a node shares a remote signer, and its next pod might sign by
+// itself beside the other nodes. It returns a fault.Transient if that is unknown.
+func refuseOwnKey(ctx context.Context, s *step.Session, ordinal int) error {
+	e := network.Entry(s.Network, ordinal)
+	if e == nil || !s.Order.SharesSigner(ordinal) || s.Order.WatchOnly(ordinal) {
+		return nil
+	}
+	set, err := workload.StatefulSetOf(ctx, s.Clients, s.Order, ordinal)
+	if err != nil {
+		return err
+	}
+	next := hazard.NodeOf(s.Order.Pod(ordinal), set, nil).Pod
+	running, err := s.Clients.Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, next.Name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		running = next // the controller creates it whatever Rollcall decides
+	} else if err != nil {
+		return kube.Explain(err, "get", "pods", s.Clients.Namespace, next.Name)
+	}
+	why, err := mightSignItself(ctx, s.Clients, running, next, e.Address)
+	if why == "" {
+		return err
+	}
+	return fault.New(fault.Refused, "the next pod of %s could double-sign beside %s", s.Order.Title(ordinal), fault.Several(s.Order.Names(s.Order.Siblings(ordinal)))).Because("%s", why).
+		Hint("keep the private key out of the pods of StatefulSet %s, and priv_validator_laddr in their arguments; then run the command again", set.Name)
+}
+
+// mightSignItself returns why the successor of a pod might use the private key of an address; empty if it cannot.
+func mightSignItself(ctx context.Context, c *kube.Clients, running, next *corev1.Pod, address string) (why string, _ error) {
+	remote := hazard.UsesRemoteSigner(ctx, c, next)
+	if !remote && hazard.UsesRemoteSigner(ctx, c, running) {
+		return "its pod template no longer shows priv_validator_laddr, and its volume may hold the private key", nil
+	}
+	for _, name := range workload.SecretsOf(next.Spec) {
+		secret, err := c.Kube.CoreV1().Secrets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
+		switch {
+		case apierrors.IsForbidden(err) && !remote && !slices.Contains(workload.SecretsOf(running.Spec), name):
+			return "its pod template adds Secret " + name + ", which Rollcall may not read", nil
+		case apierrors.IsForbidden(err), apierrors.IsNotFound(err):
+			continue
+		case err != nil:
+			return "", kube.Explain(err, "get", "secrets", c.Namespace, name)
+		}
+		for _, entry := range secret.Data {
+			if public, err := keys.ParseConsensus(entry); err == nil && keys.Address(public) == address {
+				return "Secret " + name + " holds the private key of the remote signer", nil
+			}
+		}
+	}
+	return "", nil
+}
