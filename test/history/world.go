@@ -27,6 +27,7 @@ const (
 type World struct {
 	Stakes   Stakes // five times 100 by default
 	Topology Topology
+	Sentries Sentries
 	// StartSeconds is how long a node loads its data before it opens its ports.
 	StartSeconds int
 	// RestartSeconds is spec.safety.restartSeconds.
@@ -81,6 +82,9 @@ func (w World) describe() string {
 	}
 	if w.Topology != "" {
 		text += ", " + string(w.Topology)
+	}
+	if w.Sentries != "" {
+		text += ", " + string(w.Sentries)
 	}
 	for _, q := range w.Quantities() {
 		if *q.Value != 0 {

@@ -29,7 +29,7 @@ const maxAdvice = 6
 const byDoctor = "doctor: "
 
 var (
-	commandLine = regexp.MustCompile(`kubectl rollcall (roll|scale|remove|replace|reinstate|upgrade|rotate|handover|unjail|resync|recover)\b((?: (?:validator-\d+|NAME|\d+|--[a-z-]+))*)`)
+	commandLine = regexp.MustCompile(`kubectl rollcall (roll|scale|remove|replace|reinstate|upgrade|rotate|handover|unjail|resync|recover)\b((?: (?:(?:validator|sentry)-\d+|NAME|\d+|--[a-z-]+))*)`)
 	again       = regexp.MustCompile(`run (the command |the operation )?again`)
 	// repair matches a demand to remove a cause that Rollcall cannot remove.
 	repair = regexp.MustCompile(`\b(fix|revert|restore|find the cause|check|put) `)

@@ -61,6 +61,11 @@ func (w *world) available(v *validator, key string) bool {
 	if v.elsewhere != nil {
 		return v.elsewhere.Key == key
 	}
+	return slices.ContainsFunc(w.nodesOf(v), func(node *validator) bool { return w.votes(node, key) })
+}
+
+// votes is available for one node.
+func (w *world) votes(v *validator, key string) bool {
 	c, p := v.container, w.cluster.Pod(v.pod)
 	return c.running() && c.node.Key == key && w.chain.Votes(&c.node, time.Now()) && p != nil && p.DeletionTimestamp == nil && time.Now().After(v.isolatedUntil)
 }
@@ -95,10 +100,13 @@ func (w *world) checkStop(v *validator, how string) {
 		return // the recovery has seen the halt, so the faults were visible
 	}
 	with := w.quorum(records, func(other *validator, key string) bool {
-		return other == v && c.node.Key == key || w.seemsAvailable(other, key)
+		return other.operator == v.operator && c.node.Key == key || w.seemsAvailable(other, key)
 	})
 	without := w.quorum(records, func(other *validator, key string) bool {
-		return (other != v || v.elsewhere != nil) && !w.cutOffBy(v, other) && w.seemsAvailable(other, key)
+		if other.operator == v.operator && v.elsewhere == nil {
+			return slices.ContainsFunc(w.nodesOf(v), func(node *validator) bool { return node != v && w.votes(node, key) })
+		}
+		return !w.cutOffBy(v, other) && w.seemsAvailable(other, key)
 	})
 	if with && !without {
 		w.violate(NoHalt, "%s the pod of %s, without which the chain has no quorum", how, v.name)
@@ -106,6 +114,7 @@ func (w *world) checkStop(v *validator, how string) {
 }
 
 func (w *world) stoppedByRollcall(v *validator, verb string) {
+	w.checkLastNode(v)
 	if !w.mayPause(v) {
 		w.checkStop(v, "Rollcall "+verb)
 	}
@@ -217,7 +226,7 @@ func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool
 	case !v.byRollcall && w.exposed(w.setName(v.index)) && (broken(&p.Spec) || w.reverted && version(&p.Spec) < w.currentVersion()):
 	// A StatefulSet has one template, so it cannot recreate the pod of a node that was down at the
 	// upgrade height with the old binary, and those of the others with the new one.
-	case !v.byRollcall && behind && !w.Each:
+	case !v.byRollcall && behind && w.sharesSet(v):
 	// The documentation requires --no-rollback for a binary that migrates the data.
 	case editOf(&p.Spec) < v.format && !w.migrationIsKept(v):
 	// --no-rollback keeps a broken template on request.
@@ -254,19 +263,33 @@ func (w *world) account(produced bool) {
 		switch v := w.operatedBy(r.Operator); {
 		case commit.Signed(r.Key):
 			v.signatures++
-			if v.container != nil && v.container.node.Key == r.Key {
-				v.container.signed, v.shelved = true, false
-			}
-			if commit.Height > v.stoppedAt+1 && time.Now().After(v.faultEnds) {
-				v.blame = blame{lastFault: v.lastFault}
-			}
+			w.creditSignature(v, r.Key)
 		case commit.Votes[r.Key] == chain.Absent:
+			w.Missed[v.name]++
 			if time.Now().Before(v.faultEnds) {
 				v.missedInFault++
 			}
 			if v.missed++; !attended {
 				v.unattended, v.unattendedAt = v.unattended+1, time.Now()
 			}
+		}
+	}
+}
+
+// creditSignature ends the outage of a validator's nodes. Of several nodes, those count that follow the chain.
+func (w *world) creditSignature(v *validator, key string) {
+	nodes := w.nodesOf(v)
+	for _, node := range nodes {
+		c := node.container
+		if len(nodes) > 1 && !(c.running() && c.node.Synced && node.disk.Stored == w.chain.Height()) {
+			node.missed = 0
+			continue
+		}
+		if c != nil && c.node.Key == key {
+			c.signed, node.shelved = true, false
+		}
+		if w.chain.Height() > node.stoppedAt+1 && time.Now().After(node.faultEnds) {
+			node.blame = blame{lastFault: node.lastFault}
 		}
 	}
 }
@@ -285,7 +308,7 @@ func (w *world) returnTime(v *validator) time.Duration {
 
 // heldBack reports whether OrderedReady keeps a pod that a fault has deleted from being created.
 func (w *world) heldBack(v *validator) bool {
-	return w.Ordered && !w.Each && v.container != nil && w.cluster.Pod(v.pod) == nil && !v.byRollcall && !v.stranded && w.mustSign(v)
+	return w.Ordered && w.sharesSet(v) && v.container != nil && w.cluster.Pod(v.pod) == nil && !v.byRollcall && !v.stranded && w.mustSign(v)
 }
 
 // jailed checks a jailing (I3).

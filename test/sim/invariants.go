@@ -310,7 +310,7 @@ func (w *world) fits(v *validator, next int) bool {
 	if w.Each && v.disk.Executed == 0 && p != nil && p.CreationTimestamp.Time.Before(w.chain.Commit(upgrade).Time) {
 		return true
 	}
-	if !w.Each && !w.Sole || v.disk.Executed == 0 || v.disk.Executed >= upgrade {
+	if w.sharesSet(v) && !w.Sole || v.disk.Executed == 0 || v.disk.Executed >= upgrade {
 		return next == current
 	}
 	// The old revision is gone once the validator was removed, the user has asked for current data, or the user's template has reached it.

@@ -94,7 +94,7 @@ func (w *world) start(name string, j *job) *job {
 	j.common.Network, j.common.Namespace, j.common.User, j.common.Host = networkName, cluster.Namespace, "user", "node"
 	j.common.RunKind, j.common.RunName, j.common.RunUID = "Job", j.name, j.name
 	j.began, j.survived = time.Now(), w.survives() && w.condition(v1alpha1.ConditionReady) && !w.condition(v1alpha1.ConditionDrifted)
-	j.inherited = slices.ContainsFunc(w.network().Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.Transition != nil })
+	j.inherited = slices.ContainsFunc(w.network().Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.Transition != nil || len(e.FurtherNodes) > 0 })
 	object := &unstructured.Unstructured{}
 	object.SetKind("Job")
 	object.SetName(j.name)

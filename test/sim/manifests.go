@@ -109,6 +109,10 @@ func (w *world) secret(i int, entry string, key []byte) *corev1.Secret {
 }
 
 func (w *world) setName(i int) string {
+	if w.isSentry(i) {
+		set, _ := w.sentryPlace(i)
+		return set
+	}
 	if w.Each {
 		return validatorName(i) + "-node"
 	}
@@ -155,13 +159,13 @@ func (w *world) containers(set string, t template) []corev1.Container {
 	return []corev1.Container{{Name: "exporter", Image: "exporter:v1"}, node}
 }
 
-// statefulSet returns the manifest of the StatefulSet that runs a validator. It has no replicas.
+// statefulSet returns the manifest of the StatefulSet that runs a validator. Only further nodes set its replicas.
 func (w *world) statefulSet(i int, t template) *appsv1.StatefulSet {
 	labels := map[string]string{"app": sharedSet}
 	keysVolume := corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{}}
-	if w.Each {
+	if w.Each || w.isSentry(i) {
 		labels[workload.ValidatorLabel] = validatorName(i)
-		keysVolume = corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secretName(i)}}
+		keysVolume = corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secretName(w.principal(i))}}
 	} else {
 		for o := range w.maxValidators() {
 			source := &corev1.SecretProjection{LocalObjectReference: corev1.LocalObjectReference{Name: secretName(o)}}
@@ -178,6 +182,7 @@ func (w *world) statefulSet(i int, t template) *appsv1.StatefulSet {
 		}},
 		VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}}},
 	}}
+	set.Spec.Replicas = w.sentryReplicas(set.Name)
 	if w.Ordered && w.installed {
 		set.Spec.PodManagementPolicy = appsv1.OrderedReadyPodManagement
 	}
@@ -191,12 +196,13 @@ func (w *world) statefulSet(i int, t template) *appsv1.StatefulSet {
 	return set
 }
 
-// sets returns the number of StatefulSets that have a manifest.
-func (w *world) sets() int {
-	if w.Each {
-		return w.managed()
+// sets returns one node of each StatefulSet that has a manifest.
+func (w *world) sets() []int {
+	indexes := []int{0}
+	for i := 1; w.Each && i < w.managed(); i++ {
+		indexes = append(indexes, i)
 	}
-	return 1
+	return append(indexes, w.sentrySets()...)
 }
 
 func budget() *policyv1.PodDisruptionBudget {
@@ -240,6 +246,7 @@ func (w *world) networkManifest(names []string) *unstructured.Unstructured {
 	n := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
 	n.SetGroupVersionKind(v1alpha1.NetworkKind)
 	n.SetName(networkName)
+	w.describeSentries(n)
 	n.SetAnnotations(map[string]string{"rollcall.dev/own-sync": "true"}) // a new node of the model needs no snapshot
 	return n
 }

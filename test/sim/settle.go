@@ -112,6 +112,9 @@ func (w *world) checkSettled() {
 		w.checkHealthy()
 	}
 	for _, e := range n.Status.Roster {
+		if len(e.FurtherNodes) > 0 && !stalled {
+			w.violate(Finished, "%s has a pending transition, and Stalled is not set", e.FurtherNodes[0].Name)
+		}
 		if e.Transition != nil && !stalled {
 			w.violate(Finished, "validator %d has a pending %s transition, and Stalled is not set", e.Ordinal, e.Transition.Kind)
 		}

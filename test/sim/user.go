@@ -189,7 +189,7 @@ func (w *world) applyManifests() {
 	w.reappliedAt = time.Now()
 	pinned := !w.OnDelete && slices.ContainsFunc(w.cluster.AllStatefulSets(), onDelete)
 	w.reverted = w.reverted || w.currentImage() != oldImage && (pinned || !strings.HasPrefix(w.template.image, w.currentImage()))
-	for i := range w.sets() {
+	for _, i := range w.sets() {
 		if err := w.cluster.Apply(cluster.StatefulSets, w.statefulSet(i, w.template), gitOps); err != nil {
 			w.violate(Finished, "the manifests can no longer be applied: %v", err)
 		}

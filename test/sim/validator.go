@@ -75,11 +75,18 @@ func (w *world) owner(pod string) *validator {
 	return w.validators[slices.IndexFunc(w.validators, func(v *validator) bool { return v.pod == pod })]
 }
 
-// entry returns a validator's roster entry; the zero value if it has none.
+// entry returns a validator's roster entry, with a further node's own transition; the zero value if it has none.
 func (w *world) entry(v *validator) v1alpha1.RosterEntry {
 	if n := w.network(); n != nil {
 		if i := slices.IndexFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return w.hasEntry(v, e) }); i >= 0 {
-			return n.Status.Roster[i]
+			e := n.Status.Roster[i]
+			if w.isSentry(v.index) {
+				e.Transition = nil
+				if i := slices.IndexFunc(e.FurtherNodes, func(node v1alpha1.FurtherNodeStatus) bool { return node.Name == v.name }); i >= 0 {
+					e.Transition = &e.FurtherNodes[i].Transition
+				}
+			}
+			return e
 		}
 	}
 	return v1alpha1.RosterEntry{}
@@ -158,7 +165,7 @@ func (w *world) delay(milliseconds int) time.Duration {
 // Run implements cluster.Runtime.
 func (w *world) Run(p *corev1.Pod, secrets map[string]*corev1.Secret) cluster.Container {
 	v := w.owner(p.Name)
-	secret := secrets[secretName(v.index)]
+	secret := secrets[secretName(w.principal(v.index))]
 	if w.Each {
 		secret = secrets[cluster.SecretNames(p)[0]]
 	}
@@ -212,7 +219,7 @@ func (c *container) launch(private bool, fields string) {
 }
 
 func (c *container) start(key string) {
-	c.waiting, c.node.Key = false, key
+	c.waiting, c.node.Key, c.node.Remote = false, key, c.waiting
 	loaded := time.Now()
 	if c.w.StartSeconds > 0 && c.w.installed {
 		loaded = loaded.Add(time.Duration(c.w.StartSeconds) * time.Second)

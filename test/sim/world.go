@@ -40,8 +40,9 @@ type Result struct {
 	Trace []string
 	// Commands are the commands that ran, in order.
 	Commands   []Command
-	Duration   time.Duration // of virtual time
-	Ready      bool          // the condition at the end
+	Duration   time.Duration  // of virtual time
+	Ready      bool           // the condition at the end
+	Missed     map[string]int // blocks, by validator
 	Statistics Statistics
 }
 
@@ -97,7 +98,7 @@ type world struct {
 
 func newWorld(h history.History, verbose bool) *world {
 	w := &world{Setup: h.Setup, clock: clock.New(), random: rand.New(rand.NewPCG(h.Seed, 1)), began: time.Now(), verbose: verbose}
-	w.Statistics, w.hidden = Statistics{}, map[chainmodel.Method]outage{}
+	w.Statistics, w.Missed, w.hidden = Statistics{}, map[string]int{}, map[chainmodel.Method]outage{}
 	if w.log = slog.New(slog.DiscardHandler); verbose {
 		w.log = slog.New(slog.NewTextHandler(traceWriter{w}, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
 	}
@@ -214,6 +215,7 @@ func (w *world) install() {
 		w.validators = append(w.validators, v)
 		w.cluster.Put(cluster.Secrets, w.secret(i, privateEntry, key.private))
 	}
+	w.addSentries()
 	w.chain = chainmodel.New(chainID, genesis, initialHeight, w.began, w.blockTime())
 	w.chain.Jailed, w.chain.DoubleSigned = w.jailed, w.doubleSigned
 	w.chain.Window = cmp.Or(int64(w.Window), w.chain.Window)
@@ -246,6 +248,7 @@ func (w *world) install() {
 		w.sleep(time.Second)
 	}
 	w.Trace = nil
+	clear(w.Missed)
 }
 
 // tick produces the next block, if there is a quorum.

@@ -184,10 +184,12 @@ func (c *Chain) Advance(now time.Time) bool {
 	forked := c.mostlyForked(now)
 	for _, m := range set.Members {
 		votes[m.Address] = chain.Absent
+		remote := false
 		for _, n := range c.nodes {
-			if n.Key != m.Address || !c.Votes(n, now) || c.forked(n.Disk) != forked {
+			if n.Key != m.Address || !c.Votes(n, now) || c.forked(n.Disk) != forked || remote && n.Remote {
 				continue
 			}
+			remote = remote || n.Remote
 			if votes[m.Address] == chain.ForBlock {
 				twice = append(twice, m.Address)
 				continue

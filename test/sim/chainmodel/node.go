@@ -36,6 +36,8 @@ type Node struct {
 	HaltsLate bool
 	// Key is the consensus address that the node signs with.
 	Key string
+	// Remote nodes get their signatures from the one signer of their key, which signs each block once.
+	Remote bool
 	// Mute nodes follow the chain and never vote.
 	Mute bool
 	// Isolated nodes have no peers: they answer queries and fall behind.

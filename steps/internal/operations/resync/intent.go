@@ -148,7 +148,7 @@ func (rs *resyncer) refuseStop(c *census.Census, v *census.Validator, mayMiss in
 	if err := plan.RefuseResync(rs.s.Network, c, v, mayMiss); err != nil || c.Halted() || control.Disabled("resync-quorum") {
 		return err
 	}
-	votes := len(c.Commits) > 0 && c.Commits[len(c.Commits)-1].Voted(v.Identity.Address) && workload.Ready(v.Pod)
+	votes := len(c.Commits) > 0 && c.Commits[len(c.Commits)-1].Voted(v.Identity.Address) && (workload.Ready(v.Pod) || c.Redundant(*v))
 	// A validator that has just come back gets a deadline only once it counts as signing.
 	if returning := c.Streak(v.Identity.Address) > 0 && !c.Signs(*v); !silent && (!votes || returning) {
 		return fault.New(fault.Refused, "the key of %s has voted within the last %d blocks, but does not sign from a ready pod", c.Title(v.Ordinal), plan.Silence).
