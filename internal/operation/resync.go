@@ -21,6 +21,7 @@ is unjailed if spec.safety.unjail is set.`,
 		{Name: ParamKeepOld, Kind: Boolean, Default: "false", Description: "Move the previous chain data to old-data on the volume instead of deleting it."},
 		{Name: "home", Description: "Home directory of a node that does not run rollcall-node, if its command has no --home."},
 		{Name: ParamYes, Kind: Boolean, Default: "false", Description: "Confirm that the previous chain data is deleted, with the data that earlier resyncs have kept."},
+		allowPause.with("false", "Accept that blocks pause until a validator with a third of the voting power or more has its new data."),
 		readyTimeout.with("10m", "How long the replacement may make no progress, and how long the synced validator may take to sign."),
 	},
 	Command: Command{

@@ -1,8 +1,10 @@
 package plan
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -23,6 +25,8 @@ type Resyncing struct {
 	DeleteFirst bool `json:"deleteFirst,omitempty"`
 	// MayMiss is how many blocks a validator that signs may miss; 0 if it does not sign, or that is unknown.
 	MayMiss int64 `json:"mayMiss,omitempty"`
+	// Pause is true if the chain cannot spare the validator, and a user has accepted that.
+	Pause bool `json:"pause,omitempty"`
 	// Run is the UID of the run that planned this, and Synced is true once its node has synced
 	// with the new data. A retry of that run then replaces nothing.
 	Run    string `json:"run,omitempty"`
@@ -54,6 +58,21 @@ func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Vali
 	return mayBeSilent(n, c, v, mayMiss, need, "a resync")
 }
 
+// ResyncPauses applies a user's consent to the result of RefuseResync, and reports whether the resync pauses the chain.
+func ResyncPauses(c *census.Census, v census.Validator, refusal error, consent bool) (bool, error) {
+	switch {
+	case !errors.As(refusal, new(*pauseError)):
+		return false, refusal
+	// The validator has signed the blocks after any snapshot, and cannot decide them again.
+	case len(c.Observers(v.Ordinal)) == 0 && !slices.ContainsFunc(c.Witnesses, c.Follows):
+		return false, fault.New(fault.Refused, "the chain cannot continue without %s, and no other node is known to have its latest blocks", c.Title(v.Ordinal)).
+			Hint("add a validator, or connect a node and list it in spec.chain.witnesses; then run the command again")
+	case !consent:
+		return false, refusePause(c, v).Hint("to accept that blocks pause until it has its new data, run the command again with --allow-pause")
+	}
+	return true, nil
+}
+
 // MakeResync plans the resync of a validator.
 func MakeResync(c *census.Census, v census.Validator, r Resyncing) *Plan {
 	p := &Plan{Operation: operation.Resync, Wanted: c.Running(), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(), Resyncing: &r}
@@ -71,7 +90,9 @@ func (r *Resyncing) write(w io.Writer, p *Plan) {
 	if r.DeleteFirst && !r.KeepOld {
 		fmt.Fprintln(w, "Risk: if the volume cannot hold both, the previous data is deleted before the new data works")
 	}
-	if r.MayMiss > 0 {
+	if r.Pause {
+		fmt.Fprintln(w, "Pause: no blocks until the node has its new data and has caught up, or has returned to its previous data")
+	} else if r.MayMiss > 0 {
 		fmt.Fprintf(w, "Risk: the validator is signing, and is jailed if it misses more than %d blocks\n", r.MayMiss)
 	}
 }

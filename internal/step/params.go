@@ -23,7 +23,7 @@ type Common struct {
 	Repair    bool       `desc:"the run repairs drift, and another repair may follow it; set by reconcile and the template repair"`
 	SignedTx  SignedTx   `split_words:"true" desc:"prepared transaction with its signatures, as NAME:BASE64; set by kubectl rollcall tx submit"`
 
-	AllowPause bool `split_words:"true" desc:"for a roll or a halt height: accept that blocks pause while a validator with a third of the voting power or more restarts; a repair ignores it"`
+	AllowPause bool `split_words:"true" desc:"for a roll, a resync or a halt height: accept that blocks pause while a validator with a third of the voting power or more restarts; a repair ignores it"`
 
 	RunUID        string `split_words:"true" desc:"UID of the run's Workflow, Job or Pod; the lock is re-entrant for this UID"`
 	RunName       string `split_words:"true" desc:"name of the run's object"`

@@ -193,3 +193,18 @@ func TestRecoveryOfAPodWithoutRollcallNode(t *testing.T) {
 	recoveryShell(t, n, plain, "test ! -e old-data")
 	recoveryRequireRebuilt(t, n, plain)
 }
+
+// The chain cannot spare any of three validators, so it pauses until the node has its new data.
+func TestRecoveryResyncWithAPause(t *testing.T) {
+	n := recoveryStart(t, recoveryOptions{options: options{name: "pause", validators: 3}})
+	n.until(t, "a snapshot", func() bool { return n.audit.height > recoveryInterval+5 })
+	before := n.podUIDs(t)
+	n.requireExit(t, recoveryResync(t, n, 1), fault.Refused)
+	require.Equal(t, before, n.podUIDs(t))
+
+	n.audit.haltExpected = true
+	n.requireExit(t, recoveryResync(t, n, 1, "--allow-pause"), fault.OK)
+	require.Greater(t, recoveryEarliest(t, n, 1), int64(recoveryInterval))
+	n.requireOnlyRestarted(t, before, 1)
+	recoveryRequireRebuilt(t, n, 1)
+}

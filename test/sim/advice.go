@@ -265,6 +265,7 @@ func (w *world) advisedEdit(message string) bool {
 // repeatLastCommand runs the command of the last operation again, unless reconcile has started that.
 func (w *world) repeatLastCommand(message string) {
 	if a, found := w.lastCommand(); found {
+		a.AllowPause = a.AllowPause || strings.Contains(message, "again with --allow-pause")
 		w.typeCommand(a, message)
 	}
 }

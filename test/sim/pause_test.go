@@ -63,3 +63,29 @@ func TestAKilledRunLeavesNoPause(t *testing.T) {
 		}
 	}
 }
+
+func TestResyncWithAPause(t *testing.T) {
+	for _, c := range []struct {
+		stakes history.Stakes
+		action
+		code fault.Code
+	}{
+		{three.Stakes, action{Kind: history.Resync}, fault.Refused},
+		{three.Stakes, action{Kind: history.Resync, AllowPause: true}, fault.OK},
+		{history.Stakes{100, 100}, action{Kind: history.ResyncArchive, AllowPause: true}, fault.OK},
+		{history.Stakes{40, 25, 20, 15}, action{Kind: history.ResyncDamaged, AllowPause: true}, fault.Refused},
+		{history.Stakes{100}, action{Kind: history.ResyncArchive, AllowPause: true}, fault.Refused},
+	} {
+		for effect := 0; effect <= 16; effect += 2 {
+			if effect > 0 {
+				c.action = c.killedAfter(effect)
+			}
+			h := scenario(history.Setup{Resyncs: true, World: history.World{Stakes: c.stakes}}, c.action)
+			r := play(t, h, false)
+			report := fmt.Sprintf("%s\n%s", h, strings.Join(r.Trace, "\n"))
+			require.Nil(t, r.Violation, report)
+			require.True(t, r.Ready, report)
+			require.True(t, effect > 0 || c.code == fault.CodeOf(r.Commands[0].Err), report)
+		}
+	}
+}

@@ -62,6 +62,10 @@ spec:
         value: "false"
         enum: ["false", "true"]
         description: "Confirm that the previous chain data is deleted, with the data that earlier resyncs have kept."
+      - name: allowPause
+        value: "false"
+        enum: ["false", "true"]
+        description: "Accept that blocks pause until a validator with a third of the voting power or more has its new data."
       - name: network
         value: ""
         description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."
@@ -161,6 +165,7 @@ spec:
               - {name: ROLLCALL_KEEP_OLD, value: "{{workflow.parameters.keepOld}}"}
               - {name: ROLLCALL_HOME, value: "{{workflow.parameters.home}}"}
               - {name: ROLLCALL_YES, value: "{{workflow.parameters.yes}}"}
+              - {name: ROLLCALL_ALLOW_PAUSE, value: "{{workflow.parameters.allowPause}}"}
               - {name: ROLLCALL_NETWORK, value: "{{workflow.parameters.network}}"}
               - {name: ROLLCALL_LOCK_WAIT, value: "{{workflow.parameters.lockWait}}"}
               - {name: ROLLCALL_READY_TIMEOUT, value: "{{workflow.parameters.readyTimeout}}"}

@@ -5528,6 +5528,12 @@ spec:
       - "true"
       name: "yes"
       value: "false"
+    - description: Accept that blocks pause until a validator with a third of the voting power or more has its new data.
+      enum:
+      - "false"
+      - "true"
+      name: allowPause
+      value: "false"
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
       name: network
       value: ""
@@ -5623,6 +5629,8 @@ spec:
           value: '{{"{{"}}workflow.parameters.home}}'
         - name: ROLLCALL_YES
           value: '{{"{{"}}workflow.parameters.yes}}'
+        - name: ROLLCALL_ALLOW_PAUSE
+          value: '{{"{{"}}workflow.parameters.allowPause}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT

@@ -115,17 +115,18 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 		v := c.Get(ordinal)
 		mayMiss := gate.MayMiss(ctx, rs.s, v)
 		silent := !c.Halted() && gate.Silent(ctx, rs.s, c, v.Identity.Address, plan.Silence)
-		if refused = rs.refuseStop(c, v, mayMiss, silent); refused != nil {
+		var pauses bool
+		if pauses, refused = plan.ResyncPauses(c, *v, rs.refuseStop(c, v, mayMiss, silent), rs.s.MayPause()); refused != nil {
 			return false, step.Line(refused), nil //nolint:nilerr // a refusal may pass
 		}
 		if t, err = rs.planTransition(ctx, c, *v, r); err != nil {
 			return false, "", err
 		}
 		rs.Permit(ordinal, c.Taken)
-		t.Resync.DeleteFirst = r.DeleteFirst || c.Halted()
+		t.Pause, t.Resync.DeleteFirst = pauses, r.DeleteFirst || c.Halted()
 		if silent {
 			t.MinSigningHeight = c.Height
-		} else if c.Signs(*v) && mayMiss >= 0 {
+		} else if c.Signs(*v) && mayMiss >= 0 && !pauses {
 			t.JailHeight = c.Height + mayMiss
 		}
 		return true, "", nil

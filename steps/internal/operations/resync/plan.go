@@ -52,7 +52,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	}
 	r.DeleteFirst = r.DeleteFirst || !c.Signs(*v)
 	if _, err = upgrade.RefuseNear(ctx, s, c); err == nil {
-		err = plan.RefuseResync(s.Network, c, v, mayMiss)
+		r.Pause, err = plan.ResyncPauses(c, *v, plan.RefuseResync(s.Network, c, v, mayMiss), s.MayPause())
 	}
 	if err == nil {
 		_, err = rs.planTransition(ctx, c, *v, request)

@@ -78,7 +78,7 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 	}
 	rs.s.Event(ctx, network.Warning, "ResyncRefused", title+" keeps its chain data: "+step.Line(cause))
 	var err error
-	if rs.Pending(ordinal).JailHeight > 0 { // it was signing
+	if t := rs.Pending(ordinal); t.JailHeight > 0 || t.Pause { // it was signing
 		err = rs.proveAsRestart(ctx, ordinal, false)
 	} else {
 		err = rs.Drop(ctx, ordinal)
