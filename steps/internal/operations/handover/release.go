@@ -147,6 +147,7 @@ func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
 	if t.RemoteSigner {
 		action := fmt.Sprintf("%s to sign: give its new signer the key and the signing state %s, and start it", title, signingState(t.MinSigningHeight))
 		var overtaken error
+		var warned string
 		err := h.AwaitUser(ctx, ordinal, action, func(ctx context.Context) (bool, error) {
 			c, err := h.Census(ctx, ordinal)
 			if err != nil {
@@ -159,7 +160,15 @@ func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
 			}
 			synced, _ := c.Synced(v)
 			overtaken = h.Overtaken(ctx, c, ordinal)
-			return c.SignedSince(t.ToKey, t.MinSigningHeight) > 0 || v.Member == nil && synced || overtaken != nil, nil
+			if c.SignedSince(t.ToKey, t.MinSigningHeight) > 0 || v.Member == nil && synced || overtaken != nil {
+				return true, nil
+			}
+			note, err := h.ResetBackOff(ctx, c, ordinal)
+			if note != "" && note != warned {
+				warned = note
+				h.s.Log.Warn(note)
+			}
+			return false, err
 		})
 		if err := errors.Join(err, overtaken); err != nil {
 			return err

@@ -1,0 +1,74 @@
+package gate
+
+import (
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// CometBFT exits if no remote signer connects within seconds. The kubelet restarts the container
+// immediately, then after 10 seconds, and then doubles the delay up to 5 minutes. Only a new pod resets it.
+
+// quickRestarts is the number of restarts that the kubelet makes about as fast as a new pod would start.
+const quickRestarts = 2
+
+// ResetBackOff is one poll of the wait for a transition's remote signer. It replaces a pod whose node has
+// exited for lack of that signer, and faces a long back-off. Such a node does not vote, so the deletion
+// needs no quorum. The transition stays as it is, and the new pod has to prove it.
+//
+// If the pod must stay, the note states why. The kubelet then still restarts the node, only later.
+func (g *Gate) ResetBackOff(ctx context.Context, c *census.Census, ordinal int) (note string, err error) {
+	unit := c.Units.Each[ordinal]
+	if unit.Pod == nil {
+		return g.StartHeldBack(ctx, c.Units)
+	}
+	if !inLongBackOff(unit.Pod) || c.Get(ordinal).Node != nil || !g.exitedWithoutSigner(ctx, unit.Pod) {
+		return "", nil
+	}
+	if err = g.refuseReset(ctx, c.Units, ordinal); err == nil {
+		g.s.Log.Info("replacing pod " + unit.Pod.Name + " to reset the kubelet's restart back-off")
+		err = g.Delete(ctx, []workload.Replacement{{Pod: unit.Pod, Revision: unit.Revision, Deadline: g.deadline(c.Taken)}})
+	}
+	if g.wasLate(err) || fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
+		return "pod " + unit.Pod.Name + " stays in the kubelet's restart back-off: " + step.Line(err), nil
+	}
+	return "", err
+}
+
+// inLongBackOff does not require the reason CrashLoopBackOff, which the kubelet may report late.
+func inLongBackOff(p *corev1.Pod) bool {
+	return p.DeletionTimestamp == nil && slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.Name == workload.NodeContainer(p).Name && c.State.Running == nil && c.RestartCount >= quickRestarts
+	})
+}
+
+// exitedWithoutSigner is false for any other or an unknown cause, whose log a user needs.
+func (g *Gate) exitedWithoutSigner(ctx context.Context, p *corev1.Pod) bool {
+	missing := func(text string) bool { return nodelog.Last(text, nodelog.SignerMissing).Kind != nodelog.None }
+	if exit := workload.LastExit(p); exit != nil && missing(exit.Message) {
+		return true
+	}
+	log, err := workload.LogTail(ctx, g.s.Clients, p)
+	return err == nil && missing(log)
+}
+
+// refuseReset returns why a validator's pod would not return as it is, and without a private key.
+func (g *Gate) refuseReset(ctx context.Context, u *workload.Units, ordinal int) error {
+	if err := RefuseSecondSigner(ctx, g.s, ordinal); err != nil {
+		return err
+	}
+	if err := g.refuseRedial(ctx, u, ordinal); err != nil {
+		return err
+	}
+	if err := workload.MayStartHeldBack(ctx, g.s.Clients, u); err != nil {
+		return err
+	}
+	return g.s.Workload.MayRestart(ctx, u.Each[ordinal].Pod)
+}
