@@ -22,7 +22,7 @@ func TestLayoutsHandoverOfPlainPod(t *testing.T) {
 	t.Parallel()
 	s := newPlainSite(t, "plain-handover")
 	defer s.close(t)
-	s.startSets(t, nil, 1, 1, 1, 1)
+	s.startSets(t, nil, "1s", 1, 1, 1, 1)
 	s.adopt(t)
 	handOverToHorcrux(t, s.network, signer)
 	s.awaitReady(t, metav1.ConditionTrue)

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -99,6 +100,8 @@ func (h *horcrux) start(t *testing.T) {
 		var output observe.Output
 		cmd := exec.CommandContext(t.Context(), "nsenter", "--net", "--target", kubelet, h.binary, "start", "--home", home)
 		cmd.Stdout, cmd.Stderr = &output, &output
+		// Linux divides CPU time among sessions, so a cosigner does not wait behind the test's other processes.
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 		require.NoError(t, cmd.Start())
 		t.Cleanup(func() {
 			err := cmd.Wait()

@@ -42,7 +42,7 @@ func (n *network) exposePod(t *testing.T, pod string) (host string) {
 
 // startSets starts a StatefulSet of testdata/signers.yaml for each validator, with so many replicas, and
 // installs Rollcall's chart. The signer gets the key of the validator that has several replicas.
-func (s *adoptSite) startSets(t *testing.T, signer *horcrux, replicas ...int) []adoptKeys {
+func (s *adoptSite) startSets(t *testing.T, signer *horcrux, blockTime string, replicas ...int) []adoptKeys {
 	t.Helper()
 	s.each, s.image = true, plainImage(t, s, "v1")
 	count := fmt.Sprint(len(replicas))
@@ -72,7 +72,7 @@ func (s *adoptSite) startSets(t *testing.T, signer *horcrux, replicas ...int) []
 	}
 	for i := range keys {
 		var manifest strings.Builder
-		values := map[string]string{"Name": validator(i), "Replicas": fmt.Sprint(replicas[i]), "Image": s.image, "Peers": strings.Join(peers, ",")}
+		values := map[string]string{"Name": validator(i), "Replicas": fmt.Sprint(replicas[i]), "Image": s.image, "BlockTime": blockTime, "Peers": strings.Join(peers, ",")}
 		require.NoError(t, template.Must(template.ParseFiles("testdata/signers.yaml")).Execute(&manifest, values))
 		execute(t, manifest.String(), "kubectl", "-n", s.namespace, "apply", "-f", "-")
 	}
@@ -81,20 +81,25 @@ func (s *adoptSite) startSets(t *testing.T, signer *horcrux, replicas ...int) []
 	return keys
 }
 
-// missedBlocks returns the blocks from a height on that lack a key's signature, and the first height
-// whose commit is not final yet.
+// missedBlocks returns the blocks from a height on that lack a key's vote, and the first height whose
+// commit is not final yet. As in x/slashing, a vote for nil is no miss.
 func (n *network) missedBlocks(t *testing.T, address string, from int64) (missed []int64, next int64) {
 	t.Helper()
+	type vote struct {
+		Address string `json:"validator_address"` // empty if the vote is absent
+	}
 	next = from
 	n.query(t, "the commits", func(ctx context.Context, node chainview.Node) error {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		for ; next < n.audit.height; next++ {
-			commit, err := node.Commit(ctx, next)
-			if err != nil {
+			var answer struct {
+				Header struct{ Commit struct{ Signatures []vote } } `json:"signed_header"`
+			}
+			if err := node.RPC(ctx, "commit", map[string]string{"height": fmt.Sprint(next)}, &answer); err != nil {
 				return err
 			}
-			if !slices.Contains(commit.Signers, address) {
+			if !slices.Contains(answer.Header.Commit.Signatures, vote{address}) {
 				missed = append(missed, next)
 			}
 		}

@@ -17,7 +17,7 @@ data:
       busybox rm -f $H/config/priv_validator_key.json
       FLAGS="--priv_validator_laddr tcp://0.0.0.0:26659 $FLAGS"
     fi
-    busybox sed -i -e 's/^addr_book_strict = .*/addr_book_strict = false/' -e 's/^timeout_commit = .*/timeout_commit = "1s"/' $H/config/config.toml
+    busybox sed -i -e 's/^addr_book_strict = .*/addr_book_strict = false/' -e 's/^timeout_commit = .*/timeout_commit = "{{ .BlockTime }}"/' $H/config/config.toml
     exec demo-chain start --home $H --rpc.laddr tcp://0.0.0.0:26657 --api.enable --api.address tcp://0.0.0.0:1317 \
       --p2p.persistent_peers $PEERS --minimum-gas-prices 0stake --log_no_color $FLAGS
 ---
