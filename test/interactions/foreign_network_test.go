@@ -29,8 +29,6 @@ type plainOptions struct {
 	// Genesis has further flags for makeGenesis.
 	Genesis      []string
 	VotingPeriod string // 2s by default
-	// StartSigners, if set, gets the first consensus key. The pods then get the keys of the other accounts.
-	StartSigners func(key []byte)
 
 	// Set by startPlain.
 	Image, Peers string
@@ -45,10 +43,6 @@ func startPlain(t *testing.T, s *adoptSite, o plainOptions) {
 	count := fmt.Sprint(s.validators)
 	document, keys := makeGenesis(t, append([]string{"-chain-id", s.namespace, "-validators", count, "-accounts", count, "-signed-blocks-window=1200"}, o.Genesis...)...)
 	s.createConfigMap(t, "chain", map[string][]byte{"genesis.json": withQuickVotes(t, document, cmp.Or(o.VotingPeriod, "2s"))})
-	if o.StartSigners != nil {
-		o.StartSigners(keys[0][genesis.ConsensusEntry])
-		keys = keys[1:]
-	}
 	var peers []string
 	for i, k := range keys {
 		s.createSecret(t, validator(i)+"-keys", k.files())
