@@ -204,6 +204,13 @@ func (o *Options) network() ([]*yamlnode.Node, error) {
 	return all, nil
 }
 
+// roundTimeouts are CometBFT's defaults. A binary's own defaults suit the block time of its live network:
+// with those, a devnet may wait a minute for each proposer that is down.
+const roundTimeouts = `consensus.timeout_propose = "3s"
+consensus.timeout_prevote = "1s"
+consensus.timeout_precommit = "1s"
+`
+
 func (o *Options) values() (map[string]any, error) {
 	p := o.Profile
 	unit, ok := new(big.Int).SetString(p.Options["powerReduction"], 10)
@@ -236,7 +243,7 @@ func (o *Options) values() (map[string]any, error) {
 		"image": o.Image, "rollcallImage": o.RollcallImage, "nodeImage": o.NodeImage,
 		"run": o.run(), "init": append([]string{o.starter(), "init", "--chain-id=" + o.ChainID, "--", p.Binary}, p.Init...),
 		"validate":    []string{o.starter(), "validate", "--", p.Binary},
-		"configTOML":  fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime),
+		"configTOML":  fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime) + roundTimeouts,
 		"appTOML":     gasPriceSetting("0"+denom) + "api.enable = true\napi.address = \"tcp://0.0.0.0:1317\"\ngrpc.address = \"0.0.0.0:9090\"\n",
 		"genesisYAML": settings, "storage": "2Gi",
 	}

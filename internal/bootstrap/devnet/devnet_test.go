@@ -239,3 +239,13 @@ func TestAPodGetsAllThatItsNodeReadsOfItsSecret(t *testing.T) {
 		require.ElementsMatch(t, []string{"priv_validator_key.json", "pub_validator_key.json", "priv_validator_state.json", "node_key.json"}, entries)
 	}
 }
+
+// By default pocketd waits a minute for a proposer, which halts a devnet whenever one pod restarts.
+func TestADevnetDoesNotKeepTheRoundTimeoutsOfASlowChain(t *testing.T) {
+	t.Parallel()
+	_, all := file(t, options(t))
+	settings := as[corev1.ConfigMap](t, all["ConfigMap chain-settings"]).Data["config.toml"]
+	for _, want := range []string{`timeout_propose = "3s"`, `timeout_prevote = "1s"`, `timeout_precommit = "1s"`} {
+		require.Contains(t, settings, "consensus."+want)
+	}
+}
