@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"path"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,6 +32,8 @@ type Daemon struct {
 	// Tags of its build. With netgo and osusergo only what can't do without C is compiled
 	// otherwise than for the others.
 	Tags string
+	// Linknames is for a release whose dependencies use symbols that a newer Go hides.
+	Linknames bool
 	// Prefix of its addresses, and what it stakes.
 	Prefix, Denom string
 	// Options are more of the chain adapter's, and KeyType the chain's name for its operators'
@@ -55,10 +58,15 @@ var All = []Daemon{
 	{Name: "demo-chain", Prefix: "cosmos", Denom: "stake"},
 }
 
+// Earlier are earlier releases of daemons in All. Tests only upgrade from them.
+var Earlier = []Daemon{
+	{Name: "wasmd-0.55", Package: "github.com/CosmWasm/wasmd/cmd/wasmd", Cgo: true, Linknames: true, Prefix: "wasm", Denom: "stake"},
+}
+
 // Find returns the daemon of a name.
 func Find(name string) (Daemon, error) {
 	names := make([]string, 0, len(All))
-	for _, d := range All {
+	for _, d := range slices.Concat(All, Earlier) {
 		if d.Name == name {
 			return d, nil
 		}
@@ -73,6 +81,9 @@ func (d Daemon) Binary(ctx context.Context) (string, error) {
 	target := gobuild.Target{Name: "daemon-" + d.Name, Dir: "test/daemons/" + d.Name, Package: d.Package, Cgo: d.Cgo}
 	if d.Tags != "" {
 		target.Flags = []string{"-tags=" + d.Tags}
+	}
+	if d.Linknames {
+		target.Flags = append(target.Flags, "-ldflags=-s -w -checklinkname=0")
 	}
 	if d.Package == "" {
 		// The demo chain's sources, with the module files and the one source of the folder here.

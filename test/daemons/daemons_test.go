@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,7 +19,7 @@ func TestEveryModuleIsInTheSuite(t *testing.T) {
 		want = append(want, filepath.Dir(m))
 		require.FileExists(t, filepath.Join(filepath.Dir(m), "go.sum"), "run go mod tidy")
 	}
-	for _, d := range All {
+	for _, d := range slices.Concat(All, Earlier) {
 		got = append(got, d.Name)
 		found, err := Find(d.Name)
 		require.NoError(t, err)
