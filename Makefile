@@ -49,7 +49,7 @@ CI_BESIDE = lint-static test-fuzz
 E2E_BESIDE = test-installation test-lock-sample
 LONG_SUITES = test-race test-sim test-sim-controls test-mutants test-chains test-lock test-steps-long test-e2e-all test-names \
 	test-interactions test-live test-recovery test-adopt test-shared test-foreign test-layouts test-nodes test-soak test-soak-nodes test-fuzz \
-	test-browser test-keys test-daemons test-versions
+	test-browser test-keys test-daemons test-matrix test-versions
 
 test: ## the tests for every change, cheapest first: unit tests, the documentation, the simulator, real API servers and a real chain
 	@KUBERNETES=$${KUBERNETES:-auto} test/phases.sh $(QUICK_SUITES)
@@ -216,6 +216,11 @@ test-daemons: ### chains that others wrote, such as pocketd: the conformance sui
 	@test/gotest.sh . -tags integration,daemons -count=1 -v -run 'TestDaemons/($(subst $(EMPTY) ,|,$(strip $(DAEMONS))))' -parallel 16 -timeout 90m ./test/integration
 	@$(if $(CHAINS),$(MAKE) --no-print-directory test-devnet)
 
+test-matrix: ### every operation on daemons that others wrote, and an upgrade by vote; writes the table in compatibility.md; DAEMONS and ONLY=REGEXP select some
+	$(call say,operations on other daemons on the embedded cluster)
+	$(call need,gcc,gcc libc6-dev)
+	@DAEMONS="$(DAEMONS)" test/interactions/run.sh matrix '$(ONLY)'
+
 # These need no library of the machine, which an image with nothing else hasn't got.
 STATIC = pocketd celestia-appd atomoned
 CHAINS ?= $(if $(DAEMONS),$(filter $(STATIC),$(DAEMONS)),$(STATIC))
@@ -348,7 +353,7 @@ lint-vulnerabilities: ### govulncheck on the released binaries; needs the Go vul
 	@"$$(test/tool.sh govulncheck)" ./cmd/...
 
 # Every build tag of a test suite in this module. test/sim is a module of its own.
-LINT_TAGS = adopt,bench,browser,chain,daemons,e2e,foreign,integration,layouts,live,long,nodes,record,recovery,shared,soak
+LINT_TAGS = adopt,bench,browser,chain,daemons,e2e,foreign,integration,layouts,live,long,matrix,nodes,record,recovery,shared,soak
 lint-static: ### gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lint
 	$(call say,lint)
 	@test -z "$$(gofmt -l api cmd internal steps test images tools workflows)" || { gofmt -l api cmd internal steps test images tools workflows; exit 1; }

@@ -1,4 +1,4 @@
-//go:build e2e && (adopt || foreign || layouts)
+//go:build e2e && (adopt || foreign || layouts || matrix)
 
 package interactions
 

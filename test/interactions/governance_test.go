@@ -3,6 +3,7 @@
 package interactions
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -68,7 +69,7 @@ func (n *network) passProposal(t *testing.T, message string) {
 // chainCLI runs the chain's own command line with this network's keyring.
 func (n *network) chainCLI(t *testing.T, input string, args ...string) string {
 	t.Helper()
-	return strings.TrimSpace(execute(t, input, "demo-chain", append(args, "--home", filepath.Join(n.dir, n.namespace), "--keyring-backend=test")...))
+	return strings.TrimSpace(execute(t, input, cmp.Or(n.cli, "demo-chain"), append(args, "--home", filepath.Join(n.dir, n.namespace), "--keyring-backend=test")...))
 }
 
 // operatorAddress returns the account of the voter's operator, whose key it adds to the keyring.
@@ -94,7 +95,7 @@ func (n *network) broadcast(t *testing.T, address, messages string) {
 		return node.REST(ctx, "cosmos/auth/v1beta1/account_info/"+address, &answer)
 	})
 	file := filepath.Join(t.TempDir(), "tx.json")
-	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, `{"body": {"messages": [%s]}, "auth_info": {"fee": {"gas_limit": "1000000"}}}`, messages), 0o600))
+	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, `{"body": {"messages": [%s]}, "auth_info": {"fee": %s}}`, messages, cmp.Or(n.fee, `{"gas_limit": "1000000"}`)), 0o600))
 	n.broadcastSigned(t, n.chainCLI(t, "", "tx", "sign", file, "--from=operator", "--chain-id="+n.chainID(t), "--offline", "--account-number="+answer.Info.Number, "--sequence="+answer.Info.Sequence))
 }
 

@@ -59,6 +59,8 @@ type network struct {
 	proposals int      // submitted so far
 	voter     int      // the ordinal of the validator whose operator submits them
 	operator  string   // the account of that operator
+	cli       string   // the chain binary that signs transactions; the demo chain by default
+	fee       string   // of a transaction, in JSON; none by default
 
 	reconciles int // Jobs started so far
 }

@@ -1,4 +1,4 @@
-//go:build e2e && recovery
+//go:build e2e && (recovery || matrix)
 
 package interactions
 

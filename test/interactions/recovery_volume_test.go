@@ -1,4 +1,4 @@
-//go:build e2e && (recovery || shared)
+//go:build e2e && (recovery || shared || matrix)
 
 package interactions
 
@@ -99,15 +99,15 @@ func recoveryCompress(t *testing.T, plain []byte) []byte {
 	return b.Bytes()
 }
 
-// recoveryArchive returns an lz4 archive of a validator's data, with its signing state. The node is
-// paused meanwhile.
-func recoveryArchive(t *testing.T, n *network, ordinal int) []byte {
+// recoveryArchive returns an lz4 archive of a validator's data, with its signing state, and of more
+// directories. The node is paused meanwhile.
+func recoveryArchive(t *testing.T, n *network, ordinal int, beside ...string) []byte {
 	t.Helper()
 	pids := processesOf(t, n.pod(t, ordinal))
 	signalAll(pids, syscall.SIGSTOP)
 	resume := sync.OnceFunc(func() { signalAll(pids, syscall.SIGCONT) })
 	defer resume()
-	plain := recoveryShell(t, n, ordinal, "tar -c data")
+	plain := recoveryShell(t, n, ordinal, "tar -c data "+strings.Join(beside, " "))
 	resume()
 	n.awaitHealthy(t) // until it signs again, no other validator may be stopped
 	return recoveryCompress(t, []byte(plain))

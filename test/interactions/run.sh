@@ -4,10 +4,11 @@
 # selects two short scenarios. NETWORKS is the number of networks that run at the same time.
 #
 # run.sh soak: plays random histories instead, from seed SEED (default 1) for the time SOAK (20m).
-# run.sh live|recovery|adopt|foreign|layouts|shared|nodes [REGEXP]: runs the tests behind that build tag, whose names
+# run.sh live|recovery|adopt|foreign|layouts|matrix|shared|nodes [REGEXP]: runs the tests behind that build tag, whose names
 # start with TestLive, TestRecovery and so on. REGEXP selects some, as for "go test -run".
 #
 # NODES is the number of Kubernetes nodes: 4 for the suite "nodes", otherwise 1 by default.
+# DAEMONS selects rows of the suite "matrix".
 # RECORD=1 rewrites the transcripts of the suites "shared" and "live", which the guides quote.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -17,7 +18,7 @@ export ROLLCALL_CLUSTER=${ROLLCALL_CLUSTER:-rollcall-interactions}
 known=$(sed -n 's/^\t*scenario{"\([a-z-]*\)",.*/\1/p' test/interactions/suite_test.go)
 suite='' pattern=''
 case ${1:-} in
-soak | live | recovery | adopt | foreign | layouts | shared | nodes)
+soak | live | recovery | adopt | foreign | layouts | matrix | shared | nodes)
 	suite=$1 pattern=${2:-^Test${1^}} known=''
 	set --
 	;;
@@ -61,6 +62,7 @@ eval "$(test/demo/demo.sh env)"
 cluster load $(bin/argo-testbed --kubeconfig "$KUBECONFIG" images) out/rollcall.tar out/demo-chain.tar
 bin/argo-testbed --kubeconfig "$KUBECONFIG" install
 kubectl apply --server-side -k manifests/crds
+[ "$suite" != matrix ] || flags+=(-test.timeout 4h) # it builds the daemons
 [ "$suite" != soak ] || flags+=(-test.timeout 0 -seed "${SEED:-1}" -duration "${SOAK:-20m}")
 (cd test/interactions && "$out/interactions.test" -test.v "${flags[@]}") | tee "$out/log"
 ! grep -q 'no tests to run' "$out/log" || { echo "run.sh: no test matches $pattern" >&2; exit 2; }
