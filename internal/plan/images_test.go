@@ -84,3 +84,10 @@ func TestOnlyAMovedValidatorThatMissedAnUpgradeIsToBeRemoved(t *testing.T) {
 	require.ErrorContains(t, plan.RefuseRevision(n, u, 0, "a", chain.Upgrade{}), "kubectl rollcall upgrade")
 	require.ErrorContains(t, plan.RefuseRevision(n, u, 1, "a", chain.Upgrade{}), "kubectl rollcall remove validator-1")
 }
+
+func TestAMemberAboveTheReplicasHasNoPendingTemplate(t *testing.T) {
+	t.Parallel()
+	u := running(4).replicas(1).Units
+	u.Each = map[int]workload.Unit{0: {Asked: true, Image: "chain:v1", Revision: "v1", Template: "v1"}}
+	require.Empty(t, plan.RunningRevision(network(), u, 3, "chain:v2"))
+}

@@ -16,7 +16,8 @@ import (
 // is deployed only on request: by a run without an image, or by a template that has the image.
 func RunningRevision(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int, image string) string {
 	unit, pods := u.Each[ordinal], map[string]int{}
-	if image == "" || unit.Image == image || control.Disabled("upgrade-failed-template") {
+	// A member above the replicas of a shared StatefulSet has no unit; the members with a pod decide.
+	if image == "" || unit.Template == "" || unit.Image == image || control.Disabled("upgrade-failed-template") {
 		return ""
 	}
 	for o, other := range u.Each {
