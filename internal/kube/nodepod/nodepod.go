@@ -4,6 +4,7 @@ package nodepod
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,9 +16,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
+var (
+	shellComment = regexp.MustCompile(`(?:^|\s)#.*`)
+	binaryName   = regexp.MustCompile(`(?:^|[^\w.-])rollcall-node(?:$|[^\w./-])`)
+)
+
 // Runs reports whether a container starts its chain binary through rollcall-node.
 func Runs(c corev1.Container) bool {
-	return strings.Contains(strings.Join(c.Command, " "), "rollcall-node")
+	return slices.ContainsFunc(c.Command, func(arg string) bool { return binaryName.MatchString(shellComment.ReplaceAllString(arg, "")) })
 }
 
 // SettingsConfigMap returns the name of the ConfigMap from which rollcall-node in container c of

@@ -60,3 +60,18 @@ func TestSettingsConfigMap(t *testing.T) {
 	_, err = SettingsConfigMap(pod, c)
 	require.EqualError(t, err, "container node does not mount a whole ConfigMap at /etc/chain", "a request would never arrive")
 }
+
+func TestAScriptThatOnlyMentionsRollcallNodeDoesNotRunIt(t *testing.T) {
+	t.Parallel()
+	for script, want := range map[string]bool{
+		"exec /rollcall/rollcall-node run -- gaiad start":   true,
+		"# start\n\"$DIR/rollcall-node\" \\\n run -- gaiad": true,
+		"NODE=/bin/rollcall-node; $NODE run -- gaiad":       true,
+		"# rollcall-node run -- gaiad start\ngaiad start":   false,
+		"gaiad start # without rollcall-node":               false,
+		"gaiad start --moniker rollcall-node-1":             false,
+		"gaiad start --home /rollcall-node/home":            false,
+	} {
+		require.Equal(t, want, Runs(corev1.Container{Command: []string{"sh", "-c", script}}), script)
+	}
+}
