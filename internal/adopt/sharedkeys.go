@@ -58,7 +58,7 @@ func (a *adoption) groupSharedKeys(context.Context) error {
 			other.siblings = v.siblings
 		}
 		a.nodes = slices.DeleteFunc(a.nodes, func(other *node) bool { return slices.Contains(others, other) })
-		a.warn(fmt.Sprintf("%s and %s get one consensus key from a remote signer, so Rollcall counts one validator", v.name, strings.Join(namesOf(others), ", ")),
+		a.warn(fmt.Sprintf("%s get one consensus key from a remote signer, so Rollcall counts one validator", strings.Join(namesOf(v.siblings), ", ")),
 			"make sure that one signer serves all of them; two independent signers would double-sign")
 	}
 	return nil

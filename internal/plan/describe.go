@@ -3,8 +3,10 @@ package plan
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // description is how the plans of one operation are presented.
@@ -73,7 +75,12 @@ func (p *Plan) writeLine(w io.Writer, what string) {
 	fmt.Fprintf(w, "Plan: %s, at height %d (a block every %s)\n", what, p.Height, p.Interval)
 }
 
-func (p *Plan) changed() string { return Count(len(p.Changes), "validator") }
+func (p *Plan) changed() string {
+	if slices.ContainsFunc(p.Changes, func(c Change) bool { return roster.IsFurther(c.Ordinal) }) {
+		return Count(len(p.Changes), "node")
+	}
+	return Count(len(p.Changes), "validator")
+}
 
 func (p *Plan) newKey() string {
 	return fmt.Sprintf("new consensus key %s for %s", p.Key, p.Changes[0].Pod)

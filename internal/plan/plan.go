@@ -276,6 +276,9 @@ func (p *Plan) pods(c *census.Census, wanted roster.Ordinals) {
 }
 
 func (p *Plan) change(c *census.Census, v census.Validator, tx string, power int64) {
+	if roster.IsFurther(v.Ordinal) {
+		power = 0 // it is listed with the validator
+	}
 	p.Changes = append(p.Changes, Change{v.Ordinal, c.Units.Order.Name(v.Ordinal), v.Identity.Address, power, string(v.Record.Status), tx})
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -98,7 +99,8 @@ func MakeRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals rost
 		case unit.Old || r.Image != "" && r.Image != unit.Image:
 			what = "new template"
 		}
-		p.Changes = append(p.Changes, Change{o, u.Order.Name(o), e.Address, e.Power, string(e.State), what})
+		v := census.Validator{Ordinal: o, Identity: chain.Identity{Address: e.Address}, Record: chain.Record{Status: chain.Status(e.State)}}
+		p.change(&census.Census{Units: u}, v, what, e.Power)
 	}
 	return p
 }
