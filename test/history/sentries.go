@@ -2,6 +2,7 @@ package history
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -28,6 +29,10 @@ func SharedSigner(seed uint64) History {
 	s := Setup{Watcher: oneIn(2), OnDelete: oneIn(5), DriftRoll: oneIn(4), ExitsAtHalt: oneIn(3), Ordered: oneIn(4), Unguarded: oneIn(3), Resyncs: true}
 	s.Sentries = pick(r, []Sentries{SentriesTogether, SentriesApart, SentriesAsReplicas})
 	s.Each = s.Sentries == SentriesAsReplicas || oneIn(2)
+	if layout := s.Sentries; oneIn(2) {
+		s.World = dice{r}.world()
+		s.Sentries, s.Stakes, s.Topology = layout, Stakes{}, ""
+	}
 	h := History{Seed: seed, Setup: s}
 	node := func() int { return pick(r, []int{0, 1, FirstSentry, FirstSentry + 1}) }
 	fault := func() Action {
@@ -46,6 +51,9 @@ func SharedSigner(seed uint64) History {
 		if h.Actions = append(h.Actions, command); oneIn(2) {
 			h.Actions = append(h.Actions, fault())
 		}
+	}
+	if !s.Each && oneIn(2) { // with a StatefulSet for each validator, another tool would have to start new pods
+		h.Actions = slices.Insert(h.Actions, r.IntN(len(h.Actions)+1), Generate(r.Uint64()).Actions[0])
 	}
 	return h
 }

@@ -39,7 +39,7 @@ func (rs *resyncer) checkJobReplacer(ctx context.Context, c *census.Census, v ce
 	switch {
 	case c.Units.Shared(v.Ordinal) && v.SharesSigner:
 		return "", fault.New(fault.Refused, "%s does not run rollcall-node, and its pod cannot be stopped alone in StatefulSet %s", title, set.Name).
-			Hint("the signer has the signing state, so delete the PersistentVolumeClaim of pod %s and then that pod, and let its node sync", rs.s.Order.Pod(v.Ordinal))
+			Hint("the signer has the signing state, so let the node sync on an empty volume while another node signs: kubectl delete pvc/CLAIM pod/%s", rs.s.Order.Pod(v.Ordinal))
 	case c.Units.Shared(v.Ordinal):
 		return "", fault.New(fault.Refused, "%s does not run rollcall-node, and its pod cannot be stopped alone in StatefulSet %s", title, set.Name).
 			Hint("start the nodes through rollcall-node, or replace the validator: kubectl rollcall replace %s", rs.s.Order.Name(v.Ordinal))

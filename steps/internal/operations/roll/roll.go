@@ -116,10 +116,13 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 // attempts is how often one run restarts a validator at most.
 const attempts = 3
 
+// proofLife is how long a proof shows that the chain runs. The repair of a cut-off may follow the proof.
+const proofLife = 5 * time.Second
+
 // next waits until validators may be restarted, and returns their transitions; none when all are
 // done. members is true when they are in the consensus set.
 func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, members bool, err error) {
-	t := &turn{roller: r}
+	t := &turn{roller: r, afterProof: len(r.times) > 0 && time.Since(r.gate.Last.Taken) < proofLife}
 	err = r.s.WaitBlocks(ctx, "the next restart", r.limits.Settle, time.Second, t.poll)
 	if fault.Is(err, fault.TimedOut) && t.refusal != nil {
 		return nil, false, t.refusal
@@ -138,6 +141,8 @@ type turn struct {
 	batch   map[int]*v1alpha1.Transition
 	members bool // the batch is in the consensus set
 	redials bool // the batch only reconnects a node
+	// afterProof is true if the proof of the previous restart has just seen blocks.
+	afterProof bool
 }
 
 func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting string, err error) {
@@ -160,8 +165,7 @@ func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting 
 	}
 	left := t.Left(c).And(t.fellSilent(c))
 	t.halted = c.Halted() || pulse.HaltSuspected()
-	// The proof of the previous restart has just seen blocks.
-	moves := len(t.times) > 0 || c.Height > t.first || pulse.Idle() || control.Disabled("restart-quorum")
+	moves := t.afterProof || c.Height > t.first || pulse.Idle() || control.Disabled("restart-quorum")
 	var chosen []census.Validator
 	switch {
 	case len(left) == 0:

@@ -38,7 +38,7 @@ func revertFailedTrials(ctx context.Context, s *step.Session, g *gate.Gate, upgr
 	if err != nil {
 		return err
 	}
-	if err := withdrawReadyTrials(ctx, s, g, u, upgrade.Image); err != nil {
+	if err := withdrawTrials(ctx, s, g, u, upgrade); err != nil {
 		return tolerate(ctx, s, err, "the withdrawal of an unproven pod template")
 	}
 	var trials, failed roster.Ordinals
@@ -75,22 +75,22 @@ func failsTrial(t *v1alpha1.Transition, unit workload.Unit, upgrade v1alpha1.Upg
 	return onTrial && workload.Trouble(unit.Pod) != "" && !gate.ExitedFor(unit.Pod, []v1alpha1.UpgradeSpec{upgrade})
 }
 
-// withdrawReadyTrials restores the proven template of each validator with a StatefulSet of its own whose
-// trial is unfinished. Its ready pod would otherwise pass for the running revision, and get the image.
-func withdrawReadyTrials(ctx context.Context, s *step.Session, g *gate.Gate, u *workload.Units, image string) error {
-	if image == "" {
+// withdrawTrials restores the proven template of each validator with a StatefulSet of its own whose
+// trial has no result. Its pod would otherwise pass for the running revision, and get the image.
+func withdrawTrials(ctx context.Context, s *step.Session, g *gate.Gate, u *workload.Units, upgrade v1alpha1.UpgradeSpec) error {
+	if upgrade.Image == "" {
 		return nil
 	}
 	for _, o := range network.InTransition(s.Network) {
 		t, unit := g.Pending(o), u.Each[o]
 		onTrial := t.Kind == v1alpha1.TransitionRestart && t.Stalled == "" && gate.Revertible(t) && unit.Template == t.ToRevision
-		if !onTrial || u.Shared(o) || !workload.Ready(unit.Pod) {
+		if !onTrial || u.Shared(o) || !workload.Ready(unit.Pod) && failsTrial(t, unit, upgrade) {
 			continue
 		}
 		if _, err := s.Workload.RestoreTemplate(ctx, o, t.FromRevision, s.Change()); err != nil {
 			return err
 		}
-		s.Event(ctx, network.Warning, "TemplateReverted", plan.Discarded(u, o, image))
+		s.Event(ctx, network.Warning, "TemplateReverted", plan.Discarded(u, o, upgrade.Image))
 	}
 	return nil
 }
