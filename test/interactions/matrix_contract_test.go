@@ -16,8 +16,7 @@ import (
 // storeContract instantiates the contract "queue" from the test data of wasmd's module.
 func (s *matrixSite) storeContract(t *testing.T) {
 	t.Helper()
-	const module = "github.com/CosmWasm/wasmd"
-	dir := "../daemons/" + s.release.Name
+	const dir, module = "../daemons/wasmd", "github.com/CosmWasm/wasmd"
 	execute(t, "", "go", "-C", dir, "mod", "download", module) // the binary may come from the cache
 	sources := strings.TrimSpace(execute(t, "", "go", "-C", dir, "list", "-m", "-f", "{{.Dir}}", module))
 	code, account := execute(t, "", "gzip", "-c", sources+"/x/wasm/keeper/testdata/queue.wasm"), s.operatorAddress(t)
