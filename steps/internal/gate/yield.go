@@ -26,7 +26,8 @@ const unobservedFor = 10 * time.Second
 
 // UpgradeWaits reports whether the chain is halted and an upgrade may need the lock to resume it.
 func (g *Gate) UpgradeWaits(ctx context.Context, pulse *step.Pulse) bool {
-	if !pulse.HaltSuspected() && g.Last != nil && time.Since(g.Last.Taken) < unobservedFor {
+	observed := g.Last != nil && time.Since(g.Last.Taken) < unobservedFor
+	if observed && !pulse.HaltSuspected() {
 		return false
 	}
 	n, err := g.s.Store.Get(ctx)
@@ -34,6 +35,10 @@ func (g *Gate) UpgradeWaits(ctx context.Context, pulse *step.Pulse) bool {
 		return false
 	}
 	upgrades := plan.FutureUpgrades(n)
+	if observed && !g.Last.Halted() {
+		// The roll that sets a halt height stops proposers, and a chain's timeout for one may look like a halt.
+		upgrades = slices.DeleteFunc(upgrades, func(u v1alpha1.UpgradeSpec) bool { return u.HaltHeight > g.Last.Height+1 })
+	}
 	return len(upgrades) > 0 && (pulse.HaltSuspected() || g.anyExitedFor(ctx, upgrades))
 }
 
