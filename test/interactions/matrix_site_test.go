@@ -148,7 +148,9 @@ func (s *matrixSite) limitWaits(t *testing.T) {
 func (s *matrixSite) operate(t *testing.T, args ...string) bool {
 	t.Helper()
 	if s.refusal == "" {
-		t.Log(s.run(t, fault.OK, args...))
+		out := s.run(t, fault.OK, args...)
+		t.Log(out)
+		require.NotContains(t, out, "the restart is not proven yet", "a retry has hidden a failure")
 		return true
 	}
 	before, p := s.effects(t), s.submit(t, args...)
