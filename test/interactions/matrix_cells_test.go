@@ -25,11 +25,12 @@ func matrixAdopt(t *testing.T, s *matrixSite) {
 }
 
 func matrixRoll(t *testing.T, s *matrixSite) {
-	before := s.podUIDs(t)
+	before, began := s.podUIDs(t), s.height(t)
 	s.kubectl(t, "set", "env", "statefulsets", "-l", validatorSelector, "--containers=node", "ROLLED=true")
 	if !s.operate(t, "roll") {
 		return
 	}
+	s.rollBlocks = s.height(t) - began
 	s.requireAllRestarted(t, before)
 	for i := range s.validators {
 		require.Contains(t, fmt.Sprint(s.pod(t, i).Spec.Containers[0].Env), "ROLLED")
@@ -37,7 +38,7 @@ func matrixRoll(t *testing.T, s *matrixSite) {
 }
 
 func matrixHaltHeight(t *testing.T, s *matrixSite) {
-	height := s.height(t) + 90
+	height := s.height(t) + max(90, 2*s.rollBlocks) // Rollcall abandons a height that its roll cannot reach
 	if s.refusal == "" {
 		s.audit.plannedHalts = append(s.audit.plannedHalts, height)
 	}

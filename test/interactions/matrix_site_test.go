@@ -26,7 +26,7 @@ import (
 )
 
 // matrixLimit bounds the start of a network, and each cell.
-const matrixLimit = 6 * time.Minute
+const matrixLimit = 8 * time.Minute
 
 // matrixSite is the network of a row.
 type matrixSite struct {
@@ -36,6 +36,7 @@ type matrixSite struct {
 	forked, fixed string // the images of the upgrade and of the recovery
 	signer        string
 	refusal       string // that the current cell expects
+	rollBlocks    int64  // that the roll has taken
 
 	contract   string // its address
 	executions int
