@@ -76,10 +76,21 @@ func (m *monitor) run(ctx context.Context, stop func()) {
 			}
 		}
 		m.noteHalt(seen)
-		if m.failure = m.checkData(ctx, s, seen); m.failure != nil || m.record(s, seen) {
+		if m.failure = m.checkData(ctx, s, seen); m.failure != nil || m.record(s, seen) || m.missedSigner(seen) {
 			stop()
 		}
 	}
+}
+
+// missedSigner reports whether the daemon's start has failed for lack of its remote signer. Before Cosmos
+// SDK 0.50, a start that fails after 5 seconds neither logs its error nor exits, and no signer can help it.
+func (m *monitor) missedSigner(seen symptoms) bool {
+	if !m.remote || seen.signer != nodelog.SignerMissed || seen.kind == nodelog.SignerMissing || m.progress.startup > 0 {
+		return false
+	}
+	m.log.Error(nodelog.SignerMissedMessage)
+	m.output.scan(nodelog.SignerMissedMessage)
+	return true
 }
 
 // checkData returns why the daemon cannot continue with its chain data; nil if it can.

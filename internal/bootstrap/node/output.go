@@ -28,6 +28,7 @@ type symptoms struct {
 	// migrating is true while x/upgrade runs an upgrade handler.
 	migrating bool
 	sync      nodelog.StateSync
+	signer    nodelog.SignerWait
 }
 
 // explain returns the line that best explains why the daemon has failed.
@@ -68,6 +69,7 @@ func (o *output) scan(line string) {
 		o.seen.last = line
 	}
 	o.seen.sync.Scan(line)
+	o.seen.signer.Scan(line)
 	o.seen.consensusFailed = o.seen.consensusFailed || nodelog.ConsensusFailed(line)
 	o.seen.migrating = o.seen.migrating || nodelog.Migrating(line)
 	if m := nodelog.Parse(line); m.Kind > o.seen.kind {
