@@ -135,7 +135,7 @@ test-foreign: ## rolls, an upgrade and a recovery on plain StatefulSets without 
 	$(call say,networks that others built on the embedded cluster)
 	@test/interactions/run.sh foreign '$(ONLY)'
 
-test-layouts: ### small and unequal networks, and a chain without x/staking, on the embedded cluster; ONLY=REGEXP selects tests
+test-layouts: ### small and unequal networks, a chain without x/staking, and Horcrux, on the embedded cluster; ONLY=REGEXP selects tests
 	$(call say,other layouts on the embedded cluster)
 	@test/interactions/run.sh layouts '$(ONLY)'
 
