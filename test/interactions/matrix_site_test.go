@@ -62,7 +62,9 @@ func (s *matrixSite) start(t *testing.T) {
 		case "ConfigMap":
 			settings := s.genesisSettings()
 			if !s.row.contracts { // only wasmd votes, and the parameters of x/gov differ among the other chains
-				settings = settings[strings.Index(settings, "slashing:"):]
+				_, rest, found := strings.Cut(settings, "slashing:")
+				require.True(t, found, settings)
+				settings = "slashing:" + rest
 			}
 			require.NoError(t, unstructured.SetNestedField(o.Object, settings, "data", "genesis.yaml"))
 			recoveryOptions{}.adapt(t, o)

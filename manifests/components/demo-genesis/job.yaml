@@ -65,7 +65,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: genesis-b4e6c752
+  name: genesis-9f719e34
   labels: {app.kubernetes.io/part-of: rollcall, app.kubernetes.io/component: genesis}
 spec:
   # Retries for about ten minutes, which leaves time to fix a cause such as invalid chain-settings.

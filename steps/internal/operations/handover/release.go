@@ -161,7 +161,7 @@ func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
 			synced, _ := c.Synced(v)
 			overtaken = h.Overtaken(ctx, c, ordinal)
 			if c.SignedSince(t.ToKey, t.MinSigningHeight) > 0 || v.Member == nil && synced || overtaken != nil {
-				return true, nil
+				return true, nil //nolint:nilerr // overtaken is returned after the wait
 			}
 			note, err := h.ResetBackOff(ctx, c, ordinal)
 			if note != "" && note != warned {

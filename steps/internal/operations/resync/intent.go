@@ -134,9 +134,14 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 	if fault.Is(err, fault.TimedOut) && refused != nil {
 		return refused
 	}
-	if err == nil {
-		err = rs.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: t})
+	if err != nil {
+		return err
 	}
+	return rs.recordStart(ctx, ordinal, t)
+}
+
+func (rs *resyncer) recordStart(ctx context.Context, ordinal int, t *v1alpha1.Transition) error {
+	err := rs.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: t})
 	if err == nil && t.FromRevision != t.ToRevision { // the binary from before an upgrade must not open the new data
 		err = rs.s.Workload.Pin(ctx, roster.Ordinals{ordinal}, rs.s.Change())
 	}
