@@ -111,13 +111,8 @@ func (w *world) checkSettled() {
 	if w.condition(v1alpha1.ConditionReady) {
 		w.checkHealthy()
 	}
-	for _, e := range n.Status.Roster {
-		if len(e.FurtherNodes) > 0 && !stalled {
-			w.violate(Finished, "%s has a pending transition, and Stalled is not set", e.FurtherNodes[0].Name)
-		}
-		if e.Transition != nil && !stalled {
-			w.violate(Finished, "validator %d has a pending %s transition, and Stalled is not set", e.Ordinal, e.Transition.Kind)
-		}
+	if !stalled {
+		w.checkNoTransition()
 	}
 	switch op := n.Status.LastOperation; {
 	case op == nil || op.Phase != v1alpha1.OperationRunning:
@@ -134,6 +129,18 @@ func (w *world) checkSettled() {
 	for _, set := range w.cluster.AllStatefulSets() {
 		w.checkStrategy(set, stalled)
 		w.checkForkImages(set)
+	}
+}
+
+// checkNoTransition checks a settled network that is not stalled.
+func (w *world) checkNoTransition() {
+	for _, e := range w.network().Status.Roster {
+		if len(e.FurtherNodes) > 0 {
+			w.violate(Finished, "%s has a pending transition, and Stalled is not set", e.FurtherNodes[0].Name)
+		}
+		if e.Transition != nil {
+			w.violate(Finished, "validator %d has a pending %s transition, and Stalled is not set", e.Ordinal, e.Transition.Kind)
+		}
 	}
 }
 
