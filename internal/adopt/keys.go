@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -76,7 +75,7 @@ func (a *adoption) searchSecrets(ctx context.Context, v *node) (found keySource,
 	for _, name := range workload.SecretsOf(v.pod.Spec) {
 		data, err := a.secret(ctx, name)
 		denied = cmp.Or(denied, err) // irrelevant if another Secret has the key
-		if entry := privateEntry(data, v); entry != "" {
+		if entry := keys.PrivateEntry(data, keys.Address(v.key)); entry != "" {
 			return keySource{secret: name, entry: entry}, nil
 		}
 		if public, err := keys.ParsePublic(data[a.network.Spec.Keys.PublicEntry]); err == nil && public.Equal(v.key) {
@@ -99,18 +98,8 @@ func (a *adoption) searchConfigMaps(ctx context.Context, v *node) string {
 		for entry, text := range m.Data {
 			data[entry] = []byte(text)
 		}
-		if privateEntry(data, v) != "" {
+		if keys.PrivateEntry(data, keys.Address(v.key)) != "" {
 			return name
-		}
-	}
-	return ""
-}
-
-// privateEntry returns the entry that holds the node's private consensus key; empty if none does.
-func privateEntry(data map[string][]byte, v *node) string {
-	for _, entry := range slices.Sorted(maps.Keys(data)) {
-		if public, err := keys.ParseConsensus(data[entry]); err == nil && public.Equal(v.key) {
-			return entry
 		}
 	}
 	return ""

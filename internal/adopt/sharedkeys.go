@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
@@ -30,7 +31,7 @@ func (a *adoption) checkSharedKeys(ctx context.Context) error {
 
 func (a *adoption) signsRemotely(ctx context.Context, v *node) bool {
 	for _, name := range workload.SecretsOf(v.pod.Spec) {
-		if data, err := a.secret(ctx, name); err != nil || privateEntry(data, v) != "" {
+		if data, err := a.secret(ctx, name); err != nil || keys.PrivateEntry(data, keys.Address(v.key)) != "" {
 			return false
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -270,4 +271,14 @@ func ParseOperator(content []byte) (Secret, error) {
 		return nil, errors.New(not + "the mnemonic's checksum is wrong; a word is wrong or two are swapped")
 	}
 	return Secret(phrase), nil
+}
+
+// PrivateEntry returns the entry of a Secret that holds the private key of a consensus address; empty if none does.
+func PrivateEntry(data map[string][]byte, address string) string {
+	for _, entry := range slices.Sorted(maps.Keys(data)) {
+		if public, err := ParseConsensus(data[entry]); err == nil && Address(public) == address {
+			return entry
+		}
+	}
+	return ""
 }

@@ -59,10 +59,8 @@ func mightSignItself(ctx context.Context, c *kube.Clients, running, next *corev1
 		case err != nil:
 			return "", kube.Explain(err, "get", "secrets", c.Namespace, name)
 		}
-		for _, entry := range secret.Data {
-			if public, err := keys.ParseConsensus(entry); err == nil && keys.Address(public) == address {
-				return "Secret " + name + " holds the private key of the remote signer", nil
-			}
+		if keys.PrivateEntry(secret.Data, address) != "" {
+			return "Secret " + name + " holds the private key of the remote signer", nil
 		}
 	}
 	return "", nil
