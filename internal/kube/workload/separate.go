@@ -80,7 +80,7 @@ func checkReplicas(order roster.Order, s *appsv1.StatefulSet, ordinal int, earli
 	}
 	if len(siblings) == 0 && Replicas(s) > 1 {
 		return fault.New(fault.Refused, "StatefulSet %s/%s has %d replicas: two processes with the same consensus key would double-sign", s.Namespace, s.Name, Replicas(s)).
-			Hint("if one remote signer serves all pods, describe each in spec.workload.nodes with signsFor; otherwise run: kubectl -n %s scale statefulset %s --replicas=1", s.Namespace, s.Name)
+			Hint("run: kubectl -n %s scale statefulset %s --replicas=1; only if one remote signer serves all pods, describe each with signsFor in spec.workload.nodes instead", s.Namespace, s.Name)
 	}
 	for replica := range Replicas(s) {
 		pod := roster.PodName(s.Name, replica)
