@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -86,6 +88,25 @@ func RefuseRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals ro
 		}
 	}
 	return RefuseCopy(n, u, ordinals)
+}
+
+// RefuseScaledDown refuses the recovery of foreign StatefulSets if the quorum needs those that have no replica.
+// total is the voting power of the consensus set.
+func RefuseScaledDown(n *v1alpha1.ValidatorNetwork, u *workload.Units, total int64) error {
+	able, running := quorum.Power{Total: total, Live: total}, u.Order.ValidatorsOf(u.AskedNodes())
+	var sets []string
+	for _, e := range n.Status.Roster {
+		if o := int(e.Ordinal); InSet(e) && !running.Has(o) && !u.Order.WatchOnly(o) {
+			able.Live -= e.Power
+			sets = append(sets, u.Order.StatefulSet(o))
+		}
+	}
+	if able.Live == total || able.OK() {
+		return nil
+	}
+	return fault.New(fault.Refused, "the chain cannot resume while validators with %d of %d voting power have no pod", total-able.Live, total).
+		Because("without spec.workload.template, Rollcall neither creates nor scales their StatefulSets").
+		Hint("start them, and run the command again if the chain stays halted: kubectl -n %s scale statefulset %s --replicas=1", n.Namespace, strings.Join(sets, " "))
 }
 
 // MakeRecovery plans the restart of a chain that is halted at a height; 0 if no node responds.

@@ -39,6 +39,16 @@ func TestARecoveryDoesNotInterruptAnUpgrade(t *testing.T) {
 	require.ErrorContains(t, plan.RefuseRecovery(n, u, first(t, 4), ""), `upgrade "v2" has started`)
 }
 
+func TestARecoveryNeedsThePodsOfAQuorum(t *testing.T) {
+	t.Parallel()
+	n, half := rostered(4), running(4).replicas(2).Units
+	require.NoError(t, plan.RefuseScaledDown(n, running(4).replicas(3).Units, 4*power))
+	require.NoError(t, plan.RefuseScaledDown(n, half, 6*power+1), "external validators complete the quorum")
+	err := plan.RefuseScaledDown(n, half, 6*power)
+	require.Equal(t, fault.Refused, fault.CodeOf(err))
+	require.Contains(t, fault.Describe(err).Next, "scale statefulset")
+}
+
 func TestWhoseDataMayBeReplaced(t *testing.T) {
 	t.Parallel()
 	diverged := running(4).serving().haltedChain()

@@ -97,13 +97,13 @@ func matrixRecover(t *testing.T, s *matrixSite) {
 	s.audit.haltExpected = true
 	s.runOnly(t, 2)
 	height := s.height(t)
-	p := s.submit(t, "recover", "--image", s.fixed)
 	if s.each { // Rollcall leaves the replicas of adopted StatefulSets to their owner
-		s.during(t, p, "the restart", func() bool { return s.podUIDs(t)[s.podName(0)] != before[s.podName(0)] })
+		s.refusal = "scale statefulset validator-2-node validator-3-node --replicas=1"
+		s.operate(t, "recover", "--image", s.fixed)
+		s.kubectl(t, "set", "image", "statefulset", "validator-2-node", "validator-3-node", "node="+s.fixed+"-missing") // the chain stays halted
 		s.runOnly(t, s.validators)
 	}
-	s.requireExit(t, p, fault.OK)
-	out := p.output.String()
+	out := s.run(t, fault.OK, "recover", "--image", s.fixed)
 	t.Log(out)
 	require.Contains(t, out, "too little voting power")
 	require.Greater(t, s.height(t), height, "success was reported without a new block")

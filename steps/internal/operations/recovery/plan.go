@@ -45,10 +45,14 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, image str
 	if err != nil {
 		return step.Result{}, err
 	}
-	if err := explainHalt(ctx, s, height); err != nil {
+	diagnosis, err := explainHalt(ctx, s, height)
+	if err != nil {
 		return step.Result{}, err
 	}
 	u, err := rec.Units(ctx)
+	if err == nil && u.Foreign() {
+		err = plan.RefuseScaledDown(s.Network, u, diagnosis.Total)
+	}
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -115,10 +119,10 @@ func finishInterrupted(ctx context.Context, s *step.Session, opts planning.Optio
 
 // explainHalt prints the diagnosis. It refuses a halt that only an upgrade may end, because an
 // upgrade also records which binaries must not run again.
-func explainHalt(ctx context.Context, s *step.Session, height int64) error {
+func explainHalt(ctx context.Context, s *step.Session, height int64) (*census.Diagnosis, error) {
 	d, err := s.Diagnose(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	fmt.Fprintf(s.Out, "Likely cause: %s\n", d.Message)
 	for _, g := range d.Groups {
@@ -126,7 +130,7 @@ func explainHalt(ctx context.Context, s *step.Session, height int64) error {
 	}
 	declared := plan.NextHaltHeight(s.Network, height)
 	if d.Cause == census.CauseMissedUpgrade || d.Cause == census.CauseHaltHeight && declared > 0 && (declared == height || height == 0) {
-		return fault.New(fault.Refused, "the chain has halted for an upgrade").Because("%s", d.Message).Hint("run: kubectl rollcall upgrade IMAGE")
+		return nil, fault.New(fault.Refused, "the chain has halted for an upgrade").Because("%s", d.Message).Hint("run: kubectl rollcall upgrade IMAGE")
 	}
-	return nil
+	return d, nil
 }
