@@ -32,6 +32,7 @@ const (
 	EventBroughtBack         = "BroughtBack"         // The chain halted during a scale-down, and the stopped pods were started again.
 	EventUnscheduled         = "Unscheduled"         // A validator keeps its previous revision, because its new pod could not be scheduled.
 	EventReconnecting        = "Reconnecting"        // A validator without peers is restarted.
+	EventStuckRound          = "StuckRound"          // A validator that is stuck in a consensus round of a halted chain is restarted again.
 	EventRevisionRestored    = "RevisionRestored"    // A pod got a template that was edited during a transition, and was rolled back.
 	EventTemplateReverted    = "TemplateReverted"    // An upgrade or a recovery has reverted a pending change of the pod template.
 	EventUpgradeUnprepared   = "UpgradeUnprepared"   // The chain plans or votes on an upgrade that Rollcall would not carry out, or whose image cannot be pulled.

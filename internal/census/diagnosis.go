@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -24,6 +26,7 @@ const (
 	CauseBinaryFails     Cause = "BinaryFails"
 	CauseTooLittlePower  Cause = "TooLittlePower"
 	CauseNoPeers         Cause = "NoPeers"
+	CauseStuckRound      Cause = "StuckRound"
 	CauseDoubleSignCheck Cause = "DoubleSignCheck"
 	CauseStarting        Cause = "Starting" // the nodes run, but do not serve RPC yet
 	CauseUnknown         Cause = "Unknown"
@@ -40,6 +43,8 @@ type Diagnosis struct {
 	// Groups are the nodes with equal state, the most voting power first.
 	Groups []Group
 	Total  int64 // voting power of the consensus set
+	// Stuck are the pods whose nodes cannot leave the current round; see chain.Inspection.
+	Stuck []types.UID `json:"-"`
 }
 
 // Next is the remedy with its command.
@@ -113,6 +118,9 @@ func (r nodeReport) problem(responding int) (cause Cause, detail string) {
 		if r.node.Peers == 0 && responding > 1 {
 			return CauseNoPeers, ""
 		}
+		if r.inspection.Stuck {
+			return CauseStuckRound, ""
+		}
 	case workload.Ready(r.pod) && responding == 0: // a NetworkPolicy or a wrong address may hide all nodes
 	case r.starting:
 		return CauseStarting, ""
@@ -181,7 +189,7 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 	}
 	starting := findings[CauseStarting]
 	able.Live += starting.power // these nodes need no remedy
-	causes := []Cause{CauseMissedUpgrade, CauseHaltHeight, CauseAppHash, CauseDoubleSignCheck, CauseBinaryFails, CauseTooLittlePower, CauseNoPeers}
+	causes := []Cause{CauseMissedUpgrade, CauseHaltHeight, CauseAppHash, CauseDoubleSignCheck, CauseBinaryFails, CauseTooLittlePower, CauseNoPeers, CauseStuckRound}
 	worst := slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(findings[a].power, findings[b].power) })
 	switch f := findings[worst]; {
 	case f.power > 0 && (!able.OK() || ours < total):
@@ -227,6 +235,9 @@ func (d *Diagnosis) explain(cause Cause, f finding) {
 	case CauseStarting:
 		what = "the node runs without RPC, so it is starting or migrating"
 		d.Remedy = "wait, and follow the logs with kubectl logs -f POD; only if a node makes no progress, restart it with kubectl delete pod POD"
+	case CauseStuckRound:
+		what = "consensus does not leave the prevote step"
+		d.Remedy, d.Command = "restart the nodes", "recover"
 	case CauseNoPeers:
 		what = "no peer is connected"
 		d.Remedy, d.Command = "check the NetworkPolicies and the peer settings, then restart the nodes together", "recover"

@@ -65,6 +65,11 @@ func (t *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
 		reports = append(reports, found[o])
 	}
 	d := diagnose(reports, total)
+	for _, r := range reports {
+		if r.inspection.Stuck && r.power > 0 && r.pod != nil {
+			d.Stuck = append(d.Stuck, r.pod.UID)
+		}
+	}
 	d.admit(t.Network, units.Order, ordinals, reports)
 	return d, nil
 }

@@ -10,6 +10,10 @@ type Inspection struct {
 	AppHash string // after that block, in uppercase hex
 	Version string // of the application; empty if it reports none
 	Round   int    // of the next block; 0 if the node does not report it
+	// Stuck is true if the node is in the prevote step although it has the prevotes that end this step.
+	// CometBFT counts them only when a new one arrives. That never happens for a restarted node which has
+	// received them all early, and whose signer refuses to replace its own earlier prevote.
+	Stuck bool
 }
 
 // Inspector is an Observer whose nodes report what they have computed themselves. Node.AppHash

@@ -44,6 +44,7 @@ type Setup struct {
 	Ordered     bool // podManagementPolicy: OrderedReady
 	BlockProbe  bool // a pod is ready only once its node has seen a new block
 	LateHalt    bool // a node executes the block at its halt height, as with Cosmos SDK 0.50.0 to 0.50.9
+	InternalWAL bool // a node that restarts within a round is stuck in it, as with only_internal_wal of celestia-core
 	LateTx      bool // a transaction waits 15 blocks in the mempool
 	LostTx      bool // the first broadcast is lost
 	FullSet     bool // max_validators is the number with which the chain starts
@@ -61,7 +62,7 @@ func (s *Setup) Options() []Option {
 		{"by-ordinal", &s.ByOrdinal}, {"sole", &s.Sole}, {"witnesses", &s.Witnesses},
 		{"node-status", &s.NodeStatus}, {"node-reader", &s.NodeReader}, {"slow-stop", &s.SlowStop},
 		{"keyless", &s.Keyless}, {"offline", &s.Offline}, {"protected", &s.Protected}, {"resyncs", &s.Resyncs}, {"large", &s.Large},
-		{"ordered-ready", &s.Ordered}, {"block-probe", &s.BlockProbe}, {"late-halt", &s.LateHalt}, {"late-tx", &s.LateTx}, {"lost-tx", &s.LostTx},
+		{"internal-wal", &s.InternalWAL}, {"ordered-ready", &s.Ordered}, {"block-probe", &s.BlockProbe}, {"late-halt", &s.LateHalt}, {"late-tx", &s.LateTx}, {"lost-tx", &s.LostTx},
 		{"full-set", &s.FullSet}, {"survive", &s.Survive}, {"arriving", &s.Arriving},
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -17,7 +18,15 @@ var three = history.World{Stakes: history.Stakes{100, 100, 100}}
 
 var _ = addScenarios(map[string]history.History{
 	"pause-rollback": scenario(in(three), action{Kind: history.RollSilent, AllowPause: true}),
+	"stuck-round":    scenario(history.Setup{InternalWAL: true, World: three}, action{Kind: history.RollTemplate, AllowPause: true}),
 })
+
+func TestNodesThatAreStuckInARoundAreRestartedAgain(t *testing.T) {
+	require.Contains(t, succeeds(t, scenarios["stuck-round"]), "event StuckRound")
+	setup := history.Setup{InternalWAL: true}
+	require.Contains(t, succeeds(t, scenario(setup, action{Kind: history.ScaleSet, N: 2}, on(history.Recover, 0).after(5*time.Second))), "event StuckRound")
+	require.NotContains(t, succeeds(t, scenario(setup, on(history.RollTemplate, 0))), "event StuckRound", "the next block frees a node")
+}
 
 func TestRestartsWithPauses(t *testing.T) {
 	for _, stakes := range []history.Stakes{{100}, {100, 100}, three.Stakes, {40, 25, 20, 15}} {

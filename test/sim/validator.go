@@ -177,7 +177,7 @@ func (w *world) Run(p *corev1.Pod, secrets map[string]*corev1.Secret) cluster.Co
 	c := &container{w: w, pod: p, node: chainmodel.Node{
 		Host: p.Name, Disk: &v.disk, Version: version(&p.Spec), Mute: behavior(&p.Spec) == staysSilent, ExitsAtUpgrade: w.ExitsAtHalt,
 		Isolated: time.Now().Before(v.isolatedUntil), Fixed: fixed(&p.Spec), Forked: forked(&p.Spec), HaltHeight: w.haltHeightOf(&p.Spec),
-		HaltsLate: w.LateHalt,
+		HaltsLate: w.LateHalt, ForgetsProposals: w.InternalWAL && v.container != nil,
 	}}
 	c.fellBack = w.badSettings && v.container != nil && v.container.pod.UID == p.UID
 	v.container = c

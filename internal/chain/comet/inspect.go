@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 )
 
 var _ chain.Inspector = (*Client)(nil)
@@ -19,9 +20,9 @@ func (c *Client) Inspect(ctx context.Context, e chain.Endpoint) (in chain.Inspec
 	if err != nil {
 		return in, err
 	}
-	// Many nodes disable this method, and the round is only shown to users.
+	// Many nodes disable this method, which only makes a diagnosis more specific.
 	_ = c.call(ctx, e, "consensus_state", nil, func(raw []byte) (err error) {
-		in.Round, err = parseRound(raw)
+		in.Round, in.Stuck, err = parseRound(raw)
 		return err
 	})
 	return in, nil
@@ -62,15 +63,32 @@ func parseInfo(raw []byte) (chain.Inspection, error) {
 	return chain.Inspection{Height: int64(r.Response.Height), AppHash: fmt.Sprintf("%X", r.Response.AppHash), Version: r.Response.Version}, err
 }
 
-func parseRound(raw []byte) (round int, err error) {
+// stepPrevote is CometBFT's RoundStepPrevote.
+const stepPrevote = 4
+
+func parseRound(raw []byte) (round int, stuck bool, err error) {
 	var r struct {
 		State struct {
-			At string `json:"height/round/step"`
+			At    string `json:"height/round/step"`
+			Votes []struct {
+				Round    int    `json:"round"`
+				Prevotes string `json:"prevotes_bit_array"` // such as "BA{4:xx_x} 300/400 = 0.75"
+			} `json:"height_vote_set"`
 		} `json:"round_state"`
 	}
 	if err := decode(raw, &r); err != nil {
-		return 0, err
+		return 0, false, err
 	}
-	_, err = fmt.Sscanf(r.State.At, "%d/%d/", new(int64), &round)
-	return round, err
+	var step int
+	if _, err := fmt.Sscanf(r.State.At, "%d/%d/%d", new(int64), &round, &step); err != nil {
+		return 0, false, err
+	}
+	for _, votes := range r.State.Votes {
+		var prevoted quorum.Power
+		_, tally, _ := strings.Cut(votes.Prevotes, "} ")
+		if _, err := fmt.Sscanf(tally, "%d/%d", &prevoted.Live, &prevoted.Total); err == nil && votes.Round == round {
+			stuck = step == stepPrevote && prevoted.OK()
+		}
+	}
+	return round, stuck, nil
 }

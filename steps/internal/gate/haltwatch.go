@@ -2,7 +2,10 @@ package gate
 
 import (
 	"context"
+	"slices"
 	"time"
+
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -21,6 +24,9 @@ type haltWatch struct {
 	diagnosis *census.Diagnosis // nil unless the chain is halted for a known cause
 	diagnosed time.Time
 	idle      time.Time // since when the run has only waited for the halted chain
+	// stuck are the pods whose nodes were stuck in the round at the previous diagnosis, and in one that
+	// the current poll has made.
+	stuck []types.UID
 }
 
 // follow returns the cause of a halt for the progress log, and for how long the run has only waited. busy
@@ -33,17 +39,27 @@ func (w *haltWatch) follow(ctx context.Context, g *Gate, halted, busy bool) (cau
 	if busy || w.idle.IsZero() {
 		w.idle = time.Now()
 	}
-	if time.Since(w.diagnosed) > diagnoseEvery {
+	if w.stuck = nil; time.Since(w.diagnosed) > diagnoseEvery {
+		before := w.suspects()
 		w.diagnosis, w.diagnosed = nil, time.Now()
 		if d, err := g.s.Diagnose(ctx); err == nil && d.Cause != census.CauseUnknown {
 			w.diagnosis = d
 		}
+		w.stuck = slices.DeleteFunc(before, func(pod types.UID) bool { return !slices.Contains(w.suspects(), pod) })
 	}
 	cause = "the chain is halted"
 	if w.diagnosis != nil {
 		cause += ": " + w.diagnosis.Message
 	}
 	return cause, time.Since(w.idle)
+}
+
+// suspects returns the pods whose nodes were stuck in the round at the last diagnosis.
+func (w *haltWatch) suspects() []types.UID {
+	if w.diagnosis == nil {
+		return nil
+	}
+	return w.diagnosis.Stuck
 }
 
 // explain adds the cause of the halt and its remedy to the error of a wait.

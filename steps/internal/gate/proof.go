@@ -226,7 +226,7 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 	return waiting, err
 }
 
-// followStarts extends the wait for nodes that are starting, restarts nodes that are cut off, and
+// followStarts extends the wait for nodes that are starting, restarts nodes that are cut off or stuck, and
 // diagnoses a halt. It returns what users should know about these. c is nil without a census.
 func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.Census, u *workload.Units) (note string, err error) {
 	started := slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return Untouched(u.Each[o], p.Pending(o)) })
@@ -243,7 +243,13 @@ func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.
 		pulse.Extend()
 	}
 	diagnosis, idle := p.halt.follow(ctx, p.Gate, pulse.HaltSuspected(), !responding || p.busy)
+	stuck, err := p.restartStuck(ctx, u)
 	switch {
+	case err != nil:
+		return "", err
+	case stuck:
+		p.busy, p.halt.idle = true, time.Now()
+		pulse.Extend()
 	case p.options.Abort != nil:
 	case p.paused && idle > p.pausePatience():
 		p.failure = fault.New(fault.TimedOut, "the node of %s responds, but blocks did not resume within %s", p.Names(p.left), p.pausePatience())
@@ -389,7 +395,7 @@ func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
 	switch {
 	case !p.blind || trouble == "":
 		p.stuck = time.Time{}
-		if trouble == "" && !p.paused && (p.Inherited && pulse.HaltSuspected() && !p.links.active || p.UpgradeWaits(ctx, pulse)) {
+		if trouble == "" && !p.paused && (p.Inherited && pulse.HaltSuspected() && !p.links.active && len(p.halt.suspects()) == 0 || p.UpgradeWaits(ctx, pulse)) {
 			return fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive).Hint("see which validators are down: kubectl rollcall status")
 		}
 	case p.stuck.IsZero():

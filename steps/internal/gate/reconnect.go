@@ -29,7 +29,7 @@ import (
 // address forever, and no other node knows its own new address. Only another restart helps.
 
 const (
-	// MaxRedials is how often a run restarts a validator only so that its node dials its peers again.
+	// MaxRedials is how often a run restarts a validator only because its node is cut off or stuck.
 	MaxRedials = 2
 	// dialTime is how long a node may take to connect. CometBFT delays its first attempt by up to
 	// 3 seconds, and the second by up to 8.
@@ -101,7 +101,7 @@ func (g *Gate) Reconnect(ctx context.Context, u *workload.Units, restarted roste
 	case (r.redials[victim] > 0 || halted || !known) && FreshAddresses(u, g.s.Now(), victim):
 		return note + ", and is restarted once DNS caches have expired", nil
 	}
-	return note, g.redial(ctx, u, victim)
+	return note, g.redial(ctx, u, victim, whyCutOff)
 }
 
 // mayRedial returns the test for the validators that Reconnect may restart. While a template on trial
@@ -238,9 +238,14 @@ func (g *Gate) revertEdit(ctx context.Context, u *workload.Units, ordinal int) e
 	return nil
 }
 
-// redial restarts a node that is cut off, and keeps its revision. A pending transition stays as it is,
+// restartReason is the reason and the text of the event for a further restart.
+type restartReason struct{ reason, text string }
+
+var whyCutOff = restartReason{v1alpha1.EventReconnecting, "has no connection to the other validators, and is restarted so that it resolves its peers' names again"}
+
+// redial restarts a node that cannot vote, and keeps its revision. A pending transition stays as it is,
 // and the new pod has to prove it.
-func (g *Gate) redial(ctx context.Context, u *workload.Units, ordinal int) error {
+func (g *Gate) redial(ctx context.Context, u *workload.Units, ordinal int, why restartReason) error {
 	unit, deadline, one := u.Each[ordinal], g.deadline(time.Now()), roster.Ordinals{ordinal}
 	if !unit.CanCreate(unit.Revision) {
 		if err := g.revertEdit(ctx, u, ordinal); err != nil {
@@ -270,7 +275,7 @@ func (g *Gate) redial(ctx context.Context, u *workload.Units, ordinal int) error
 		g.links.redials = map[int]int{}
 	}
 	g.links.redials[ordinal]++
-	g.s.Event(ctx, network.Warning, "Reconnecting", g.Names(one)+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
+	g.s.Event(ctx, network.Warning, why.reason, g.Names(one)+" "+why.text)
 	return nil
 }
 

@@ -17,11 +17,12 @@ func appHash(height int64, forked bool) string {
 	return fmt.Sprintf("%012X", height)
 }
 
-func (c *Chain) inspection(d *Disk) chain.Inspection {
+func (c *Chain) inspection(n *Node) chain.Inspection {
+	d := n.Disk
 	if d.Diverged {
 		return chain.Inspection{Height: d.Executed, AppHash: "BAD"}
 	}
-	return chain.Inspection{Height: d.Executed, AppHash: appHash(d.Executed, c.forked(d))}
+	return chain.Inspection{Height: d.Executed, AppHash: appHash(d.Executed, c.forked(d)), Stuck: n.Synced && n.stuck()}
 }
 
 // headerHash is the app hash in the header of a block. For the next block it is the node's own.

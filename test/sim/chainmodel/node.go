@@ -18,6 +18,7 @@ type Disk struct {
 	Diverged bool
 
 	computed computedHash
+	stuckAt  int64 // the last height at which a node on it was stuck
 }
 
 // Node is a running node process.
@@ -40,6 +41,8 @@ type Node struct {
 	Remote bool
 	// Mute nodes follow the chain and never vote.
 	Mute bool
+	// ForgetsProposals nodes do not vote for the block within which they first restart.
+	ForgetsProposals bool
 	// Isolated nodes have no peers: they answer queries and fall behind.
 	Isolated bool
 	// ExitsAtUpgrade makes the process end at the upgrade height. Other nodes keep their RPC open.
@@ -56,8 +59,9 @@ type Node struct {
 	// Exited is true when the process has ended with Failure.
 	Exited bool
 
-	loading bool // until ListensAt
-	cutOff  bool // it has no path to the strongest group of validators
+	loading bool  // until ListensAt
+	stuckAt int64 // the block for which it does not vote
+	cutOff  bool  // it has no path to the strongest group of validators
 }
 
 // Start starts a node. A binary that cannot execute the node's next block exits at once.
@@ -73,6 +77,9 @@ func (c *Chain) Start(n *Node) {
 	if d := n.Disk; d.Executed > 0 && (n.Version > c.Version(d.Executed+1) || n.Version < c.Version(d.Stored)) {
 		n.Failure, n.Exited = c.mismatch(n), true
 		return
+	}
+	if d := n.Disk; n.ForgetsProposals && d.Executed > 0 && d.stuckAt <= d.Executed {
+		n.stuckAt, d.stuckAt = d.Executed+1, d.Executed+1
 	}
 	n.loading = !n.ListensAt.IsZero()
 	c.nodes = append(c.nodes, n)
@@ -95,8 +102,10 @@ func (c *Chain) Nodes() []*Node { return c.nodes }
 
 // Votes reports whether a running node votes for the next block if its key is in the set.
 func (c *Chain) Votes(n *Node, now time.Time) bool {
-	return n.Synced && !n.Mute && !n.Isolated && !n.cutOff && n.Failure == "" && !now.Before(n.VotesAt) && n.Disk.Executed == c.Height()
+	return n.Synced && !n.Mute && !n.stuck() && !n.Isolated && !n.cutOff && n.Failure == "" && !now.Before(n.VotesAt) && n.Disk.Executed == c.Height()
 }
+
+func (n *Node) stuck() bool { return n.stuckAt > n.Disk.Executed }
 
 // mismatch returns the error of x/upgrade for a binary that cannot execute its next block.
 func (c *Chain) mismatch(n *Node) string {

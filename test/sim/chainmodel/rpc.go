@@ -111,7 +111,7 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 		}
 		c.hideStake(app, q.Tx.Key, &a)
 	case methodInspect:
-		a.Inspection = c.inspection(d)
+		a.Inspection = c.inspection(n)
 	case methodPlan, MethodProposals:
 		a.Plan, a.Proposals = app.plan, slices.Clone(c.Proposals)
 	case methodApplied:
