@@ -36,5 +36,6 @@ var _ = addScenarios(map[string]history.History{
 	"shared-template-edit-before-a-redial":  history.Worlds(2777),
 	"upgrade-without-any-node":              history.Worlds(4400),
 	"new-validator-that-diverges":           history.Worlds(4737),
+	"reapplied-template-before-the-image":   history.Worlds(4532),
 	"new-validator-without-peers":           history.Pauses(68),
 })

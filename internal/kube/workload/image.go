@@ -92,7 +92,12 @@ func (w *statefulSet) setImage(ctx context.Context, image string, c Change) erro
 
 // templatePatch returns the spec fields that change a StatefulSet's pod spec and restart no pod.
 func templatePatch(s *appsv1.StatefulSet, pod map[string]any) map[string]any {
-	spec := map[string]any{"template": map[string]any{"spec": pod}}
+	return pausedPatch(s, map[string]any{"spec": pod})
+}
+
+// pausedPatch returns the spec fields that patch a StatefulSet's pod template and restart no pod.
+func pausedPatch(s *appsv1.StatefulSet, template map[string]any) map[string]any {
+	spec := map[string]any{"template": template}
 	if !paused(s) { // a manifest was applied since the last pause
 		spec["updateStrategy"] = map[string]any{"rollingUpdate": map[string]int{"partition": pausePartition}}
 	}

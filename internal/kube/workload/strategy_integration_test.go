@@ -78,6 +78,22 @@ func TestTheOwnersOnDeleteIsLeftAlone(t *testing.T) {
 	require.NotContains(t, set.Annotations, workload.OverrideAnnotation)
 }
 
+func TestAnImageIsAddedToARestoredRevisionInOneWrite(t *testing.T) {
+	t.Parallel()
+	r := newRollout(t)
+	require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+	old, want := r.unit(t, 0).Revision, r.StatefulSet(t, "validator").Spec.Template
+	r.template(t, "2")
+	before := r.StatefulSet(t, "validator").Generation
+
+	require.NoError(t, r.w.RestoreWithImage(t.Context(), 0, old, "chain:next", r.c))
+	set := r.StatefulSet(t, "validator")
+	want.Spec.Containers[0].Image = "chain:next"
+	require.Equal(t, want, set.Spec.Template)
+	require.Equal(t, before+1, set.Generation)
+	require.Equal(t, old, r.unit(t, 0).Next, "a recreated pod keeps its revision")
+}
+
 func TestAPinLastsUntilEveryPodHasTheTemplate(t *testing.T) {
 	t.Parallel()
 	r := newRollout(t)

@@ -47,6 +47,9 @@ type Workloads interface {
 	// RestoreTemplate writes the pod template of an earlier revision into a validator's
 	// StatefulSet, and returns the revision that it has now. It restarts no pod.
 	RestoreTemplate(ctx context.Context, ordinal int, revision string, c Change) (string, error)
+	// RestoreWithImage is RestoreTemplate and SetImage in one write. Between two writes, a GitOps tool
+	// could apply the pending template again, which would then get the image.
+	RestoreWithImage(ctx context.Context, ordinal int, revision, image string, c Change) error
 	// Image is that of the node container in a validator's pod template.
 	Image(ctx context.Context, ordinal int) (string, error)
 	// SetImage changes that image. It restarts no pod.

@@ -109,29 +109,17 @@ func (r *recovery) prepare(ctx context.Context, batch roster.Ordinals) error {
 		return err
 	}
 	t := r.Pending(batch[0])
-	if u, err = r.dropUnasked(ctx, u, batch, t.Image); err != nil {
+	if u, err = r.setImage(ctx, u, batch, t.Image); err != nil {
 		return err
 	}
-	var sets, idle, halting roster.Ordinals
-	for _, o := range slices.Sorted(maps.Keys(u.Each)) {
-		if unit := u.Each[o]; unit.Image != "" && !unit.Asked && !batch.Has(o) {
-			idle = append(idle, o) // a later scale-up needs the image too
-		}
-	}
+	sets := withStatefulSet(u, batch)
+	var halting roster.Ordinals
 	for _, o := range batch {
-		if u.Set != nil || u.Each[o].Image != "" {
-			sets = append(sets, o)
-		}
 		if h := u.Each[o].HaltHeight; h > 0 && h != plan.NextHaltHeight(r.s.Network, t.Height) {
 			halting = append(halting, o) // its upgrade was cancelled too late for a roll
 		}
 	}
-	if t.Image != "" {
-		err = r.s.Workload.SetImage(ctx, sets.And(idle), t.Image, r.s.Change())
-	}
-	if err == nil {
-		err = r.s.Workload.SetHaltHeight(ctx, halting, 0, r.s.Change())
-	}
+	err = r.s.Workload.SetHaltHeight(ctx, halting, 0, r.s.Change())
 	if err == nil {
 		err = r.s.Workload.Pin(ctx, sets, r.s.Change())
 	}
@@ -244,17 +232,33 @@ func (r *recovery) abortProof() func(context.Context, gate.Poll) error {
 	}
 }
 
-// dropUnasked restores the running revision where a recovery leaves a pending template out.
-func (r *recovery) dropUnasked(ctx context.Context, u *workload.Units, batch roster.Ordinals, image string) (*workload.Units, error) {
+// withStatefulSet returns the validators whose StatefulSets exist.
+func withStatefulSet(u *workload.Units, batch roster.Ordinals) roster.Ordinals {
+	return slices.DeleteFunc(slices.Clone(batch), func(o int) bool { return u.Set == nil && u.Each[o].Image == "" })
+}
+
+// setImage writes the image of a recovery, if it has one. Where a pending template is left out, it adds
+// the image to the running revision, and the units that it returns show that revision's settings.
+func (r *recovery) setImage(ctx context.Context, u *workload.Units, batch roster.Ordinals, image string) (*workload.Units, error) {
 	unasked, err := upgrade.UnaskedTemplates(ctx, r.s, u, batch, image, true)
-	if err != nil || len(unasked) == 0 {
+	if err != nil || image == "" {
 		return u, err
 	}
+	rest := withStatefulSet(u, batch)
+	for o, unit := range u.Each {
+		if unit.Image != "" && !unit.Asked {
+			rest = rest.And(roster.Ordinals{o}) // a later scale-up needs the image too
+		}
+	}
 	for _, o := range slices.Sorted(maps.Keys(unasked)) {
-		if _, err := r.s.Workload.RestoreTemplate(ctx, o, unasked[o], r.s.Change()); err != nil {
+		if err := r.s.Workload.RestoreWithImage(ctx, o, unasked[o], image, r.s.Change()); err != nil {
 			return nil, err
 		}
 		r.s.Event(ctx, network.Warning, "TemplateReverted", plan.Discarded(u, o, image))
+		rest = slices.DeleteFunc(rest, func(other int) bool { return u.SameSet(o, other) })
+	}
+	if err := r.s.Workload.SetImage(ctx, rest, image, r.s.Change()); err != nil || len(unasked) == 0 {
+		return u, err
 	}
 	return r.Units(ctx)
 }

@@ -49,6 +49,8 @@ func deploy(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handov
 	}
 	if r := network.UpgradeRecord(s.Network, u.Name); r != nil {
 		d.record, d.started, d.late = *r.DeepCopy(), true, r.Applied && s.Common.Resume
+	} else {
+		d.trials = openTrials(s.Network, units)
 	}
 	for {
 		next, err := d.await(ctx)
@@ -77,6 +79,7 @@ type deployment struct {
 	proof      *gate.Proof
 	starts     *gate.Starts
 	scope      roster.Ordinals
+	trials     map[string]string // at the upgrade's start; a GitOps tool may apply their withdrawn templates again
 
 	record  v1alpha1.UpgradeStatus
 	started bool // the status has the record
@@ -258,10 +261,7 @@ func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, ha
 			pins = append(pins, o)
 		}
 	}
-	if err := d.dropUnasked(ctx, u, images, first); err != nil {
-		return err
-	}
-	if err := d.s.Workload.SetImage(ctx, images, d.record.Image, d.s.Change()); err != nil {
+	if err := d.setImage(ctx, u, images, first); err != nil {
 		return err
 	}
 	if err := d.clearHaltHeight(ctx, u, images); err != nil {
@@ -282,36 +282,40 @@ func (d *deployment) lacksImage(unit workload.Unit, halted bool) bool {
 	return d.record.Image != "" && unit.Image != d.record.Image && outdated
 }
 
-// dropUnasked restores the running revision where the template has a change from before the halt, or
-// one that has failed. The image would otherwise carry it to every validator at once. A later change
-// is the user's remedy.
-func (d *deployment) dropUnasked(ctx context.Context, u *workload.Units, ordinals roster.Ordinals, first bool) error {
-	seen := map[string]bool{}
+// setImage adds the image to the running revision where the template has a change from before the halt, or
+// one that has failed. The image would otherwise carry that change to every validator at once. A later
+// change is the user's remedy.
+func (d *deployment) setImage(ctx context.Context, u *workload.Units, ordinals roster.Ordinals, first bool) error {
+	seen, rest := map[string]bool{}, slices.Clone(ordinals)
 	for _, o := range ordinals {
-		template, running := u.Each[o].Template, plan.RunningRevision(d.s.Network, u, o, d.record.Image)
+		template := u.Each[o].Template
+		running := cmp.Or(d.trials[template], plan.RunningRevision(d.s.Network, u, o, d.record.Image))
 		if running == "" || seen[template] {
 			continue
 		}
 		seen[template] = true
 		unasked, err := d.unasked(ctx, u, o, first)
 		if err == nil && unasked {
-			_, err = d.s.Workload.RestoreTemplate(ctx, o, running, d.s.Change())
+			err = d.s.Workload.RestoreWithImage(ctx, o, running, d.record.Image, d.s.Change())
 		}
 		switch {
 		case fault.Is(err, fault.Config): // the chain stays halted without the image
 			d.s.Log.Warn("the upgrade deploys the pending pod template, because the running revision is unreadable", "error", step.Line(err))
 		case err != nil:
 			return err
-		case first && unasked:
-			d.s.Event(ctx, network.Warning, "TemplateReverted", plan.Discarded(u, o, d.record.Image))
+		case unasked:
+			rest = slices.DeleteFunc(rest, func(other int) bool { return u.SameSet(o, other) })
+			if first {
+				d.s.Event(ctx, network.Warning, "TemplateReverted", plan.Discarded(u, o, d.record.Image))
+			}
 		}
 	}
-	return nil
+	return d.s.Workload.SetImage(ctx, rest, d.record.Image, d.s.Change())
 }
 
 func (d *deployment) unasked(ctx context.Context, u *workload.Units, ordinal int, first bool) (bool, error) {
 	switch template := u.Each[ordinal].Template; {
-	case slices.Contains(d.s.Network.Status.FailedRevisions, template):
+	case slices.Contains(d.s.Network.Status.FailedRevisions, template), d.trials[template] != "":
 		return true, nil
 	case !first:
 		return !d.record.Applied && slices.Contains(d.record.PreviousRevisions, template), nil

@@ -75,16 +75,27 @@ func failsTrial(t *v1alpha1.Transition, unit workload.Unit, upgrade v1alpha1.Upg
 	return onTrial && workload.Trouble(unit.Pod) != "" && !gate.ExitedFor(unit.Pod, []v1alpha1.UpgradeSpec{upgrade})
 }
 
+// openTrials maps each revision whose trial in a StatefulSet of one node has no result to the proven one.
+func openTrials(n *v1alpha1.ValidatorNetwork, u *workload.Units) map[string]string {
+	trials := map[string]string{}
+	for _, o := range network.InTransition(n) {
+		if t := network.Transition(n, o); t.Kind == v1alpha1.TransitionRestart && t.Stalled == "" && gate.Revertible(t) && !u.Shared(o) {
+			trials[t.ToRevision] = t.FromRevision
+		}
+	}
+	return trials
+}
+
 // withdrawTrials restores the proven template of each validator with a StatefulSet of its own whose
 // trial has no result. Its pod would otherwise pass for the running revision, and get the image.
 func withdrawTrials(ctx context.Context, s *step.Session, g *gate.Gate, u *workload.Units, upgrade v1alpha1.UpgradeSpec) error {
 	if upgrade.Image == "" {
 		return nil
 	}
+	trials := openTrials(s.Network, u)
 	for _, o := range network.InTransition(s.Network) {
 		t, unit := g.Pending(o), u.Each[o]
-		onTrial := t.Kind == v1alpha1.TransitionRestart && t.Stalled == "" && gate.Revertible(t) && unit.Template == t.ToRevision
-		if !onTrial || u.Shared(o) || !workload.Ready(unit.Pod) && failsTrial(t, unit, upgrade) {
+		if trials[unit.Template] == "" || !workload.Ready(unit.Pod) && failsTrial(t, unit, upgrade) {
 			continue
 		}
 		if _, err := s.Workload.RestoreTemplate(ctx, o, t.FromRevision, s.Change()); err != nil {
