@@ -1,6 +1,7 @@
 package cosmos
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/big"
@@ -20,21 +21,25 @@ type market struct {
 	prices []price
 	// complete means that fees in other denominations are refused.
 	complete bool
+	// nodeDefault is what a node without minimum-gas-prices asks for. No query reports it.
+	nodeDefault string
 }
 
-// markets are the modules by which chains set a price that changes with the load.
+// markets are the modules by which chains set a price of their own.
 var markets = []struct {
 	path  string
 	parse func([]byte) ([]price, error)
-	// denom asks for the denomination where the answer has none.
-	denom      string
-	parseDenom func([]byte) (string, error)
-	complete   bool
+	// denom asks for the denomination where the answer has none. The default is the staking denomination.
+	denom       string
+	parseDenom  func([]byte) (string, error)
+	complete    bool
+	nodeDefault string
 }{
 	{path: "/feemarket.feemarket.v1.Query/GasPrices", parse: decCoins, complete: true},
 	{path: "/atomone.dynamicfee.v1.Query/GasPrices", parse: decCoins, complete: true},
 	{path: "/osmosis.txfees.v1beta1.Query/GetEipBaseFee", parse: oneDec, denom: "/osmosis.txfees.v1beta1.Query/BaseDenom", parseDenom: textAt(1)},
 	{path: "/cosmos.evm.feemarket.v1.Query/BaseFee", parse: oneDec, denom: "/cosmos.evm.vm.v1.Query/Params", parseDenom: textAt(1, 1)},
+	{path: "/celestia.minfee.v1.Query/NetworkMinGasPrice", parse: oneDec, complete: true, nodeDefault: "0.004utia"}, // appconsts.DefaultMinGasPrice of v6
 }
 
 // fromDec reads a decimal as the SDK encodes it: times 10^18.
@@ -111,7 +116,8 @@ func (a *Adapter) market(ctx context.Context, e chain.Endpoint) (m market, err e
 		if errs[i] != nil || len(answers[i]) == 0 {
 			continue
 		}
-		m = market{prices: answers[i], complete: k.complete}
+		m = market{prices: answers[i], complete: k.complete, nodeDefault: k.nodeDefault}
+		m.prices[0].denom = cmp.Or(m.prices[0].denom, a.denom)
 		if k.denom != "" {
 			if m.prices[0].denom, _, err = ask(ctx, a, e, k.denom, nil, 0, k.parseDenom); err != nil {
 				return market{}, err
@@ -193,7 +199,7 @@ func (a *Adapter) price(ctx context.Context, e chain.Endpoint) (price, error) {
 		chosen = m.prices[0]
 	}
 	chosen.amount = new(big.Rat).Mul(chosen.amount, headroom)
-	node := choosePrice(text, price{amount: new(big.Rat), denom: chosen.denom})
+	node := choosePrice(cmp.Or(text, m.nodeDefault), price{amount: new(big.Rat), denom: chosen.denom})
 	if node.denom == chosen.denom && node.amount.Cmp(chosen.amount) > 0 {
 		return node, nil
 	}
