@@ -41,7 +41,7 @@ func (a *Adapter) Check(ctx context.Context, validators []chain.Identity) error 
 			problems = append(problems, fmt.Sprintf("denom must be %s, not %s", s.denom, a.denom))
 		}
 		if a.gasPrice != nil {
-			m, err := a.market(ctx, e)
+			m, err := a.market(ctx, e, markets)
 			if err != nil {
 				return err
 			}

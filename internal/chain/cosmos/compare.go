@@ -113,7 +113,7 @@ func (a *Adapter) comparePrice(ctx context.Context, e chain.Endpoint) (Fact, err
 	if a.gasPrice != nil {
 		f.Says = a.gasPrice.String()
 	}
-	m, err := a.market(ctx, e)
+	m, err := a.market(ctx, e, markets)
 	if err != nil {
 		return f, err
 	}

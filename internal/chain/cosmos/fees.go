@@ -25,8 +25,8 @@ type market struct {
 	nodeDefault string
 }
 
-// markets are the modules by which chains set a price of their own.
-var markets = []struct {
+// feeModule is a module by which a chain sets a price of its own.
+type feeModule struct {
 	path  string
 	parse func([]byte) ([]price, error)
 	// denom asks for the denomination where the answer has none. The default is the staking denomination.
@@ -34,12 +34,19 @@ var markets = []struct {
 	parseDenom  func([]byte) (string, error)
 	complete    bool
 	nodeDefault string
-}{
+}
+
+// markets set a price that changes with the load.
+var markets = []feeModule{
 	{path: "/feemarket.feemarket.v1.Query/GasPrices", parse: decCoins, complete: true},
 	{path: "/atomone.dynamicfee.v1.Query/GasPrices", parse: decCoins, complete: true},
 	{path: "/osmosis.txfees.v1beta1.Query/GetEipBaseFee", parse: oneDec, denom: "/osmosis.txfees.v1beta1.Query/BaseDenom", parseDenom: textAt(1)},
 	{path: "/cosmos.evm.feemarket.v1.Query/BaseFee", parse: oneDec, denom: "/cosmos.evm.vm.v1.Query/Params", parseDenom: textAt(1, 1)},
-	{path: "/celestia.minfee.v1.Query/NetworkMinGasPrice", parse: oneDec, complete: true, nodeDefault: "0.004utia"}, // appconsts.DefaultMinGasPrice of v6
+}
+
+// minimums set a price far below that of most nodes, so they cannot show whether gasPrice is enough.
+var minimums = []feeModule{
+	{path: "/celestia.minfee.v1.Query/NetworkMinGasPrice", parse: oneDec, nodeDefault: "0.004utia"}, // appconsts.DefaultMinGasPrice of v6
 }
 
 // fromDec reads a decimal as the SDK encodes it: times 10^18.
@@ -97,10 +104,10 @@ func textAt(path ...protowire.Number) func([]byte) (string, error) {
 }
 
 // market asks for the chain's own price. Most chains have none.
-func (a *Adapter) market(ctx context.Context, e chain.Endpoint) (m market, err error) {
-	answers, errs := make([][]price, len(markets)), make([]error, len(markets))
-	fs := make([]func() error, len(markets))
-	for i, k := range markets {
+func (a *Adapter) market(ctx context.Context, e chain.Endpoint, modules []feeModule) (m market, err error) {
+	answers, errs := make([][]price, len(modules)), make([]error, len(modules))
+	fs := make([]func() error, len(modules))
+	for i, k := range modules {
 		fs[i] = func() error {
 			answers[i], _, errs[i] = ask(ctx, a, e, k.path, nil, 0, k.parse)
 			if fault.Is(errs[i], fault.Chain) { // the chain hasn't this module
@@ -112,7 +119,7 @@ func (a *Adapter) market(ctx context.Context, e chain.Endpoint) (m market, err e
 	if err := atOnce(fs...); err != nil {
 		return m, err
 	}
-	for i, k := range markets {
+	for i, k := range modules {
 		if errs[i] != nil || len(answers[i]) == 0 {
 			continue
 		}
@@ -179,7 +186,7 @@ func (a *Adapter) price(ctx context.Context, e chain.Endpoint) (price, error) {
 	var m market
 	var text string
 	err := atOnce(
-		func() (err error) { m, err = a.market(ctx, e); return err },
+		func() (err error) { m, err = a.market(ctx, e, slices.Concat(markets, minimums)); return err },
 		func() (err error) {
 			text, _, err = ask(ctx, a, e, pathNodeConfig, nil, 0, textAt(1))
 			if fault.Is(err, fault.Chain) {
