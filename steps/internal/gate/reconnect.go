@@ -101,7 +101,11 @@ func (g *Gate) Reconnect(ctx context.Context, u *workload.Units, restarted roste
 	case (r.redials[victim] > 0 || halted || !known) && FreshAddresses(u, g.s.Now(), victim):
 		return note + ", and is restarted once DNS caches have expired", nil
 	}
-	return note, g.redial(ctx, u, victim, whyCutOff)
+	deleted, err := g.redial(ctx, u, victim)
+	if deleted {
+		g.s.Event(ctx, network.Warning, "Reconnecting", g.Names(roster.Ordinals{victim})+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
+	}
+	return note, err
 }
 
 // mayRedial returns the test for the validators that Reconnect may restart. While a template on trial
@@ -238,18 +242,13 @@ func (g *Gate) revertEdit(ctx context.Context, u *workload.Units, ordinal int) e
 	return nil
 }
 
-// restartReason is the reason and the text of the event for a further restart.
-type restartReason struct{ reason, text string }
-
-var whyCutOff = restartReason{v1alpha1.EventReconnecting, "has no connection to the other validators, and is restarted so that it resolves its peers' names again"}
-
 // redial restarts a node that cannot vote, and keeps its revision. A pending transition stays as it is,
 // and the new pod has to prove it.
-func (g *Gate) redial(ctx context.Context, u *workload.Units, ordinal int, why restartReason) error {
+func (g *Gate) redial(ctx context.Context, u *workload.Units, ordinal int) (deleted bool, _ error) {
 	unit, deadline, one := u.Each[ordinal], g.deadline(time.Now()), roster.Ordinals{ordinal}
 	if !unit.CanCreate(unit.Revision) {
 		if err := g.revertEdit(ctx, u, ordinal); err != nil {
-			return err
+			return false, err
 		}
 	}
 	if g.Pending(ordinal) == nil {
@@ -258,7 +257,7 @@ func (g *Gate) redial(ctx context.Context, u *workload.Units, ordinal int, why r
 			height = g.Last.Height
 		}
 		if err := g.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: Start(v1alpha1.TransitionRestart, height, unit)}); err != nil {
-			return err
+			return false, err
 		}
 		g.links.pending = g.links.pending.And(one)
 	}
@@ -266,17 +265,16 @@ func (g *Gate) redial(ctx context.Context, u *workload.Units, ordinal int, why r
 	if g.wasLate(err) {
 		dropped, err := g.DropUntouched(ctx, one)
 		g.links.pending = g.links.pending.Without(dropped)
-		return err
+		return false, err
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 	if g.links.redials == nil {
 		g.links.redials = map[int]int{}
 	}
 	g.links.redials[ordinal]++
-	g.s.Event(ctx, network.Warning, why.reason, g.Names(one)+" "+why.text)
-	return nil
+	return true, nil
 }
 
 // ReconnectOthers proves the validators that Reconnect has restarted without a transition of their

@@ -7,13 +7,12 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // This file ends a halt that a restart within a consensus round has caused. A node whose write-ahead log
 // lacks the proposal, as celestia-core's does by default, is then stuck (see chain.Inspection). At its next
 // start it replays the proposal's timeout before it receives any prevote, and continues.
-
-var whyStuck = restartReason{v1alpha1.EventStuckRound, "does not leave the prevote step of the halted chain, and is restarted again"}
 
 // stuckNode returns a restarted validator that the last diagnosis found stuck, and that may be restarted again.
 func (p *prover) stuckNode(ctx context.Context, u *workload.Units) (ordinal int, found bool) {
@@ -30,8 +29,12 @@ func (p *prover) stuckNode(ctx context.Context, u *workload.Units) (ordinal int,
 // restart is due or has taken place.
 func (p *prover) restartStuck(ctx context.Context, u *workload.Units) (due bool, err error) {
 	o, due := p.stuckNode(ctx, u)
-	if due && slices.Contains(p.halt.stuck, u.Each[o].Pod.UID) && !p.links.active && !FreshAddresses(u, p.s.Now(), o) {
-		err = p.redial(ctx, u, o, whyStuck)
+	if !due || !slices.Contains(p.halt.stuck, u.Each[o].Pod.UID) || p.links.active || FreshAddresses(u, p.s.Now(), o) {
+		return due, nil
 	}
-	return due, err
+	deleted, err := p.redial(ctx, u, o)
+	if deleted {
+		p.s.Event(ctx, network.Warning, v1alpha1.EventStuckRound, p.s.Order.Name(o)+" does not leave the prevote step of the halted chain, and is restarted again")
+	}
+	return true, err
 }
