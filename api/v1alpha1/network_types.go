@@ -40,7 +40,7 @@ type ChainSpec struct {
 // WorkloadSpec identifies the objects that run the validators.
 //
 // +kubebuilder:validation:XValidation:rule="(has(self.statefulSet) && self.statefulSet.contains('{name}')) == (has(self.names) && size(self.names) > 0) || has(self.names) && size(self.names) > 0 && has(self.nodes) && size(self.nodes) > 0",message="names must be set if and only if statefulSet contains {name}, unless nodes specifies the workloads"
-// +kubebuilder:validation:XValidation:rule="!has(self.nodes) || has(self.names) && size(self.names) > 0 || self.nodes.all(n, has(n.signsFor) || !has(n.statefulSet) && !has(n.selector))",message="statefulSet and selector in nodes require names or signsFor"
+// +kubebuilder:validation:XValidation:rule="!has(self.nodes) || has(self.names) && size(self.names) > 0 || self.nodes.all(n, has(n.signsFor) || !has(n.statefulSet) && !has(n.selector) && !has(n.cluster))",message="cluster, statefulSet and selector in nodes require names or signsFor"
 // +kubebuilder:validation:XValidation:rule="!has(self.nodes) || !has(self.template)",message="nodes and template are mutually exclusive"
 // +kubebuilder:validation:XValidation:rule="!has(self.template) || has(self.statefulSet) && self.statefulSet.contains('{name}')",message="template requires {name} in statefulSet"
 type WorkloadSpec struct {
@@ -163,7 +163,7 @@ type SafetySpec struct {
 	// +optional
 	ProtectDelegations bool `json:"protectDelegations,omitempty"`
 	// Survive is the kind of failure domain whose loss the chain must tolerate: any one Kubernetes
-	// node, or any one zone. A change of the members is refused if it breaks this rule, or worsens a
+	// node, zone or member cluster. A change of the members is refused if it breaks this rule, or worsens a
 	// network that already breaks it. Repairs are never refused.
 	// +optional
 	Survive DomainKind `json:"survive,omitempty"`
@@ -177,7 +177,7 @@ type SafetySpec struct {
 }
 
 // DomainKind is a kind of failure domain.
-// +kubebuilder:validation:Enum=node;zone
+// +kubebuilder:validation:Enum=node;zone;cluster
 type DomainKind string
 
 // The kinds of failure domains.
@@ -186,6 +186,8 @@ const (
 	DomainNode DomainKind = "node"
 	// DomainZone is the Kubernetes nodes with one value of the label topology.kubernetes.io/zone.
 	DomainZone DomainKind = "zone"
+	// DomainCluster is a member of spec.clusters.
+	DomainCluster DomainKind = "cluster"
 )
 
 // DriftPolicy specifies how reconcile responds to drift.
@@ -217,6 +219,8 @@ type DriftSpec struct {
 
 // ClustersSpec lists the member clusters of a network that spans several clusters. Decisions
 // require a majority of them, so a minority may fail.
+//
+// +kubebuilder:validation:XValidation:rule="!has(self.default) || self.default in self.names",message="default must be one of names"
 type ClustersSpec struct {
 	// Names of the member clusters, including this cluster. Each name is a context in the kubeconfig
 	// that ROLLCALL_CLUSTERS_KUBECONFIG specifies.
@@ -225,6 +229,12 @@ type ClustersSpec struct {
 	// +kubebuilder:validation:items:MaxLength=253
 	// +listType=set
 	Names []string `json:"names"`
+	// Default is the member that runs the validators without a cluster in spec.workload.nodes. If it is
+	// set, runs can start in any member. Otherwise they must start in the cluster of the validators.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	Default string `json:"default,omitempty"`
 	// Generation of the list. Increase it whenever the list changes. A lock is valid only within its
 	// generation, so two lists cannot both have a majority.
 	// +kubebuilder:validation:Minimum=1
@@ -299,7 +309,8 @@ type ValidatorNetworkSpec struct {
 	Drift DriftSpec `json:"drift,omitempty"`
 	// +kubebuilder:default={}
 	Lock LockSpec `json:"lock,omitempty"`
-	// Clusters lists the member clusters in which the lock is held. Omit it for a single cluster.
+	// Clusters lists the member clusters that hold the lock and the state, and may run validators. Omit it
+	// for a single cluster.
 	// +kubebuilder:validation:XValidation:rule="self.names == oldSelf.names || self.generation > oldSelf.generation",message="changing the list of clusters requires a higher generation"
 	// +optional
 	Clusters *ClustersSpec `json:"clusters,omitempty"`
@@ -326,6 +337,10 @@ type RosterEntry struct {
 	// +kubebuilder:validation:MaxLength=63
 	// +optional
 	Name string `json:"name,omitempty"`
+	// Cluster is the member cluster that runs the validator. It takes precedence over the spec.
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	Cluster string `json:"cluster,omitempty"`
 	// Address is the consensus address in uppercase hex.
 	// +kubebuilder:validation:MaxLength=128
 	// +optional

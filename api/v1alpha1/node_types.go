@@ -13,6 +13,12 @@ type NodeSpec struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Name string `json:"name"`
+	// Cluster is the member of spec.clusters that runs the node; spec.clusters.default if absent. Once
+	// status.roster has a validator's cluster, only kubectl rollcall handover --to changes it.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	Cluster string `json:"cluster,omitempty"`
 	// StatefulSet is the name of the validator's own StatefulSet. It has one pod, unless entries with
 	// signsFor describe the others.
 	// +kubebuilder:validation:MinLength=1

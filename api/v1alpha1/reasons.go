@@ -10,6 +10,8 @@ const (
 	ReasonTransitionPending  = "TransitionPending"
 	ReasonTransactionPending = "TransactionPending"
 	ReasonUnverified         = "Unverified"
+	// ReasonClusterUnknown is also a reason of Drifted.
+	ReasonClusterUnknown = "ClusterUnknown"
 )
 
 // The reasons of the conditions Reconciling and Stalled.
@@ -58,6 +60,7 @@ const (
 	ReasonTemplateWaits         = "TemplateWaits"
 	ReasonMixedRevisions        = "MixedRevisions"
 	ReasonStrategyOverridden    = "StrategyOverridden"
+	ReasonClusterChanged        = "ClusterChanged"
 	ReasonOrderChanged          = "OrderChanged"
 	ReasonOrderContradictsChain = "OrderContradictsChain"
 	ReasonUpgradePending        = "UpgradePending"

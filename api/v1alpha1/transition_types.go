@@ -68,6 +68,14 @@ type Transition struct {
 	// +kubebuilder:validation:Enum=in;out
 	// +optional
 	Side string `json:"side,omitempty"`
+	// ToCluster is the member cluster to which a handover moves the validator.
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	ToCluster string `json:"toCluster,omitempty"`
+	// FromCluster is the member cluster from which a handover moves the validator.
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	FromCluster string `json:"fromCluster,omitempty"`
 	// MinSigningHeight is the height above which the new signer of a handover may sign. It is
 	// absent until the previous signer is proven to have stopped. In a resync it is the height to
 	// which the signing state is raised.

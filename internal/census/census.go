@@ -183,6 +183,9 @@ type Taker struct {
 	nodeReader domains.NodeReader
 }
 
+// ClientsOf returns the clients of the cluster that runs a node.
+func (t *Taker) ClientsOf(ordinal int) *kube.Clients { return t.Clients.In(t.Order.Cluster(ordinal)) }
+
 // askEach asks about every ordinal, at most parallel at a time, and returns for each the answer
 // or the error.
 func askEach[T any](ordinals []int, ask func(ordinal int) (T, error)) (map[int]T, map[int]error) {

@@ -61,7 +61,7 @@ func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
 		return withOperatorAddress(t.Network, keys.Validator{Ordinal: ordinal, Consensus: key, Source: "spec.workload.nodes"}), nil
 	}
 	name, ns := SecretName(t.Network, ordinal), t.Clients.Namespace
-	s, err := t.Clients.Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
+	s, err := t.ClientsOf(ordinal).Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		needed := entries(t.Network, ordinal)
 		if t.Network.Spec.Keys.OperatorSecret != "" {

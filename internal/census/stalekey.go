@@ -27,7 +27,7 @@ func (t *Taker) RefuseStaleKey(ctx context.Context, ordinal int) error {
 		return nil
 	}
 	ns, own, setName := t.Clients.Namespace, SecretName(t.Network, ordinal), t.Order.StatefulSet(ordinal)
-	set, err := t.Clients.Kube.AppsV1().StatefulSets(ns).Get(ctx, setName, metav1.GetOptions{})
+	set, err := t.ClientsOf(ordinal).Kube.AppsV1().StatefulSets(ns).Get(ctx, setName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (t *Taker) RefuseStaleKey(ctx context.Context, ordinal int) error {
 		}
 	}
 	for _, name := range candidates {
-		s, err := t.Clients.Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
+		s, err := t.ClientsOf(ordinal).Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			continue
 		}
@@ -69,7 +69,7 @@ func (t *Taker) RefuseStaleKey(ctx context.Context, ordinal int) error {
 // keeps the revision.
 func (t *Taker) refuseUnmounted(ctx context.Context, ordinal int, secret string) error {
 	ns, name := t.Clients.Namespace, t.Order.Pod(ordinal)
-	pod, err := t.Clients.Kube.CoreV1().Pods(ns).Get(ctx, name, metav1.GetOptions{})
+	pod, err := t.ClientsOf(ordinal).Kube.CoreV1().Pods(ns).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil
 	}

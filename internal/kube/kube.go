@@ -34,6 +34,11 @@ type Clients struct {
 	Kube      kubernetes.Interface
 	Dynamic   dynamic.Interface
 	Namespace string
+	// Cluster is this cluster's name among the members; empty if it has none or the name is unknown.
+	Cluster string
+	// Members returns the clients of all member clusters by name. It is called only for a network with
+	// spec.clusters, and may be nil.
+	Members func() (map[string]*Clients, error)
 }
 
 // Config returns the cluster's REST configuration: the pod's own service

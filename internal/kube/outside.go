@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/proxy"
@@ -28,6 +29,12 @@ func (t FromOutside) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, ErrInsideOnly
 	}
 	return direct.RoundTrip(r)
+}
+
+// Internal reports whether a URL names a Service or its pod, and so resolves only inside its cluster.
+func Internal(u *url.URL) bool {
+	_, internal := clusterName(u.Scheme, u.Hostname(), "")
+	return internal
 }
 
 // proxyTarget is a pod or a Service to which the API server forwards requests.

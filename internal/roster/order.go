@@ -33,12 +33,13 @@ type Order struct {
 	pods       map[int]string      // that the selectors match; see WithPods
 	first      int                 // lowest ordinal of the shared StatefulSet
 	cosmovisor *bool
+	placement  *placement // nil unless the network is Spread
 }
 
 // OrderOf returns the order that a network describes. It starts at ordinal 0: see StartingAt.
 func OrderOf(n *v1alpha1.ValidatorNetwork) Order {
 	o := Order{set: n.Spec.Workload.StatefulSet, namespace: n.Namespace, retired: Retired(n), keys: n.Spec.Keys, nodes: n.Spec.Workload.Nodes}.withMembers(n)
-	o.cosmovisor, o.further = n.Spec.Workload.Cosmovisor, furtherEntries(o.nodes)
+	o.cosmovisor, o.further, o.placement = n.Spec.Workload.Cosmovisor, furtherEntries(o.nodes), placementOf(n)
 	if !o.Named() && len(n.Spec.Workload.Names) > 0 && len(o.nodes) > 0 {
 		o.set = NamePlaceholder
 	}

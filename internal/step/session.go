@@ -55,10 +55,9 @@ type Session struct {
 	Wanted roster.Ordinals
 	Held   *lock.Held // nil while this run doesn't hold the lock
 
-	log     *slog.Logger                             // without what this step adds
-	members func() (map[string]*kube.Clients, error) // of spec.clusters, by name
-	passed  *passed                                  // nil for a step on its own
-	part    Operation                                // that the step works for; empty for the run's own
+	log    *slog.Logger // without what this step adds
+	passed *passed      // nil for a step on its own
+	part   Operation    // that the step works for; empty for the run's own
 
 	substitutes *Substitutes // nil outside of the simulator
 }
@@ -85,7 +84,8 @@ func Connect(step string, c Common, config *rest.Config, ns string, log *slog.Lo
 		return nil, err
 	}
 	s := &Session{Step: step, Common: c, Config: config, Now: time.Now, Out: tableOutput(), Taker: census.Taker{Clients: clients}, log: log}
-	s.members = sync.OnceValues(func() (map[string]*kube.Clients, error) { return kube.Contexts(c.ClustersKubeconfig, ns) })
+	clients.Cluster = c.Cluster
+	clients.Members = sync.OnceValues(func() (map[string]*kube.Clients, error) { return kube.Contexts(c.ClustersKubeconfig, ns) })
 	s.LogTo(log)
 	return s, nil
 }
@@ -141,7 +141,7 @@ func (s *Session) WorkOn(store *network.Store) {
 	s.Store = store
 	s.Log = s.Log.With("network", s.Clients.Namespace+"/"+store.Name())
 	if s.Common.ClustersKubeconfig != "" {
-		store.Across(s.Common.Cluster, s.members, s.Log)
+		store.Across(s.Common.Cluster, s.Clients.Members, s.Log)
 	}
 }
 
@@ -167,6 +167,8 @@ func (s *Session) Use(n *v1alpha1.ValidatorNetwork) error {
 	client := []comet.Option{comet.Witnesses(usable...)}
 	if s.Way != nil {
 		client = append(client, comet.Through(s.Way))
+	} else {
+		client = append(client, census.AcrossClusters(s.Clients, n)...)
 	}
 	a, err := s.adapter(n.Spec, append(es, usable...), client...)
 	if err != nil {
@@ -338,7 +340,7 @@ func (s *Session) LockView(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 		return lock.New(o)
 	}
 	var err error
-	if o.Members, err = s.members(); err != nil {
+	if o.Members, err = s.Clients.Members(); err != nil {
 		return nil, err
 	}
 	o.Names, o.Generation = n.Spec.Clusters.Names, n.Spec.Clusters.Generation

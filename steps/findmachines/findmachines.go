@@ -78,7 +78,7 @@ func specifications(ctx context.Context, s *step.Session) (map[int]corev1.PodSpe
 	all := map[int]corev1.PodSpec{}
 	for _, o := range s.Wanted {
 		p := u.Each[o].Pod
-		if p == nil {
+		if p == nil || s.ClientsOf(o) != s.Clients { // a workflow starts pods only in its own cluster
 			continue
 		}
 		whole, err := s.Clients.Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, p.Name, metav1.GetOptions{})

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
@@ -76,7 +77,7 @@ func (o *options) ofNetwork(cmd *cobra.Command, c *comparison) error {
 	if err != nil {
 		return err
 	}
-	d.Way = newPodProxy(d.Clients, n)
+	d.Way = census.NewPodProxy(d.Clients, n)
 	if err := d.Use(n); err != nil {
 		return err
 	}

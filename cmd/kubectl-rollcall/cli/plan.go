@@ -10,6 +10,7 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -61,7 +62,7 @@ func (t *target) plan(cmd *cobra.Command, flags runner, values operation.Values)
 func (t *target) planLocally(ctx context.Context, out io.Writer) error {
 	s := t.session
 	s.Common.DryRun, s.Common.AllowPause = true, t.planned.AllowPause
-	s.Way, s.Out = newPodProxy(s.Clients, t.network), out
+	s.Way, s.Out = census.NewPodProxy(s.Clients, t.network), out
 	s.LogTo(slog.New(slog.DiscardHandler)) // the steps' results are enough
 	for _, next := range []step.Step{loadkeys.Step.With(loadkeys.Config{}), planstep.Step.With(t.planned)} {
 		res, err := next.In(ctx, s)

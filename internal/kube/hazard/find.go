@@ -3,6 +3,7 @@ package hazard
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -35,6 +36,8 @@ type Node struct {
 	Set *appsv1.StatefulSet
 	// RPC is the URL at which runs reach the node; empty if it needs no check.
 	RPC string
+	// Cluster is the member that runs the node; empty for the cluster of the clients.
+	Cluster string
 }
 
 // Report is the result of Find.
@@ -57,7 +60,30 @@ func (r Report) Blocking(withTemplate bool) (Finding, bool) {
 }
 
 // Find reports whatever would hinder an upgrade or a recovery of the nodes. It changes nothing.
-func Find(ctx context.Context, c *kube.Clients, nodes []Node) Report {
+func Find(ctx context.Context, c *kube.Clients, nodes []Node) (all Report) {
+	groups := map[string][]Node{}
+	for _, n := range nodes {
+		groups[n.Cluster] = append(groups[n.Cluster], n)
+	}
+	for _, cluster := range slices.Sorted(maps.Keys(groups)) {
+		r := findIn(ctx, c.In(cluster), groups[cluster])
+		all.Findings, all.Unchecked = append(all.Findings, located(cluster, r.Findings)...), append(all.Unchecked, located(cluster, r.Unchecked)...)
+	}
+	return all
+}
+
+// located names the cluster in findings.
+func located(cluster string, findings []Finding) []Finding {
+	if cluster != "" {
+		for i := range findings {
+			findings[i].Message = "in cluster " + cluster + ", " + findings[i].Message
+		}
+	}
+	return findings
+}
+
+// findIn is Find for the nodes of one cluster.
+func findIn(ctx context.Context, c *kube.Clients, nodes []Node) Report {
 	s := &search{clients: c, nodes: nodes, configMaps: map[string]map[string]string{}}
 	if l, err := c.Kube.CoreV1().Services(c.Namespace).List(ctx, metav1.ListOptions{}); err != nil {
 		s.unchecked(UnreadyAddress, "cannot list Services: %v", err)

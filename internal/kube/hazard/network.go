@@ -32,7 +32,7 @@ func Nodes(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork, u
 	order := units.Order
 	for _, o := range slices.Sorted(maps.Keys(units.Each)) {
 		unit := units.Each[o]
-		if !unit.Asked && unit.Pod == nil {
+		if !unit.Asked && unit.Pod == nil || unit.Unknown != nil {
 			continue
 		}
 		set := units.Set
@@ -40,7 +40,7 @@ func Nodes(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork, u
 			set = nil
 		}
 		if name := order.StatefulSet(o); set == nil && name != "" {
-			found, err := c.Kube.AppsV1().StatefulSets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
+			found, err := c.In(unit.Cluster).Kube.AppsV1().StatefulSets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
 			if err == nil {
 				set = found
 			} else if !apierrors.IsNotFound(err) {
@@ -49,7 +49,7 @@ func Nodes(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork, u
 		}
 		var pod *corev1.Pod
 		if unit.Pod != nil && (set == nil || unit.Old) { // a unit's pod has an abridged spec
-			found, err := c.Kube.CoreV1().Pods(c.Namespace).Get(ctx, unit.Pod.Name, metav1.GetOptions{})
+			found, err := c.In(unit.Cluster).Kube.CoreV1().Pods(c.Namespace).Get(ctx, unit.Pod.Name, metav1.GetOptions{})
 			if err == nil {
 				pod = found
 			} else if !apierrors.IsNotFound(err) {
@@ -59,6 +59,7 @@ func Nodes(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork, u
 		if set != nil || pod != nil {
 			node := NodeOf(order.Pod(o), set, pod)
 			node.RPC = order.Expand(cmp.Or(order.Node(o).RPC, n.Spec.Chain.RPC), o)
+			node.Cluster = unit.Cluster
 			nodes = append(nodes, node)
 		}
 	}

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"slices"
 	"strconv"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -19,15 +20,20 @@ type Claim struct {
 	Network string
 }
 
-// Claims returns the claims on the StatefulSets that exist, by name.
+// Claims returns the claims on the StatefulSets that exist, by name. It omits those of another member
+// cluster that cannot be read: they still refuse a lower token when they are changed.
 func Claims(ctx context.Context, c *kube.Clients, o roster.Order) (map[string]Claim, error) {
-	sets, err := existingSets(ctx, c, o)
-	if err != nil {
-		return nil, err
-	}
+	clusters := o.Clusters()
+	sets, errs := inEach(clusters, func(cluster string) (map[string]*appsv1.StatefulSet, error) {
+		return existingSets(ctx, c.In(cluster), o)
+	})
 	claims := map[string]Claim{}
 	for _, name := range o.StatefulSets() {
-		if s := sets[name]; s != nil {
+		i := slices.Index(clusters, o.ClusterOfSet(name))
+		if errs[i] != nil && (clusters[i] == "" || clusters[i] == c.Cluster) {
+			return nil, errs[i]
+		}
+		if s := sets[i][name]; s != nil && errs[i] == nil {
 			token, _ := strconv.ParseInt(s.Annotations[TokenAnnotation], 10, 64) // no annotation, no token
 			claims[name] = Claim{Token: token, Network: s.Annotations[NetworkAnnotation]}
 		}

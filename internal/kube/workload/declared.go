@@ -31,7 +31,7 @@ func (d *declaredImages) restore(ctx context.Context, c *kube.Clients, u *Units)
 		}
 		image := unit.Image
 		if unit.Revision != unit.Template || unit.Unobserved {
-			if image, err = d.of(ctx, c, unit.Revision); err != nil {
+			if image, err = d.of(ctx, c.In(unit.Cluster), unit.Revision); err != nil {
 				return err
 			}
 		}

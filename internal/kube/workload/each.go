@@ -33,24 +33,21 @@ func (w *each) Order(context.Context) (roster.Order, error) { return w.order, ni
 
 // List implements Workloads.
 func (w *each) List(ctx context.Context) (*Units, error) {
-	sets, err := listSets(ctx, w.clients)
-	if err != nil {
+	if err := w.order.CheckClusters(); err != nil {
 		return nil, err
 	}
 	u := &Units{Order: w.order, Each: map[int]Unit{}, foreign: w.template == ""}
-	if source := sets[w.template]; source != nil {
-		u.CopyImage = templateNode(source).Image
-	}
-	if err := u.addSeparate(ctx, w.clients, sets, w.order.Separate()); err != nil {
+	if err := w.addFromClusters(ctx, u, w.order.Separate(), w.template); err != nil {
 		return nil, err
 	}
 	if err := w.images.restore(ctx, w.clients, u); err != nil {
 		return nil, err
 	}
 	// Absent here is not absent everywhere, and all clusters share the status.
-	if w.replicated && len(u.Pods()) == 0 && !slices.ContainsFunc(w.order.StatefulSets(), func(name string) bool { return sets[name] != nil }) {
+	exists := func(o int) bool { return u.Each[o].Pod != nil || len(u.Each[o].Images) > 0 }
+	if w.replicated && !w.order.Spread() && !slices.ContainsFunc(w.order.Separate(), exists) {
 		return nil, fault.New(fault.Config, "namespace %s of this member cluster has no workload of the network's validators", w.clients.Namespace).
-			Hint("run Rollcall in the member of spec.clusters that runs the validators; if that is this cluster, install their workloads again")
+			Hint("run Rollcall in the member of spec.clusters that runs the validators, or name it in spec.clusters.default; if that is this cluster, install their workloads again")
 	}
 	return u, nil
 }
@@ -77,7 +74,11 @@ func listSets(ctx context.Context, c *kube.Clients) (map[string]*appsv1.Stateful
 
 // Changes implements Workloads.
 func (w *each) Changes(ctx context.Context) <-chan struct{} {
-	return podChanges(ctx, w.clients, func(context.Context) (string, error) { return "", nil })
+	changed := make(chan struct{}, 1)
+	for _, cluster := range w.order.Clusters() {
+		watchPods(ctx, w.clients.In(cluster), changed, func(context.Context) (string, error) { return "", nil })
+	}
+	return changed
 }
 
 // Run implements Workloads.

@@ -37,7 +37,7 @@ func PendingChange(ctx context.Context, c *kube.Clients, u Unit) (bool, error) {
 	}
 	var both []corev1.PodTemplateSpec
 	for _, revision := range []string{u.Revision, u.Template} {
-		t, err := RevisionTemplate(ctx, c, revision)
+		t, err := RevisionTemplate(ctx, c.In(u.Cluster), revision)
 		if err != nil {
 			return false, err
 		}

@@ -49,7 +49,7 @@ var ErrNoLogs = errors.New("no permission to get pods/log")
 
 func readLog(ctx context.Context, c *kube.Clients, p *corev1.Pod, tail *int64) (string, error) {
 	o := &corev1.PodLogOptions{Container: NodeContainer(p).Name, TailLines: tail, LimitBytes: new(logBytes)}
-	raw, err := c.Kube.CoreV1().Pods(c.Namespace).GetLogs(p.Name, o).DoRaw(ctx)
+	raw, err := c.Of(p).Kube.CoreV1().Pods(c.Namespace).GetLogs(p.Name, o).DoRaw(ctx)
 	if apierrors.IsForbidden(err) {
 		return "", ErrNoLogs
 	}

@@ -47,7 +47,7 @@ func (u *Units) HeldBack() (held roster.Ordinals) {
 func StartHeldBack(ctx context.Context, clients *kube.Clients, u *Units, c Change) error {
 	for _, o := range u.Order.Separate() { // the nodes of one validator may share a StatefulSet
 		if unit := u.Each[o]; unit.Asked && unit.Pod == nil && u.Shared(o) {
-			if err := (&statefulSet{clients, u.Order.StatefulSet(o)}).startHeldBack(ctx, c); err != nil {
+			if err := (&statefulSet{clients.In(unit.Cluster), u.Order.StatefulSet(o)}).startHeldBack(ctx, c); err != nil {
 				return err
 			}
 		}
@@ -56,14 +56,14 @@ func StartHeldBack(ctx context.Context, clients *kube.Clients, u *Units, c Chang
 		template, revision := u.Set.Spec.Template, u.Each[o].Next
 		if revision != u.Each[o].Template {
 			var err error
-			if template, err = RevisionTemplate(ctx, clients, revision); err != nil {
+			if template, err = RevisionTemplate(ctx, clients.In(u.Each[o].Cluster), revision); err != nil {
 				return err
 			}
 		}
 		if err := c.Check(ctx); err != nil {
 			return err
 		}
-		if err := createPod(ctx, clients, u.Set, podOf(u.Set, &template, revision, o), nil); err != nil {
+		if err := createPod(ctx, clients.In(u.Each[o].Cluster), u.Set, podOf(u.Set, &template, revision, o), nil); err != nil {
 			return err
 		}
 	}
@@ -89,7 +89,7 @@ func MayStartHeldBack(ctx context.Context, clients *kube.Clients, u *Units) erro
 		return nil
 	}
 	pod := podOf(u.Set, &u.Set.Spec.Template, u.Set.Status.UpdateRevision, start(u.Set))
-	return createPod(ctx, clients, u.Set, pod, []string{metav1.DryRunAll})
+	return createPod(ctx, clients.In(u.Order.Cluster(0)), u.Set, pod, []string{metav1.DryRunAll})
 }
 
 func createPod(ctx context.Context, clients *kube.Clients, s *appsv1.StatefulSet, pod *corev1.Pod, dryRun []string) error {

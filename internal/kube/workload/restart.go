@@ -46,10 +46,12 @@ func Revision(p *corev1.Pod) string {
 type sets struct {
 	client *kube.Clients
 	order  roster.Order
+	// tolerates accepts the nodes that List may report as unknown; nil accepts none.
+	tolerates func(ordinal int) bool
 }
 
 func (w sets) of(ordinal int) *statefulSet {
-	return &statefulSet{w.client, w.order.StatefulSet(ordinal)}
+	return &statefulSet{w.client.In(w.order.Cluster(ordinal)), w.order.StatefulSet(ordinal)}
 }
 
 // concurrentSets bounds the StatefulSets that are changed concurrently.
@@ -65,7 +67,7 @@ func (w sets) forEach(names []string, do func(*statefulSet) error) error {
 		slots <- struct{}{}
 		all.Go(func() {
 			defer func() { <-slots }()
-			errs[i] = do(&statefulSet{w.client, name})
+			errs[i] = do(&statefulSet{w.client.In(w.order.ClusterOfSet(name)), name})
 		})
 	}
 	all.Wait()
@@ -211,7 +213,7 @@ func (w *statefulSet) deletePod(ctx context.Context, r Replacement, dryRun []str
 
 // MayRestart implements Workloads.
 func (w sets) MayRestart(ctx context.Context, p *corev1.Pod) error {
-	return (&statefulSet{clients: w.client}).deletePod(ctx, Replacement{Pod: p}, []string{metav1.DryRunAll})
+	return (&statefulSet{clients: w.client.Of(p)}).deletePod(ctx, Replacement{Pod: p}, []string{metav1.DryRunAll})
 }
 
 // terminationSlack is how long a pod may exist after its grace period has ended.

@@ -18,7 +18,7 @@ import (
 // RestoreTemplate implements Workloads.
 func (w sets) RestoreTemplate(ctx context.Context, ordinal int, revision string, c Change) (restored string, err error) {
 	set := w.of(ordinal)
-	template, err := revisionPatch(ctx, w.client, revision)
+	template, err := revisionPatch(ctx, set.clients, revision)
 	if err != nil {
 		return "", err
 	}
@@ -40,7 +40,7 @@ func (w sets) RestoreTemplate(ctx context.Context, ordinal int, revision string,
 // RestoreWithImage implements Workloads.
 func (w sets) RestoreWithImage(ctx context.Context, ordinal int, revision, image string, c Change) error {
 	set := w.of(ordinal)
-	raw, err := revisionPatch(ctx, w.client, revision)
+	raw, err := revisionPatch(ctx, set.clients, revision)
 	if err != nil {
 		return err
 	}

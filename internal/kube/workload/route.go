@@ -20,6 +20,11 @@ func ToNodes(c *kube.Clients, n *v1alpha1.ValidatorNetwork) http.RoundTripper {
 			r.ordinals[r.order.Pod(ordinal)] = ordinal
 		}
 	}
+	if r.order.Spread() {
+		for _, ordinal := range r.order.Separate() {
+			r.ordinals[r.order.Pod(ordinal)] = ordinal
+		}
+	}
 	return r
 }
 
@@ -34,9 +39,9 @@ type router struct {
 
 // RoundTrip implements http.RoundTripper.
 func (r *router) RoundTrip(request *http.Request) (*http.Response, error) {
-	proxy := kube.ToPods{Clients: r.clients}
 	pod, port := request.URL.Hostname(), request.URL.Port()
-	ordinal, ok := r.ordinals[pod]
+	ordinal, ok := r.ordinals[pod] // otherwise a pod of the shared StatefulSet, like ordinal 0
+	proxy := kube.ToPods{Clients: r.clients.In(r.order.Cluster(ordinal))}
 	if !ok {
 		return proxy.RoundTrip(request)
 	}

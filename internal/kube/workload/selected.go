@@ -98,7 +98,7 @@ func selectPod(ctx context.Context, c *kube.Clients, o roster.Order, ordinal int
 	if err != nil {
 		return nil, err
 	}
-	if err := eachPod(ctx, c, o.Node(ordinal).Selector, s.see); err != nil {
+	if err := eachPod(ctx, c.In(o.Cluster(ordinal)), o.Node(ordinal).Selector, s.see); err != nil {
 		return nil, err
 	}
 	p, err := s.pod(ordinal)

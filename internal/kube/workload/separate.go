@@ -55,7 +55,7 @@ func (u *Units) addSeparate(ctx context.Context, c *kube.Clients, sets map[strin
 		}
 	})
 	if err != nil {
-		return err
+		return unreadableError{err}
 	}
 	return selected.addTo(u)
 }

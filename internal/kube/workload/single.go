@@ -66,7 +66,7 @@ func (w *statefulSet) Get(ctx context.Context) (*appsv1.StatefulSet, error) {
 
 // StatefulSetOf returns the StatefulSet that runs a validator.
 func StatefulSetOf(ctx context.Context, c *kube.Clients, o roster.Order, ordinal int) (*appsv1.StatefulSet, error) {
-	return (&statefulSet{c, o.StatefulSet(ordinal)}).Get(ctx)
+	return (&statefulSet{c.In(o.Cluster(ordinal)), o.StatefulSet(ordinal)}).Get(ctx)
 }
 
 // start is the lowest ordinal of a StatefulSet's pods.
@@ -88,6 +88,9 @@ func (w *Single) Order(ctx context.Context) (roster.Order, error) {
 
 // List implements Workloads.
 func (w *Single) List(ctx context.Context) (*Units, error) {
+	if err := w.order.CheckClusters(); err != nil {
+		return nil, err
+	}
 	s, err := w.Get(ctx)
 	if err != nil {
 		return nil, err
@@ -100,14 +103,9 @@ func (w *Single) List(ctx context.Context) (*Units, error) {
 	for o, p := range pods {
 		u.has(o, p)
 	}
-	if further := w.order.Further(); len(further) > 0 {
-		sets, err := listSets(ctx, w.clients)
-		if err == nil {
-			err = u.addSeparate(ctx, w.clients, sets, further)
-		}
-		if err != nil {
-			return nil, err
-		}
+	u.locate(w.order.Cluster(0))
+	if err := w.addFromClusters(ctx, u, w.order.Further(), ""); err != nil {
+		return nil, err
 	}
 	if err := w.images.restore(ctx, w.clients, u); err != nil {
 		return nil, err
@@ -181,18 +179,19 @@ const watchPause = time.Second
 
 // Changes implements Workloads.
 func (w *Single) Changes(ctx context.Context) <-chan struct{} {
-	return podChanges(ctx, w.clients, func(ctx context.Context) (string, error) {
+	changed := make(chan struct{}, 1)
+	watchPods(ctx, w.clients, changed, func(ctx context.Context) (string, error) {
 		s, err := w.Get(ctx)
 		if err != nil {
 			return "", err
 		}
 		return metav1.FormatLabelSelector(s.Spec.Selector), nil
 	})
+	return changed
 }
 
-// podChanges says that one of the pods with a selector has changed.
-func podChanges(ctx context.Context, c *kube.Clients, selector func(context.Context) (string, error)) <-chan struct{} {
-	changed := make(chan struct{}, 1)
+// watchPods signals, until ctx ends, that one of the pods with a selector has changed.
+func watchPods(ctx context.Context, c *kube.Clients, changed chan<- struct{}, selector func(context.Context) (string, error)) {
 	go func() {
 		for ctx.Err() == nil {
 			labels, err := selector(ctx)
@@ -215,7 +214,6 @@ func podChanges(ctx context.Context, c *kube.Clients, selector func(context.Cont
 			}
 		}
 	}()
-	return changed
 }
 
 // Ready reports whether a pod is ready and not ending.

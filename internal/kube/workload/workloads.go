@@ -27,7 +27,7 @@ type Workloads interface {
 	// Order returns who the validators are.
 	Order(ctx context.Context) (roster.Order, error)
 	// List returns what runs now. A pod's node container has the image of its revision, even if
-	// admission has rewritten that image.
+	// admission has rewritten that image. It fails with ErrUnknown if a validator's cluster cannot be read.
 	List(ctx context.Context) (*Units, error)
 	// Run has the pods of Units.After run and no others. It reports whether that changed
 	// anything.
@@ -77,22 +77,38 @@ type Change struct {
 }
 
 // New returns the workloads of a network.
-func New(c *kube.Clients, n *v1alpha1.ValidatorNetwork) Workloads {
+func New(c *kube.Clients, n *v1alpha1.ValidatorNetwork) Workloads { return NewTolerating(c, n, nil) }
+
+// NewPartial is New for a caller that handles Unit.Unknown: List does not fail for a member cluster
+// that cannot be read.
+func NewPartial(c *kube.Clients, n *v1alpha1.ValidatorNetwork) Workloads {
+	return NewTolerating(c, n, func(int) bool { return true })
+}
+
+// NewTolerating is NewPartial for the nodes that tolerates accepts, and New for all others.
+func NewTolerating(c *kube.Clients, n *v1alpha1.ValidatorNetwork, tolerates func(ordinal int) bool) Workloads {
 	o := roster.OrderOf(n)
 	if o.Named() {
 		joined := slices.ContainsFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.JoinedHeight > 0 })
-		return &each{clients: c, sets: sets{c, o}, template: n.Spec.Workload.Template, secret: n.Spec.Keys.Secret, replicated: n.Spec.Clusters != nil && joined}
+		return &each{clients: c, sets: sets{c, o, tolerates}, template: n.Spec.Workload.Template, secret: n.Spec.Keys.Secret, replicated: n.Spec.Clusters != nil && joined}
 	}
-	return NewSingle(c, o)
+	w := NewSingle(c, o)
+	w.tolerates = tolerates
+	return w
 }
 
 // NewSingle returns the workloads of a network with one StatefulSet.
 func NewSingle(c *kube.Clients, o roster.Order) *Single {
-	return &Single{statefulSet: statefulSet{c, o.Pattern()}, sets: sets{c, o}}
+	return &Single{statefulSet: statefulSet{c.In(o.Cluster(0)), o.Pattern()}, sets: sets{client: c, order: o}}
 }
 
 // Unit is what runs one validator.
 type Unit struct {
+	// Cluster is the member that runs it; empty unless the network assigns clusters.
+	Cluster string
+	// Unknown is why that cluster could not be read. A pod may then run although Pod is nil.
+	Unknown error
+
 	Asked bool        // for its pod, by whoever is to say that
 	Pod   *corev1.Pod // nil when there is none; it may be ending
 	Old   bool        // the pod lacks its workload's present template

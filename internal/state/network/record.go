@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,6 +30,7 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 		e.Address, e.Operator = v.Identity.Address, v.Identity.Operator
 		e.State, e.Power = v1alpha1.BondState(v.Record.Status), v.Power()
 		e.Signing = c.Signs(v)
+		e.Cluster = clusterToRecord(e, c, v)
 		expirePrepared(n, v)
 		switch {
 		case v.Member != nil && (e.JoinedHeight == 0 || e.LeftHeight > 0):
@@ -47,6 +49,20 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	f := Facts{Runs: int32(c.Running())}
 	observe(n, f)
 	judge(n, c, f)
+}
+
+// clusterToRecord binds a validator to the cluster in which its pod was seen. Only a validator without a
+// stake whose pod is known to be gone follows the spec again.
+func clusterToRecord(e *v1alpha1.RosterEntry, c *census.Census, v census.Validator) string {
+	switch unit := c.Units.Each[v.Ordinal]; {
+	case !c.Units.Order.Spread():
+		return ""
+	case v.Pod != nil:
+		return cmp.Or(e.Cluster, unit.Cluster)
+	case unit.Unknown == nil && !unit.Asked && v.Member == nil && v.Record.Status == chain.Unstaked && e.Transition == nil && e.InFlight == nil:
+		return ""
+	}
+	return e.Cluster
 }
 
 // Recheck updates only who signs and Ready from a census. Unlike Record it accepts no validator,

@@ -59,7 +59,7 @@ func SetTransition(n *v1alpha1.ValidatorNetwork, ordinal int, t *v1alpha1.Transi
 		return !described || o == ordinal
 	})
 	if !roster.IsFurther(ordinal) {
-		e.Transition = t
+		e.Transition, e.Cluster = t, roster.OrderOf(n).Cluster(ordinal) // an edit of the spec must not redirect it
 	} else if t != nil {
 		e.FurtherNodes = append(e.FurtherNodes, v1alpha1.FurtherNodeStatus{Name: roster.OrderOf(n).Name(ordinal), Transition: *t})
 		slices.SortFunc(e.FurtherNodes, func(a, b v1alpha1.FurtherNodeStatus) int { return strings.Compare(a.Name, b.Name) })

@@ -139,9 +139,17 @@ spec:
                     a different chain'
                   rule: self.chainID == oldSelf.chainID
               clusters:
-                description: Clusters lists the member clusters in which the lock
-                  is held. Omit it for a single cluster.
+                description: |-
+                  Clusters lists the member clusters that hold the lock and the state, and may run validators. Omit it
+                  for a single cluster.
                 properties:
+                  default:
+                    description: |-
+                      Default is the member that runs the validators without a cluster in spec.workload.nodes. If it is
+                      set, runs can start in any member. Otherwise they must start in the cluster of the validators.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
                   generation:
                     default: 1
                     description: |-
@@ -167,6 +175,8 @@ spec:
                 x-kubernetes-validations:
                 - message: changing the list of clusters requires a higher generation
                   rule: self.names == oldSelf.names || self.generation > oldSelf.generation
+                - message: default must be one of names
+                  rule: '!has(self.default) || self.default in self.names'
               drift:
                 default: {}
                 description: DriftSpec configures reconcile.
@@ -323,11 +333,12 @@ spec:
                   survive:
                     description: |-
                       Survive is the kind of failure domain whose loss the chain must tolerate: any one Kubernetes
-                      node, or any one zone. A change of the members is refused if it breaks this rule, or worsens a
+                      node, zone or member cluster. A change of the members is refused if it breaks this rule, or worsens a
                       network that already breaks it. Repairs are never refused.
                     enum:
                     - node
                     - zone
+                    - cluster
                     type: string
                   unjail:
                     description: Unjail allows scale-up and reconcile to unjail a
@@ -510,6 +521,13 @@ spec:
                         NodeSpec replaces the network's name templates for one validator. Omitted fields follow the
                         templates.
                       properties:
+                        cluster:
+                          description: |-
+                            Cluster is the member of spec.clusters that runs the node; spec.clusters.default if absent. Once
+                            status.roster has a validator's cluster, only kubectl rollcall handover --to changes it.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
                         consensusEntry:
                           description: ConsensusEntry is the Secret entry that holds
                             the consensus key.
@@ -615,10 +633,11 @@ spec:
                     == (has(self.names) && size(self.names) > 0) || has(self.names)
                     && size(self.names) > 0 && has(self.nodes) && size(self.nodes)
                     > 0
-                - message: statefulSet and selector in nodes require names or signsFor
+                - message: cluster, statefulSet and selector in nodes require names
+                    or signsFor
                   rule: '!has(self.nodes) || has(self.names) && size(self.names) >
                     0 || self.nodes.all(n, has(n.signsFor) || !has(n.statefulSet)
-                    && !has(n.selector))'
+                    && !has(n.selector) && !has(n.cluster))'
                 - message: nodes and template are mutually exclusive
                   rule: '!has(self.nodes) || !has(self.template)'
                 - message: template requires {name} in statefulSet
@@ -1024,6 +1043,11 @@ spec:
                       description: Address is the consensus address in uppercase hex.
                       maxLength: 128
                       type: string
+                    cluster:
+                      description: Cluster is the member cluster that runs the validator.
+                        It takes precedence over the spec.
+                      maxLength: 253
+                      type: string
                     furtherNodes:
                       description: FurtherNodes lists the validator's further nodes
                         that have a transition in progress.
@@ -1039,6 +1063,11 @@ spec:
                             description: Transition is the restart, upgrade or resync
                               that is in progress for the node.
                             properties:
+                              fromCluster:
+                                description: FromCluster is the member cluster from
+                                  which a handover moves the validator.
+                                maxLength: 253
+                                type: string
                               fromKey:
                                 description: FromKey is the consensus address before
                                   a rotation.
@@ -1171,6 +1200,11 @@ spec:
                                 description: Stalled is the reason why Rollcall cannot
                                   continue, with the action that a user must take.
                                 maxLength: 1024
+                                type: string
+                              toCluster:
+                                description: ToCluster is the member cluster to which
+                                  a handover moves the validator.
+                                maxLength: 253
                                 type: string
                               toKey:
                                 description: ToKey is the consensus address that the
@@ -1369,6 +1403,11 @@ spec:
                       description: Transition is the restart, upgrade or key change
                         that is in progress for the validator.
                       properties:
+                        fromCluster:
+                          description: FromCluster is the member cluster from which
+                            a handover moves the validator.
+                          maxLength: 253
+                          type: string
                         fromKey:
                           description: FromKey is the consensus address before a rotation.
                           maxLength: 128
@@ -1497,6 +1536,11 @@ spec:
                           description: Stalled is the reason why Rollcall cannot continue,
                             with the action that a user must take.
                           maxLength: 1024
+                          type: string
+                        toCluster:
+                          description: ToCluster is the member cluster to which a
+                            handover moves the validator.
+                          maxLength: 253
                           type: string
                         toKey:
                           description: ToKey is the consensus address that the new

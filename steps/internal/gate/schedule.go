@@ -40,11 +40,11 @@ func RefuseNoReturn(ctx context.Context, s *step.Session, u *workload.Units, ord
 		return nil
 	}
 	autoscaler := s.Network != nil && s.Network.Annotations[schedule.AutoscalerAnnotation] == "true"
-	why, err := schedule.Obstacle(ctx, s.Clients, unit.Pod.Name, unit.Pod.Spec.NodeName, autoscaler, func() (*corev1.PodSpec, error) {
+	why, err := schedule.Obstacle(ctx, s.ClientsOf(ordinal), unit.Pod.Name, unit.Pod.Spec.NodeName, autoscaler, func() (*corev1.PodSpec, error) {
 		if revision == unit.Revision {
 			return nil, nil
 		}
-		t, err := workload.RevisionTemplate(ctx, s.Clients, revision)
+		t, err := workload.RevisionTemplate(ctx, s.ClientsOf(ordinal), revision)
 		return &t.Spec, err
 	})
 	if err != nil && !apierrors.IsForbidden(err) && !apierrors.IsNotFound(err) && !fault.Is(err, fault.Config) {
@@ -76,8 +76,8 @@ func (g *Gate) onlyUnscheduled(ctx context.Context, failed roster.Ordinals) bool
 			return true
 		}
 		t := g.Pending(o)
-		from, fromErr := workload.RevisionTemplate(ctx, g.s.Clients, t.FromRevision)
-		to, toErr := workload.RevisionTemplate(ctx, g.s.Clients, t.ToRevision)
+		from, fromErr := workload.RevisionTemplate(ctx, g.s.ClientsOf(o), t.FromRevision)
+		to, toErr := workload.RevisionTemplate(ctx, g.s.ClientsOf(o), t.ToRevision)
 		return fromErr != nil || toErr != nil || !schedule.Alike(from.Spec, to.Spec)
 	})
 }

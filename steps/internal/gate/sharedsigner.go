@@ -29,13 +29,13 @@ func refuseOwnKey(ctx context.Context, s *step.Session, ordinal int) error {
 		return err
 	}
 	next := hazard.NodeOf(s.Order.Pod(ordinal), set, nil).Pod
-	running, err := s.Clients.Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, next.Name, metav1.GetOptions{})
+	running, err := s.ClientsOf(ordinal).Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, next.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		running = next // the controller creates it whatever Rollcall decides
 	} else if err != nil {
 		return kube.Explain(err, "get", "pods", s.Clients.Namespace, next.Name)
 	}
-	why, err := mightSignItself(ctx, s.Clients, running, next, e.Address)
+	why, err := mightSignItself(ctx, s.ClientsOf(ordinal), running, next, e.Address)
 	if why == "" {
 		return err
 	}

@@ -53,7 +53,7 @@ func start(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 	if err != nil {
 		return nil, err
 	}
-	pods, seen := s.Clients.Kube.CoreV1().Pods(s.Clients.Namespace), map[string]bool{}
+	seen := map[string]bool{}
 	for _, o := range ordinals {
 		unit := u.Each[o]
 		if unit.Pod == nil || unit.Pod.DeletionTimestamp != nil || unit.Pod.Spec.NodeName == "" || s.Order.WatchOnly(o) {
@@ -61,7 +61,7 @@ func start(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 		}
 		has := workload.Images(&unit.Pod.Spec)
 		images := slices.DeleteFunc(next(unit), func(image string) bool { return slices.Contains(has, image) })
-		key := fmt.Sprint(unit.Pod.Spec.NodeName, images)
+		key := fmt.Sprint(unit.Cluster, "/", unit.Pod.Spec.NodeName, images)
 		if len(images) == 0 || seen[key] {
 			continue
 		}
@@ -75,6 +75,7 @@ func start(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 		}
 		pod, options := pullpod.New(unit.Pod, &set.Spec.Template.Spec, images), metav1.CreateOptions{FieldManager: fieldmanager.Rollcall}
 		settings.Pull(pod)
+		pods := s.ClientsOf(o).Kube.CoreV1().Pods(s.Clients.Namespace)
 		if _, err = pods.Create(ctx, pod, options); apierrors.IsAlreadyExists(err) { // of a run that was killed
 			remove(ctx, s, u, roster.Ordinals{o})
 			_, err = pods.Create(ctx, pod, options)
@@ -93,7 +94,7 @@ func remove(ctx context.Context, s *step.Session, u *workload.Units, ordinals ro
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
 	for _, o := range ordinals {
-		_ = s.Clients.Kube.CoreV1().Pods(s.Clients.Namespace).Delete(ctx, pullpod.Name(u.Each[o].Pod.Name), metav1.DeleteOptions{})
+		_ = s.ClientsOf(o).Kube.CoreV1().Pods(s.Clients.Namespace).Delete(ctx, pullpod.Name(u.Each[o].Pod.Name), metav1.DeleteOptions{})
 	}
 }
 
@@ -103,7 +104,7 @@ func await(ctx context.Context, s *step.Session, u *workload.Units, left roster.
 	err = s.Wait(ctx, "the new images", limit, time.Second, func(ctx context.Context) (bool, string, error) {
 		for _, o := range left {
 			validator := u.Each[o].Pod
-			pod, err := s.Clients.Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, pullpod.Name(validator.Name), metav1.GetOptions{})
+			pod, err := s.ClientsOf(o).Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, pullpod.Name(validator.Name), metav1.GetOptions{})
 			if apierrors.IsNotFound(err) {
 				pod = &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Deleted"}}
 			} else if err != nil {

@@ -50,7 +50,7 @@ func (rs *resyncer) planTransition(ctx context.Context, c *census.Census, v cens
 	if nodepod.Runs(workload.TemplateNode(set)) {
 		r.Home = ""
 		if name := rs.s.Order.Name(v.Ordinal); v.Pod != nil && t.FromRevision == t.ToRevision {
-			err = requirePodVariables(ctx, rs.s.Clients, v.Pod.Name, r.Snapshot, name)
+			err = requirePodVariables(ctx, rs.s.ClientsOf(v.Ordinal), v.Pod.Name, r.Snapshot, name)
 		} else {
 			err = requireVariables(workload.TemplateNode(set), r.Snapshot, name)
 		}

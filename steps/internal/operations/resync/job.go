@@ -102,7 +102,7 @@ func (r *jobReplacer) create(ctx context.Context, home string, request nodeapi.R
 	settings.Resync(&job.Spec.Template)
 	restore := &job.Spec.Template.Spec.Containers[0]
 	restore.Env = append(restore.Env, variablesFor(request.Snapshot)...)
-	_, err = r.s.Clients.Kube.BatchV1().Jobs(ns).Create(ctx, job, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
+	_, err = r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Create(ctx, job, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
 	switch {
 	case apierrors.IsAlreadyExists(err):
 		return nil
@@ -160,7 +160,7 @@ func (r *jobReplacer) await(ctx context.Context, what string) (*nodeapi.Sync, er
 
 func (r *jobReplacer) poll(ctx context.Context) (progress, error) {
 	ns := r.s.Clients.Namespace
-	job, err := r.s.Clients.Kube.BatchV1().Jobs(ns).Get(ctx, r.name(), metav1.GetOptions{})
+	job, err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Get(ctx, r.name(), metav1.GetOptions{})
 	if err != nil {
 		return progress{}, kube.Explain(err, "get", "jobs.batch", ns, r.name())
 	}
@@ -216,7 +216,7 @@ func hasStarted(p corev1.Pod) bool {
 
 func (r *jobReplacer) pods(ctx context.Context, job string) ([]corev1.Pod, error) {
 	ns := r.s.Clients.Namespace
-	list, err := r.s.Clients.Kube.CoreV1().Pods(ns).List(ctx, metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + job})
+	list, err := r.s.ClientsOf(r.ordinal).Kube.CoreV1().Pods(ns).List(ctx, metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + job})
 	if err != nil {
 		return nil, kube.Explain(err, "list", "pods", ns, "")
 	}
@@ -239,7 +239,7 @@ func (r *jobReplacer) deleteJobs(ctx context.Context, stages ...nodeapi.Conclusi
 	ns, request := r.s.Clients.Namespace, r.job()
 	for _, request.Conclude = range stages {
 		name := restorejob.Name(request)
-		err := r.s.Clients.Kube.BatchV1().Jobs(ns).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
+		err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
 		if err != nil && !apierrors.IsNotFound(err) {
 			return kube.Explain(err, "delete", "jobs.batch", ns, name)
 		}

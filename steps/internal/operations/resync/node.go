@@ -234,6 +234,6 @@ func (r *nodeReplacer) write(ctx context.Context, value *string, dryRun ...strin
 		return err
 	}
 	ns := r.s.Clients.Namespace
-	_, err = r.s.Clients.Kube.CoreV1().ConfigMaps(ns).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
+	_, err = r.s.ClientsOf(r.ordinal).Kube.CoreV1().ConfigMaps(ns).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
 	return kube.Explain(err, "patch", "configmaps", ns, name)
 }

@@ -28,11 +28,11 @@ func UnaskedTemplates(ctx context.Context, s *step.Session, u *workload.Units, o
 		if seen[template] = true; halted && since.IsZero() {
 			since = haltedAt(ctx, s, u)
 		}
-		written, err := workload.RevisionCreated(ctx, s.Clients, template)
+		written, err := workload.RevisionCreated(ctx, s.ClientsOf(o), template)
 		if err != nil {
 			return nil, err
 		}
-		deployed, err := workload.RevisionCreated(ctx, s.Clients, running)
+		deployed, err := workload.RevisionCreated(ctx, s.ClientsOf(o), running)
 		if err != nil {
 			return nil, err
 		}

@@ -1,0 +1,155 @@
+package roster
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// placement assigns the nodes of a network to its member clusters.
+type placement struct {
+	members  []string          // spec.clusters.names
+	fallback string            // spec.clusters.default
+	recorded map[string]string // the roster's clusters, by validator
+	engaged  []string          // validators with a stake, voting power or a transition
+	copies   bool              // spec.workload.template is set
+}
+
+// placementOf returns nil for a network that assigns no clusters.
+func placementOf(n *v1alpha1.ValidatorNetwork) *placement {
+	var spec v1alpha1.ClustersSpec
+	if n.Spec.Clusters != nil {
+		spec = *n.Spec.Clusters
+	}
+	var used []string
+	for i := range n.Status.Roster {
+		if e := &n.Status.Roster[i]; e.Cluster != "" && engaged(e) && !slices.Contains(used, e.Cluster) {
+			used = append(used, e.Cluster)
+		}
+	}
+	assigned := spec.Default != "" || slices.ContainsFunc(n.Spec.Workload.Nodes, func(node v1alpha1.NodeSpec) bool { return node.Cluster != "" })
+	if !assigned && len(used) <= 1 { // after a migration, a network may return to one cluster
+		return nil
+	}
+	p := &placement{members: spec.Names, fallback: spec.Default, recorded: map[string]string{}, copies: n.Spec.Workload.Template != ""}
+	for _, e := range n.Status.Roster {
+		if e.Cluster != "" {
+			p.recorded[entryName(n, e)] = e.Cluster
+			if e.Name == "" { // the shared StatefulSet also runs the future validators
+				p.recorded[""] = e.Cluster
+			}
+		}
+		if engaged(&e) {
+			p.engaged = append(p.engaged, entryName(n, e))
+		}
+	}
+	return p
+}
+
+func engaged(e *v1alpha1.RosterEntry) bool { return hasStake(*e) || e.Power > 0 || e.Transition != nil }
+
+// Spread reports whether the network assigns its validators to member clusters. Otherwise they run in
+// the cluster of the process.
+func (o Order) Spread() bool { return o.placement != nil }
+
+// Cluster returns the member cluster that runs a node: that of the roster, or else that of the spec. It
+// is empty unless the network is Spread.
+func (o Order) Cluster(ordinal int) string {
+	switch {
+	case !o.Spread():
+		return ""
+	case !o.Named() && !IsFurther(ordinal):
+		return cmp.Or(o.placement.recorded[""], o.placement.fallback)
+	}
+	return cmp.Or(o.placement.recorded[o.Name(ordinal)], o.SpecifiedCluster(ordinal))
+}
+
+// SpecifiedCluster returns the member cluster that the spec gives a node.
+func (o Order) SpecifiedCluster(ordinal int) string {
+	if !o.Spread() {
+		return ""
+	}
+	return cmp.Or(o.Node(ordinal).Cluster, o.placement.fallback)
+}
+
+// Placing returns the order in which a named validator runs in a member cluster. The order must be Spread.
+func (o Order) Placing(ordinal int, cluster string) Order {
+	p := *o.placement
+	p.recorded = maps.Clone(p.recorded)
+	p.recorded[o.Name(ordinal)], o.placement = cluster, &p
+	return o
+}
+
+// ByCluster groups nodes by their cluster.
+func (o Order) ByCluster(nodes Ordinals) map[string]Ordinals {
+	groups := map[string]Ordinals{}
+	for _, ordinal := range nodes {
+		cluster := o.Cluster(ordinal)
+		groups[cluster] = append(groups[cluster], ordinal)
+	}
+	return groups
+}
+
+// Clusters returns the sorted member clusters that have nodes; one empty name unless the network is Spread.
+func (o Order) Clusters() []string {
+	if !o.Spread() {
+		return []string{""}
+	}
+	return slices.Sorted(maps.Keys(o.ByCluster(o.workloads())))
+}
+
+// workloads returns at least one node of each workload.
+func (o Order) workloads() Ordinals { return o.Separate().And(Ordinals{o.first}) }
+
+// ClusterOfSet returns the member cluster of one of the network's StatefulSets.
+func (o Order) ClusterOfSet(name string) string {
+	if !o.Spread() {
+		return ""
+	}
+	for _, ordinal := range o.workloads() {
+		if o.StatefulSet(ordinal) == name {
+			return o.Cluster(ordinal)
+		}
+	}
+	return ""
+}
+
+// Dispensable reports whether operations can do without the workload of a node, because its validator is
+// no member and has left the chain. So a lost cluster blocks nothing once its validators are replaced.
+func (o Order) Dispensable(ordinal int) bool {
+	ordinal = o.ValidatorOf(ordinal)
+	if !o.Spread() || slices.Contains(o.placement.engaged, o.Name(ordinal)) {
+		return false
+	}
+	return o.IsRetired(ordinal) || o.HasMembers() && !o.Members().Has(ordinal)
+}
+
+// CheckClusters returns a fault.Config error if the nodes cannot be found in their clusters.
+func (o Order) CheckClusters() error {
+	if !o.Spread() {
+		return nil
+	}
+	if o.placement.copies {
+		return fault.New(fault.Config, "spec.workload.template cannot be combined with spec.clusters.default").
+			Hint("remove spec.workload.template, and install each validator's StatefulSet in its cluster")
+	}
+	owners := map[string]int{} // by StatefulSet
+	for _, ordinal := range o.workloads() {
+		cluster, set := o.Cluster(ordinal), o.StatefulSet(ordinal)
+		switch other, taken := owners[set]; {
+		case cluster == "":
+			return fault.New(fault.Config, "%s has no cluster", o.Title(ordinal)).Hint("set spec.clusters.default: kubectl -n %s edit vnet", o.namespace)
+		case !slices.Contains(o.placement.members, cluster) && !o.Dispensable(ordinal):
+			return fault.New(fault.Config, "cluster %s of %s is not in spec.clusters.names", cluster, o.Title(ordinal)).
+				Hint("list the cluster until its validators are moved or replaced: kubectl -n %s edit vnet", o.namespace)
+		case taken && set != "" && o.Cluster(other) != cluster:
+			return fault.New(fault.Config, "%s and %s run in different clusters, but both in a StatefulSet named %s", o.Title(other), o.Title(ordinal), set).
+				Hint("give each StatefulSet a name that is unique across the clusters")
+		}
+		owners[set] = ordinal
+	}
+	return nil
+}
