@@ -345,6 +345,11 @@ type RosterEntry struct {
 	// +kubebuilder:validation:MaxLength=128
 	// +optional
 	Address string `json:"address,omitempty"`
+	// PublicKey is the public consensus key in base64. Only a network in several clusters records it, to
+	// unstake a validator whose cluster is lost.
+	// +kubebuilder:validation:MaxLength=44
+	// +optional
+	PublicKey string `json:"publicKey,omitempty"`
 	// Operator is the operator address on the chain.
 	// +kubebuilder:validation:MaxLength=128
 	// +optional

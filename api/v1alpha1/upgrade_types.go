@@ -34,6 +34,12 @@ type UpgradeStatus struct {
 	// Applied is true once upgraded validators have signed blocks above Height.
 	// +optional
 	Applied bool `json:"applied,omitempty"`
+	// Deferred names the nodes whose member cluster has not responded since the upgrade started.
+	// +kubebuilder:validation:MaxItems=2000
+	// +kubebuilder:validation:items:MaxLength=63
+	// +listType=atomic
+	// +optional
+	Deferred []string `json:"deferred,omitempty"`
 	// PreviousImages ran before Height, and cannot run above it.
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=512

@@ -154,6 +154,14 @@ func (c *Census) Title(ordinal int) string {
 	return c.Units.Order.Title(ordinal)
 }
 
+// Unknown reports whether a node is needed, and its cluster could not be read.
+func (c *Census) Unknown(v Validator) bool {
+	return c.Units != nil && c.Units.Each[v.Ordinal].Unknown != nil && c.Units.Each[v.Ordinal].Asked
+}
+
+// MayRun reports whether a node has a pod, or may have one.
+func (c *Census) MayRun(v Validator) bool { return v.Pod != nil || c.Unknown(v) }
+
 // Get returns the validator or the further node with the ordinal, or nil.
 func (c *Census) Get(ordinal int) *Validator {
 	all := c.Validators
@@ -236,7 +244,9 @@ func (t *Taker) Take(ctx context.Context, o Options) (*Census, error) {
 		}
 	}
 	for _, ordinal := range o.Wanted {
-		known[ordinal] = true
+		if unit := units.Each[ordinal]; unit.Unknown == nil || !unit.Asked { // only the roster can identify an unknown member
+			known[ordinal] = true
+		}
 	}
 	for _, r := range t.Network.Status.Roster {
 		known[int(r.Ordinal)] = true

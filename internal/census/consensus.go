@@ -205,7 +205,7 @@ func mostRespond(c *Census) bool {
 	for _, v := range c.Nodes() {
 		if v.Node != nil {
 			responding++
-		} else if v.Pod != nil && v.NodeErr != nil {
+		} else if v.Pod != nil && v.NodeErr != nil || c.Unknown(v) {
 			failing++
 		}
 	}

@@ -92,7 +92,9 @@ func (r nodeReport) state() NodeState {
 	if r.node != nil {
 		s.Height = r.node.Height
 	}
-	if r.pod != nil {
+	if r.unknown {
+		s.Version = "pod unknown"
+	} else if r.pod != nil {
 		s.Version = "image " + workload.NodeContainer(r.pod).Image
 	}
 	if v := r.inspection.Version; v != "" {

@@ -42,7 +42,7 @@ func (c *Census) Serving(v Validator) Validator {
 
 // Redundant reports whether a node is known not to vote, while its validator signs through another node.
 func (c *Census) Redundant(v Validator) bool {
-	if !v.SharesSigner {
+	if !v.SharesSigner || c.Unknown(v) {
 		return false
 	}
 	synced, _ := c.Synced(&v)

@@ -116,7 +116,9 @@ func (c *Census) quorumRuns() bool {
 	power := c.Power
 	power.Live = power.Total
 	for _, v := range c.Validators {
-		if !slices.ContainsFunc(c.NodesOf(v), func(n Validator) bool { return n.Pod != nil && (n.NodeErr == nil || workload.Ready(n.Pod)) }) {
+		if !slices.ContainsFunc(c.NodesOf(v), func(n Validator) bool {
+			return c.Unknown(n) || n.Pod != nil && (n.NodeErr == nil || workload.Ready(n.Pod))
+		}) {
 			power.Live -= v.Power()
 		}
 	}

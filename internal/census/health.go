@@ -40,8 +40,9 @@ const (
 	ReasonStuck            Reason = "NodeStuck" // the chain continues without the node
 	ReasonNodeUnreachable  Reason = "NodeUnreachable"
 	ReasonPodMissing       Reason = "PodMissing"
-	ReasonPodOverdue       Reason = "PodOverdue" // still exists after its deletion time
-	ReasonNodeLost         Reason = "NodeLost"   // the pod's Kubernetes node does not respond
+	ReasonClusterUnknown   Reason = "ClusterUnknown" // its member cluster cannot be read
+	ReasonPodOverdue       Reason = "PodOverdue"     // still exists after its deletion time
+	ReasonNodeLost         Reason = "NodeLost"       // the pod's Kubernetes node does not respond
 	ReasonPodTerminating   Reason = "PodTerminating"
 	ReasonPodCrashing      Reason = "PodCrashing"
 	ReasonPodStuck         Reason = "PodStuck" // cannot be scheduled or started
@@ -82,6 +83,9 @@ func (c *Census) Health(v Validator) Verdict {
 		return Verdict{Inactive, reason, message}
 	}
 	reason, message := PodProblem(v.Pod, c.Taken)
+	if c.Unknown(v) {
+		reason, message = ReasonClusterUnknown, "the pod is unknown, because "+c.Units.Each[v.Ordinal].Lacks
+	}
 	switch signs := c.Signs(v); {
 	case signs && reason == "" && v.SharesSigner && !c.Serves(v):
 		reason, message = c.silence(v)

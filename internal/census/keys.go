@@ -2,6 +2,8 @@ package census
 
 import (
 	"context"
+	"crypto/ed25519"
+	"encoding/base64"
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -67,13 +69,37 @@ func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
 		if t.Network.Spec.Keys.OperatorSecret != "" {
 			needed.Operator = ""
 		}
-		return keys.Validator{}, fault.New(fault.Config, "load keys of %s: Secret %s/%s does not exist", t.Order.Title(ordinal), ns, name).
+		return keys.Validator{}, fault.New(fault.Config, "load keys of %s: Secret %s/%s does not exist%s", t.Order.Title(ordinal), ns, name, inCluster(t.Order.Cluster(ordinal))).
 			Hint("create the Secret with the entries %s", needed)
 	}
 	if err != nil {
 		return keys.Validator{}, kube.Explain(err, "get", "secrets", ns, name)
 	}
 	return LoadKeys(t.Network, s.Data, "Secret "+ns+"/"+name, ordinal)
+}
+
+// RecordedKey returns a validator's public key from the roster, if the roster has the current one.
+func (t *Taker) RecordedKey(ordinal int) (k keys.Validator, recorded bool) {
+	for _, e := range t.Network.Status.Roster {
+		if int(e.Ordinal) != ordinal {
+			continue
+		}
+		if key, err := base64.StdEncoding.DecodeString(e.PublicKey); err == nil && len(key) == ed25519.PublicKeySize && keys.Address(key) == e.Address {
+			return keys.Validator{Ordinal: ordinal, Consensus: key, Remote: e.RemoteSigner, OperatorAddress: e.Operator, Source: RosterSource}, true
+		}
+	}
+	return k, false
+}
+
+// RosterSource is the source of the keys that RecordedKey returns.
+const RosterSource = "status.roster"
+
+// inCluster locates a Secret in a message; empty for a network in one cluster.
+func inCluster(cluster string) string {
+	if cluster == "" {
+		return ""
+	}
+	return " in cluster " + cluster
 }
 
 // identities returns the public identities of the ordinals: from the roster

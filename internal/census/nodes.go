@@ -72,6 +72,9 @@ func unreachable(c *Census) error {
 			errs[v.Ordinal] = v.NodeErr
 		}
 	}
+	if len(errs) == 0 && len(c.Units.Unknown()) > 0 {
+		return c.Units.Each[c.Units.Unknown()[0]].Unknown
+	}
 	witnesses := ""
 	if len(c.Witnesses) > 0 {
 		witnesses = "; no witness is available: " + fault.Several(c.WitnessProblems())
@@ -107,6 +110,8 @@ func (t *Taker) Lone(ctx context.Context, ordinal int, n *chain.Node) (chain.Set
 // if not, why. catching_up alone is no proof: heights are compared.
 func (c *Census) Synced(v *Validator) (bool, string) {
 	switch {
+	case v != nil && c.Unknown(*v):
+		return false, "is in a cluster that cannot be read"
 	case v == nil || v.Pod == nil:
 		return false, "has no pod"
 	case v.NodeErr != nil:

@@ -47,11 +47,15 @@ func (t *Taker) WithOperatorKey(ctx context.Context, k keys.Validator) (keys.Val
 	if name == "" {
 		name = SecretName(t.Network, k.Ordinal)
 	}
-	s, err := t.ClientsOf(k.Ordinal).Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
+	cluster := t.Order.Cluster(k.Ordinal)
+	if k.Source == RosterSource { // the validator's own cluster cannot be read
+		cluster = t.Clients.Cluster
+	}
+	s, err := t.Clients.In(cluster).Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err), err == nil && s.Data[entry] == nil:
 		return k, fault.New(fault.Config, "%s needs a transaction, but %w", t.Order.Title(k.Ordinal), ErrNoOperatorKey).
-			Hint("store the key as entry %s of Secret %s/%s, or set spec.keys.offline to sign outside the cluster", entry, ns, name)
+			Hint("store the key as entry %s of Secret %s/%s%s, or set spec.keys.offline to sign outside the cluster", entry, ns, name, inCluster(cluster))
 	case err != nil:
 		return k, kube.Explain(err, "get", "secrets", ns, name)
 	}

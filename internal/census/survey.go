@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -20,6 +21,7 @@ type nodeReport struct {
 	name       string
 	power      int64
 	pod        *corev1.Pod
+	unknown    bool        // its cluster cannot be read
 	node       *chain.Node // nil if it does not respond
 	inspection chain.Inspection
 	divergence string
@@ -46,7 +48,7 @@ func (t *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
 	found, _ := askEach(ordinals, func(o int) (nodeReport, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		r := nodeReport{name: units.Order.Name(o), power: power[o], pod: pods[o], inspection: inspected[o], divergence: diverged[o]}
+		r := nodeReport{name: units.Order.Name(o), power: power[o], pod: pods[o], unknown: units.Each[o].Unknown != nil, inspection: inspected[o], divergence: diverged[o]}
 		if n, responds := nodes[o]; responds {
 			r.node = &n
 		}
@@ -71,6 +73,9 @@ func (t *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
 		}
 	}
 	d.admit(t.Network, units.Order, ordinals, reports)
+	if nodes := units.Unknown(); len(nodes) > 0 && !strings.HasPrefix(d.Command, "upgrade") { // any other command would stop
+		d.Remedy, d.Command = "restore access to cluster "+units.Each[nodes[0]].Cluster+", whose validators may still be signing, then run doctor again", ""
+	}
 	return d, nil
 }
 

@@ -88,7 +88,7 @@ func knownMesh(c *census.Census, stopped roster.Ordinals) mesh.Mesh {
 func unidentified(c *census.Census, v census.Validator, stopped roster.Ordinals) bool {
 	_, reported := c.Mesh[v.Ordinal]
 	signs := !powerless(c, v) && !v.Elsewhere() && c.Alive(v.Identity.Address)
-	return !reported && v.Pod != nil && (signs || stopped.Has(v.Ordinal) && v.Node != nil)
+	return !reported && c.MayRun(v) && (signs || stopped.Has(v.Ordinal) && v.Node != nil)
 }
 
 // connectedWithout returns the strongest group without some validators. The outside is assumed to be

@@ -78,7 +78,7 @@ func Covered(c *census.Census, wanted roster.Ordinals) roster.Ordinals {
 			others = append(others, v.Ordinal)
 		}
 	}
-	return c.Units.NodesOf(wanted.And(others))
+	return c.Units.NodesOf(wanted.And(others)).Without(c.Units.Unknown())
 }
 
 // StartRoll decides which validators are restarted: the named ones; else those that lack the

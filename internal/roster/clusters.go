@@ -42,6 +42,9 @@ func placementOf(n *v1alpha1.ValidatorNetwork) *placement {
 				p.recorded[""] = e.Cluster
 			}
 		}
+		if slices.Contains(Retired(n), entryName(n, e)) {
+			e.Transition = nil // it ends with the stake
+		}
 		if engaged(&e) {
 			p.engaged = append(p.engaged, entryName(n, e))
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -34,6 +35,7 @@ func (s *Session) censusAfterFailure(ctx context.Context) *census.Census {
 	// The lock is no longer renewed, and must last until the failure is recorded.
 	ctx, cancel := context.WithTimeout(ctx, min(censusTimeout, time.Until(s.Held.Deadline())/2))
 	defer cancel()
+	defer s.Focus(nil)()
 	found, err := s.Take(ctx, census.Options{})
 	if err != nil {
 		s.Log.Debug("no census after the failure", "error", Line(err))
@@ -59,6 +61,9 @@ func (s *Session) noteFailure(ctx context.Context, err error) {
 	// The Stalled condition must name a next step, even if the error has none.
 	if fault.Describe(err).Next == "" && ctx.Err() == nil && !strings.Contains(line, "kubectl ") {
 		line += "; find the cause with: kubectl rollcall doctor"
+	}
+	if s.Common.Resume && errors.Is(err, workload.ErrUnknown) {
+		line = network.Postponed(line)
 	}
 	found := s.censusAfterFailure(ctx)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noteTimeout)

@@ -48,6 +48,8 @@ type Session struct {
 	// MinToken is below the token of a lock that this run acquires, whatever the
 	// cluster remembers.
 	MinToken int64
+	// Partial lets a step that changes no workload continue without the member clusters that it cannot read.
+	Partial bool
 
 	// Taker has the cluster's clients from the beginning, the rest once the network is read.
 	census.Taker
@@ -55,9 +57,10 @@ type Session struct {
 	Wanted roster.Ordinals
 	Held   *lock.Held // nil while this run doesn't hold the lock
 
-	log    *slog.Logger // without what this step adds
-	passed *passed      // nil for a step on its own
-	part   Operation    // that the step works for; empty for the run's own
+	log    *slog.Logger     // without what this step adds
+	passed *passed          // nil for a step on its own
+	part   Operation        // that the step works for; empty for the run's own
+	focus  *roster.Ordinals // see Focus
 
 	substitutes *Substitutes // nil outside of the simulator
 }
@@ -174,7 +177,7 @@ func (s *Session) Use(n *v1alpha1.ValidatorNetwork) error {
 	if err != nil {
 		return err
 	}
-	s.Network, s.Adapter, s.Workload, s.Order = n, a, workload.New(s.Clients, n), roster.OrderOf(n)
+	s.Network, s.Adapter, s.Workload, s.Order = n, a, workload.NewTolerating(s.Clients, n, s.tolerates), roster.OrderOf(n)
 	s.Witnesses = witnesses
 	if s.Store != nil {
 		s.Store.KeepOrder(n)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
 // progressEvery is how often an unchanged wait says that it still waits.
@@ -78,6 +79,7 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 	var last, said string
 	var saidAt time.Time
 	var denied error // the last result of cond, if that is a tolerated denial
+	var failed error // the last result of cond
 	var deniedAt time.Time
 	asked := false
 	waited := func() time.Duration { return s.Now().Sub(start) }
@@ -98,7 +100,7 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 		if denied == nil {
 			deniedAt = s.Now()
 		}
-		denied = nil
+		denied, failed = nil, err
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return context.Cause(ctx)
@@ -125,17 +127,7 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 	case errors.Is(err, errWaiting) && denied != nil:
 		return denied
 	case errors.Is(err, errWaiting):
-		after, hint := w.limit.Floor, "fix the cause, then run again to resume"
-		if w.limit.Blocks > 0 {
-			after = waited().Round(time.Second)
-			switch {
-			case w.pulse.HaltSuspected():
-				last, hint = last+"; the chain is halted", "find the cause with: kubectl rollcall doctor"
-			case w.pulse.Idle():
-				last += "; the chain produces blocks only for transactions, and has none"
-			}
-		}
-		return fault.New(fault.TimedOut, "timed out after %s waiting for %s", after, w.what).Because("%s", last).Hint("%s", hint)
+		return w.timeout(waited(), last, failed)
 	case ctx.Err() != nil:
 		if cause := context.Cause(ctx); fault.CodeOf(cause) != fault.Unexpected {
 			return cause
@@ -143,4 +135,22 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 		return fault.New(fault.Transient, "stopped while waiting for %s", w.what).Because("%s", last).Hint("run again to resume")
 	}
 	return err
+}
+
+// timeout is the error of a wait whose time is up. last and failed are the results of its last poll.
+func (w wait) timeout(waited time.Duration, last string, failed error) error {
+	if errors.Is(failed, workload.ErrUnknown) { // callers roll back or stall after a timeout, but this shows no failure
+		return failed
+	}
+	after, hint := w.limit.Floor, "fix the cause, then run again to resume"
+	if w.limit.Blocks > 0 {
+		after = waited.Round(time.Second)
+		switch {
+		case w.pulse.HaltSuspected():
+			last, hint = last+"; the chain is halted", "find the cause with: kubectl rollcall doctor"
+		case w.pulse.Idle():
+			last += "; the chain produces blocks only for transactions, and has none"
+		}
+	}
+	return fault.New(fault.TimedOut, "timed out after %s waiting for %s", after, w.what).Because("%s", last).Hint("%s", hint)
 }

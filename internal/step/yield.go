@@ -59,7 +59,7 @@ func takesPlace(ctx context.Context, clients *kube.Clients, n *v1alpha1.Validato
 	if height == 0 {
 		return true
 	}
-	units, err := workload.New(clients, n).List(ctx)
+	units, err := workload.NewPartial(clients, n).List(ctx)
 	if err != nil {
 		return false
 	}

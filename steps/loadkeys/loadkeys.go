@@ -167,7 +167,7 @@ func result(ks map[int]keys.Validator) step.Result {
 // other key, or none. It returns those with another operator, which are new validators.
 func others(ctx context.Context, s *step.Session) (successors roster.Ordinals, err error) {
 	for _, o := range census.Elsewhere(s.Network) {
-		ks, err := s.Keys(ctx, []int{o})
+		ks, err := s.KeysOrRecorded(ctx, []int{o})
 		if err != nil && !fault.Is(err, fault.Config) { // the Secret may hold the key that has moved
 			return nil, err
 		}
@@ -233,13 +233,13 @@ func load(ctx context.Context, s *step.Session, successors roster.Ordinals) (map
 		}
 	}
 	required := slices.DeleteFunc(slices.Clone(concerned), func(o int) bool { return hasLeft(s, units.Order, o) })
-	ks, err := s.Keys(ctx, required)
+	ks, err := s.KeysOrRecorded(ctx, required)
 	if err != nil {
 		return nil, err
 	}
 	// Their pods may still run, so a Secret that exists must not repeat a member's key.
 	for _, o := range concerned.Without(required) {
-		k, err := s.Keys(ctx, []int{o})
+		k, err := s.KeysOrRecorded(ctx, []int{o})
 		if err != nil && !fault.Is(err, fault.Config) {
 			return nil, err
 		}

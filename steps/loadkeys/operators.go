@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -28,7 +29,8 @@ func findOperators(ctx context.Context, s *step.Session, ks map[int]keys.Validat
 		k, e := ks[o], network.Entry(s.Network, o)
 		// The roster may not show a recent jailing yet.
 		known := k.OperatorAddress != "" && e != nil && e.State != "Unknown" && !sends(s, o, chain.Status(e.State)) && !sends(s, o, chain.Jailed)
-		if len(k.Operator) > 0 || known {
+		// A replacement joins even if the operator key was lost with a cluster. Only unstake needs that key.
+		if len(k.Operator) > 0 || known || k.Source == census.RosterSource {
 			continue
 		}
 		r, err := record(ctx, s, k)

@@ -139,6 +139,9 @@ func unknownError(order roster.Order, cluster string, nodes roster.Ordinals, cau
 
 // Unknown returns the nodes whose cluster could not be read, except those that are dispensable.
 func (u *Units) Unknown() (nodes roster.Ordinals) {
+	if u == nil || !u.Order.Spread() {
+		return nil
+	}
 	for o, unit := range u.Each {
 		if unit.Unknown != nil && unit.Asked {
 			nodes = append(nodes, o)

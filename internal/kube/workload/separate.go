@@ -105,9 +105,9 @@ func (u *Units) SameSet(a, b int) bool {
 	return u.Order.StatefulSet(a) == u.Order.StatefulSet(b) && !u.Order.WatchOnly(a)
 }
 
-// AskedNodes is Asked with the further nodes.
+// AskedNodes is Asked with the further nodes, and without the nodes whose workloads are unknown.
 func (u *Units) AskedNodes() roster.Ordinals {
-	return append(u.Asked(), slices.DeleteFunc(u.Order.Further(), func(o int) bool { return !u.Each[o].Asked })...)
+	return slices.DeleteFunc(append(u.Asked(), u.Order.Further()...), func(o int) bool { return !u.Each[o].Asked || u.Each[o].Unknown != nil })
 }
 
 // NodesOf returns some validators, and those of their further nodes whose pods are asked for.

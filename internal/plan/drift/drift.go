@@ -60,7 +60,7 @@ const (
 var Kinds = []Kind{
 	Wish, Replicas, OutOfBounds, Unstaked, Staked, Jailed, Tombstoned, Waiting, Silent, PodMissing, PodStuck, Foreign, StateLost, RunDied, TemplateWaits,
 	OrderChanged, OrderContradicted, Halted, TransitionPending, MixedRevisions, StrategyOverridden, UpgradePending, UpgradeIncomplete,
-	Diverged, HaltHeightPending, NodeLost, TransactionPending,
+	Diverged, HaltHeightPending, NodeLost, TransactionPending, ClusterUnknown, ClusterChanged,
 }
 
 // Options of a comparison.
@@ -101,6 +101,7 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 	f.Faults = c.Faults(int(n.Spec.Safety.SignedBlocks))
 	f.target()
 	f.chain()
+	f.clusters()
 	for i := range c.Validators {
 		f.validator(&c.Validators[i])
 	}
@@ -213,6 +214,10 @@ func (f *finder) decide() {
 	if !f.needed && len(f.up) == 0 && len(f.down) == 0 {
 		return
 	}
+	if why := f.awaitedCluster(); why != "" {
+		f.Blocked = why
+		return
+	}
 	if op := f.n.Status.LastOperation; resumes(op) && f.n.Spec.Drift.Policy != v1alpha1.DriftReport {
 		// First: its plan is lost once another operation begins.
 		f.Repair = rest(op)
@@ -282,6 +287,8 @@ func (f *finder) mayRoll(waiting roster.Ordinals) (answer string, rolls bool) {
 		return "not repaired: run kubectl rollcall roll, or set spec.drift.roll", false
 	case f.o.Upgrades.Planned != "":
 		return "deferred until after " + f.o.Upgrades.Planned, false
+	case f.awaitedCluster() != "":
+		return "deferred while " + f.awaitedCluster(), false
 	case f.halted() || f.stalled:
 		return "deferred until all validators are signing", false
 	case f.failed(waiting):

@@ -99,7 +99,7 @@ func (f *finder) leaver(v *census.Validator, name string) {
 	if f.order.IsRetired(v.Ordinal) {
 		found = fmt.Sprintf("is %s on the chain, but is retired", strings.ToLower(string(v.Record.Status)))
 	}
-	if v.Pod == nil {
+	if !f.c.MayRun(*v) {
 		found += " and its pod is gone"
 	}
 	f.down[v.Ordinal] = true

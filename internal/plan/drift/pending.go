@@ -31,14 +31,38 @@ type Upgrades struct {
 // accepted reports the work that a user has requested and that no run is doing, and returns the
 // run that continues it. Such work is finished under every drift policy.
 func (f *finder) accepted() (next *Repair) {
-	order, u := roster.OrderOf(f.n), f.o.Upgrades
-	resume := func(name string) *Repair {
-		return &Repair{Operation: name, Wanted: int(network.Target(f.n, network.Facts{})), Resume: true}
+	u, next := f.o.Upgrades, f.transitions()
+	mayRoll := next == nil && f.awaitedCluster() == ""
+	if u.Remaining != "" {
+		answer := "not repaired: check that node and its pod template"
+		if u.Actionable {
+			answer = "repair: complete the upgrade"
+		}
+		f.add(UpgradeIncomplete, u.Started, "is incomplete: "+u.Remaining, answer)
 	}
+	unset, repairable := f.haltHeight()
+	if repairable && mayRoll {
+		next = f.resume(operation.Roll)
+	}
+	// An upgrade would hold the lock that the roll needs.
+	if u.Due && !unset || u.Actionable {
+		return f.resume(operation.Upgrade)
+	}
+	if f.c != nil && f.strategies() && mayRoll {
+		next = f.resume(operation.Roll)
+	}
+	return next
+}
+
+// transitions reports the pending transitions, and returns the run that continues the first one that can continue.
+func (f *finder) transitions() (next *Repair) {
+	order := roster.OrderOf(f.n)
 	for _, o := range network.InTransition(f.n) {
 		t := network.Transition(f.n, o)
 		switch found := "has an unfinished " + plan.Noun(t.Kind); {
 		case t.Kind == v1alpha1.TransitionUpgrade: // reported with its upgrade
+		case f.unknown(o):
+			f.add(TransitionPending, order.Name(o), found, "deferred while "+f.c.Units.Each[o].Lacks)
 		case t.Stalled != "" && (f.c == nil || !plan.Unblocked(f.c, o, t)):
 			f.add(TransitionPending, order.Name(o), found, t.Stalled)
 			if f.wanted.Has(order.ValidatorOf(o)) && !f.halted() {
@@ -48,29 +72,15 @@ func (f *finder) accepted() (next *Repair) {
 		default:
 			f.add(TransitionPending, order.Name(o), found, "repair: complete or roll back")
 			if next == nil && !control.Disabled("finish-transitions") {
-				next = resume(plan.Finisher(t.Kind))
+				next = f.resume(plan.Finisher(t.Kind))
 			}
 		}
 	}
-	if u.Remaining != "" {
-		answer := "not repaired: check that node and its pod template"
-		if u.Actionable {
-			answer = "repair: complete the upgrade"
-		}
-		f.add(UpgradeIncomplete, u.Started, "is incomplete: "+u.Remaining, answer)
-	}
-	unset, repairable := f.haltHeight()
-	if repairable && next == nil {
-		next = resume(operation.Roll)
-	}
-	// An upgrade would hold the lock that the roll needs.
-	if u.Due && !unset || u.Actionable {
-		return resume(operation.Upgrade)
-	}
-	if f.c != nil && f.strategies() && next == nil {
-		next = resume(operation.Roll)
-	}
 	return next
+}
+
+func (f *finder) resume(name string) *Repair {
+	return &Repair{Operation: name, Wanted: int(network.Target(f.n, network.Facts{})), Resume: true}
 }
 
 func (f *finder) halted() bool { return f.c != nil && f.c.Halted() }

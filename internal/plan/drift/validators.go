@@ -95,6 +95,9 @@ func (f *finder) jailed(v *census.Validator, name string) {
 
 // pod compares a validator's pod, and reports whether that explains all the rest.
 func (f *finder) pod(v *census.Validator, name string) bool {
+	if f.c.Units.Each[v.Ordinal].Unknown != nil {
+		return v.Member != nil // reported with its cluster
+	}
 	if !f.c.Units.Each[v.Ordinal].Asked && f.c.Units.Set != nil && !roster.IsFurther(v.Ordinal) {
 		return true // the target says so already
 	}

@@ -77,9 +77,13 @@ func Died(op *v1alpha1.Operation) bool {
 	if op == nil {
 		return false
 	}
-	abandoned := strings.HasPrefix(op.Message, ReasonRunDied+": ") || strings.HasPrefix(op.Message, legacyDiedPrefix)
+	abandoned := strings.HasPrefix(op.Message, ReasonRunDied+": ") || strings.HasPrefix(op.Message, legacyDiedPrefix) || strings.HasPrefix(op.Message, Postponed(""))
 	return op.Phase == v1alpha1.OperationRunning || op.Phase == v1alpha1.OperationFailed && abandoned
 }
+
+// Postponed marks the message of a run that could not finish an interrupted operation without a member
+// cluster. The operation still counts as Died, so reconcile continues it when the cluster responds.
+func Postponed(message string) string { return v1alpha1.ReasonClusterUnknown + ": " + message }
 
 // archive moves the last operation to the history.
 func archive(n *v1alpha1.ValidatorNetwork, now time.Time, ending string) {
@@ -262,11 +266,13 @@ func Ensure(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 // Enroll records the public identities of validators; it returns false when
 // the roster has them already.
 func Enroll(n *v1alpha1.ValidatorNetwork, ids map[int]chain.Identity) (changed bool) {
+	spread := roster.OrderOf(n).Spread()
 	for o, id := range ids {
 		e := Ensure(n, o)
 		if e.Address != id.Address || e.Operator != id.Operator {
 			e.Address, e.Operator, changed = id.Address, id.Operator, true
 		}
+		changed = spread && notePublicKey(e, id.PubKey) || changed
 	}
 	return changed
 }

@@ -1,7 +1,6 @@
 package network
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,7 +29,7 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 		e.Address, e.Operator = v.Identity.Address, v.Identity.Operator
 		e.State, e.Power = v1alpha1.BondState(v.Record.Status), v.Power()
 		e.Signing = c.Signs(v)
-		e.Cluster = clusterToRecord(e, c, v)
+		recordPlacement(e, c, v)
 		expirePrepared(n, v)
 		switch {
 		case v.Member != nil && (e.JoinedHeight == 0 || e.LeftHeight > 0):
@@ -41,7 +40,7 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 		if e.Signing || (v.Member == nil && e.LeftHeight > 0) {
 			e.Tx = "" // proven
 		}
-		if c.Serving(v).Pod != nil && !c.Units.Order.IsRetired(v.Ordinal) && !skipped.Has(v.Ordinal) {
+		if c.MayRun(c.Serving(v)) && !c.Units.Order.IsRetired(v.Ordinal) && !skipped.Has(v.Ordinal) {
 			st.Validators++
 		}
 	}
@@ -49,20 +48,6 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	f := Facts{Runs: int32(c.Running())}
 	observe(n, f)
 	judge(n, c, f)
-}
-
-// clusterToRecord binds a validator to the cluster in which its pod was seen. Only a validator without a
-// stake whose pod is known to be gone follows the spec again.
-func clusterToRecord(e *v1alpha1.RosterEntry, c *census.Census, v census.Validator) string {
-	switch unit := c.Units.Each[v.Ordinal]; {
-	case !c.Units.Order.Spread():
-		return ""
-	case v.Pod != nil:
-		return cmp.Or(e.Cluster, unit.Cluster)
-	case unit.Unknown == nil && !unit.Asked && v.Member == nil && v.Record.Status == chain.Unstaked && e.Transition == nil && e.InFlight == nil:
-		return ""
-	}
-	return e.Cluster
 }
 
 // Recheck updates only who signs and Ready from a census. Unlike Record it accepts no validator,
@@ -81,6 +66,10 @@ func Recheck(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 func judge(n *v1alpha1.ValidatorNetwork, c *census.Census, f Facts) {
 	if h := c.ChainHealth(); h.State == census.Down {
 		SetReady(n, false, string(h.Reason), h.Message)
+		return
+	}
+	if nodes := c.Units.Unknown(); len(nodes) > 0 {
+		SetReady(n, false, v1alpha1.ReasonClusterUnknown, fmt.Sprintf("%s; %d of %d validators are signing", c.Units.Each[nodes[0]].Lacks, n.Status.Signing, n.Status.Bonded))
 		return
 	}
 	ready, reason, message := readiness(n, f)
@@ -119,7 +108,7 @@ func Changes(n *v1alpha1.ValidatorNetwork, c *census.Census) bool {
 		return true
 	}
 	for _, e := range was.Roster {
-		if now := Entry(after, int(e.Ordinal)); now.State != e.State || now.Signing != e.Signing {
+		if now := Entry(after, int(e.Ordinal)); now.State != e.State || now.Signing != e.Signing || now.Cluster != e.Cluster {
 			return true
 		}
 	}

@@ -1378,6 +1378,12 @@ spec:
                       - sequence
                       - validators
                       type: object
+                    publicKey:
+                      description: |-
+                        PublicKey is the public consensus key in base64. Only a network in several clusters records it, to
+                        unstake a validator whose cluster is lost.
+                      maxLength: 44
+                      type: string
                     remoteSigner:
                       description: |-
                         RemoteSigner is true if a remote signer holds the consensus key and the validator's Secret
@@ -1594,6 +1600,15 @@ spec:
                       description: Applied is true once upgraded validators have signed
                         blocks above Height.
                       type: boolean
+                    deferred:
+                      description: Deferred names the nodes whose member cluster has
+                        not responded since the upgrade started.
+                      items:
+                        maxLength: 63
+                        type: string
+                      maxItems: 2000
+                      type: array
+                      x-kubernetes-list-type: atomic
                     height:
                       description: Height at which the nodes halted.
                       format: int64

@@ -97,6 +97,7 @@ func (g *Gate) Conclude(ctx context.Context, ordinals roster.Ordinals, more More
 }
 
 func (g *Gate) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, more MoreRestarts) error {
+	defer g.s.Focus(ordinals)()
 	proven, left, cause := g.Prove(ctx, ordinals, ProofOptions{More: more})
 	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
 		return cause // the next run continues

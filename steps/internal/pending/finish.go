@@ -38,12 +38,13 @@ func (f Finishers) Finish(ctx context.Context, s *step.Session, p readiness.Pati
 	}
 	g := gate.New(s, p)
 	g.Inherited = true
+	defer s.Focus(nil)()
 	c, err := g.Census(ctx, pending...)
 	if err != nil && !fault.Is(err, fault.Transient) {
 		return nil, err
 	}
 	failures := map[int]error{}
-	for _, batch := range batches(s.Network, pending) {
+	for _, batch := range batches(s.Network, readable(c, pending, failures)) {
 		switch err := f.finishBatch(ctx, s, g, c, batch); {
 		case err == nil:
 		case ctx.Err() != nil || fault.Is(err, fault.LockLost):
@@ -64,6 +65,17 @@ func (f Finishers) Finish(ctx context.Context, s *step.Session, p readiness.Pati
 		}
 	}
 	return reverted, nil
+}
+
+// readable returns the validators whose cluster responds, and adds the cause for the others to failures.
+func readable(c *census.Census, pending roster.Ordinals, failures map[int]error) roster.Ordinals {
+	if c == nil {
+		return pending
+	}
+	for _, o := range c.Units.Unknown() {
+		failures[o] = c.Units.Each[o].Unknown
+	}
+	return pending.Without(c.Units.Unknown())
 }
 
 // wasReverted reports whether a batch has ended with its previous revision or settings.
@@ -112,6 +124,7 @@ func batches(n *v1alpha1.ValidatorNetwork, pending roster.Ordinals) (found []ros
 
 // finishBatch continues transitions of one kind. c is nil when no census could be taken.
 func (f Finishers) finishBatch(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, batch roster.Ordinals) error {
+	defer s.Focus(batch)()
 	first := batch[0]
 	if t := g.Pending(first); t.Stalled != "" {
 		if c == nil || !plan.Unblocked(c, first, t) {

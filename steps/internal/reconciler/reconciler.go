@@ -68,6 +68,7 @@ type Outcome struct {
 // Once compares the network with its desired state, and repairs it if necessary. Node drains must
 // wait during the repair, and for as long as the set can spare no validator.
 func Once(ctx context.Context, s *step.Session, c Options, operate Operate) (Outcome, error) {
+	s.Partial = true
 	o, err := compare(ctx, s, c)
 	repairs := err == nil && o.Ending == ""
 	o.guard(ctx, s, c.Guard, repairs)

@@ -115,7 +115,7 @@ func SendBatch(ctx context.Context, s *step.Session, batch []census.Validator, m
 	for i, v := range batch {
 		ordinals[i] = v.Ordinal
 	}
-	ks, err := s.Keys(ctx, ordinals)
+	ks, err := s.KeysOrRecorded(ctx, ordinals)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -153,6 +153,9 @@ func SendBatch(ctx context.Context, s *step.Session, batch []census.Validator, m
 
 func sendOne(ctx context.Context, x *Sender, m Move, v census.Validator, k keys.Validator) (chain.Receipt, error) {
 	s := x.s
+	if len(k.Consensus) == 0 {
+		return chain.Receipt{}, fault.New(fault.Transient, "its cluster cannot be read, and the roster lacks its public key").Hint("run the command again when the cluster responds")
+	}
 	if k.OperatorAddress == "" && len(k.Operator) == 0 && v.Record.Operator != "" {
 		k.OperatorAddress = v.Record.Operator
 	}

@@ -129,6 +129,11 @@ func (f *Facts) RefuseSplit(ctx context.Context, u chain.Upgrade) error {
 	if 3*power < total {
 		return nil
 	}
+	for _, o := range passing {
+		if unknown := f.Units.Each[o].Unknown; unknown != nil {
+			return unknown
+		}
+	}
 	return haltRefusal{fault.New(fault.Refused, "%s (power %d of %d) did not halt at height %d, so the new binary would have no quorum; no pod was replaced",
 		fault.Several(f.Units.Order.Names(passing)), power, total, entry.HaltHeight).
 		Hint("remove the entry %s with kubectl -n %s edit vnet %s; if the chain is halted, then run: kubectl rollcall recover", entry.Name, n.Namespace, n.Name)}
@@ -137,6 +142,8 @@ func (f *Facts) RefuseSplit(ctx context.Context, u chain.Upgrade) error {
 // passes reports whether a node executes the block of an upgrade at a halt height with the previous binary.
 func (f *Facts) passes(ctx context.Context, planner haltPlanner, ordinal int, u chain.Upgrade, haltHeight int64) (bool, error) {
 	switch pod := f.Units.Each[ordinal].Pod; {
+	case f.Units.Each[ordinal].Unknown != nil: // it may
+		return true, nil
 	case pod == nil || f.halted(ctx, ordinal, u):
 		return false, nil
 	case workload.HaltHeight(workload.NodeContainer(pod)) != haltHeight:

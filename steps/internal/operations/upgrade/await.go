@@ -23,12 +23,13 @@ import (
 
 // action is what a deployment does next.
 type action struct {
-	units   *workload.Units
-	halted  roster.Ordinals // their pods get the new binary
-	early   roster.Ordinals // their pods get the previous binary again
-	passed  roster.Ordinals // their nodes are above the height
-	release roster.Ordinals // their nodes need a handover to continue before they can sync
-	moved   bool            // the height has changed, and with it the limit of the wait
+	units    *workload.Units
+	halted   roster.Ordinals // their pods get the new binary
+	early    roster.Ordinals // their pods get the previous binary again
+	passed   roster.Ordinals // their nodes are above the height
+	release  roster.Ordinals // their nodes need a handover to continue before they can sync
+	returned bool            // a cluster responds again
+	moved    bool            // the height has changed, and with it the limit of the wait
 
 	done     bool
 	signing  int
@@ -92,7 +93,8 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waitin
 	if w.heldBack, err = w.gate.StartHeldBack(ctx, f.Units); err != nil {
 		return false, "", err
 	}
-	w.next = action{units: f.Units}
+	returned, _ := deferred(w.record, f.Units)
+	w.next, w.unknown = action{units: f.Units, returned: len(returned) > 0}, f.Units.Unknown()
 	w.stopped = pulse.HaltSuspected() || f.Head == 0 || f.Outside
 	w.following = slices.DeleteFunc(slices.Clone(w.scope), func(o int) bool {
 		return f.Nodes[o].Height <= w.record.Height || !workload.Ready(f.Units.Each[o].Pod) || w.stopped || control.Disabled("upgrade-keeps-running-pods")
@@ -101,7 +103,7 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waitin
 		return w.pollBeforeStart(ctx, f)
 	}
 	behind := w.sortOut(ctx, f)
-	if len(w.next.halted)+len(w.next.early) > 0 || changed || w.reverted(f.Units) {
+	if len(w.next.halted)+len(w.next.early) > 0 || changed || w.next.returned || w.reverted(f.Units) {
 		return true, "", nil
 	}
 	if w.starts.Progress(f.Units, f.Nodes, transitions(w.s.Network).Without(w.unbonded)) || w.gate.Reconnecting() {
@@ -231,7 +233,7 @@ func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind roster.Ordinals)
 		}
 		switch {
 		case !unit.Asked:
-		case leaving && !w.started, !leaving && w.belowHeight(ctx, f, o) && !w.needsPrevious(ctx, f, o):
+		case unit.Unknown != nil, leaving && !w.started, !leaving && w.belowHeight(ctx, f, o) && !w.needsPrevious(ctx, f, o):
 			behind = append(behind, o)
 		case leaving:
 		case w.retriesCrash(ctx, f, o):
@@ -273,6 +275,9 @@ func (w *waiter) describe(f *Facts, behind roster.Ordinals) (all []string) {
 		}
 		if w.withheld.Has(o) {
 			what = "to have a Secret without the private key of its remote signer or of another network"
+		}
+		if unit := f.Units.Each[o]; unit.Unknown != nil {
+			what = "to be upgraded, but " + unit.Lacks
 		}
 		all = append(all, f.Units.Order.Title(o)+" "+what)
 	}

@@ -44,7 +44,7 @@ func deploy(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handov
 		return outcome{}, err
 	}
 	d := &deployment{
-		s: s, gate: g, handovers: handovers, stragglers: stragglers, proof: gate.NewProof(s, g.Patience), starts: g.NewStarts(), scope: Scope(ctx, s, units),
+		s: s, gate: g, handovers: handovers, stragglers: stragglers, proof: gate.NewProof(s, g.Patience), starts: g.NewStarts(), scope: Scope(ctx, s, units).And(units.Unknown()),
 		record: v1alpha1.UpgradeStatus{Name: u.Name, Height: u.Height}, replaced: map[int]int{}, retry: !s.Common.Resume, deadline: time.Now().Add(g.StartLimit()),
 	}
 	if r := network.UpgradeRecord(s.Network, u.Name); r != nil {
@@ -92,6 +92,7 @@ type deployment struct {
 	replaced map[int]int // how often, by validator
 	// following are the validators whose ready nodes follow a running chain above the height.
 	following roster.Ordinals
+	unknown   roster.Ordinals // whose clusters did not respond to the last poll
 	released  roster.Ordinals // whose handovers this run has continued
 	pulled    *string         // the image that this run has pulled in advance; nil before
 	// doubleSignCheck is true once a node has failed to start because it found its own signature.
@@ -135,7 +136,7 @@ func (d *deployment) needs(ordinal int, u workload.Unit) bool {
 
 // notePrevious lists what has run up to the height. A pod with cosmovisor, or one whose node has
 // passed the height, can run above it, too.
-func (d *deployment) notePrevious(next action) {
+func (d *deployment) notePrevious(next action, nodes roster.Ordinals) {
 	add := func(list *[]string, item string) {
 		if item != "" && !slices.Contains(*list, item) {
 			*list = append(*list, item)
@@ -145,7 +146,7 @@ func (d *deployment) notePrevious(next action) {
 	for _, o := range next.passed {
 		fit = append(fit, next.units.Each[o].Revision)
 	}
-	for _, o := range d.scope {
+	for _, o := range nodes {
 		unit := next.units.Each[o]
 		if unit.Switches || slices.Contains(fit, unit.Revision) {
 			continue
@@ -168,9 +169,7 @@ func (d *deployment) notePrevious(next action) {
 // begin records the upgrade and the transitions of the halted validators in one write.
 func (d *deployment) begin(ctx context.Context, next action) error {
 	u, halted := next.units, next.halted
-	if !d.started {
-		d.notePrevious(next)
-	}
+	d.noteSeen(next)
 	for _, o := range halted {
 		// A changed template with the previous image is how a user skips an upgrade.
 		if unit := u.Each[o]; d.retry && d.record.Image == "" && !d.record.Applied && !slices.Contains(d.record.PreviousRevisions, unit.Template) {
@@ -200,6 +199,9 @@ const replacements = 5
 
 // apply records the upgrade, writes the image, and replaces the pods that are due.
 func (d *deployment) apply(ctx context.Context, next action) error {
+	if next.returned { // the wait for a cluster is no failure of its nodes
+		d.deadline = time.Now().Add(d.gate.StartLimit())
+	}
 	if d.started && time.Now().After(d.deadline) {
 		return fault.New(fault.TimedOut, "%w the pod template", errReverted)
 	}
@@ -222,6 +224,8 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 		unit, before := u.Each[o], next.units.Each[o].Pod
 		revision := unit.Template
 		switch {
+		case unit.Unknown != nil:
+			continue
 		case next.early.Has(o):
 			revision = unit.Current
 		case d.record.Image == "" && slices.Contains(d.record.PreviousRevisions, revision):
@@ -252,6 +256,9 @@ func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, ha
 	var images, pins roster.Ordinals
 	for _, o := range d.scope {
 		unit := u.Each[o]
+		if unit.Image == "" { // its StatefulSet is unknown or gone
+			continue
+		}
 		behind := !u.Shared(o) && !halted.Has(o) && d.awaitsHeight(o, unit)
 		keepsPrevious := unit.Current != "" && unit.Override == "" // even with the image in its template
 		if d.lacksImage(unit, halted.Has(o)) && (!behind || keepsPrevious) {
@@ -356,12 +363,16 @@ func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
 			Hint("fix the cause in its log, then run: kubectl rollcall upgrade"))
 		return out, nil
 	}
+	hint := "if that node cannot reach the height, run kubectl rollcall resync " + d.s.Order.Name(last.unproven[0]) + "; otherwise fix it, and once it halts there, reconcile upgrades it"
+	if d.unknown.Has(last.unproven[0]) {
+		hint = "when that cluster responds, reconcile upgrades its nodes"
+	}
 	return out, d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but the run timed out waiting for %s", d.record.Name, d.record.Height, fault.Several(last.missed)).
-		Hint("if that node cannot reach the height, run kubectl rollcall resync %s; otherwise fix it, and once it halts there, reconcile upgrades it, or run: kubectl rollcall upgrade", d.s.Order.Name(last.unproven[0])))
+		Hint("%s, or run: kubectl rollcall upgrade", hint))
 }
 
 func (d *deployment) stallable(ordinals roster.Ordinals) roster.Ordinals {
-	return slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !d.pending(o) })
+	return slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !d.pending(o) || d.unknown.Has(o) })
 }
 
 // fail stalls the transitions of an upgrade that has timed out, so that reconcile does not hold

@@ -168,6 +168,9 @@ func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 		return nil, err
 	}
 	scope := Scope(ctx, s, f.Units)
+	if unknown := f.Units.Unknown(); len(scope) == 0 && len(unknown) > 0 {
+		return nil, f.Units.Each[unknown[0]].Unknown
+	}
 	if len(scope) == 0 {
 		return nil, fault.New(fault.Config, "the network has no StatefulSet to upgrade")
 	}
@@ -195,6 +198,9 @@ func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 
 // planWarnings returns what a user should know before the height.
 func planWarnings(ctx context.Context, s *step.Session, u *workload.Units, up *plan.Upgrading, halted bool) (all []string) {
+	if unknown := u.Unknown(); len(unknown) > 0 {
+		all = append(all, describeDeferred(u, unknown)+"; the upgrade continues in the other clusters")
+	}
 	if network.UpgradeRecord(s.Network, up.Name) == nil {
 		unasked, err := UnaskedTemplates(ctx, s, u, u.AskedNodes(), up.Requested, halted)
 		if err != nil {

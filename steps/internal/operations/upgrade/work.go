@@ -38,7 +38,8 @@ func Incomplete(n *v1alpha1.ValidatorNetwork, u *workload.Units) bool {
 	if len(n.Status.Upgrades) == 0 {
 		return false
 	}
-	if !n.Status.Upgrades[0].Applied || len(transitions(n)) > 0 {
+	returned, unknown := deferred(n.Status.Upgrades[0], u)
+	if !n.Status.Upgrades[0].Applied || len(transitions(n))+len(returned)+len(unknown) > 0 {
 		return true
 	}
 	for _, unit := range u.Each {
@@ -83,7 +84,14 @@ func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, a
 	n := f.s.Network
 	record, stalled := n.Status.Upgrades[0], false
 	entry := network.UpgradeEntry(n, record.Name)
-	for _, o := range transitions(n) {
+	if returned, _ := deferred(record, f.Units); len(returned) > 0 {
+		return "the cluster of " + f.Units.Order.Title(returned[0]) + " responds again", true
+	}
+	unknown := f.Units.Unknown()
+	if len(unknown) > 0 {
+		what = describeDeferred(f.Units, unknown)
+	}
+	for _, o := range transitions(n).Without(unknown) {
 		t := network.Transition(n, o)
 		// One node that works does not resume a halted chain, and another run would only keep the lock.
 		unblocked := c != nil && !c.Halted() && plan.Unblocked(c, o, t)

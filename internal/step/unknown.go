@@ -1,0 +1,64 @@
+package step
+
+import (
+	"context"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// This file decides when a step continues although a validator's cluster cannot be read. By default it stops.
+
+// tolerates reports whether the step may continue without knowing a node's workload.
+func (s *Session) tolerates(ordinal int) bool {
+	if s.focus != nil {
+		return !s.focus.Has(ordinal)
+	}
+	op := operation.Of(s.Common.Operation)
+	if op.Restarts && slices.Contains(s.Common.Names, s.Order.Name(ordinal)) {
+		return false
+	}
+	// The chain halts for an upgrade in any case, and a retired validator only has to be unstaked.
+	return s.Partial || op.WaitsForHeight || s.Order.IsRetired(s.Order.ValidatorOf(ordinal))
+}
+
+// Focus lets the step depend only on the clusters of some nodes, until done is called. A validator that is
+// already restarting must not miss blocks because another cluster does not respond.
+func (s *Session) Focus(nodes roster.Ordinals) (done func()) {
+	before := s.focus
+	s.focus = &nodes
+	return func() { s.focus = before }
+}
+
+// KeysOrRecorded is Keys, but takes the public keys in a cluster that cannot be read from the roster. It
+// omits those that the roster lacks. The result shows nothing about the key with which a pod would start.
+func (s *Session) KeysOrRecorded(ctx context.Context, ordinals []int) (map[int]keys.Validator, error) {
+	if !s.Order.Spread() {
+		return s.Keys(ctx, ordinals)
+	}
+	u, err := s.Workload.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var readable []int
+	for _, o := range ordinals {
+		switch unknown := u.Each[o].Unknown; {
+		case unknown == nil:
+			readable = append(readable, o)
+		case s.Wanted.Has(o) && !s.tolerates(o): // a candidate that this run would add
+			return nil, unknown
+		}
+	}
+	ks, err := s.Keys(ctx, readable)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range ordinals {
+		if k, recorded := s.RecordedKey(o); recorded && u.Each[o].Unknown != nil {
+			ks[o] = k
+		}
+	}
+	return ks, nil
+}

@@ -1,0 +1,51 @@
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// An upgrade continues in the member clusters that respond. It records the other nodes as deferred, and
+// notes which of their revisions predate the upgrade once their cluster responds again.
+
+// deferred returns the deferred nodes of an upgrade whose cluster responds now, and the others that are still needed.
+func deferred(record v1alpha1.UpgradeStatus, u *workload.Units) (returned, unknown roster.Ordinals) {
+	for _, name := range record.Deferred {
+		switch o, exists := u.Order.Ordinal(name); {
+		case !exists:
+		case u.Each[o].Unknown == nil:
+			returned = append(returned, o)
+		case u.Each[o].Asked:
+			unknown = append(unknown, o)
+		}
+	}
+	return returned.And(nil), unknown.And(nil)
+}
+
+// unread returns all nodes whose cluster cannot be read, including spare nodes.
+func unread(u *workload.Units) roster.Ordinals {
+	return slices.DeleteFunc(u.Order.Separate(), func(o int) bool { return u.Each[o].Unknown == nil || u.Order.WatchOnly(o) })
+}
+
+// noteSeen records the previous revisions of the nodes that the upgrade sees for the first time.
+func (d *deployment) noteSeen(next action) {
+	u := next.units
+	if !d.started {
+		d.notePrevious(next, d.scope)
+		d.record.Deferred = append(d.record.Deferred, u.Order.Names(unread(u))...)
+		return
+	}
+	returned, _ := deferred(d.record, u)
+	d.notePrevious(next, returned)
+	d.record.Deferred = slices.DeleteFunc(d.record.Deferred, func(name string) bool { return slices.Contains(u.Order.Names(returned), name) })
+}
+
+// describeDeferred states that nodes wait for their cluster.
+func describeDeferred(u *workload.Units, nodes roster.Ordinals) string {
+	return fmt.Sprintf("%s cannot be upgraded while %s", fault.Several(u.Order.Names(nodes)), u.Each[nodes[0]].Lacks)
+}
