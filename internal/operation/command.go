@@ -50,7 +50,7 @@ const (
 	RetryChanged               // all validators that the plan changes
 	RetryRestarted             // the validators that a roll was asked to restart, noRollback and allowPause
 	RetryImage                 // the image of an upgrade or a recovery, and the halt height
-	RetryHandover              // the validator, the side and the minimum signing height
+	RetryHandover              // the validator, the cluster, the side and the minimum signing height
 )
 
 // ByCommand returns the operations that a subcommand submits.

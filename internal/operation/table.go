@@ -26,6 +26,7 @@ const (
 	ParamAllowPause   = "allowPause"
 	ParamSide         = "side"
 	ParamFloor        = "floor"
+	ParamTo           = "to"
 	ParamHaltHeight   = "haltHeight"
 	ParamSnapshot     = "snapshot"
 	ParamKeepOld      = "keepOld"
@@ -238,11 +239,17 @@ its public key. A move between two networks takes runs in both networks.`,
 				Name: ParamFloor, Kind: Integer,
 				Description: "In the destination network, the minimum signing height that the source printed; if unset, the node runs without the key.",
 			},
+			{Name: ParamTo, Description: "Member of spec.clusters to which the validator moves."},
 			readyTimeout.with("10m", "How long to wait for the new signer to start and for the validator to sign again."),
 		},
 		Command: Command{
 			Name: Handover, Argument: ParamNames, Args: "NAME", Exclusive: []string{"out", ParamFloor}, PlanInCluster: true,
-			Notes: `To move a validator to another network:
+			Notes: `To move a validator to another member cluster:
+  1. Install its StatefulSet and Secret there, with a temporary key or the remote signer's
+     public key, and wait until the node is synced.
+  2. Run with --to CLUSTER. Put a private key into that Secret only when the run asks for it.
+
+To move a validator to another network:
   1. In the destination, put a temporary key in the Secret and run with --in. The run ends
      when the node is synced.
   2. In the source, run with --out. The run prints the minimum signing height N.
@@ -250,6 +257,7 @@ its public key. A move between two networks takes runs in both networks.`,
 			Example: `  kubectl rollcall handover validator-2 --dry-run
   kubectl rollcall handover validator-2                    # from its Secret to a remote signer
   kubectl rollcall handover validator-2 --old-is-stopped   # from one remote signer to another
+  kubectl rollcall handover validator-2 --to west          # to another member cluster
 
   kubectl rollcall --context east handover validator-0 --in   # to another network
   kubectl rollcall handover validator-2 --out

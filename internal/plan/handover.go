@@ -41,6 +41,8 @@ type Moving struct {
 	Floor int64 `json:"floor,omitempty"`
 	// Side is which of two networks this one is; empty when the key stays in it.
 	Side string `json:"side,omitempty"`
+	// To is the member cluster to which the validator moves; empty when it stays.
+	To string `json:"to,omitempty"`
 	// Pod is the UID of the one that runs without the key, and gets it by a restart.
 	Pod string `json:"pod,omitempty"`
 }

@@ -94,6 +94,9 @@ func (m *Moving) values(order roster.Order) operation.Values {
 		return nil
 	}
 	values := operation.Values{operation.ParamNames: order.Name(m.Ordinal), operation.ParamSide: m.Side}
+	if m.To != "" {
+		values[operation.ParamTo] = m.To
+	}
 	if m.Side == In && m.Floor > 0 {
 		values[operation.ParamFloor] = strconv.FormatInt(m.Floor, 10)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // This file decides when a step continues although a validator's cluster cannot be read. By default it stops.
@@ -21,7 +22,16 @@ func (s *Session) tolerates(ordinal int) bool {
 		return false
 	}
 	// The chain halts for an upgrade in any case, and a retired validator only has to be unstaked.
-	return s.Partial || op.WaitsForHeight || s.Order.IsRetired(s.Order.ValidatorOf(ordinal))
+	return s.Partial || s.continuesMove() || op.WaitsForHeight || s.Order.IsRetired(s.Order.ValidatorOf(ordinal))
+}
+
+// continuesMove reports whether the run names a validator that is moving to another cluster. That validator may be
+// missing blocks, so it must not wait for a cluster that does not have its key.
+func (s *Session) continuesMove() bool {
+	return operation.Of(s.Common.Operation).Accepts(operation.ParamTo) && slices.ContainsFunc(s.Common.Names, func(name string) bool {
+		ordinal, known := s.Order.Ordinal(name)
+		return known && network.Move(s.Network, ordinal) != nil
+	})
 }
 
 // Focus lets the step depend only on the clusters of some nodes, until done is called. A validator that is

@@ -1,5 +1,5 @@
-// Package handover is the step that moves a validator's consensus key to another signer or to
-// another network.
+// Package handover is the step that moves a validator's consensus key to another signer, member
+// cluster or network.
 //
 // The step requests the new signer only after the previous signer has stopped and the key has not
 // voted for 20 blocks. A pod has stopped when it no longer exists. For a remote signer, which
@@ -7,6 +7,10 @@
 // which is above every signature of the previous signer. It succeeds when the node reports the key
 // and the validator signs again. The handover is recorded in the roster, so that any later run can
 // finish it. The step never reads or moves the private key; the user moves it.
+//
+// A move to another member cluster takes one run. It releases the key in the source, records the new
+// cluster, waits for the key in the destination's Secret, and restarts that pod. With a remote signer,
+// it stops the source's node, and starts it again unless the validator continues to sign.
 //
 // A handover between two networks takes three runs. The first run, in the destination, starts the
 // node with a temporary key and waits until the node is synced. The second run, in the source,

@@ -4,7 +4,8 @@
 // public consensus key for a remote signer. Each validator that sends a transaction in this run has
 // a valid operator key, or an operator address if the network signs offline. The other operators
 // are found on the chain by their consensus keys. The run's signed transaction, if any, is the
-// prepared one, and its sequence is unused. No two validators share a key.
+// prepared one, and its sequence is unused. No two validators share a key, and no other member
+// cluster that responds has a validator's private key under that validator's names.
 //
 // A staked validator's consensus key is the key registered on the chain, or the target of
 // its pending rotation or handover. If the chain responds, the step also checks
@@ -58,6 +59,9 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 		return step.Result{}, err
 	}
 	ids, err := identify(s.Adapter, s.Order, ks)
+	if err == nil {
+		err = refuseCopies(ctx, s, ids)
+	}
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -232,6 +236,8 @@ func load(ctx context.Context, s *step.Session, successors roster.Ordinals) (map
 			concerned = concerned.Without(roster.Ordinals{o})
 		}
 	}
+	// A move checks both of its Secrets itself, and one of them holds a temporary key.
+	concerned = slices.DeleteFunc(slices.Clone(concerned), func(o int) bool { return network.Move(s.Network, o) != nil })
 	required := slices.DeleteFunc(slices.Clone(concerned), func(o int) bool { return hasLeft(s, units.Order, o) })
 	ks, err := s.KeysOrRecorded(ctx, required)
 	if err != nil {
@@ -307,8 +313,7 @@ func identify(a chain.Adapter, order roster.Order, ks map[int]keys.Validator) (m
 			return nil, err
 		}
 		if other, ok := signers[id.Address]; ok {
-			return nil, fault.New(fault.Refused, "%s and %s have the same consensus key %s: they would double-sign and be slashed", order.Title(other), order.Title(o), id.Address).
-				Hint("give each validator its own consensus key")
+			return nil, sameKey(order, other, o, id.Address)
 		}
 		if other, ok := operators[id.Operator]; ok && id.Operator != "" {
 			return nil, fault.New(fault.Refused, "%s and %s have the same operator key, for %s: a chain allows one validator per operator", order.Title(other), order.Title(o), id.Operator).

@@ -37,6 +37,7 @@ type Config struct {
 	NoRollback   bool             `split_words:"true" desc:"for a roll: keep the new pod template on a validator that does not sign with it, for releases that migrate data"`
 	AtOnce       operation.AtOnce `split_words:"true" default:"1" desc:"for a roll: maximum number of concurrent restarts, or auto"`
 	OldIsStopped bool             `split_words:"true" desc:"for a handover: confirms that the remote signer that had the key is stopped and cannot sign again"`
+	To           string           `desc:"for a handover: the member cluster to which the validator moves"`
 	Floor        int              `desc:"for a handover to this network: the minimum signing height that the source network printed; if unset, the node runs without the key"`
 
 	AbandonDelegations bool `split_words:"true" desc:"confirms a removal in a network with spec.safety.protectDelegations"`
@@ -103,7 +104,7 @@ func planUpgrade(ctx context.Context, s *step.Session, c Config) (step.Result, e
 }
 
 func planHandover(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	return handover.Plan(ctx, s, handover.Request{Floor: int64(c.Floor), OldIsStopped: c.OldIsStopped})
+	return handover.Plan(ctx, s, handover.Request{Floor: int64(c.Floor), OldIsStopped: c.OldIsStopped, To: c.To})
 }
 
 func planRotation(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {

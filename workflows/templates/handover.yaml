@@ -48,6 +48,9 @@ spec:
       - name: floor
         value: ""
         description: "In the destination network, the minimum signing height that the source printed; if unset, the node runs without the key."
+      - name: to
+        value: ""
+        description: "Member of spec.clusters to which the validator moves."
       - name: network
         value: ""
         description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."
@@ -143,6 +146,7 @@ spec:
               - {name: ROLLCALL_OLD_IS_STOPPED, value: "{{workflow.parameters.oldIsStopped}}"}
               - {name: ROLLCALL_SIDE, value: "{{workflow.parameters.side}}"}
               - {name: ROLLCALL_FLOOR, value: "{{workflow.parameters.floor}}"}
+              - {name: ROLLCALL_TO, value: "{{workflow.parameters.to}}"}
               - {name: ROLLCALL_NETWORK, value: "{{workflow.parameters.network}}"}
               - {name: ROLLCALL_LOCK_WAIT, value: "{{workflow.parameters.lockWait}}"}
               - {name: ROLLCALL_READY_TIMEOUT, value: "{{workflow.parameters.readyTimeout}}"}

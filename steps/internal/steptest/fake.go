@@ -136,6 +136,17 @@ func Run(t *testing.T, name string, test func(*testing.T, *Fake)) {
 	})
 }
 
+// Spread names the five validators, and assigns them to the first of the member clusters a, b and c.
+func (f *Fake) Spread() {
+	spec := &f.Network.Spec
+	spec.Clusters = &v1alpha1.ClustersSpec{Names: []string{"a", "b", "c"}, Default: "a"}
+	spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"alice", "bob", "carol", "dave", "erin"}}
+	spec.Keys.Secret, spec.Chain.RPC = "{name}-keys", "http://{name}:26657"
+	for o, name := range spec.Workload.Names {
+		f.Network.Status.Roster[o].Name = name
+	}
+}
+
 // Change changes the fakes while a step runs.
 func (f *Fake) Change(change func()) {
 	f.mu.Lock()
@@ -160,7 +171,7 @@ func (f *Fake) Session(t *testing.T, names ...string) *step.Session {
 	s.Route = func(o int) chain.Endpoint { return chain.Endpoint(strconv.Itoa(o)) }
 	for o, v := range f.Validators {
 		s.Wanted = append(s.Wanted, o)
-		require.NoError(t, f.Kube.Tracker().Add(v.secret(metav1.ObjectMeta{Name: s.Order.Secret(o), Namespace: n.Namespace})))
+		require.NoError(t, f.Kube.Tracker().Add(v.Secret(metav1.ObjectMeta{Name: s.Order.Secret(o), Namespace: n.Namespace})))
 	}
 	l, err := lock.New(lock.Options{Name: n.Name, Clients: s.Clients, Holder: v1alpha1.Holder{Run: s.Run()}, Logger: s.Log})
 	require.NoError(t, err)
@@ -183,7 +194,8 @@ var addresses = sync.OnceValue(func() (all []string) {
 // Address returns the consensus address of the key with a number.
 func Address(number int) string { return addresses()[number] }
 
-func (v *Validator) secret(meta metav1.ObjectMeta) *corev1.Secret {
+// Secret returns the Secret with the validator's key.
+func (v *Validator) Secret(meta metav1.ObjectMeta) *corev1.Secret {
 	private := privateKey(v.Key)
 	public := fmt.Appendf(nil, `{"type":"tendermint/PubKeyEd25519","value":%q}`, base64.StdEncoding.EncodeToString(private[ed25519.SeedSize:]))
 	if v.Remote {

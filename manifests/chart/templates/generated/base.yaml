@@ -4684,6 +4684,9 @@ spec:
     - description: In the destination network, the minimum signing height that the source printed; if unset, the node runs without the key.
       name: floor
       value: ""
+    - description: Member of spec.clusters to which the validator moves.
+      name: to
+      value: ""
     - description: Name of the ValidatorNetwork; optional if the namespace has exactly one.
       name: network
       value: ""
@@ -4771,6 +4774,8 @@ spec:
           value: '{{"{{"}}workflow.parameters.side}}'
         - name: ROLLCALL_FLOOR
           value: '{{"{{"}}workflow.parameters.floor}}'
+        - name: ROLLCALL_TO
+          value: '{{"{{"}}workflow.parameters.to}}'
         - name: ROLLCALL_NETWORK
           value: '{{"{{"}}workflow.parameters.network}}'
         - name: ROLLCALL_LOCK_WAIT

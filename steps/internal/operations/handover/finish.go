@@ -23,6 +23,8 @@ func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ord
 	unit := u.Each[ordinal]
 	t := h.Pending(ordinal)
 	switch {
+	case t.ToCluster != "":
+		return move{h, ordinal}.finish(ctx, unit)
 	case gate.Untouched(unit, t) && t.Side == plan.In: // the check that the key is silent is out of date
 		return h.Stall(ctx, roster.Ordinals{ordinal}, fault.New(fault.Refused, "%s has not been restarted with its key", h.s.Order.Title(ordinal)).
 			Hint("run: kubectl rollcall handover %s --in --floor %d", h.s.Order.Name(ordinal), t.MinSigningHeight))
@@ -46,6 +48,9 @@ func (h *Handover) AwaitsRelease(ordinal int, unit workload.Unit) bool {
 
 // ResumeRelease continues such a handover until the new signer may start.
 func (h *Handover) ResumeRelease(ctx context.Context, ordinal int) error {
+	if h.Pending(ordinal).ToCluster != "" {
+		return move{h, ordinal}.release(ctx, releaseLimit)
+	}
 	_, err := h.releaseKey(ctx, ordinal, releaseLimit, func(*v1alpha1.ValidatorNetwork, int64) {})
 	return err
 }

@@ -1,5 +1,5 @@
 // Package handover admits, plans, carries out and finishes the move of a validator's consensus key
-// to another signer or another network.
+// to another signer, member cluster or network.
 package handover
 
 import (
@@ -35,6 +35,9 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience, rele
 	}
 	p.Moving.Ordinal = p.Subject(s.Order)
 	m := mover{Handover: New(s, gate.New(s, patience)), Moving: *p.Moving, release: release}
+	if m.To != "" {
+		return m.runMove(ctx, m.Moving, release)
+	}
 	if m.Side == plan.In {
 		return m.arrive(ctx)
 	}

@@ -24,14 +24,27 @@ type Request struct {
 	Floor int64
 	// OldIsStopped is a user's confirmation that the previous remote signer is stopped.
 	OldIsStopped bool
+	// To is the member cluster to which the validator moves; empty if it stays.
+	To string
 }
 
-// Plan plans the move of one validator's key to another signer, or network.
+// Plan plans the move of one validator's key to another signer, member cluster or network.
 func Plan(ctx context.Context, s *step.Session, r Request) (step.Result, error) {
 	if len(s.Common.Names) != 1 {
 		return step.Result{}, fault.New(fault.Config, "a handover takes exactly one validator, not %d", len(s.Common.Names)).Hint("name one validator")
 	}
 	o, _ := s.Order.Ordinal(s.Common.Names[0]) // Session.Choose has checked the name
+	if t := network.Move(s.Network, o); t != nil {
+		r.To = cmp.Or(r.To, t.ToCluster)
+	}
+	if r.To != "" {
+		return planMove(ctx, s, r, o)
+	}
+	return planKey(ctx, s, r, o)
+}
+
+// planKey plans a handover in which the validator's pod stays in its cluster.
+func planKey(ctx context.Context, s *step.Session, r Request, o int) (step.Result, error) {
 	ks, err := s.Keys(ctx, []int{o})
 	if err != nil {
 		return step.Result{}, err

@@ -29,24 +29,12 @@ func signingState(height int64) string {
 func (h *Handover) releaseKey(ctx context.Context, ordinal int, limit step.Limit, also func(n *v1alpha1.ValidatorNetwork, height int64)) (height int64, err error) {
 	t, title, one := h.Pending(ordinal), h.s.Order.Title(ordinal), roster.Ordinals{ordinal}
 	if t.Pod != "" {
-		h.s.Log.Info("restarting " + h.Names(one) + " without its private key")
-		err := h.Recreate(ctx, one)
-		if fault.Is(err, fault.Refused) { // the validator still signs
-			_, dropped := h.DropUntouched(ctx, one)
-			err = errors.Join(err, dropped)
-		}
-		if err != nil {
+		if err := h.restartKeyless(ctx, ordinal); err != nil {
 			return 0, err
 		}
 	}
-	height, err = h.awaitSilence(ctx, ordinal, limit)
-	if errors.Is(err, gate.ErrStrayed) { // a pod without a key cannot try the template before the jailing is near
-		if err := h.RestoreRevision(ctx, ordinal); err != nil {
-			return 0, err
-		}
-		t = h.Pending(ordinal)
-		height, err = h.awaitSilence(ctx, ordinal, limit)
-	}
+	height, err = h.awaitRelease(ctx, ordinal, limit)
+	t = h.Pending(ordinal)
 	switch {
 	case fault.Is(err, fault.Refused) && t.Pod == "": // nothing has changed
 		return 0, errors.Join(err, h.Drop(ctx, ordinal))
@@ -71,6 +59,32 @@ func (h *Handover) releaseKey(ctx context.Context, ordinal int, limit step.Limit
 		h.s.Event(ctx, network.Normal, "KeyReleased", message)
 	}
 	return height, err
+}
+
+// restartKeyless replaces the pod that has the private key. It drops the transition if the chain cannot spare that pod.
+func (h *Handover) restartKeyless(ctx context.Context, ordinal int) error {
+	one := roster.Ordinals{ordinal}
+	h.s.Log.Info("restarting " + h.Names(one) + " without its private key")
+	err := h.Recreate(ctx, one)
+	if fault.Is(err, fault.Refused) { // the validator still signs
+		_, dropped := h.DropUntouched(ctx, one)
+		err = errors.Join(err, dropped)
+	}
+	return err
+}
+
+// awaitRelease is awaitSilence that rolls back a pod template which was edited meanwhile. A pod without a key
+// cannot try that template before the jailing is near.
+func (h *Handover) awaitRelease(ctx context.Context, ordinal int, limit step.Limit) (height int64, err error) {
+	if height, err = h.awaitSilence(ctx, ordinal, limit); !errors.Is(err, gate.ErrStrayed) {
+		return height, err
+	}
+	if err := h.RestoreRevision(ctx, ordinal); fault.Is(err, fault.Refused) { // it may pass, so it must not stall the release
+		return 0, fault.New(fault.TimedOut, "%w", err)
+	} else if err != nil {
+		return 0, err
+	}
+	return h.awaitSilence(ctx, ordinal, limit)
 }
 
 // releasedMessage is the result of a handover in the source network.

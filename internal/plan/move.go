@@ -1,0 +1,36 @@
+package plan
+
+import (
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+)
+
+// MakeMove plans the move of a validator to another member cluster. It refuses the move unless the chain
+// and the validator can bear its silence. That holds for a remote signer too: whether the signer serves the
+// new node shows only after the old node has stopped.
+func MakeMove(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old Old) (*Plan, error) {
+	v, after := c.Get(m.Ordinal), c.Power
+	if stops := c.Units.Order.Cluster(m.Ordinal) != m.To; stops && Voting(c, v) {
+		if err := mayBeSilent(n, c, v, old.MayMiss, handoverBlocks(n, c), "a move"); err != nil {
+			return nil, err
+		}
+		if !old.Remote && c.Alive(v.Identity.Address) {
+			after.Live -= v.Power()
+		}
+	}
+	p := &Plan{Operation: operation.Handover, Wanted: c.Running(), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(), Moving: &m}
+	p.change(c, *v, "move to "+m.To, v.Power())
+	p.batch(c, []census.Validator{*v}, c.Power, after, c.Power)
+	return p, nil
+}
+
+// RefusePlacement refuses a move that breaks spec.safety.survive. after has the validator's new pod.
+func RefusePlacement(n *v1alpha1.ValidatorNetwork, before, after *census.Census) error {
+	if n.Spec.Safety.Survive == "" {
+		return nil
+	}
+	return Membership{Network: n, Census: before}.refuse(after.Placement(), "choose another cluster")
+}

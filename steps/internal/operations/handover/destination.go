@@ -1,0 +1,94 @@
+package handover
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+)
+
+// admitDestination refuses a move whose new node could not take over at once, or could sign by itself before that.
+func admitDestination(ctx context.Context, s *step.Session, source *census.Census, ordinal int, t *v1alpha1.Transition) error {
+	if control.Disabled("move-destination") {
+		return nil
+	}
+	view, err := viewIn(s, ordinal, t.ToCluster)
+	if err != nil {
+		return err
+	}
+	c, err := view.Take(ctx, census.Options{Wanted: s.Wanted, Subjects: []int{ordinal}})
+	if err != nil {
+		return err
+	}
+	if err := refuseNewNode(ctx, view, c, ordinal, t); err != nil {
+		return fmt.Errorf("cluster %s: %w", t.ToCluster, err)
+	}
+	if err := upgrade.AdmitKeyRestart(ctx, view, c, ordinal); err != nil {
+		return err
+	}
+	if s.Network.Spec.Safety.Survive == v1alpha1.DomainZone {
+		s.ReadZones(ctx, source)
+		view.ReadZones(ctx, c)
+	}
+	if err := plan.RefusePlacement(s.Network, source, c); err != nil || s.Held == nil {
+		return err
+	}
+	return view.Workload.MayRestart(ctx, c.Get(ordinal).Pod)
+}
+
+// refuseNewNode checks the Secret and the node that a session finds for a validator.
+func refuseNewNode(ctx context.Context, s *step.Session, c *census.Census, ordinal int, t *v1alpha1.Transition) error {
+	ks, err := s.Keys(ctx, []int{ordinal})
+	if err != nil {
+		return err
+	}
+	k, v := ks[ordinal], *c.Get(ordinal)
+	id, err := s.Adapter.Identity(k)
+	if err != nil {
+		return err
+	}
+	if err := refuseNewKeys(c, v, k, id, t.RemoteSigner); err != nil {
+		return err
+	}
+	if reports(&v, t.ToKey) && (!t.RemoteSigner || gate.KeyReport(ctx, s, v.Pod) == gate.HasKey) {
+		return fault.New(fault.Refused, "the new node of %s already runs with the private key, and can double-sign", c.Title(ordinal)).
+			Hint("delete its pod now, and remove any copy of the key from its volume")
+	}
+	v.Identity.Address = id.Address
+	if synced, why := c.Synced(&v); !synced || !workload.Ready(v.Pod) {
+		hint := "wait until it is synced and ready, then run: "
+		if t.RemoteSigner {
+			hint = "connect the signer to both nodes, " + hint
+		}
+		return fault.New(fault.Refused, "the new node of %s %s", c.Title(ordinal), cmp.Or(why, "is not ready")).Hint("%s%s", hint, moveCommand(s, ordinal, t.ToCluster))
+	}
+	return nil
+}
+
+// refuseNewKeys checks the keys k, with the identity id, that the destination's Secret holds for a validator.
+func refuseNewKeys(c *census.Census, v census.Validator, k keys.Validator, id chain.Identity, remote bool) error {
+	_, inUse := c.Set.Find(id.Address)
+	inUse = inUse || slices.ContainsFunc(c.Validators, func(other census.Validator) bool { return other.Identity.Address == id.Address })
+	switch title := c.Title(v.Ordinal); {
+	case remote && (!k.Remote || id.Address != v.Identity.Address):
+		return fault.New(fault.Config, "%s must hold only the public key of %s, which has a remote signer", k.Source, title).Hint("copy the source's Secret, and delete the new pod")
+	case !remote && (k.Remote || inUse):
+		return fault.New(fault.Config, "%s must hold a temporary consensus key until the source has released the key of %s", k.Source, title).
+			Hint("put a new private key into the Secret, and delete the new pod")
+	case id.Operator != "" && id.Operator != v.Identity.Operator:
+		return fault.New(fault.Config, "%s holds the key of operator %s, but %s belongs to %s", k.Source, id.Operator, title, v.Identity.Operator).Hint("copy the operator key from the source's Secret")
+	}
+	return nil
+}

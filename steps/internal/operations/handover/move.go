@@ -1,0 +1,230 @@
+package handover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// A move to another member cluster is one Handover transition with ToCluster. The status shows its stage:
+//
+//	the roster has FromCluster    the source releases the private key
+//	the roster has ToCluster      the user supplies the key, or the old node of a remote signer stops
+//	Side is "in"                  the key is accepted, and the destination restarts with it
+//
+// A move that is called off has the source as ToCluster and FromCluster, and continues at the second stage.
+
+// move carries out such a transition.
+type move struct {
+	*Handover
+	ordinal int
+}
+
+// runMove continues the move that the plan has recorded.
+func (h *Handover) runMove(ctx context.Context, planned plan.Moving, release step.Limit) (step.Result, error) {
+	m, title := move{h, planned.Ordinal}, h.s.Order.Title(planned.Ordinal)
+	if network.Move(h.s.Network, m.ordinal) != nil { // otherwise an earlier attempt of the step has ended it
+		message, err := m.carryOut(ctx, release)
+		if err != nil || h.s.Order.Cluster(m.ordinal) == planned.To {
+			return step.Result{Message: message}, err
+		}
+	}
+	if h.s.Order.Cluster(m.ordinal) != planned.To {
+		return step.Result{}, fault.New(fault.Refused, "the move of %s was called off", title).Hint("run: %s", moveCommand(h.s, m.ordinal, planned.To))
+	}
+	return step.Result{Message: title + " runs in cluster " + planned.To}, nil
+}
+
+// finish continues the move of an earlier run.
+func (m move) finish(ctx context.Context, unit workload.Unit) error {
+	if t := m.Pending(m.ordinal); t.MinSigningHeight == 0 && gate.Untouched(unit, t) {
+		return m.Drop(ctx, m.ordinal) // it still signs, and no user is there to supply the key
+	}
+	_, err := m.carryOut(ctx, releaseLimit)
+	return err
+}
+
+// carryOut runs the remaining stages, and returns the result for the user.
+func (m move) carryOut(ctx context.Context, release step.Limit) (message string, err error) {
+	defer m.s.Focus(roster.Ordinals{m.ordinal})()
+	t := m.Pending(m.ordinal)
+	if t.MinSigningHeight == 0 {
+		err = m.release(ctx, release)
+	}
+	if err == nil {
+		err = specifyCluster(ctx, m.s, m.ordinal)
+	}
+	var stopped bool
+	switch {
+	case err != nil:
+	case t.RemoteSigner:
+		stopped, err = m.switchNodes(ctx)
+	default:
+		stopped = m.stopKeylessSource(ctx)
+		err = m.takeKey(ctx, release)
+	}
+	if err == nil {
+		err = m.prove(ctx)
+	}
+	if err != nil {
+		return "", err
+	}
+	message = m.outcome(t, stopped)
+	m.s.Event(ctx, network.Normal, v1alpha1.EventHandedOver, message)
+	return message, nil
+}
+
+func (m move) outcome(t *v1alpha1.Transition, stopped bool) string {
+	title, set := m.s.Order.Title(m.ordinal), m.s.Order.StatefulSet(m.ordinal)
+	message := fmt.Sprintf("%s now signs in cluster %s", title, t.ToCluster)
+	if m.Last.Get(m.ordinal).Member == nil {
+		message = fmt.Sprintf("%s now runs in cluster %s, but is not in consensus (kubectl rollcall unjail %s)", title, t.ToCluster, m.s.Order.Name(m.ordinal))
+	}
+	switch {
+	case t.FromCluster == t.ToCluster:
+		return message
+	case stopped:
+		return fmt.Sprintf("%s; uninstall StatefulSet %s in cluster %s", message, set, t.FromCluster)
+	}
+	return fmt.Sprintf("%s; its node in cluster %s has no private key, but could not be stopped: uninstall StatefulSet %s there", message, t.FromCluster, set)
+}
+
+// prove completes the transition once the validator signs. The gate's remedies are those of a restart.
+func (m move) prove(ctx context.Context) error {
+	err := m.Conclude(ctx, roster.Ordinals{m.ordinal}, nil)
+	if t := m.Pending(m.ordinal); err != nil && t != nil && t.Stalled != "" {
+		return m.stall(ctx, err, "fix its pod in cluster "+t.ToCluster)
+	}
+	return err
+}
+
+// stall records that the move needs a user, with the way forward and the way back.
+func (m move) stall(ctx context.Context, cause error, remedy string) error {
+	t := m.Pending(m.ordinal)
+	hint := remedy + ", then run: " + moveCommand(m.s, m.ordinal, t.ToCluster)
+	if t.FromCluster != t.ToCluster {
+		hint += "; to go back, use --to " + t.FromCluster
+	}
+	return m.Stall(ctx, roster.Ordinals{m.ordinal}, fault.New(fault.CodeOf(cause), "%s", withoutHint(cause)).Hint("%s", hint))
+}
+
+// withoutHint returns the text of an error whose advice does not apply to a move.
+func withoutHint(err error) string {
+	var f *fault.Error
+	if errors.As(err, &f) {
+		err = f.Err
+	}
+	return fault.Clip(step.Line(err), 500) // leaves room for the hint in Transition.Stalled
+}
+
+func moveCommand(s *step.Session, ordinal int, cluster string) string {
+	return "kubectl rollcall " + operation.Of(operation.Handover).CommandLine(operation.Values{operation.ParamNames: s.Order.Name(ordinal), operation.ParamTo: cluster})
+}
+
+// record writes the transition. If it has a minimum signing height, the same write gives the validator
+// to the destination, where the session then finds it.
+func (m move) record(ctx context.Context, t *v1alpha1.Transition) error {
+	err := m.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		if network.SetTransition(n, m.ordinal, t); t.MinSigningHeight > 0 {
+			e := network.Entry(n, m.ordinal)
+			// Until the key is accepted, the gate refuses to restart the pod with it, as for any released key.
+			e.Cluster, e.RemoteSigner = t.ToCluster, t.RemoteSigner || t.Side != plan.In
+		}
+	})
+	if err != nil || t.MinSigningHeight == 0 || m.s.Order.Cluster(m.ordinal) == t.ToCluster {
+		return err
+	}
+	return place(m.s, m.ordinal, t.ToCluster)
+}
+
+// place makes a session find a validator's workload, Secret and node in a cluster.
+func place(s *step.Session, ordinal int, cluster string) error {
+	n, order := s.Network.DeepCopy(), s.Order.Placing(ordinal, cluster) // the order also has the run's retirements
+	network.Entry(n, ordinal).Cluster = cluster
+	err := s.Use(n)
+	s.Order = order
+	return err
+}
+
+// viewIn returns a copy of the session that finds a validator in a cluster. It must not write the status.
+func viewIn(s *step.Session, ordinal int, cluster string) (*step.Session, error) {
+	view := *s
+	return &view, place(&view, ordinal, cluster)
+}
+
+// specifyCluster makes the spec follow the roster.
+func specifyCluster(ctx context.Context, s *step.Session, ordinal int) error {
+	_, err := s.Store.Replace(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		return network.SpecifyCluster(n, s.Order.Name(ordinal), s.Order.Cluster(ordinal))
+	})
+	return err
+}
+
+// stop scales the validator's StatefulSet in a session's cluster to zero once the chain can spare it, and
+// waits until its pod is gone.
+func (m move) stop(ctx context.Context, s *step.Session) error {
+	unready := func(ctx context.Context) bool {
+		u, err := s.Workload.List(ctx)
+		return err == nil && !(u.Each[m.ordinal].Asked && workload.Ready(u.Each[m.ordinal].Pod))
+	}
+	where := s.Order.Name(m.ordinal) + " in cluster " + s.Order.Cluster(m.ordinal)
+	err := gate.New(s, m.Patience).WhileSpare(ctx, roster.Ordinals{m.ordinal}, func(int) gate.SkipCheck { return unready }, func(deadline time.Time) error {
+		switch u, err := s.Workload.List(ctx); {
+		case err != nil || !u.Each[m.ordinal].Asked:
+			return err
+		case !deadline.IsZero() && time.Now().After(deadline):
+			return workload.ErrLate
+		}
+		s.Log.Info("stopping " + where)
+		return s.Workload.SetRunning(ctx, m.ordinal, false, s.Change())
+	})
+	if err != nil {
+		return err
+	}
+	return s.Wait(ctx, "the pod of "+where+" to be gone", restartLimit, m.Patience.ReadyPoll, func(ctx context.Context) (bool, string, error) {
+		u, err := s.Workload.List(ctx)
+		if err != nil && m.Pending(m.ordinal).RemoteSigner {
+			return true, "", nil //nolint:nilerr // the validator may be silent, so its signatures must be checked now
+		}
+		return err == nil && u.Each[m.ordinal].Pod == nil && !u.Each[m.ordinal].Asked, "its termination", err
+	})
+}
+
+// moveTransition returns a move that replaces no pod, and keeps the revision of a unit.
+func moveTransition(t v1alpha1.Transition, unit workload.Unit) *v1alpha1.Transition {
+	revision := cmp.Or(unit.Revision, unit.Next)
+	return &v1alpha1.Transition{
+		Kind: v1alpha1.TransitionHandover, Height: t.Height, FromRevision: revision, ToRevision: revision, ToKey: t.ToKey, RemoteSigner: t.RemoteSigner,
+		FromCluster: t.FromCluster, ToCluster: t.ToCluster, MinSigningHeight: t.MinSigningHeight,
+	}
+}
+
+// installedIn returns a validator's unit in a cluster, and an error if that has no StatefulSet for it.
+func installedIn(ctx context.Context, s *step.Session, ordinal int, cluster string) (workload.Unit, error) {
+	view, err := viewIn(s, ordinal, cluster)
+	if err != nil {
+		return workload.Unit{}, err
+	}
+	u, err := view.Workload.List(ctx)
+	if err != nil {
+		return workload.Unit{}, err
+	}
+	unit := u.Each[ordinal]
+	if unit.Image == "" {
+		return unit, fault.New(fault.Config, "cluster %s has no StatefulSet %s", cluster, s.Order.StatefulSet(ordinal)).
+			Hint("install it there, with a temporary consensus key or a remote signer's public key in Secret %s, then run: %s", s.Order.Secret(ordinal), moveCommand(s, ordinal, cluster))
+	}
+	return unit, nil
+}

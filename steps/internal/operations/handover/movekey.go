@@ -1,0 +1,179 @@
+package handover
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// This file moves a validator whose private key is in its Secret.
+
+// release takes the key from the source, waits until it is silent, and gives the validator to the destination.
+func (m move) release(ctx context.Context, limit step.Limit) error {
+	defer m.s.Focus(roster.Ordinals{m.ordinal})() // an upgrade tolerates an unreadable source, whose pod would seem gone
+	height, err := m.silenceSource(ctx, limit)
+	t := m.Pending(m.ordinal)
+	if err == nil {
+		err = refuseKeyAtSource(ctx, m.s, m.ordinal)
+	}
+	if t != nil && (fault.Is(err, fault.Refused) || fault.Is(err, fault.Config)) {
+		return m.stall(ctx, err, "keep the private key out of both clusters, and stop any process that signs with it")
+	}
+	if err != nil {
+		return err
+	}
+	// A key that was given to an unreachable cluster could not be taken back.
+	unit, err := installedIn(ctx, m.s, m.ordinal, t.ToCluster)
+	if err != nil && !control.Disabled("move-to-lost-cluster") {
+		return m.stall(ctx, err, "restore the destination")
+	}
+	t.MinSigningHeight = height
+	if err := m.record(ctx, moveTransition(*t, unit)); err != nil {
+		return err
+	}
+	m.s.Event(ctx, network.Normal, v1alpha1.EventKeyReleased, fmt.Sprintf("%s released its key in cluster %s: %s", m.s.Order.Title(m.ordinal), t.FromCluster, m.keyRequest()))
+	return nil
+}
+
+// silenceSource returns a height above every signature of the source. A working pod is restarted rather than
+// stopped: that shows that no later pod has the key, and lets rollcall-node mark the volume.
+func (m move) silenceSource(ctx context.Context, limit step.Limit) (height int64, err error) {
+	if m.Pending(m.ordinal).Pod == "" {
+		err = m.stop(ctx, m.s)
+	} else {
+		err = m.restartKeyless(ctx, m.ordinal)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return m.awaitRelease(ctx, m.ordinal, limit)
+}
+
+// sourceTimeout bounds a request to the source while the validator may be missing blocks.
+const sourceTimeout = 5 * time.Second
+
+// stopKeylessSource reports whether the source is scaled to zero. Its release is proven, so a failure stops nothing.
+func (m move) stopKeylessSource(ctx context.Context) bool {
+	t := m.Pending(m.ordinal)
+	if t.FromCluster == t.ToCluster {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
+	defer cancel()
+	source, err := viewIn(m.s, m.ordinal, t.FromCluster)
+	if err == nil {
+		err = source.Workload.SetRunning(ctx, m.ordinal, false, m.s.Change())
+	}
+	if err != nil {
+		m.s.Log.Warn("failed to stop the node without a key", "cluster", t.FromCluster, "error", step.Line(err))
+	}
+	return err == nil
+}
+
+func (m move) keyRequest() string {
+	t := m.Pending(m.ordinal)
+	return fmt.Sprintf("put the private key, and %s as priv_validator_state.json, into Secret %s in cluster %s", signingState(t.MinSigningHeight), m.s.Order.Secret(m.ordinal), t.ToCluster)
+}
+
+// takeKey waits until the user has supplied the key, and starts the destination's pod with it.
+func (m move) takeKey(ctx context.Context, limit step.Limit) error {
+	u, err := m.Pause(ctx)
+	if err != nil {
+		return err
+	}
+	t, unit := m.Pending(m.ordinal), u.Each[m.ordinal]
+	if t.Side == plan.In && unit.Asked && !gate.Untouched(unit, t) {
+		return nil
+	}
+	if err := m.awaitKey(ctx); err != nil {
+		return err
+	}
+	c, err := m.awaitOnlySigner(ctx, limit)
+	if err != nil {
+		return err
+	}
+	v, unit := c.Get(m.ordinal), c.Units.Each[m.ordinal]
+	t = moveTransition(*t, unit)
+	if t.Side = plan.In; v.Pod != nil && !reports(v, t.ToKey) {
+		t.Pod = string(v.Pod.UID)
+	}
+	if err := m.record(ctx, t); err != nil {
+		return err
+	}
+	if !unit.Asked {
+		if err := m.s.Workload.SetRunning(ctx, m.ordinal, true, m.s.Change()); err != nil {
+			return err
+		}
+	}
+	return m.giveKey(ctx, m.ordinal)
+}
+
+// awaitKey waits until the destination's Secret holds the private key. Without a user it checks once.
+func (m move) awaitKey(ctx context.Context) error {
+	limit := step.Limit{Floor: m.Patience.ReadyTimeout}
+	if m.Inherited {
+		limit = step.Limit{}
+	}
+	var supplied bool
+	var unread error
+	err := m.s.WaitBlocks(ctx, "the key", limit, m.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+		address, remote, err := gate.SecretKey(ctx, m.s, m.ordinal)
+		supplied, unread = err == nil && !remote && address == m.Pending(m.ordinal).ToKey, err
+		waiting := "you to " + m.keyRequest()
+		if err != nil { // the user may be recreating the Secret
+			waiting += " (" + withoutHint(err) + ")"
+		}
+		// An upgrade may need the lock.
+		return supplied || pulse.HaltSuspected() && m.UpgradeWaits(ctx, pulse), waiting, nil
+	})
+	switch {
+	case supplied || ctx.Err() != nil:
+		return err
+	case fault.Is(unread, fault.Transient):
+		return unread
+	}
+	return m.stall(ctx, fault.New(fault.TimedOut, "%s misses blocks until it gets its key", m.s.Order.Title(m.ordinal)), m.keyRequest())
+}
+
+// awaitOnlySigner returns a census by which the destination has the key already, or may start with it.
+func (m move) awaitOnlySigner(ctx context.Context, limit step.Limit) (c *census.Census, err error) {
+	t := m.Pending(m.ordinal)
+	if err := gate.RefuseKeyCopies(ctx, m.s, map[int]string{m.ordinal: t.ToKey}); err != nil {
+		return nil, m.stall(ctx, err, "remove that entry, and delete any pod that has loaded it")
+	}
+	err = m.s.WaitBlocks(ctx, "a safe start with the key", limit, m.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (_ bool, _ string, err error) {
+		if c, err = m.Decide(ctx, m.ordinal); err != nil {
+			return false, "", err
+		}
+		v := c.Get(m.ordinal)
+		switch {
+		case reports(v, t.ToKey), t.FromCluster == t.ToCluster && c.Halted(): // the key has never left, and no silent block can come
+			return true, "", nil
+		case !gate.Silent(ctx, m.s, c, t.ToKey, plan.Silence) && !control.Disabled("move-silence"):
+			return false, fmt.Sprintf("the key of %s to be silent for %d blocks", c.Title(m.ordinal), plan.Silence), nil
+		}
+		if refusal := plan.RefuseRelay(c, *v); refusal != nil {
+			return false, step.Line(refusal), nil //nolint:nilerr // a refusal may pass
+		}
+		return true, "", nil
+	})
+	if fault.Is(err, fault.TimedOut) && c != nil && ctx.Err() == nil {
+		return nil, m.stall(ctx, err, "stop any other process that signs with the key")
+	}
+	return c, err
+}
+
+// reports reports whether a validator's node states that it runs with a key.
+func reports(v *census.Validator, address string) bool {
+	return v.Node != nil && v.Node.Address == address
+}

@@ -1,0 +1,92 @@
+package handover
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// This file moves a validator whose remote signer serves a node in each cluster. Neither node has the
+// private key, so both may run, and a failed move is rolled back without a user.
+
+// switchLimit bounds each wait for the destination's node. The plan has checked that the validator may miss that long.
+var switchLimit = step.Limit{Blocks: 10}
+
+// switchNodes stops the source's node, and starts it again unless the validator continues to sign.
+func (m move) switchNodes(ctx context.Context) (stopped bool, err error) {
+	t := m.Pending(m.ordinal)
+	if t.FromCluster == t.ToCluster {
+		return false, m.restartSource(ctx)
+	}
+	source, err := viewIn(m.s, m.ordinal, t.FromCluster)
+	if err != nil {
+		return false, err
+	}
+	err = m.awaitDestination(ctx, "to be synced and connected to the signer", func(c *census.Census, v *census.Validator) bool { return c.Serves(*v) })
+	// A lost source must not keep the transition pending, which would block the replacement of its other validators.
+	if _, known := m.sourceState(ctx, source); err == nil && known {
+		err = m.stop(ctx, source)
+	}
+	if err == nil {
+		var gone int64
+		err = m.awaitDestination(ctx, "to sign", func(c *census.Census, v *census.Validator) bool {
+			gone = cmp.Or(gone, c.Height)
+			return c.SignedSince(t.ToKey, gone+plan.MaxLate) > 0 || v.Member == nil
+		})
+	}
+	if ctx.Err() == nil && (fault.Is(err, fault.TimedOut) || fault.Is(err, fault.Refused)) && !control.Disabled("move-rollback") {
+		return false, m.rollBack(ctx, err)
+	}
+	stopped, _ = m.sourceState(ctx, source)
+	return stopped, err
+}
+
+// sourceState reports whether the source has no pod, and whether it could be read.
+func (m move) sourceState(ctx context.Context, source *step.Session) (stopped, known bool) {
+	u, err := source.Workload.List(ctx)
+	return err == nil && u.Each[m.ordinal].Pod == nil, err == nil
+}
+
+func (m move) awaitDestination(ctx context.Context, what string, done func(*census.Census, *census.Validator) bool) error {
+	return m.s.WaitBlocks(ctx, "the new node of "+m.s.Order.Title(m.ordinal), switchLimit, m.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
+		c, err := m.Census(ctx, m.ordinal)
+		return err == nil && done(c, c.Get(m.ordinal)), "the node in cluster " + m.s.Order.Cluster(m.ordinal) + " " + what, err
+	})
+}
+
+// rollBack returns the validator to the source, and returns the error of the move.
+func (m move) rollBack(ctx context.Context, cause error) error {
+	t := m.Pending(m.ordinal)
+	unit, err := installedIn(ctx, m.s, m.ordinal, t.FromCluster)
+	if err != nil {
+		return m.stall(ctx, fault.New(fault.TimedOut, "%s; the move cannot be rolled back: %s", withoutHint(cause), withoutHint(err)), "check the node and its signer")
+	}
+	back := moveTransition(*t, unit)
+	back.ToCluster = t.FromCluster
+	if err := m.record(ctx, back); err != nil {
+		return err
+	}
+	if _, err := m.carryOut(ctx, releaseLimit); err != nil {
+		return err
+	}
+	return fault.New(fault.TimedOut, "the move of %s to cluster %s %w", m.s.Order.Title(m.ordinal), t.ToCluster, gate.ErrRolledBack).Because("%s", withoutHint(cause)).
+		Hint("check that the new node has peers and that the signer serves both nodes, then run: %s", moveCommand(m.s, m.ordinal, t.ToCluster))
+}
+
+// restartSource starts the node of a move that was called off.
+func (m move) restartSource(ctx context.Context) error {
+	err := gate.RefuseSecondSigner(ctx, m.s, m.ordinal)
+	if fault.Is(err, fault.Refused) {
+		return m.stall(ctx, err, "replace the private key with its public key")
+	}
+	if err != nil {
+		return err
+	}
+	return m.s.Workload.SetRunning(ctx, m.ordinal, true, m.s.Change())
+}

@@ -1,0 +1,171 @@
+package handover
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+)
+
+// planMove plans the move of a validator to another member cluster, and records its transition.
+func planMove(ctx context.Context, s *step.Session, r Request, ordinal int) (step.Result, error) {
+	if err := refuseMoveRequest(s, r, ordinal); err != nil {
+		return step.Result{}, err
+	}
+	c, err := planning.Census(ctx, s) // it fails if the source cannot be read
+	if err != nil {
+		return step.Result{}, err
+	}
+	if s.Order.Cluster(ordinal) == r.To && network.Move(s.Network, ordinal) == nil {
+		if s.Held != nil {
+			if err := specifyCluster(ctx, s, ordinal); err != nil {
+				return step.Result{}, err
+			}
+		}
+		return planning.NothingToDo(ctx, s, c.Title(ordinal)+" is in cluster "+r.To)
+	}
+	p, t, err := admitMove(ctx, s, c, ordinal, r.To)
+	if err != nil {
+		return step.Result{}, err
+	}
+	res, err := planning.Show(s, p)
+	if err != nil || s.Held == nil {
+		return res, err
+	}
+	if err := planning.Record(ctx, s, p); err != nil {
+		return step.Result{}, err
+	}
+	if err := (move{New(s, gate.New(s, readiness.Patience{})), ordinal}).record(ctx, t); err != nil {
+		return step.Result{}, err
+	}
+	s.Event(ctx, network.Normal, v1alpha1.EventPlanned, res.Message)
+	return res, nil
+}
+
+// refuseMoveRequest has the checks that need only the ValidatorNetwork.
+func refuseMoveRequest(s *step.Session, r Request, ordinal int) error {
+	title, name, clusters := s.Order.Title(ordinal), s.Order.Name(ordinal), s.Network.Spec.Clusters
+	rpc, err := url.Parse(string(census.Endpoint(s.Network, ordinal)))
+	switch t := network.Transition(s.Network, ordinal); {
+	case s.Common.Side != "" || r.Floor != 0 || r.OldIsStopped:
+		return fault.New(fault.Config, "a move to a member cluster takes none of --in, --out, --floor and --old-is-stopped").Hint("run: %s", moveCommand(s, ordinal, r.To))
+	case !s.Order.Spread() || clusters == nil:
+		return fault.New(fault.Config, "the network does not assign its validators to member clusters").
+			Hint("set spec.clusters.default (docs/guides/multi-cluster.md), or move the validator to another network with --in and --out")
+	case !slices.Contains(clusters.Names, r.To):
+		return fault.New(fault.Config, "cluster %q is not in spec.clusters.names", fault.Clip(r.To, 63)).Hint("name one of: %s", strings.Join(clusters.Names, ", "))
+	case !s.Order.Named():
+		return fault.New(fault.Config, "%s shares its StatefulSet with the other validators, so it cannot move alone", title).Hint("move it to another network with --in and --out")
+	case err != nil || !kube.Internal(rpc):
+		return fault.New(fault.Config, "the RPC URL of %s names no Service, so it would not lead to its node in cluster %s", title, r.To).
+			Hint("for the move, set rpc in its entry of spec.workload.nodes to a Service that both clusters have")
+	case t != nil && t.ToCluster == "" && gate.ChangesKey(t):
+		return fault.New(fault.Refused, "the %s of %s is unfinished", plan.Noun(t.Kind), title).Hint("run: kubectl rollcall %s %s", plan.Finisher(t.Kind), name)
+	}
+	return s.Clients.Knows(r.To)
+}
+
+// admitMove returns the plan and the transition of a move that is new, repeated, redirected or called off.
+func admitMove(ctx context.Context, s *step.Session, c *census.Census, ordinal int, to string) (*plan.Plan, *v1alpha1.Transition, error) {
+	v, e, pending := c.Get(ordinal), network.Entry(s.Network, ordinal), network.Move(s.Network, ordinal)
+	if v == nil || e == nil || v.Member == nil && pending == nil {
+		return nil, nil, fault.New(fault.Refused, "%s is not in consensus, so no signature could prove its move", c.Title(ordinal)).
+			Hint("if it is jailed, run kubectl rollcall unjail %s; if it has no stake, stop its pod and change its cluster in spec.workload.nodes", s.Order.Name(ordinal))
+	}
+	t := nextMove(c, v, e.RemoteSigner, pending, to)
+	mayMiss, err := gate.JailBudget(ctx, s, c, v)
+	if err != nil {
+		return nil, nil, err
+	}
+	p, err := plan.MakeMove(s.Network, c, plan.Moving{Ordinal: ordinal, To: to}, plan.Old{Remote: t.RemoteSigner, MayMiss: mayMiss})
+	if err != nil || s.Order.Cluster(ordinal) == to {
+		return p, t, err
+	}
+	unit, err := installedIn(ctx, s, ordinal, to)
+	// A validator that a move has silenced loses nothing, and the node that it has left cannot run without the key.
+	if returns := t.FromCluster == to; err == nil && !returns && (pending == nil || t.RemoteSigner || plan.Voting(c, v)) {
+		err = admitDestination(ctx, s, c, ordinal, t)
+	}
+	if t.RemoteSigner {
+		t = moveTransition(*t, unit)
+	}
+	if err == nil {
+		err = admitSource(ctx, s, c, ordinal, t)
+	}
+	return p, t, err
+}
+
+// nextMove returns the transition that takes a validator to a cluster from where the roster has it.
+func nextMove(c *census.Census, v *census.Validator, remote bool, pending *v1alpha1.Transition, to string) *v1alpha1.Transition {
+	from, unit := c.Units.Order.Cluster(v.Ordinal), c.Units.Each[v.Ordinal]
+	t := v1alpha1.Transition{Height: c.Height, ToKey: v.Identity.Address, RemoteSigner: remote, FromCluster: from, ToCluster: to}
+	switch {
+	case pending == nil:
+	case pending.ToCluster == to && pending.Stalled == "":
+		return pending
+	case pending.ToCluster == to && from == to: // the key is checked, and the pod restarted, once more
+		return moveTransition(*pending, unit)
+	case pending.RemoteSigner && pending.FromCluster == to:
+		t.FromCluster, t.RemoteSigner = to, true
+	default:
+		t.RemoteSigner = pending.RemoteSigner
+	}
+	next := moveTransition(t, unit)
+	if t.RemoteSigner || from == to { // no key has to be released
+		next.MinSigningHeight = c.Height
+	} else if workload.Ready(v.Pod) && (pending == nil || reports(v, t.ToKey)) {
+		next.Pod = string(v.Pod.UID)
+	}
+	return next
+}
+
+// admitSource refuses a source that could keep the key, or whose release could not be proven.
+func admitSource(ctx context.Context, s *step.Session, c *census.Census, ordinal int, t *v1alpha1.Transition) error {
+	unit := c.Units.Each[ordinal]
+	if t.FromCluster == t.ToCluster {
+		return nil
+	}
+	if err := gate.Unreachable(unit.Pod, s.Now()); err != nil {
+		return fault.New(fault.Refused, "%w", err)
+	}
+	if err := c.RefuseUnobserved(ordinal, c.Title(ordinal)+" has stopped in cluster "+t.FromCluster); err != nil {
+		return err
+	}
+	if gate.Untouched(unit, t) {
+		if err := upgrade.AdmitKeyRestart(ctx, s, c, ordinal); err != nil {
+			return err
+		}
+	}
+	if s.Held == nil { // a dry run precedes the edit of the Secret
+		return nil
+	}
+	if unit.Pod != nil {
+		if err := s.Workload.MayRestart(ctx, unit.Pod); err != nil {
+			return err
+		}
+	}
+	return refuseKeyAtSource(ctx, s, ordinal)
+}
+
+// refuseKeyAtSource refuses a validator whose next pod in its present cluster would get the private key.
+func refuseKeyAtSource(ctx context.Context, s *step.Session, ordinal int) error {
+	address, remote, err := gate.SecretKey(ctx, s, ordinal)
+	if err != nil || remote || address != network.Entry(s.Network, ordinal).Address {
+		return err
+	}
+	return fault.New(fault.Config, "Secret %s in cluster %s still holds the consensus key of %s", s.Order.Secret(ordinal), s.Order.Cluster(ordinal), s.Order.Title(ordinal)).
+		Hint("replace the entry %s with %s, which holds only the public key, and run again; keep the private key", s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry)
+}

@@ -1,0 +1,61 @@
+package loadkeys
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// refuseCopies refuses a private key that is also in another member cluster.
+func refuseCopies(ctx context.Context, s *step.Session, ids map[int]chain.Identity) error {
+	if err := refuseRecordedKeys(s, ids); err != nil {
+		return err
+	}
+	// A refusal would not remove the copy, but would leave a validator silent or the chain halted.
+	if s.Common.Resume || operation.Of(s.Common.Operation).WaitsForHeight {
+		return nil
+	}
+	addresses := map[int]string{}
+	for o, id := range ids {
+		addresses[o] = id.Address
+	}
+	// The roster also knows the keys in clusters that cannot be read.
+	for _, e := range s.Network.Status.Roster {
+		if o := int(e.Ordinal); addresses[o] == "" && keeps(chain.Status(e.State)) && network.Move(s.Network, o) == nil {
+			addresses[o] = e.Address
+		}
+	}
+	return gate.RefuseKeyCopies(ctx, s, addresses)
+}
+
+// refuseRecordedKeys refuses the key of a staked validator whose own Secret was not read, in the Secret of another one.
+func refuseRecordedKeys(s *step.Session, ids map[int]chain.Identity) error {
+	for _, e := range s.Network.Status.Roster {
+		if _, read := ids[int(e.Ordinal)]; read || !keeps(chain.Status(e.State)) {
+			continue
+		}
+		for o, id := range ids {
+			if id.Address == e.Address {
+				return sameKey(s.Order, int(e.Ordinal), o, id.Address)
+			}
+		}
+	}
+	return nil
+}
+
+func sameKey(order roster.Order, a, b int, address string) error {
+	title := func(o int) string {
+		if order.Spread() {
+			return order.Title(o) + " in cluster " + order.Cluster(o)
+		}
+		return order.Title(o)
+	}
+	return fault.New(fault.Refused, "%s and %s have the same consensus key %s: they would double-sign and be slashed", title(a), title(b), address).
+		Hint("give each validator its own consensus key")
+}
