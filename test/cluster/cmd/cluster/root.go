@@ -94,6 +94,7 @@ func newRoot() *cobra.Command {
 	p.StringVar(&f.source, "source", os.Getenv("ROLLCALL_CLUSTER_SOURCE"), "folder test/cluster of the checkout (default: found upwards from here; variable ROLLCALL_CLUSTER_SOURCE)")
 	root.AddCommand(newUp(f), newDown(f), newStatus(f), newBuild(f), newPackages(), newEnv(f), newPID(f), newLoad(f), newExec(f), newReach(f), newNode(f))
 	root.AddCommand(newInternal()...)
+	root.AddCommand(newMemberFaults(f)...)
 	root.AddCommand(newActions(f)...)
 	return root
 }

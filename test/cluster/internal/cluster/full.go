@@ -172,7 +172,7 @@ func (c *Cluster) importOwn(ctx context.Context, spec state.Spec) error {
 // applyAddons applies CoreDNS and the StorageClass.
 func (c *Cluster) applyAddons(ctx context.Context, spec state.Spec) error {
 	var manifest bytes.Buffer
-	values := map[string]string{"Image": spec.Images["coredns"], "IP": render.DNSIP, "Domain": render.Domain}
+	values := map[string]string{"Image": spec.Images["coredns"], "IP": render.DNSIP(spec.Member), "Domain": render.Domain}
 	values["Provisioner"], values["Binding"] = "kubernetes.io/host-path", "Immediate"
 	if spec.Workers > 0 {
 		values["Provisioner"], values["Binding"] = volumes.Provisioner, "WaitForFirstConsumer"

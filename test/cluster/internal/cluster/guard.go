@@ -130,6 +130,11 @@ func Init(ctx context.Context, dir state.Dir, log *slog.Logger) error {
 		return fmt.Errorf("use the API server's port: %w", err)
 	}
 	defer listener.Close()
+	parent, err := os.Open(filepath.Dir(string(dir)))
+	if err != nil {
+		return fmt.Errorf("open the directory of the states: %w", err)
+	}
+	defer parent.Close()
 	if err := mounts(dir, spec, spec.Nodes()[0]); err != nil {
 		return err
 	}
@@ -147,9 +152,21 @@ func Init(ctx context.Context, dir state.Dir, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	go sandbox.Forward(ctx, listener, net.JoinHostPort("127.0.0.1", fmt.Sprint(render.InnerPort)), log)
+	uplink, apiServer := newUplink(parent, spec), "127.0.0.1"
+	if spec.Member > 0 {
+		apiServer = render.UplinkIP(spec.Member) // so that a cut also disconnects the host
+		if err := uplink.Open(ctx, table, spec.Programs["ip"], apiServer); err != nil {
+			return err
+		}
+	}
+	go sandbox.Forward(ctx, listener, net.JoinHostPort(apiServer, fmt.Sprint(render.InnerPort)), log)
 	reach := &sandbox.Reach{Address: render.NodeIP, Machine: os.NewFile(initNetworkFD, "network"), Log: log}
 	return serve(ctx, supervisor.New(table, log, append(nodeComponents(dir, spec), workers...)), dir, map[string]func(string) error{
+		delayOrder: func(argument string) error {
+			delay, err := time.ParseDuration(argument)
+			uplink.SetDelay(delay)
+			return err
+		},
 		reachOrder: func(argument string) error {
 			port, err := strconv.Atoi(argument)
 			if err != nil {

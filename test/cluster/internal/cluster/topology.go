@@ -31,12 +31,15 @@ func (o Options) checkTopology() error {
 	case o.Nodes > 1 && strings.HasPrefix(o.Name, "worker-"):
 		return fmt.Errorf("%w: name %q: names that start with worker- belong to the worker nodes", ErrBadOption, o.Name)
 	}
-	return nil
+	return o.checkMember()
 }
 
 // requireTopology refuses other nodes or zones than an existing cluster has: its volumes are bound
 // to its nodes.
 func (c *Cluster) requireTopology(spec state.Spec) error {
+	if c.opts.Member && spec.Member != c.opts.member() {
+		return fmt.Errorf("%w: cluster %s exists and is not a member: run \"cluster --name %[2]s down\" first", ErrBadOption, spec.Name)
+	}
 	workers, zones := c.opts.topology()
 	if c.opts.Nodes == 0 || workers == spec.Workers && (c.opts.Zones == 0 || zones == spec.Zones) {
 		return nil

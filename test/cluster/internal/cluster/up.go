@@ -166,13 +166,13 @@ func (c *Cluster) ensureEmpty() error {
 // prepare does what may take long and leaves nothing behind in the state
 // folder: packages, builds, the port.
 func (c *Cluster) prepare(ctx context.Context, r release.Release) (state.Spec, *os.File, error) {
-	spec := state.Spec{Name: c.opts.Name, Mode: c.opts.Mode, Kubernetes: r.Line, Prebuilt: r.Prebuilt, Port: c.opts.Port}
+	spec := state.Spec{Name: c.opts.Name, Mode: c.opts.Mode, Kubernetes: r.Line, Prebuilt: r.Prebuilt, Port: c.opts.Port, Member: c.opts.member()}
 	old, err := c.dir.Spec()
 	if err == nil && spec.Port == 0 {
 		spec.Port = old.Port
 	}
 	if spec.Workers, spec.Zones = c.opts.topology(); err == nil {
-		spec.Workers, spec.Zones = old.Workers, old.Zones
+		spec.Workers, spec.Zones, spec.Member = old.Workers, old.Zones, old.Member
 	}
 	source, err := c.source()
 	if err != nil {

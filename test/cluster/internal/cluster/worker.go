@@ -64,7 +64,7 @@ func routeToOthers(table *proc.Table, spec state.Spec, self state.Node) error {
 	routes := map[string]string{}
 	for _, n := range spec.Nodes() {
 		if n != self {
-			routes[render.PodRange(n)] = render.Address(n)
+			routes[render.PodRange(spec, n)] = render.Address(n)
 		}
 	}
 	return sandbox.Route(table, spec.Programs["ip"], routes)

@@ -28,7 +28,7 @@ func Certificates(s state.Spec) []pki.Cert {
 		{
 			Name: apiServerCert, User: "kube-apiserver",
 			DNS: []string{"kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc." + Domain, "localhost", s.Name},
-			IPs: []string{"127.0.0.1", ServiceIP, NodeIP},
+			IPs: []string{"127.0.0.1", ServiceIP(s.Member), NodeIP},
 		},
 		{Name: frontProxyCert, User: "front-proxy-client"},
 	}
@@ -75,7 +75,7 @@ func apiServerFlags(d state.Dir, s state.Spec) []string {
 		"--service-account-issuer=https://kubernetes.default.svc." + Domain,
 		"--service-account-key-file=" + filepath.Join(d.PKI(), pki.ServiceAccount+".pub"),
 		"--service-account-signing-key-file=" + key(d, pki.ServiceAccount),
-		"--service-cluster-ip-range=" + ServiceCIDR,
+		"--service-cluster-ip-range=" + ServiceRange(s.Member),
 		"--requestheader-client-ca-file=" + crt(d, pki.CA),
 		"--requestheader-allowed-names=front-proxy-client",
 		"--requestheader-username-headers=X-Remote-User",

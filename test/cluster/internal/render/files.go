@@ -19,11 +19,7 @@ import (
 // Addresses inside a cluster. They are the same in every cluster: each has a
 // network namespace of its own.
 const (
-	ServiceCIDR = "10.96.0.0/16"
-	// ServiceIP is the API server's, the first of the range.
-	ServiceIP = "10.96.0.1"
-	DNSIP     = "10.96.0.10"
-	PodCIDR   = "10.244.0.0/16"
+	PodCIDR = "10.244.0.0/16"
 	// NodeIP is the address of the control plane's node.
 	NodeIP = "10.200.0.1"
 	Domain = "cluster.local"

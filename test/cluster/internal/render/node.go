@@ -115,13 +115,13 @@ func containerdTOML(d state.Dir, s state.Spec, n state.Node) ([]byte, error) {
 // cniJSON connects each pod by a point-to-point link: all traffic between pods
 // is routed, so Services work whether or not the kernel filters bridged
 // packets.
-func cniJSON(_ state.Dir, _ state.Spec, n state.Node) ([]byte, error) {
+func cniJSON(_ state.Dir, s state.Spec, n state.Node) ([]byte, error) {
 	plugins := []object{
 		{"type": "ptp", "ipam": object{
 			"type": "host-local",
 			// In memory: pods don't outlive a restart of the cluster.
 			"dataDir": "/run/cni-ipam",
-			"ranges":  [][]object{{{"subnet": PodRange(n)}}},
+			"ranges":  [][]object{{{"subnet": PodRange(s, n)}}},
 			"routes":  []object{{"dst": "0.0.0.0/0"}},
 		}},
 		{"type": "portmap", "capabilities": object{"portMappings": true}},
@@ -149,7 +149,7 @@ func kubeletYAML(d state.Dir, s state.Spec, n state.Node) ([]byte, error) {
 		"containerRuntimeEndpoint": "unix://" + ContainerdSocket,
 		"podLogsDir":               PodLogs,
 		"volumePluginDir":          volumePlugins,
-		"clusterDNS":               []string{DNSIP},
+		"clusterDNS":               []string{DNSIP(s.Member)},
 		"clusterDomain":            Domain,
 		"resolvConf":               podResolvConf(d),
 		"authentication": object{
@@ -231,7 +231,10 @@ func kubelet(d state.Dir, s state.Spec, n state.Node) Command {
 		args = append(args, "--node-labels="+WorkerLabel+"=true,topology.kubernetes.io/zone="+n.Zone)
 	}
 	// Nothing reads the statistics of containers, and each kubelet would collect them every 10 s.
-	return kube(s, "kubelet", args, withWorkers(s, "--housekeeping-interval=1m"))
+	if s.Workers > 0 || s.Member > 0 {
+		args = append(args, "--housekeeping-interval=1m")
+	}
+	return kube(s, "kubelet", args)
 }
 
 func kubeProxy(d state.Dir, s state.Spec, n state.Node) Command {
@@ -270,9 +273,9 @@ func NodeCommands(d state.Dir, s state.Spec) []Command {
 			"--enable-hostpath-provisioner=true",
 			"--flex-volume-plugin-dir=" + volumePlugins,
 			// It would allocate in the order of registration, which differs from PodRange.
-			fmt.Sprint("--allocate-node-cidrs=", s.Workers == 0),
+			fmt.Sprint("--allocate-node-cidrs=", s.Workers == 0 && s.Member == 0),
 			"--cluster-cidr=" + PodCIDR,
-			"--service-cluster-ip-range=" + ServiceCIDR,
+			"--service-cluster-ip-range=" + ServiceRange(s.Member),
 		}, withWorkers(s, fmt.Sprintf("--node-monitor-grace-period=%ds", lostSeconds), "--node-monitor-period=2s")),
 		kube(s, "kube-scheduler", as(schedulerCert), []string{"--leader-elect=false", "--profiling=false"}),
 		kubeProxy(d, s, n),

@@ -26,8 +26,10 @@ const (
 // Address is a node's address on the bridge that connects the nodes.
 func Address(n state.Node) string { return fmt.Sprint("10.200.0.", n.Index+1) }
 
-// PodRange is a node's part of PodCIDR.
-func PodRange(n state.Node) string { return fmt.Sprintf("10.244.%d.0/24", n.Index) }
+// PodRange is a node's part of PodCIDR. A member has no workers, so it uses the range of one.
+func PodRange(s state.Spec, n state.Node) string { return podRange(s.Member + n.Index) }
+
+func podRange(index int) string { return fmt.Sprintf("10.244.%d.0/24", index) }
 
 // NodeCgroup is the control group that holds a node's pods.
 func NodeCgroup(d state.Dir, s state.Spec, n state.Node) string {
