@@ -10,6 +10,7 @@ NAME=${ROLLCALL_CLUSTER:-rollcall}    # name of the embedded cluster
 CONTEXT=${KUBE_CONTEXT:-}             # a cluster of your own instead
 CHAIN=${CHAIN:-cosmos}                # the kind of chain: cosmos, cometbft or exec
 WORKLOADS=${WORKLOADS:-one}           # one StatefulSet for all validators, or each its own
+CLUSTERS=${CLUSTERS:-1}               # number of embedded clusters
 IMAGES=${IMAGES:-}                    # a folder with the images, which aren't built then
 NS=rollcall-demo
 argo_later=                           # set while the demo runs without Argo
@@ -56,6 +57,8 @@ Variables:
   NODES             number of worker nodes of a new embedded cluster (default: one node
                     for everything)
   ZONES             number of zones for them (default: one per node)
+  CLUSTERS          3 to 8: that many connected clusters share the validators; runs are
+                    Jobs, and Argo is not installed
   WORKLOADS         each: one StatefulSet per validator, as with Helm charts
   IMAGES            directory with the archives from build, made on this or another host;
                     with KUBE_CONTEXT, only the plugin is then compiled, unless it is in bin/
@@ -234,6 +237,10 @@ target() {
 		export KUBECONFIG=$PWD/out/kubeconfig
 		return
 	fi
+	if has_members; then
+		eval "$(clusters env)"
+		return
+	fi
 	eval "$(cluster env)"
 	[ -z "$argo_later" ] || return 0
 	PATH=$(dirname "$(argo_testbed paths argo)"):$PATH
@@ -279,11 +286,15 @@ up() {
 		[ -z "$IMAGES" ] || [ -f "$archive" ] || die "IMAGES: $archive does not exist; make build writes it to out/"
 	done
 	[ -n "$CONTEXT" ] || [ "$EUID" = 0 ] || die "the embedded cluster needs root; use sudo, or set KUBE_CONTEXT to a cluster of your own"
+	check_clusters
 	if [ -z "${VERBOSE:-}" ]; then
 		echo "Downloads and applied objects are logged in out/demo.log. Estimates are for 2 cores."
 		start_log out/demo.log
 	fi
-	if [ -z "$CONTEXT" ]; then
+	if [ "$CLUSTERS" != 1 ]; then
+		up_clusters "${archives[@]}"
+		return
+	elif [ -z "$CONTEXT" ]; then
 		if [ -n "$argo_later" ]; then cluster_tool; else tools; fi
 		[ -n "$IMAGES" ] || start_precompiler
 		start_cluster
@@ -310,6 +321,46 @@ up() {
 	runs=$(kubectl -n $NS get vnet demo -o 'jsonpath={.spec.chain.adapter}' 2>/dev/null || echo "$CHAIN")
 	[ "$runs" = "$CHAIN" ] || die "the demo already runs a $runs chain; run make down first"
 	if [ "$WORKLOADS" = each ]; then each; else shared; fi
+	stop_log
+}
+
+clusters() { NAMESPACE=$NS test/demo/clusters.sh "$@" 3>&- 4>&-; }
+
+# has_members succeeds if the demo was started with CLUSTERS.
+has_members() { [ -z "$CONTEXT" ] && [ -e "out/clusters/$NAME/kubeconfig" ]; }
+
+check_clusters() {
+	case $CLUSTERS in
+	1) ! has_members || die "the demo runs in several clusters; set CLUSTERS, or run make down first" ;;
+	[3-8])
+		[ "$CONTEXT$CHAIN${NODES:-1}" = cosmos1 ] || die "CLUSTERS cannot be combined with KUBE_CONTEXT, CHAIN or NODES"
+		! cluster env >/dev/null 2>&1 || die "the demo runs in one cluster; run make down first"
+		;;
+	*) die "CLUSTERS must be 1, or 3 to 8 so that a majority survives the loss of a cluster, not $CLUSTERS" ;;
+	esac
+}
+
+# up_clusters ARCHIVE... starts 4 validators in the members in turn and a spare node, and adopts them.
+up_clusters() {
+	local members
+	cluster_tool
+	install_kubernetes
+	[ -n "$IMAGES" ] || build
+	have_plugin
+	phase "starting $CLUSTERS clusters" "about 20 s each, once Kubernetes is built"
+	clusters up "$@"
+	target
+	mapfile -t members < <(clusters members)
+	# A validator may have moved since the adoption, and its key must not start again where it was.
+	if [ -z "$(kubectl -n $NS get vnet demo --ignore-not-found -o name || echo unknown)" ]; then
+		phase "starting the chain and Rollcall" "about 1 min"
+		clusters chain a b c "${members[3]:-b}"
+		clusters node 4 a
+		phase "kubectl rollcall clusters add, for each cluster"
+		clusters connect
+		plugin "" adopt --yes --network demo --clusters "$(IFS=, && echo "${members[*]}")" --spare validator-4
+	fi
+	await_signatures
 	stop_log
 }
 
@@ -443,8 +494,13 @@ suggest() {
 	local settings=${ROLLCALL_CLUSTER:+ ROLLCALL_CLUSTER=$NAME}${CONTEXT:+ KUBE_CONTEXT=$(printf %q "$CONTEXT")}
 	phase "the demo is running; make down$settings removes it. Try next:"
 	printf '\n  %-28s  # %s' "eval \"\$(make -s env$settings)\"" "point kubectl and argo at the demo" \
-		"kubectl rollcall status" "which validators sign now" \
-		"kubectl rollcall scale $1" "add validators, and prove that they sign"
+		"kubectl rollcall status" "which validators sign now"
+	if has_members; then
+		printf '\n  %-28s  # %s' "cluster --name $NAME-c cut" "cut off a cluster; with --api-server, only its API server" \
+			"cluster --name $NAME-c heal" "connect it again"
+	else
+		printf '\n  %-28s  # %s' "kubectl rollcall scale $1" "add validators, and prove that they sign"
+	fi
 	echo
 }
 
@@ -452,6 +508,7 @@ down() {
 	[ -z "$CONTEXT" ] || { kubectl --context "$CONTEXT" delete namespace $NS --ignore-not-found; return; }
 	[ -x bin/cluster ] || compile test/cluster ./cmd/cluster
 	cluster down
+	clusters down
 	rm -rf out
 }
 
@@ -471,7 +528,7 @@ up)
 	suggest 5
 	;;
 demo)
-	[ -n "$CONTEXT" ] || argo_is_built || argo_later=yes
+	[ -n "$CONTEXT" ] || [ "$CLUSTERS" != 1 ] || argo_is_built || argo_later=yes
 	up
 	run
 	[ -z "$argo_later" ] || add_argo
@@ -483,6 +540,7 @@ env)
 		printf "export KUBECONFIG='%s' PATH='%s':\$PATH\n" "$PWD/out/kubeconfig" "$PWD/bin"
 		exit 0
 	fi
+	! has_members || exec test/demo/clusters.sh env
 	[ -x bin/argo-testbed ] || die "run make demo first"
 	cluster env
 	eval "$(cluster env)"

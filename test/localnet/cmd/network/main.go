@@ -13,8 +13,12 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/steps/makegenesis"
@@ -39,6 +43,12 @@ func main() {
 	// Half of 120 blocks of a second: a pod has a minute to restart, there and back.
 	flag.IntVar(&o.signedBlocksWindow, "signed-blocks-window", 120, "blocks of which a validator must sign half")
 	flag.StringVar(&o.seed, "seed", "", "make the same network every time, for tests; whoever knows the seed has the keys")
+	flag.StringVar(&o.quorum, "quorum", "", "share of the stake that must vote on a proposal; the chain's default if empty")
+	flag.Func("hosts", "peer addresses of the first validators, separated by commas; pod names by default", func(text string) error {
+		o.hosts = strings.Split(text, ",")
+		return nil
+	})
+	flag.StringVar(&o.directory, "directory", "", "write each object to NAME.json in this directory, and print nothing")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	err := printNetwork(ctx, o)
@@ -59,19 +69,39 @@ func printNetwork(ctx context.Context, o options) (err error) {
 	if err != nil {
 		return err
 	}
-	all, err := objects(made)
+	all, err := objects(made, o.hosts...)
 	if err != nil {
 		return err
+	}
+	if o.directory != "" {
+		return writeEach(o.directory, all)
 	}
 	return json.NewEncoder(os.Stdout).Encode(map[string]any{"apiVersion": "v1", "kind": "List", "items": all})
 }
 
+func writeEach(directory string, all []metav1.Object) error {
+	for _, o := range all {
+		text, err := json.Marshal(o)
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(directory, o.GetName()+".json"), text, 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // objects are the network's, the Secrets first: where there is a genesis, nothing is made again.
-func objects(made *network) (all []any, err error) {
+func objects(made *network, hosts ...string) (all []metav1.Object, err error) {
 	const name = "demo"
+	host := map[string]string{}
 	for i, v := range made.summary.Nodes {
+		if host[v.Name] = v.Name + ".validator"; i < len(hosts) {
+			host[v.Name] = hosts[i]
+		}
 		all = append(all, makegenesis.Secret(v.Name+"-keys", name, v, made.keys[i]))
 	}
-	public, err := makegenesis.ConfigMap(name, func(v genesis.Node) string { return v.Name + ".validator" }, made.summary, made.genesis)
+	public, err := makegenesis.ConfigMap(name, func(v genesis.Node) string { return host[v.Name] }, made.summary, made.genesis)
 	return append(all, public), err
 }

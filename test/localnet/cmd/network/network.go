@@ -31,6 +31,8 @@ const (
 )
 
 type options struct {
+	hosts                                                            []string
+	directory, quorum                                                string
 	app, program, prefix, denom, fee, chainID, seed, keyType, powers string
 	options                                                          map[string]string
 	validators, accounts, maxValidators, signedBlocksWindow          int
@@ -121,7 +123,11 @@ func (o options) state(defaults []byte) map[string]any {
 		"slashing": params(map[string]any{"signed_blocks_window": fmt.Sprint(o.signedBlocksWindow), "downtime_jail_duration": "60s"}),
 	}
 	if bytes.Contains(defaults, []byte(`"expedited_voting_period"`)) { // SDK 0.47 has none
-		all["gov"] = params(map[string]any{"voting_period": "10s", "expedited_voting_period": "5s"})
+		gov := map[string]any{"voting_period": "10s", "expedited_voting_period": "5s"}
+		if o.quorum != "" {
+			gov["quorum"] = o.quorum
+		}
+		all["gov"] = params(gov)
 	}
 	return all
 }
