@@ -24,7 +24,7 @@ comma := ,
 
 # These two targets and `make test` prefer a prebuilt Kubernetes. The other suites test the newest,
 # built from source.
-demo: ## start the embedded cluster with a chain of 4 validators and scale it to 5; CHAIN=cosmos, cometbft or exec; WORKLOADS=each; NODES=4
+demo: ## start the embedded cluster with a chain of 4 validators and scale it to 5; CHAIN=cosmos, cometbft or exec; WORKLOADS=each; NODES=4; CLUSTERS=4
 	@KUBERNETES=$${KUBERNETES:-auto} test/demo/demo.sh demo
 
 up: ## only start the cluster, Argo, the chain and Rollcall
@@ -48,7 +48,7 @@ CI_SUITES = test-lock-timing test-steps-slow test-chain test-e2e-ci test-interac
 CI_BESIDE = lint-static test-fuzz
 E2E_BESIDE = test-installation test-lock-sample
 LONG_SUITES = test-race test-sim test-sim-controls test-mutants test-chains test-lock test-steps-long test-e2e-all test-names \
-	test-interactions test-live test-recovery test-adopt test-shared test-foreign test-layouts test-nodes test-soak test-soak-nodes test-fuzz \
+	test-interactions test-live test-recovery test-adopt test-shared test-foreign test-layouts test-nodes test-clusters test-soak test-soak-nodes test-fuzz \
 	test-browser test-keys test-daemons test-matrix test-versions
 
 test: ## the tests for every change, cheapest first: unit tests, the documentation, the simulator, real API servers and a real chain
@@ -146,6 +146,10 @@ test-recovery: ## damaged volumes, halted chains and growth after an upgrade, on
 test-nodes: ## lost, frozen, partitioned and drained nodes, on an embedded cluster with four nodes; ONLY=REGEXP selects tests
 	$(call say,node faults on the embedded cluster)
 	@test/interactions/run.sh nodes '$(ONLY)'
+
+test-clusters: ### one validator set in four embedded clusters, and the loss of one; ONLY=REGEXP selects cases, KEEP=1 keeps the clusters
+	$(call say,validators in four embedded clusters)
+	@test/interactions/run.sh clusters '^TestClusters$$$(if $(ONLY),/($(ONLY)))'
 
 SOAK ?= 20m
 test-soak: ### the simulator's random histories on the embedded cluster, from SEED for the time SOAK; NODES=4 adds node faults
@@ -353,7 +357,7 @@ lint-vulnerabilities: ### govulncheck on the released binaries; needs the Go vul
 	@"$$(test/tool.sh govulncheck)" ./cmd/...
 
 # Every build tag of a test suite in this module. test/sim is a module of its own.
-LINT_TAGS = adopt,bench,browser,chain,daemons,e2e,foreign,integration,layouts,live,long,matrix,nodes,record,recovery,shared,soak
+LINT_TAGS = adopt,bench,browser,chain,clusters,daemons,e2e,foreign,integration,layouts,live,long,matrix,nodes,record,recovery,shared,soak
 lint-static: ### gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lint
 	$(call say,lint)
 	@test -z "$$(gofmt -l api cmd internal steps test images tools workflows)" || { gofmt -l api cmd internal steps test images tools workflows; exit 1; }

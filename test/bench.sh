@@ -11,7 +11,7 @@ cd "$(dirname "$0")/.."
 speed=reconcile,image,batches,scale,upgrade
 on_api_server=(program lock reconcile proof board)                                  # subtests in test/integration
 on_cluster=(image growth batches scale answers costs argo watcher roll upgrade)     # subtests in test/e2e
-all=(packages snapshot "${on_api_server[@]}" page simulator "${on_cluster[@]}" names)
+all=(packages snapshot "${on_api_server[@]}" page simulator "${on_cluster[@]}" names clusters)
 
 IFS=', ' read -ra parts <<<"${ONLY:-${all[*]}}"
 IFS=', ' read -ra parts <<<"${parts[*]/#speed/$speed}"
@@ -74,4 +74,8 @@ pattern=${subtests:+"^TestBench\$/^($subtests)\$"}
 if [ -n "$pattern" ]; then
 	echo "==> on the embedded cluster"
 	TAGS=bench,long test/e2e/run.sh -run "$pattern" "$@"
+fi
+if selected clusters; then
+	echo "==> on four embedded clusters"
+	TAGS=bench test/interactions/run.sh clusters '^TestBenchClusters$'
 fi

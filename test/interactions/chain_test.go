@@ -66,6 +66,9 @@ func (a *audit) mayHalt(height int64) bool {
 }
 
 func (n *network) node(pod string) chainview.Node {
+	if n.spread != nil {
+		return n.spread.nodeInMember(pod)
+	}
 	return chainview.InPod(n.kube.CoreV1().Pods(n.namespace), pod)
 }
 

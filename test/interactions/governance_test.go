@@ -76,10 +76,15 @@ func (n *network) chainCLI(t *testing.T, input string, args ...string) string {
 func (n *network) operatorAddress(t *testing.T) string {
 	t.Helper()
 	if n.operator == "" {
-		n.chainCLI(t, n.mnemonic(t, n.voter)+"\n", "keys", "add", "operator", "--recover")
-		n.operator = n.chainCLI(t, "", "keys", "show", "operator", "--address")
+		n.importOperator(t, n.mnemonic(t, n.voter))
 	}
 	return n.operator
+}
+
+func (n *network) importOperator(t *testing.T, mnemonic string) {
+	t.Helper()
+	n.chainCLI(t, mnemonic+"\n", "keys", "add", "operator", "--recover")
+	n.operator = n.chainCLI(t, "", "keys", "show", "operator", "--address")
 }
 
 // broadcast signs a transaction with the operator's key, and submits it to a node.

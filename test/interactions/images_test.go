@@ -39,14 +39,20 @@ func loadImage(t *testing.T, tag, chainBinary string, flags ...string) string {
 	if _, loaded := loadedImages.Load(image); loaded {
 		return image
 	}
+	execute(t, "", "cluster", clusterArgs("load", buildImage(t, image, chainBinary, flags...))...)
+	loadedImages.Store(image, true)
+	return image
+}
+
+// buildImage returns the archive of an image of the demo chain.
+func buildImage(t *testing.T, image, chainBinary string, flags ...string) string {
+	t.Helper()
 	dir := t.TempDir()
 	archive := filepath.Join(dir, "image.tar")
 	execute(t, "", "cp", chainBinary, filepath.Join(dir, "demo-chain"))
 	execute(t, "", "cp", binary(t, "rollcall-node"), dir)
 	execute(t, "", "../../images/demo-chain/image.sh", append([]string{dir, "--tag", image, "--output", archive}, flags...)...)
-	execute(t, "", "cluster", clusterArgs("load", archive)...)
-	loadedImages.Store(image, true)
-	return image
+	return archive
 }
 
 // imageWith returns an image of the network's chain that has the handlers of these upgrades.

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/rand"
@@ -21,6 +22,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/test/chainview"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
@@ -51,6 +53,11 @@ type network struct {
 	audit     *audit
 	// host is the network whose nodes are audited, if this one has joined its chain.
 	host *network
+	// spread finds the pods of a network in several clusters.
+	spread interface {
+		podsOfMembers(t *testing.T, selector string) []corev1.Pod
+		nodeInMember(pod string) chainview.Node
+	}
 	// onPoll runs during every wait, if it is set.
 	onPoll func()
 

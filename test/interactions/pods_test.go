@@ -26,6 +26,9 @@ func (n *network) podName(ordinal int) string {
 
 func (n *network) listPods(t *testing.T, selector string) []corev1.Pod {
 	t.Helper()
+	if n.spread != nil {
+		return n.spread.podsOfMembers(t, selector)
+	}
 	list, err := n.kube.CoreV1().Pods(n.namespace).List(t.Context(), metav1.ListOptions{LabelSelector: selector})
 	require.NoError(t, err)
 	return list.Items

@@ -1,0 +1,51 @@
+//go:build e2e && clusters && bench
+
+package interactions
+
+import (
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/test/bench"
+)
+
+// The delay applies to the run's requests and to the chain's peers, but not to the plugin on the host.
+// All four clusters run during both rolls, so the host has the same load.
+func TestBenchClusters(t *testing.T) {
+	const roundTrip = 100 * time.Millisecond
+	s := newClustersSite(t, t.TempDir(), "a", "a", "a", "a")
+	s.run(t, "a", fault.OK, "adopt", "--yes", "--network", s.namespace)
+	one, oneDetail := s.timeRoll(t, "one-cluster")
+
+	for _, m := range memberNames {
+		onMember(t, m, "delay", (roundTrip / 2).String())
+		t.Cleanup(func() { onMember(t, m, "delay", "0") })
+	}
+	s = newClustersSite(t, t.TempDir(), memberNames...)
+	s.script(t, "connect")
+	s.adopt(t)
+	four, fourDetail := s.timeRoll(t, "four-clusters")
+	bench.Report(t, bench.AtMost(fmt.Sprintf("roll in 4 clusters with round trips of %s, over one cluster", roundTrip),
+		bench.Time, four/one, 1.25, "", fourDetail+" over "+oneDetail))
+}
+
+// timeRoll returns the seconds of a roll of all validators, and writes the run's log to out/.
+func (s *clustersSite) timeRoll(t *testing.T, name string) (seconds float64, detail string) {
+	t.Helper()
+	s.until(t, "the watcher's first check", func() bool { return len(s.resource(t).Status.Roster) > 0 })
+	s.stageTemplate(t)
+	s.awaitHealthy(t)
+	from, began := s.height(t), time.Now()
+	s.run(t, "a", fault.OK, "roll")
+	seconds = time.Since(began).Seconds()
+	detail = fmt.Sprintf("%.1f s in %d blocks", seconds, s.height(t)-from)
+	s.requireRolled(t)
+	log := s.kubectl(t, "logs", "--tail=-1", "--all-containers", "-l", "rollcall.dev/operation=roll")
+	require.NoError(t, os.WriteFile("../../out/roll-"+name+".log", []byte(log), 0o600))
+	return seconds, detail
+}

@@ -1,0 +1,94 @@
+//go:build e2e && clusters
+
+package interactions
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// The validator in d signs while nothing can see its pod.
+func clustersCutAPIServer(t *testing.T, s *clustersSite) {
+	pods, transactions := s.podUIDs(t), s.transactions(t)
+	s.cut(t, "d", "--api-server")
+	for _, args := range [][]string{{"roll"}, {"handover", validator(3), "--to", "c"}} {
+		p := s.submit(t, args...)
+		require.NotEqual(t, fault.OK, s.exitCode(t, p))
+		require.Contains(t, p.output.String(), "cluster d")
+		t.Log(p.output.String())
+	}
+	s.until(t, "a watcher to report the member", func() bool {
+		return meta.FindStatusCondition(s.resource(t).Status.Conditions, v1alpha1.ConditionReady).Reason == v1alpha1.ReasonClusterUnknown
+	})
+	require.True(t, s.rosterEntry(t, 3).Signing, "the status must not report the validator as stopped")
+	require.Contains(t, s.run(t, "b", fault.OK, "status"), validator(3))
+	s.awaitHealthy(t)
+	require.Len(t, s.listPods(t, validatorSelector), len(pods)-1, "pods outside of d")
+
+	s.heal(t, "d")
+	require.Equal(t, pods, s.podUIDs(t))
+	require.Equal(t, transactions, s.transactions(t))
+}
+
+// Member a is lost with the run, a watcher and a validator, while the run restarts the validator in c.
+func clustersLostCluster(t *testing.T, s *clustersSite) {
+	const restarting, ttl = 2, 45
+	s.patchResource(t, fmt.Sprintf(`{"spec": {"lock": {"ttlSeconds": %d}}}`, ttl))
+	s.stageTemplate(t)
+	old, b := s.pod(t, restarting), s.in["b"]
+	p := s.submit(t, "roll")
+	s.during(t, p, "the restart in c", func() bool { return s.podUIDs(t)[old.Name] != old.UID })
+	s.cut(t, "a")
+	require.NotNil(t, b.rosterEntry(t, restarting).Transition, "the cut came too late")
+	require.EqualValues(t, ttl, b.resource(t).Spec.Lock.TTLSeconds, "the edit in the lost member")
+
+	// Only half of the power is connected until the new pod runs.
+	halted := s.height(t)
+	s.audit.plannedHalts = append(s.audit.plannedHalts, halted+1)
+	s.awaitPod(t, restarting, "to be ready", func(p *corev1.Pod) bool { return isReady(p) && p.UID != old.UID })
+	pods, readyAt := s.podUIDs(t), time.Now()
+	s.until(t, "new blocks", func() bool {
+		require.Less(t, time.Since(readyAt), haltThreshold, "three quarters of the power are connected")
+		return s.audit.height > halted+3
+	})
+	s.until(t, "the watcher in b to finish the restart", func() bool { return b.rosterEntry(t, restarting).Transition == nil })
+	require.Equal(t, pods, s.podUIDs(t), "the chain cannot spare another validator")
+	s.run(t, "b", fault.OK, "status")
+
+	s.heal(t, "a")
+	s.awaitHealthy(t)
+	// The first run either fails, or its Job acquires the lock again and completes the roll.
+	code := s.exitCode(t, p)
+	t.Log(p.output.String())
+	if code != fault.OK {
+		s.run(t, "b", fault.OK, "roll")
+	}
+	s.requireRolled(t)
+}
+
+// An upgrade continues in the members that answer, and a watcher finishes it in the last one.
+func clustersPartialUpgrade(t *testing.T, s *clustersSite) {
+	image, height := s.voteUpgrade(t)
+	p := s.submit(t, "upgrade", image)
+	s.during(t, p, "the plan of the upgrade", func() bool {
+		o := s.resource(t).Status.LastOperation
+		return o != nil && o.Phase == v1alpha1.OperationRunning && o.Plan != ""
+	})
+	s.cut(t, "d", "--api-server")
+	require.Less(t, s.height(t), height-1, "the cut came too late")
+	s.until(t, "blocks after the upgrade", func() bool { return s.audit.height > height+3 })
+	s.requireImage(t, image)
+	require.NotEqual(t, fault.OK, s.exitCode(t, p), "a validator is not upgraded")
+	t.Log(p.output.String())
+
+	s.heal(t, "d")
+	s.awaitPod(t, 3, "to get the new image", func(p *corev1.Pod) bool { return imageOf(p) == image })
+}
