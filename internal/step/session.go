@@ -173,7 +173,7 @@ func (s *Session) Use(n *v1alpha1.ValidatorNetwork) error {
 	} else {
 		client = append(client, census.AcrossClusters(s.Clients, n)...)
 	}
-	a, err := s.adapter(n.Spec, append(es, usable...), client...)
+	a, err := s.adapter(n, append(es, usable...), client...)
 	if err != nil {
 		return err
 	}

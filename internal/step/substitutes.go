@@ -19,8 +19,8 @@ import (
 // all steps that follow it. The simulator uses them to run several runs in one process.
 type Substitutes struct {
 	Clients *kube.Clients
-	// Adapter returns the adapter that queries the endpoints.
-	Adapter func(v1alpha1.ValidatorNetworkSpec, []chain.Endpoint) (chain.Adapter, error)
+	// Adapter returns the adapter that queries the endpoints, each in the cluster that the network gives its node.
+	Adapter func(*v1alpha1.ValidatorNetwork, []chain.Endpoint) (chain.Adapter, error)
 	// Load fills the configuration of a step, in place of the function Load.
 	Load func(config any) error
 }
@@ -41,11 +41,11 @@ func (s *Session) connect(step string) (*Session, error) {
 }
 
 // adapter returns the adapter of a network's chain.
-func (s *Session) adapter(spec v1alpha1.ValidatorNetworkSpec, endpoints []chain.Endpoint, client ...comet.Option) (chain.Adapter, error) {
+func (s *Session) adapter(n *v1alpha1.ValidatorNetwork, endpoints []chain.Endpoint, client ...comet.Option) (chain.Adapter, error) {
 	if s.substitutes != nil {
-		return s.substitutes.Adapter(spec, endpoints)
+		return s.substitutes.Adapter(n, endpoints)
 	}
-	return adapters.Of(spec, endpoints, client...)
+	return adapters.Of(n.Spec, endpoints, client...)
 }
 
 // load fills the configuration of a step that runs in this session's process.

@@ -23,12 +23,12 @@ var (
 
 // IsCommand reports whether the kind runs an operation.
 func (k Kind) IsCommand() bool {
-	return slices.Contains(commands, k) || slices.Contains(operatorCommands, k) || slices.Contains(recoveryCommands, k) || slices.Contains(worldCommands, k)
+	return k == Move || slices.Contains(commands, k) || slices.Contains(operatorCommands, k) || slices.Contains(recoveryCommands, k) || slices.Contains(worldCommands, k)
 }
 
 // IsFault reports whether the kind is a fault, and not an action of the user.
 func (k Kind) IsFault() bool {
-	return slices.Contains(faults, k) || k.IsLiveFault() || k.IsRecoveryFault() || k.IsNodeFault() || slices.Contains(worldFaults, k)
+	return slices.Contains(faults, k) || k.IsLiveFault() || k.IsRecoveryFault() || k.IsNodeFault() || k.IsClusterFault() || slices.Contains(worldFaults, k)
 }
 
 // MustFail reports whether the kind is a command that cannot succeed.
@@ -39,8 +39,8 @@ func (k Kind) MustFail() bool {
 // Kinds returns the kinds that the generators draw from.
 func Kinds() []Kind {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(
-		commands, edits, votes, faults, soleFaults, witnessFaults, operatorCommands, recoveryCommands, recoveryFaults, []Kind{Sign, LoseRun, Cordon},
-		worldCommands, worldEdits, worldFaults,
+		commands, edits, votes, faults, soleFaults, witnessFaults, operatorCommands, recoveryCommands, recoveryFaults, []Kind{Sign, LoseRun, Cordon, Move},
+		worldCommands, worldEdits, worldFaults, clusterFaults, clusterEdits,
 	))))
 }
 

@@ -50,6 +50,7 @@ type Setup struct {
 	FullSet     bool // max_validators is the number with which the chain starts
 	Survive     bool // spec.safety.survive: a zone if there are Zones, and otherwise a Kubernetes node
 	Arriving    bool // the last validator runs in another network, and can move into this one
+	SilentCuts  bool // a request across a partition of member clusters times out; otherwise it is refused
 
 	World
 }
@@ -63,7 +64,7 @@ func (s *Setup) Options() []Option {
 		{"node-status", &s.NodeStatus}, {"node-reader", &s.NodeReader}, {"slow-stop", &s.SlowStop},
 		{"keyless", &s.Keyless}, {"offline", &s.Offline}, {"protected", &s.Protected}, {"resyncs", &s.Resyncs}, {"large", &s.Large},
 		{"internal-wal", &s.InternalWAL}, {"ordered-ready", &s.Ordered}, {"block-probe", &s.BlockProbe}, {"late-halt", &s.LateHalt}, {"late-tx", &s.LateTx}, {"lost-tx", &s.LostTx},
-		{"full-set", &s.FullSet}, {"survive", &s.Survive}, {"arriving", &s.Arriving},
+		{"full-set", &s.FullSet}, {"survive", &s.Survive}, {"arriving", &s.Arriving}, {"silent-cuts", &s.SilentCuts},
 	}
 }
 
@@ -151,6 +152,8 @@ type Action struct {
 	Kind      Kind
 	Validator int
 	N         int
+	// Cluster is the index of the member in which the user acts, or which a fault hits. Other is a second member.
+	Cluster, Other int
 	// AllowPause adds --allow-pause to a command.
 	AllowPause bool
 	// During is the effect of the previous command after which the action starts; 0 waits for
@@ -163,7 +166,13 @@ type Action struct {
 }
 
 func (a Action) String() string {
-	text := strings.NewReplacer("NAME", fmt.Sprint("validator-", a.Validator), "N", fmt.Sprint(a.N)).Replace(string(a.Kind))
+	text := strings.NewReplacer("NAME", fmt.Sprint("validator-", a.Validator), "N", fmt.Sprint(a.N),
+		"CLUSTER", ClusterName(a.Cluster), "OTHER", ClusterName(a.Other)).Replace(string(a.Kind))
+	if a.Kind.IsClusterFault() {
+		text = strings.Replace(text, "for 0 s", "until the commands have ended", 1)
+	} else if a.Cluster > 0 && !a.Kind.IsFault() {
+		text = "in cluster " + ClusterName(a.Cluster) + ": " + text
+	}
 	if a.AllowPause {
 		text += " --allow-pause"
 	}

@@ -28,6 +28,8 @@ type World struct {
 	Stakes   Stakes // five times 100 by default
 	Topology Topology
 	Sentries Sentries
+	// Clusters is the number of member clusters. By default the network has no spec.clusters.
+	Clusters int
 	// StartSeconds is how long a node loads its data before it opens its ports.
 	StartSeconds int
 	// RestartSeconds is spec.safety.restartSeconds.
@@ -79,6 +81,9 @@ func (w World) describe() string {
 	text := "five validators"
 	if w.Stakes[0] > 0 {
 		text = fmt.Sprint("validators with the stakes ", w.Powers())
+	}
+	if w.Clusters > 0 {
+		text += fmt.Sprintf(" in %d clusters", w.Clusters)
 	}
 	if w.Topology != "" {
 		text += ", " + string(w.Topology)

@@ -29,7 +29,7 @@ const maxAdvice = 6
 const byDoctor = "doctor: "
 
 var (
-	commandLine = regexp.MustCompile(`kubectl rollcall (roll|scale|remove|replace|reinstate|upgrade|rotate|handover|unjail|resync|recover)\b((?: (?:(?:validator|sentry)-\d+|NAME|\d+|--[a-z-]+))*)`)
+	commandLine = regexp.MustCompile(`kubectl rollcall (roll|scale|remove|replace|reinstate|upgrade|rotate|handover|unjail|resync|recover)\b((?: (?:(?:validator|sentry)-\d+|NAME|\d+|--to [a-e]\b|--[a-z-]+))*)`)
 	again       = regexp.MustCompile(`run (the command |the operation )?again`)
 	// repair matches a demand to remove a cause that Rollcall cannot remove.
 	repair = regexp.MustCompile(`\b(fix|revert|restore|find the cause|check|put) `)
@@ -49,6 +49,7 @@ var (
 		"upgrade": history.Upgrade, "rotate": history.Rotate, "handover": history.Handover, "unjail": history.Unjail, "resync": history.Resync,
 		"recover": history.Recover,
 	}
+	flagKinds = map[string]history.Kind{"--in": history.HandoverIn, "--out": history.HandoverOut, "--snapshot": history.ResyncArchive, "--image": history.RecoverImage}
 )
 
 // checkRefusal checks that a refusal advises something.
@@ -84,13 +85,13 @@ func (w *world) repairDamage() {
 
 // repairData resyncs the only validator whose data is damaged.
 func (w *world) repairData() {
-	damaged := slices.DeleteFunc(slices.Clone(w.validators), func(v *validator) bool { return v.disk.Damage == "" || w.cluster.Pod(v.pod) == nil })
+	damaged := slices.DeleteFunc(slices.Clone(w.validators), func(v *validator) bool { return v.disk.Damage == "" || v.cluster.Pod(v.pod) == nil })
 	if len(damaged) != 1 || !w.Resyncs || w.halted() || w.Unguarded && !w.ResyncsByJob() || w.lacksKey(damaged[0]) || w.chain.Validator(damaged[0].operator).Power == 0 {
 		return
 	}
 	w.restoreKeys() // the refusal of any command names this edit
 	// An upgrade leaves the previous image to a node that has not reached its height, and resync names this edit.
-	if set := w.cluster.StatefulSet(w.setName(damaged[0].index)); w.Each && !strings.HasPrefix(cluster.Main(&set.Spec.Template.Spec).Image, w.currentImage()) {
+	if set := damaged[0].cluster.StatefulSet(w.setName(damaged[0].index)); w.Each && !strings.HasPrefix(cluster.Main(&set.Spec.Template.Spec).Image, w.currentImage()) {
 		w.do(func() { w.editTemplate("", "") })
 	}
 	w.mustSucceed(history.Action{Kind: history.ResyncArchive, Validator: damaged[0].index}, "the data of "+damaged[0].name+" is damaged")
@@ -100,12 +101,12 @@ func (w *world) repairData() {
 func (w *world) hasOtherDamage() bool {
 	return slices.ContainsFunc(w.validators, func(v *validator) bool {
 		missedUpgrade := v.stranded && v.disk.Executed < w.chain.Upgraded().Height-1
-		return (v.disk.Damage != "" || missedUpgrade) && w.cluster.Pod(v.pod) != nil || w.mustSign(v) && (w.lacksKey(v) || v.lostState > v.disk.Signed || w.cluster.Pod(v.pod) == nil)
+		return (v.disk.Damage != "" || missedUpgrade) && v.cluster.Pod(v.pod) != nil || w.mustSign(v) && (w.lacksKey(v) || v.lostState > v.disk.Signed || v.cluster.Pod(v.pod) == nil)
 	})
 }
 
 func (w *world) lacksKey(v *validator) bool {
-	key, private := keyIn(w.cluster.Secret(secretName(v.index)))
+	key, private := keyIn(v.cluster.Secret(secretName(v.index)))
 	return key.address != w.chain.Validator(v.operator).Key || !private && v.signerKey == ""
 }
 
@@ -274,7 +275,7 @@ func (w *world) lastCommand() (history.Action, bool) {
 	op := w.network().Status.LastOperation
 	for _, j := range slices.Backward(w.jobs) {
 		if op != nil && string(j.common.Operation) == op.Type && j.action.Kind != "" {
-			return history.Action{Kind: j.action.Kind, Validator: j.action.Validator, N: j.action.N, AllowPause: j.action.AllowPause}, true
+			return history.Action{Kind: j.action.Kind, Validator: j.action.Validator, N: j.action.N, Other: j.action.Other, AllowPause: j.action.AllowPause}, true
 		}
 	}
 	return history.Action{}, false
@@ -284,7 +285,7 @@ func (w *world) lastCommand() (history.Action, bool) {
 func (w *world) needsRepair() bool {
 	return slices.ContainsFunc(w.validators, func(v *validator) bool {
 		r := w.chain.Validator(v.operator)
-		if v.disk.Damage != "" && w.cluster.Pod(v.pod) != nil && !w.Resyncs {
+		if v.disk.Damage != "" && v.cluster.Pod(v.pod) != nil && !w.Resyncs {
 			return true
 		}
 		return r.Power > 0 && v.elsewhere == nil && (w.lacksKey(v) || (v.stranded || v.disk.Damage != "") && !w.available(v, r.Key))
@@ -308,7 +309,7 @@ func (w *world) advisedCommand(message string, attempt int) (a history.Action, k
 		a.Kind = w.lastUpgrade
 	}
 	named := false
-	for word := range strings.FieldsSeq(match[2]) {
+	for word := range strings.FieldsSeq(strings.ReplaceAll(match[2], "--to ", "--to=")) {
 		switch n, err := strconv.Atoi(word); {
 		case err == nil:
 			a.N = n
@@ -316,14 +317,10 @@ func (w *world) advisedCommand(message string, attempt int) (a history.Action, k
 			a.Validator, named = w.firstUnavailable(), true
 		case word == "--allow-pause":
 			a.AllowPause = true
-		case word == "--in":
-			a.Kind = history.HandoverIn
-		case word == "--out":
-			a.Kind = history.HandoverOut
-		case word == "--snapshot":
-			a.Kind = history.ResyncArchive
-		case word == "--image":
-			a.Kind = history.RecoverImage
+		case flagKinds[word] != "":
+			a.Kind = flagKinds[word]
+		case strings.HasPrefix(word, "--to="):
+			a.Kind, a.Other = history.Move, w.memberNamed(strings.TrimPrefix(word, "--to=")).index
 		case strings.HasPrefix(word, "--"):
 			return a, false
 		default:
@@ -383,10 +380,10 @@ func (w *world) correct(message string) {
 	if w.lacksFix() {
 		w.setTemplate(template{image: w.template.image + fixedTag, edits: w.template.edits + 1})
 	}
-	for _, p := range w.cluster.AllPods() {
+	for _, p := range w.allPods() {
 		if strings.Contains(message, "fix the pod and") && broken(&p.Spec) {
 			w.stoppedByFault(w.owner(p.Name), 0, visibleInAPI)
-			w.cluster.Evict(p)
+			w.owner(p.Name).cluster.Evict(p)
 		}
 	}
 }

@@ -66,7 +66,7 @@ func (w *world) available(v *validator, key string) bool {
 
 // votes is available for one node.
 func (w *world) votes(v *validator, key string) bool {
-	c, p := v.container, w.cluster.Pod(v.pod)
+	c, p := v.container, v.cluster.Pod(v.pod)
 	return c.running() && c.node.Key == key && w.chain.Votes(&c.node, time.Now()) && p != nil && p.DeletionTimestamp == nil && time.Now().After(v.isolatedUntil)
 }
 
@@ -119,7 +119,7 @@ func (w *world) stoppedByRollcall(v *validator, verb string) {
 		w.checkStop(v, "Rollcall "+verb)
 	}
 	// A fault has already replaced the pod that held the key, and the Secret has none to give.
-	if _, private := keyIn(w.cluster.Secret(secretName(v.index))); !private && v.signerKey == "" && !v.byRollcall && !v.container.running() {
+	if _, private := keyIn(v.cluster.Secret(secretName(v.index))); !private && v.signerKey == "" && !v.byRollcall && !v.container.running() {
 		v.stranded = true
 	}
 	v.byRollcall, v.stoppedAt, v.deletedAt = true, w.chain.Height(), cmp.Or(v.deletedAt, time.Now())
@@ -127,10 +127,9 @@ func (w *world) stoppedByRollcall(v *validator, verb string) {
 
 // controllerDeletes blames Rollcall for a deletion by the StatefulSet controller, unless the user
 // has scaled the StatefulSet. The manifests pause rollouts, so only Rollcall can start one.
-func (w *world) controllerDeletes(p *corev1.Pod) {
-	v := w.owner(p.Name)
-	w.tracef("the StatefulSet controller deletes %s", p.Name)
-	if w.scaledSet {
+func (w *world) controllerDeletes(v *validator) {
+	w.tracef("the StatefulSet controller deletes %s%s", v.pod, v.cluster.suffix())
+	if w.scaledSet || w.isCounterpart(v) {
 		return
 	}
 	w.stoppedByRollcall(v, "has the StatefulSet controller delete")
@@ -150,11 +149,11 @@ func (w *world) scaledAway(replicas int) {
 func (w *world) checkEviction(v *validator) {
 	// The guard learns of a validator that is silent in a ready pod at its next poll only.
 	hidden := slices.ContainsFunc(w.validators, func(other *validator) bool {
-		p := w.cluster.Pod(other.pod)
+		p := other.cluster.Pod(other.pod)
 		return other.faulted && other.container != nil && p != nil && other.container.pod.UID == p.UID && other.faultEnds.After(other.lastFault) &&
 			time.Since(other.lastFault) < resync+4*(w.blockTime()-time.Second)
 	})
-	if w.watcher != nil && !w.watcher.ended && !hidden {
+	if w.watching() && !hidden {
 		w.checkStop(v, "the drain guard allows the eviction of")
 	}
 }
@@ -269,11 +268,23 @@ func (w *world) account(produced bool) {
 			if time.Now().Before(v.faultEnds) {
 				v.missedInFault++
 			}
-			if v.missed++; !attended {
+			if v.missed++; !attended || w.outOfReach(v) {
 				v.unattended, v.unattendedAt = v.unattended+1, time.Now()
 			}
 		}
 	}
+}
+
+// outOfReach reports whether a partition keeps Rollcall from acting on a validator: the lock's holder, or
+// without one every process, lacks a majority or the validator's cluster.
+func (w *world) outOfReach(v *validator) bool {
+	if len(w.partitions) == 0 {
+		return false
+	}
+	holder := w.storedHolder()
+	return !slices.ContainsFunc(w.jobs, func(j *job) bool {
+		return (j.name == holder || holder == "" && !j.ended) && w.canAct(j.cluster) && w.reaches(j.cluster, v.cluster)
+	})
 }
 
 // creditSignature ends the outage of a validator's nodes. Of several nodes, those count that follow the chain.
@@ -308,7 +319,7 @@ func (w *world) returnTime(v *validator) time.Duration {
 
 // heldBack reports whether OrderedReady keeps a pod that a fault has deleted from being created.
 func (w *world) heldBack(v *validator) bool {
-	return w.Ordered && w.sharesSet(v) && v.container != nil && w.cluster.Pod(v.pod) == nil && !v.byRollcall && !v.stranded && w.mustSign(v)
+	return w.Ordered && w.sharesSet(v) && v.container != nil && v.cluster.Pod(v.pod) == nil && !v.byRollcall && !v.stranded && w.mustSign(v)
 }
 
 // jailed checks a jailing (I3).

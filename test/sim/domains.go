@@ -49,9 +49,9 @@ func (w *world) surviveKind() string {
 
 // loseZone powers off the Kubernetes nodes that share a validator's zone.
 func (w *world) loseZone(v *validator, length time.Duration) {
-	for _, p := range w.cluster.AllPods() {
+	for _, p := range w.allPods() {
 		if p.Spec.NodeName != "" && w.domainOf(w.owner(p.Name)) == w.domainOf(v) {
-			w.loseNode(p.Spec.NodeName, length)
+			w.loseNode(w.owner(p.Name).cluster, p.Spec.NodeName, length)
 		}
 	}
 }

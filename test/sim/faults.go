@@ -14,10 +14,10 @@ const (
 
 // inject injects a fault, and counts it if it has found its target.
 func (w *world) inject(a history.Action, v *validator) {
-	until, witnesses, holder, watching := w.faultsUntil, w.witnesses, w.holder(), w.watcher != nil && !w.watcher.ended
+	until, witnesses, holder, watching := w.faultsUntil, w.witnesses, w.holder(), w.watching()
 	w.injectKind(a, v)
 	w.count(faultTable, string(a.Kind), planned)
-	if v.lastFault.Equal(time.Now()) || w.faultsUntil.After(until) || w.witnesses != witnesses ||
+	if v.lastFault.Equal(time.Now()) || w.faultsUntil.After(until) || w.witnesses != witnesses || a.Kind.IsClusterFault() ||
 		a.Kind == history.KillWatcher && watching || a.Kind == history.ForceUnlock && holder != nil {
 		w.count(faultTable, string(a.Kind), occurred)
 	}
@@ -32,9 +32,11 @@ func (w *world) injectKind(a history.Action, v *validator) {
 		w.injectDamage(a, v)
 	case a.Kind.IsNodeFault():
 		w.injectNodeFault(a, v)
+	case a.Kind.IsClusterFault():
+		w.injectPartition(a)
 	case a.Kind == history.KillWatcher:
-		if w.watcher != nil {
-			w.watcher.process.kill()
+		if j := w.clusters[a.Cluster].watcher; j != nil {
+			j.process.kill()
 		}
 	case a.Kind == history.ForceUnlock:
 		w.forceUnlock()
@@ -53,14 +55,14 @@ func (w *world) injectKind(a history.Action, v *validator) {
 }
 
 func (w *world) injectPodFault(a history.Action, v *validator) {
-	p, length := w.cluster.Pod(v.pod), time.Duration(a.N)*time.Second
+	p, length := v.cluster.Pod(v.pod), time.Duration(a.N)*time.Second
 	switch {
 	case a.Kind == history.Drain:
 		w.drain([]*validator{v, w.validators[(v.index+1)%w.genesis()]}, time.Now().Add(drainLimit))
-	case p == nil:
+	case p == nil, w.isOff(v.cluster):
 	case a.Kind == history.DeletePod:
 		w.stoppedByFault(v, 0, visibleInAPI)
-		w.cluster.Evict(p)
+		v.cluster.Evict(p)
 	case a.Kind == history.CrashNode && v.container.running():
 		w.stoppedByFault(v, 0, visibleOnChain)
 		v.container.exit(exitFailure, "fatal error: out of memory")
@@ -68,17 +70,17 @@ func (w *world) injectPodFault(a history.Action, v *validator) {
 		w.stoppedByFault(v, length, visibleOnChain)
 		v.isolatedUntil = time.Now().Add(length)
 	case a.Kind == history.LoseNode && p.Spec.NodeName != "":
-		w.loseNode(p.Spec.NodeName, length)
+		w.loseNode(v.cluster, p.Spec.NodeName, length)
 	}
 }
 
-func (w *world) loseNode(node string, length time.Duration) {
-	for _, p := range w.cluster.AllPods() {
+func (w *world) loseNode(m *member, node string, length time.Duration) {
+	for _, p := range m.AllPods() {
 		if p.Spec.NodeName == node {
-			w.stoppedByFault(w.owner(p.Name), length, visibleOnChain)
+			w.stoppedByFault(w.nodeIn(m, p.Name), length, visibleOnChain)
 		}
 	}
-	w.cluster.LoseNode(node, length)
+	m.LoseNode(node, length)
 }
 
 // drain evicts the pods of the validators one after another, as soon as the budget allows.
@@ -87,14 +89,14 @@ func (w *world) drain(left []*validator, until time.Time) {
 		return
 	}
 	v := left[0]
-	switch p := w.cluster.Pod(v.pod); {
+	switch p := v.cluster.Pod(v.pod); {
 	case p == nil || p.DeletionTimestamp != nil:
 		left = left[1:]
-	case w.cluster.MayEvict(p):
+	case w.reaches(v.cluster, v.cluster) && v.cluster.MayEvict(p):
 		w.tracef("the drain evicts %s", p.Name)
 		w.checkEviction(v)
 		w.stoppedByFault(v, 0, visibleInAPI)
-		w.cluster.Evict(p)
+		v.cluster.Evict(p)
 		left = left[1:]
 	}
 	w.extendFaults(drainRetry)

@@ -101,6 +101,7 @@ func (w *world) checkTransaction(tx chainmodel.Tx, before, after []chainmodel.Va
 			w.violate(OnRequest, "Rollcall sends %s for %s, which takes the place of %s", tx.Message, v.name, displaced.name)
 		}
 	}
+	w.checkClustersKnown(w.writer, fmt.Sprintf("sends %s for %s", tx.Message, v.name))
 	w.checkMargin(tx, v, after)
 	w.checkOperatorTransaction(tx, v, up(v, tx.Key))
 	if tx.Message == chainmodel.Stake {
@@ -148,14 +149,14 @@ func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undistur
 func (w *world) mustSign(v *validator) bool {
 	r := w.chain.Validator(v.operator)
 	_, member := w.chain.Set(w.chain.Height() - 1).Find(r.Key)
-	return r.Status == chain.Bonded && member && v.elsewhere == nil && !v.arriving
+	return r.Status == chain.Bonded && member && v.elsewhere == nil && !v.arriving && !w.isCounterpart(v)
 }
 
 // unmet returns how the network differs from the request of a command.
 func (w *world) unmet(j *job, a history.Action, began time.Time) string {
 	v := w.validators[a.Validator]
 	record := w.chain.Validator(v.operator)
-	key, _ := keyIn(w.cluster.Secret(secretName(v.index)))
+	key, _ := keyIn(v.cluster.Secret(secretName(v.index)))
 	switch staked, exact := w.staked(); {
 	case a.Kind == history.Scale && exact && staked != a.N:
 		return fmt.Sprintf("%d validators are staked", staked)
@@ -165,6 +166,8 @@ func (w *world) unmet(j *job, a history.Action, began time.Time) string {
 		return v.name + " is not staked"
 	case a.Kind == history.Rotate && record.Power > 0 && (record.Key != key.address || v.container.node.Key != key.address):
 		return v.name + " does not run with the key of its Secret"
+	case a.Kind == history.Move:
+		return w.unmoved(a)
 	case j.common.Operation == operation.Handover && j.common.Side != step.In && v.container.running() && v.container.key == record.Key:
 		return "the pod of " + v.name + " still holds the key"
 	case a.Kind == history.RecoverImage:
@@ -193,14 +196,14 @@ func count(records []chainmodel.Validator) (staked int) {
 // unrolled names a pod that a roll should have given the template and the settings.
 func (w *world) unrolled(j *job, began time.Time) string {
 	for _, v := range w.validators {
-		p := w.cluster.Pod(v.pod)
+		p := v.cluster.Pod(v.pod)
 		if p == nil || p.DeletionTimestamp != nil || len(j.common.Names) > 0 && j.common.Names[0] != v.name {
 			continue
 		}
 		if w.Each && w.chain.Validator(v.operator).Power == 0 {
 			continue // without a stake, and its revision affects no other pod
 		}
-		if p.Labels[appsv1.ControllerRevisionHashLabelKey] != w.cluster.StatefulSet(w.setName(v.index)).Status.UpdateRevision && v.lastFault.Before(began) {
+		if p.Labels[appsv1.ControllerRevisionHashLabelKey] != v.cluster.StatefulSet(w.setName(v.index)).Status.UpdateRevision && v.lastFault.Before(began) {
 			return "pod " + p.Name + " lacks the template"
 		}
 		if slices.Contains(j.restarted, v) && w.mustSign(v) && v.container.fellBack {
@@ -284,13 +287,13 @@ func (w *world) checkNextImages(settled bool) {
 	if upgrade > 0 && (w.chain.Height() == upgrade || w.reverted && (!settled || w.OnDelete)) {
 		return
 	}
-	for _, set := range w.cluster.AllStatefulSets() {
+	for _, set := range w.allSets() {
 		if upgrade == 0 && (w.editedOnDelete[set.Name] || version(&set.Spec.Template.Spec) == 1) {
 			continue
 		}
 		for ordinal := range int(*set.Spec.Replicas) {
 			v := w.owner(roster.PodName(set.Name, ordinal))
-			if t := w.cluster.NextTemplate(set, ordinal); t != nil && !w.fits(v, version(&t.Spec)) {
+			if t := v.cluster.NextTemplate(set, ordinal); t != nil && !w.fits(v, version(&t.Spec)) {
 				w.violate(Restartable, "pod %s would come back with %s at height %d", v.pod, cluster.Main(&t.Spec).Image, w.chain.Height())
 			}
 		}
@@ -305,7 +308,7 @@ func (w *world) fits(v *validator, next int) bool {
 	if upgrade == 0 {
 		return next == 1 || v.editedUnborn
 	}
-	current, p := w.currentVersion(), w.cluster.Pod(v.pod)
+	current, p := w.currentVersion(), v.cluster.Pod(v.pod)
 	// A new node that has been waiting since before the upgrade executes the blocks from the start.
 	if w.Each && v.disk.Executed == 0 && p != nil && p.CreationTimestamp.Time.Before(w.chain.Commit(upgrade).Time) {
 		return true

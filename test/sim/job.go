@@ -21,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
@@ -43,8 +44,9 @@ var (
 
 // job is a Kubernetes Job that runs a step of Rollcall.
 type job struct {
-	name   string
-	common step.Common
+	name    string
+	common  step.Common
+	cluster *member // that runs its pods
 	// variables are fields of the steps' configurations, by name.
 	variables map[string]any
 	work      func(context.Context, *step.Session) error
@@ -99,7 +101,11 @@ func (w *world) start(name string, j *job) *job {
 	object.SetKind("Job")
 	object.SetName(j.name)
 	object.SetUID(types.UID(j.name))
-	w.cluster.Put(cluster.Jobs, object)
+	j.cluster = cmp.Or(j.cluster, w.cluster)
+	if j.cluster.name != "" {
+		w.tracef("%s starts%s", j.name, j.cluster.suffix())
+	}
+	j.cluster.Put(cluster.Jobs, object)
 	w.jobs = append(w.jobs, j)
 	w.startPod(j)
 	return j
@@ -115,8 +121,7 @@ func (w *world) startPod(j *job) {
 		w.mayRoll = true
 	}
 	j.common.Pod = fmt.Sprintf("%s-%d", j.name, j.pods)
-	clients, config, err := w.cluster.Connect(p)
-	w.must(err)
+	clients, config := p.connect()
 	substitutes := &step.Substitutes{Clients: clients, Adapter: p.adapter, Load: j.load}
 	session := substitutes.Open("run", j.common, config, w.log)
 	go func() {
@@ -145,15 +150,23 @@ func (p *process) end(err error) {
 	transient := j.interruption != history.Terminated && fault.Is(err, fault.Transient)
 	if err != nil && (p.retry || transient) && j.pods <= retries && j.common.Operation != "" {
 		w.abandoned = true
-		w.clock.After(retryDelay, func() {
-			if !j.ended {
-				w.startPod(j)
-			}
-		})
+		w.retryJob(j)
 		return
 	}
+	w.endJob(j, err)
+}
+
+func (w *world) retryJob(j *job) {
+	w.clock.After(retryDelay, func() {
+		if !j.ended && !w.waitsForPower(j) {
+			w.startPod(j)
+		}
+	})
+}
+
+func (w *world) endJob(j *job, err error) {
 	j.ended, j.err = true, err
-	w.cluster.Remove(cluster.Jobs, j.name)
+	j.cluster.Remove(cluster.Jobs, j.name)
 	if j.finished != nil {
 		j.finished()
 	}
@@ -180,8 +193,8 @@ func (w *world) shutDown() {
 	w.clock.Drain(10 * time.Minute)
 }
 
-// Read implements cluster.Caller.
-func (p *process) Read(ctx context.Context, serve func() error) error {
+// read serves a read of a Kubernetes API.
+func (p *process) read(ctx context.Context, serve func() error) error {
 	// A step starts to renew its lock in the background. Without this pause, the Go scheduler would
 	// decide whether a step that never blocks ends before the first renewal is sent.
 	if p.stepBegan.Swap(false) {
@@ -219,15 +232,15 @@ func (p *process) request(ctx context.Context, serve func() error) error {
 	return serve()
 }
 
-// Write implements cluster.Caller.
-func (p *process) Write(ctx context.Context, w cluster.Write, serve func() error) error {
+// write serves a write to the API server of a cluster.
+func (p *process) write(ctx context.Context, to *member, w cluster.Write, serve func() error) error {
 	if !w.Effect {
 		if w.Resource == cluster.Locks { // a renewal would otherwise race with the end of its step
-			p.w.clock.Yield(p.job.name)
+			p.w.clock.Yield(p.job.name + to.suffix())
 		}
 		return p.request(ctx, serve)
 	}
-	what := fmt.Sprintf("%s %s/%s", w.Verb, w.Resource, w.Name)
+	what := fmt.Sprintf("%s %s/%s%s", w.Verb, w.Resource, w.Name, to.suffix())
 	return p.effect(ctx, what, func() error {
 		if p.w.verbose && w.Patch != nil {
 			p.w.tracef("    %s", summarize(w.Patch))
@@ -297,11 +310,19 @@ func (p *process) interrupt() error {
 	return errKilled
 }
 
-func (p *process) adapter(spec v1alpha1.ValidatorNetworkSpec, endpoints []chain.Endpoint) (chain.Adapter, error) {
-	return &chainmodel.Adapter{ID: spec.Chain.ChainID, Nodes: endpoints, Transport: p.query, Poll: 510 * time.Millisecond}, nil
+func (p *process) adapter(n *v1alpha1.ValidatorNetwork, endpoints []chain.Endpoint) (chain.Adapter, error) {
+	order := roster.OrderOf(n)
+	transport := func(ctx context.Context, e chain.Endpoint, q chainmodel.Query) (chainmodel.Answer, error) {
+		e, err := p.route(ctx, order, e)
+		if err != nil {
+			return chainmodel.Answer{}, err
+		}
+		return p.query(ctx, e, q)
+	}
+	return &chainmodel.Adapter{ID: n.Spec.Chain.ChainID, Nodes: endpoints, Transport: transport, Poll: 510 * time.Millisecond}, nil
 }
 
-// query is the chainmodel.Transport of the process.
+// query sends a query to a node.
 func (p *process) query(ctx context.Context, e chain.Endpoint, q chainmodel.Query) (a chainmodel.Answer, err error) {
 	if q.Method == chainmodel.MethodBroadcast {
 		return p.broadcast(ctx, e, q)

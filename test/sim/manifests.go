@@ -58,6 +58,9 @@ func (w *world) maxValidators() int {
 	if w.Large {
 		return max(history.LargeValidators, w.genesis())
 	}
+	if w.Clusters > 0 { // a short history needs no more
+		return w.genesis() + 2
+	}
 	return max(9, w.genesis()+2)
 }
 
@@ -138,7 +141,7 @@ func (w *world) containers(set string, t template) []corev1.Container {
 	node := corev1.Container{Name: "node", Image: t.image, Env: []corev1.EnvVar{
 		{Name: behaviorVariable, Value: cmp.Or(t.behavior, "sign")}, {Name: editsVariable, Value: strconv.Itoa(t.edits)},
 	}}
-	if stored := w.cluster.StatefulSet(set); stored != nil {
+	if stored := w.setOwner(set).cluster.StatefulSet(set); stored != nil {
 		if height := variable(&stored.Spec.Template.Spec, nodeapi.HaltHeightVariable); height != "" {
 			node.Env = slices.Insert(node.Env, 0, corev1.EnvVar{Name: nodeapi.HaltHeightVariable, Value: height})
 		}
@@ -247,6 +250,7 @@ func (w *world) networkManifest(names []string) *unstructured.Unstructured {
 	n.SetGroupVersionKind(v1alpha1.NetworkKind)
 	n.SetName(networkName)
 	w.describeSentries(n)
+	w.describeClusters(n)
 	n.SetAnnotations(map[string]string{"rollcall.dev/own-sync": "true"}) // a new node of the model needs no snapshot
 	return n
 }

@@ -66,7 +66,7 @@ func (w *world) checkGap() {
 	if !w.installed {
 		return
 	}
-	if w.watcher == nil || w.watcher.ended || w.holderIsLost() {
+	if !w.watching() || w.holderIsLost() {
 		w.unattendedAt = time.Now()
 	}
 	if time.Since(w.lastBlock) < w.blockTime() {

@@ -12,10 +12,10 @@ func (w *world) checkFormats() {
 		if w.Each {
 			ordinal = 0
 		}
-		if v.format == 0 || w.cluster.Pod(v.pod) == nil || !w.migrationIsKept(v) {
+		if v.format == 0 || v.cluster.Pod(v.pod) == nil || !w.migrationIsKept(v) {
 			continue
 		}
-		if t := w.cluster.NextTemplate(w.cluster.StatefulSet(set), ordinal); t != nil && editOf(&t.Spec) < v.format {
+		if t := v.cluster.NextTemplate(v.cluster.StatefulSet(set), ordinal); t != nil && editOf(&t.Spec) < v.format {
 			w.violate(Restartable, "pod %s would come back with a binary that cannot open its migrated data", v.pod)
 		}
 	}
@@ -29,7 +29,7 @@ func (w *world) migrationIsKept(v *validator) bool {
 
 // migrate lets a container open its volume, and reports whether it can.
 func (c *container) migrate() bool {
-	v, edit := c.w.owner(c.pod.Name), editOf(&c.pod.Spec)
+	v, edit := c.v, editOf(&c.pod.Spec)
 	if behavior(&c.pod.Spec) == migrates && edit > v.format {
 		v.format, v.migratedAt, v.keepsFormat = edit, time.Now(), v.restartedWithoutRollback
 	}

@@ -127,7 +127,8 @@ func (p *casePod) arrangePod(s nodecases.Start) (*corev1.Pod, map[string]*corev1
 // start runs the container until it exits or has decided everything, and then stops it.
 func (p *casePod) start(s nodecases.Start) nodecases.Outcome {
 	w, v := p.w, p.v
-	w.Run(p.arrangePod(s))
+	pod, secrets := p.arrangePod(s)
+	w.run(v, pod, secrets)
 	c := v.container
 	for range restoreTime/time.Second + 1 {
 		if time.Sleep(time.Second); c.running() {

@@ -24,9 +24,9 @@ const takeoverLimit = 2 * lock.DefaultTTL
 func (w *world) injectNodeFault(a history.Action, v *validator) {
 	length := time.Duration(a.N) * time.Second
 	if a.Kind == history.Cordon {
-		if p := w.cluster.Pod(v.pod); p != nil && p.Spec.NodeName != "" {
+		if p := v.cluster.Pod(v.pod); p != nil && p.Spec.NodeName != "" {
 			w.cordonedAt, w.cordonedUntil = time.Now(), time.Now().Add(length)
-			w.cluster.Cordon(p.Spec.NodeName, length)
+			v.cluster.Cordon(p.Spec.NodeName, length)
 			w.extendFaults(length)
 		}
 		return
@@ -37,14 +37,14 @@ func (w *world) injectNodeFault(a history.Action, v *validator) {
 	}
 	j.process.lostUntil = time.Now().Add(length)
 	w.extendFaults(length)
-	if j == w.watcher { // it loses its Lease to the standby replica
+	if j.isWatcher() { // it loses its Lease to the standby replica
 		j.finished = nil
 		j.process.terminate()
-		w.clock.After(leaseDuration, w.startWatcher)
+		w.replaceWatcher(j.cluster)
 	}
 	token := w.network().Status.Token
 	w.clock.After(takeoverLimit, func() {
-		if j.process.lost() && w.holder() == j && w.network().Status.Token <= token+1 && w.watcher != nil && !w.watcher.ended {
+		if j.process.lost() && w.holder() == j && w.network().Status.Token <= token+1 && w.watching() {
 			w.violate(Finished, "%s is on a lost Kubernetes node, and still holds the lock after %s", j.name, takeoverLimit)
 		}
 	})

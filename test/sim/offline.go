@@ -104,7 +104,7 @@ func (w *world) isPending(f *signedFile) bool {
 
 // putKey replaces a private consensus key in a validator's Secret.
 func (w *world) putKey(v *validator, address string) {
-	if current, private := keyIn(w.cluster.Secret(secretName(v.index))); private && current.address != address {
+	if current, private := keyIn(v.cluster.Secret(secretName(v.index))); private && current.address != address {
 		w.putPrivateKey(v, address)
 	}
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,8 +18,33 @@ import (
 // leaseDuration is the time after which another watcher leads.
 const leaseDuration = 15 * time.Second
 
-func (w *world) startWatcher() {
-	j := &job{}
+// startWatchers installs the watcher in the first cluster and in the last one.
+func (w *world) startWatchers() {
+	if w.startWatcher(w.clusters[0]); w.Clusters > 1 {
+		w.clock.After(333*time.Millisecond, func() { w.startWatcher(w.clusters[w.Clusters-1]) })
+	}
+}
+
+// replaceWatcher lets another replica lead, once it can take the Lease.
+func (w *world) replaceWatcher(m *member) {
+	w.clock.After(leaseDuration, func() {
+		if w.reaches(m, m) {
+			w.startWatcher(m)
+		} else {
+			w.replaceWatcher(m)
+		}
+	})
+}
+
+func (j *job) isWatcher() bool { return j == j.cluster.watcher }
+
+// watching reports whether a watcher runs.
+func (w *world) watching() bool {
+	return slices.ContainsFunc(w.clusters, func(m *member) bool { return m.watcher != nil && !m.watcher.ended })
+}
+
+func (w *world) startWatcher(m *member) {
+	j := &job{cluster: m}
 	j.work = func(ctx context.Context, s *step.Session) error {
 		var c watch.Config
 		if err := j.load(&c); err != nil {
@@ -27,14 +53,18 @@ func (w *world) startWatcher() {
 		c.Common = s.Common
 		return watch.Lead(ctx, s, c)
 	}
-	j.finished = func() { w.clock.After(leaseDuration, w.startWatcher) }
-	w.watcher = w.start("watcher", j)
+	j.finished = func() { w.replaceWatcher(m) }
+	m.watcher = w.start("watcher", j)
 }
 
-// reconcile runs the step of the CronJob to its end.
+// reconcile runs the step of the CronJob to its end, in each cluster in turn.
 func (w *world) reconcile() *job {
 	j := &job{work: runStep(reconcile.Step)}
-	w.do(func() { w.start("reconcile", j) })
+	w.do(func() {
+		if j.ended = !w.useContext(w.cluster.index + 1); !j.ended {
+			w.start("reconcile", j)
+		}
+	})
 	w.await("reconcile does not end", func() bool { return j.ended })
 	return j
 }
@@ -47,7 +77,7 @@ func runStep(s step.Step) func(context.Context, *step.Session) error {
 }
 
 // adoptions are the objects that the first reconcile leaves, by the options of the network's manifest.
-var adoptions = map[history.Setup]adoption{}
+var adoptions = map[history.Setup][]adoption{}
 
 // maxAdoptions bounds the memory of a long run, in which most networks occur once.
 const maxAdoptions = 500
@@ -57,7 +87,7 @@ type adoption struct{ network, lock cluster.Object }
 func manifestOptions(s history.Setup) history.Setup {
 	return history.Setup{Each: s.Each, DriftRoll: s.DriftRoll, Unjail: s.Unjail, ByOrdinal: s.ByOrdinal, Sole: s.Sole, Witnesses: s.Witnesses,
 		Keyless: s.Keyless, Offline: s.Offline, Protected: s.Protected, Large: s.Large, Survive: s.Survive, Arriving: s.Arriving,
-		World: history.World{Stakes: s.Stakes, RestartSeconds: s.RestartSeconds, BlockSeconds: s.BlockSeconds, Zones: s.Zones, Sentries: s.Sentries}}
+		World: history.World{Stakes: s.Stakes, RestartSeconds: s.RestartSeconds, BlockSeconds: s.BlockSeconds, Zones: s.Zones, Sentries: s.Sentries, Clusters: s.Clusters}}
 }
 
 // Prepare lets reconcile adopt a network with the setup, once for all histories that start from
@@ -77,13 +107,16 @@ func Prepare(s history.Setup) error {
 	if j := w.reconcile(); w.Violation != nil || j.err != nil || !w.condition(v1alpha1.ConditionReady) {
 		return fmt.Errorf("adopt the network: %v\n%s", w.Violation, strings.Join(w.Trace, "\n"))
 	}
-	adoptions[s] = adoption{w.cluster.Get(cluster.Networks, networkName), w.cluster.Get(cluster.Locks, networkName)}
+	for _, m := range w.clusters {
+		adoptions[s] = append(adoptions[s], adoption{m.Get(cluster.Networks, networkName), m.Get(cluster.Locks, networkName)})
+	}
 	return nil
 }
 
 // adopt stores the objects that Prepare has left.
 func (w *world) adopt() {
-	a := adoptions[manifestOptions(w.Setup)]
-	w.cluster.Restore(cluster.Networks, a.network)
-	w.cluster.Restore(cluster.Locks, a.lock)
+	for i, a := range adoptions[manifestOptions(w.Setup)] {
+		w.clusters[i].Restore(cluster.Networks, a.network)
+		w.clusters[i].Restore(cluster.Locks, a.lock)
+	}
 }

@@ -33,7 +33,7 @@ func (w *world) injectDamage(a history.Action, v *validator) {
 		}
 		return
 	}
-	p, c := w.cluster.Pod(v.pod), v.container
+	p, c := v.cluster.Pod(v.pod), v.container
 	if p == nil || !c.running() || !c.node.Synced {
 		return
 	}
@@ -47,7 +47,7 @@ func (w *world) injectDamage(a history.Action, v *validator) {
 		c.node.Failure = v.disk.Damage
 	case history.LoseVolume:
 		c.exit(exitFailure, "the volume is gone")
-		w.cluster.Evict(p)
+		v.cluster.Evict(p)
 		v.lostState, v.result.ID = max(v.lostState, v.disk.Signed), ""
 		v.disk, v.diskKey = chainmodel.Disk{}, ""
 		v.current.ID, v.verifying = "", false
@@ -98,7 +98,7 @@ func (w *world) checkRecovered(j *job, a history.Action, began time.Time) {
 // unfixed names a pod that a recovery has restarted without its image.
 func (w *world) unfixed(j *job) string {
 	for _, v := range j.restarted {
-		if p := w.cluster.Pod(v.pod); p != nil && !fixed(&p.Spec) {
+		if p := v.cluster.Pod(v.pod); p != nil && !fixed(&p.Spec) {
 			return fmt.Sprintf("pod %s lacks the image", p.Name)
 		}
 	}

@@ -80,15 +80,15 @@ func (w *world) mountSettings(pod *corev1.PodSpec) {
 	}
 }
 
-func (w *world) createSettings() {
+func (w *world) createSettings(m *member) {
 	if w.Resyncs {
-		w.cluster.Put(cluster.ConfigMaps, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: settingsName}})
+		m.Put(cluster.ConfigMaps, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: settingsName}})
 	}
 }
 
 // request returns a validator's request; its ID is empty if there is none.
 func (w *world) request(v *validator) nodeapi.Resync {
-	settings, _ := w.cluster.Get(cluster.ConfigMaps, settingsName).(*corev1.ConfigMap)
+	settings, _ := v.cluster.Get(cluster.ConfigMaps, settingsName).(*corev1.ConfigMap)
 	if settings == nil || w.Unguarded || settings.Data[nodeapi.ResyncEntry(v.name)] == "" {
 		return nodeapi.Resync{}
 	}
@@ -148,7 +148,7 @@ func (c *container) fallBehind() {
 
 // verifyData ends a request whose node has synced.
 func (c *container) verifyData() {
-	if v := c.w.owner(c.pod.Name); v.verifying && c.node.Synced {
+	if v := c.v; v.verifying && c.node.Synced {
 		c.w.tracef("%s stays with its new data", v.name)
 		v.result = nodeapi.Sync{ID: v.current.ID, Phase: nodeapi.Replaced}
 		c.sync, v.replacedAt, v.current, v.verifying = v.result, time.Now(), nodeapi.Resync{}, false

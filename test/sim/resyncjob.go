@@ -29,12 +29,11 @@ func (w *world) AttachTime() time.Duration {
 	return w.delay(2500) + time.Duration(w.AttachSeconds)*time.Second
 }
 
-// RunJob implements cluster.Runtime.
-func (w *world) RunJob(job *batchv1.Job) cluster.Container {
+func (w *world) runJob(m *member, job *batchv1.Job) cluster.Container {
 	pod := &job.Spec.Template.Spec
 	request, err := nodeapi.ParseResync(variable(pod, nodeapi.ResyncVariable))
 	w.must(err)
-	v := w.owner(strings.TrimPrefix(pod.Volumes[0].PersistentVolumeClaim.ClaimName, "data-"))
+	v := w.nodeIn(m, strings.TrimPrefix(pod.Volumes[0].PersistentVolumeClaim.ClaimName, "data-"))
 	j := &restoreJob{Resync: request, w: w, v: v, began: time.Now()}
 	j.advance()
 	return j

@@ -58,7 +58,7 @@ func (w *world) addSentries() {
 	w.cluster.Put(cluster.Secrets, w.secret(0, publicEntry, key.public))
 	for i := history.FirstSentry; i < history.FirstSentry+sentries; i++ {
 		w.validators = append(w.validators, &validator{
-			index: i, name: fmt.Sprint("sentry-", i), pod: roster.PodName(w.sentryPlace(i)), operator: first.operator, disk: first.disk, signerKey: key.address,
+			index: i, cluster: first.cluster, name: fmt.Sprint("sentry-", i), pod: roster.PodName(w.sentryPlace(i)), operator: first.operator, disk: first.disk, signerKey: key.address,
 		})
 	}
 }

@@ -6,13 +6,11 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/test/history"
-	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
 
 const (
@@ -31,6 +29,7 @@ const (
 func (w *world) settle() {
 	w.await("a command does not end", func() bool { return !w.commandRuns() })
 	w.do(w.stopNoise)
+	w.endPartitions()
 	w.tracef("> reconcile until the network has settled")
 	deadline, failures, repairs := time.Now().Add(settleLimit+w.slowness()), 0, 0
 	for pause := 3 * time.Second; w.Violation == nil; pause = min(pause+time.Second, 15*time.Second) {
@@ -57,26 +56,14 @@ func (w *world) settle() {
 
 // awaitWatcher waits until the watcher does not hold the lock.
 func (w *world) awaitWatcher() {
-	w.await("the lock is not released", func() bool { return w.watcher == nil || w.watcher.ended || w.lockHolder() != w.watcher.name })
+	w.await("the lock is not released", func() bool {
+		holder := w.holder()
+		return holder == nil || !holder.isWatcher()
+	})
 }
 
 func (w *world) commandRuns() bool {
-	return slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && j != w.watcher })
-}
-
-// storedHolder returns the job that the lock names; empty if the lock is free.
-func (w *world) storedHolder() string {
-	lock, _ := w.cluster.Get(cluster.Locks, networkName).(*unstructured.Unstructured)
-	uid, _, _ := unstructured.NestedString(lock.Object, "spec", "holder", "run", "uid")
-	return uid
-}
-
-// lockHolder returns the job that holds the lock; empty if there is none or it has ended.
-func (w *world) lockHolder() string {
-	if uid := w.storedHolder(); w.cluster.Get(cluster.Jobs, uid) != nil {
-		return uid
-	}
-	return ""
+	return slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && !j.isWatcher() })
 }
 
 // haltedFor is the time without a block after which nothing but Rollcall or the user can end a
@@ -126,7 +113,7 @@ func (w *world) checkSettled() {
 		w.violate(Finished, "%d validators are staked and %d were accepted, and no condition reports it", staked, n.Status.Wanted)
 	}
 	w.checkNextImages(true)
-	for _, set := range w.cluster.AllStatefulSets() {
+	for _, set := range w.allSets() {
 		w.checkStrategy(set, stalled)
 		w.checkForkImages(set)
 	}
@@ -182,12 +169,12 @@ func (w *world) checkStrategy(set *appsv1.StatefulSet, stalled bool) {
 	if w.exposed(set.Name) || stalled {
 		return
 	}
-	for _, p := range w.cluster.AllPods() {
+	for _, p := range w.allPods() {
 		v := w.owner(p.Name)
 		if w.setName(v.index) != set.Name || !w.mustSign(v) || broken(&p.Spec) {
 			continue
 		}
-		if t := w.cluster.NextTemplate(set, 0); t != nil && broken(&t.Spec) && !w.kept(&t.Spec) {
+		if t := v.cluster.NextTemplate(set, 0); t != nil && broken(&t.Spec) && !w.kept(&t.Spec) {
 			w.violate(Restartable, "pod %s would come back with a broken template: %s", p.Name, describe(&t.Spec))
 		}
 	}

@@ -20,7 +20,7 @@ type standby struct {
 // runStandby starts the standby of a validator that has given up its key.
 func (w *world) runStandby(v *validator) {
 	s, key := &v.standby, w.chain.Validator(v.operator).Key
-	_, private := keyIn(w.cluster.Secret(secretName(v.index)))
+	_, private := keyIn(v.cluster.Secret(secretName(v.index)))
 	if private || v.container.running() && v.container.key == key {
 		s.heldAt = time.Now()
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -29,6 +30,7 @@ func (w *world) checkKnown(j *job, v *validator) {
 	if planned || !w.mustSign(v) || !w.signsSteadily(w.chain.Validator(v.operator).Key) || j.inherited || time.Since(w.lastBlock) > w.blockTime() {
 		return
 	}
+	w.checkClustersKnown(j, "deletes the pod of "+v.name)
 	for _, m := range []chainmodel.Method{chainmodel.MethodPeers, chainmodel.MethodMayMiss} {
 		if w.isHidden(m) && w.hidden[m].from.Before(j.began) && (m != chainmodel.MethodPeers || w.needsOwnPeers()) {
 			w.violate(Known, "%s deletes the pod of %s without an answer to %s", j.name, v.name, m)
@@ -39,4 +41,34 @@ func (w *world) checkKnown(j *job, v *validator) {
 // needsOwnPeers reports whether the quorum depends on the connections of the network's own nodes.
 func (w *world) needsOwnPeers() bool {
 	return !w.quorum(w.chain.Validators(), func(v *validator, _ string) bool { return v.elsewhere != nil })
+}
+
+// unknownTo reports whether a job has never been able to read a validator's cluster.
+func (w *world) unknownTo(j *job, v *validator) bool {
+	return slices.ContainsFunc(w.partitions, func(p *partition) bool { return p.since.Before(j.began) && p.blocks(j.cluster, v.cluster) })
+}
+
+// checkClustersKnown checks a command's restart of a signing validator, or its transaction. Only a validator
+// that is being removed or replaced may be in a cluster that the command cannot read.
+func (w *world) checkClustersKnown(j *job, effect string) {
+	if j.common.Operation == "" || j.common.Operation == operation.Replace {
+		return
+	}
+	for _, v := range w.validators {
+		if w.unknownTo(j, v) && w.mustSign(v) && !slices.Contains(w.network().Status.Retired, v.name) {
+			w.violate(Known, "%s %s, although it cannot read cluster %s of %s", j.name, effect, v.cluster.name, v.name)
+		}
+	}
+}
+
+// checkRecordedClusters checks that the roster keeps the cluster of each staked validator.
+func (w *world) checkRecordedClusters() {
+	for _, v := range w.validators {
+		if w.Clusters == 0 || !w.mustSign(v) {
+			continue
+		}
+		if e := w.entry(v); e.JoinedHeight > 0 && e.Cluster != v.cluster.name {
+			w.violate(Known, "%s records the cluster %q for %s, which runs%s", w.writer.name, e.Cluster, v.name, v.cluster.suffix())
+		}
+	}
 }

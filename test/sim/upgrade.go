@@ -151,7 +151,7 @@ func (w *world) checkForkImages(set *appsv1.StatefulSet) {
 		if w.Each && w.chain.Validator(w.owner(roster.PodName(set.Name, ordinal)).operator).Power == 0 {
 			continue
 		}
-		if t := w.cluster.NextTemplate(set, ordinal); t != nil && (!forked(&t.Spec) || w.haltHeightOf(&t.Spec) == w.chain.ForkHeight) {
+		if t := w.setOwner(set.Name).cluster.NextTemplate(set, ordinal); t != nil && (!forked(&t.Spec) || w.haltHeightOf(&t.Spec) == w.chain.ForkHeight) {
 			w.violate(Restartable, "pod %d of StatefulSet %s would come back with %s", ordinal, set.Name, describe(&t.Spec))
 		}
 	}

@@ -31,6 +31,8 @@ type user struct {
 	names       []string
 	badSettings bool
 	rotations   int
+	// spares is the number of future validators whose nodes the user has installed.
+	spares int
 	// edits counts the user's actions by their subject. A command's result is compared with its
 	// request only if no action with its subject came in between.
 	edits       [subjects]int
@@ -94,19 +96,28 @@ func (w *world) perform(a history.Action) (j *job) {
 			w.inject(a, v)
 			return
 		}
+		if !w.useContext(a.Cluster) {
+			runs = false
+			return
+		}
 		if !runs {
 			w.count(editTable, string(a.Kind), occurred)
 		}
 		w.editedSubjects(subjectsOf(a.Kind))
+		w.installSpares(a)
 		w.edit(a, v)
 		runs = w.prepareSubmission(a.Kind) && runs
 	})
-	if !runs || a.Kind == history.TakeKey && !w.releaseKey(a, v) {
+	if !runs || a.Kind == history.TakeKey && !w.releaseKey(a, v) || a.Kind == history.Move && !w.prepareMove(a, v) {
 		return nil
 	}
 	// A vote needs a block, and the StatefulSet controller sees an edit before a Job starts.
 	w.sleep(w.blockTime() + 300*time.Millisecond)
-	w.do(func() { j = w.command(a, v) })
+	w.do(func() {
+		if w.useContext(a.Cluster) {
+			j = w.command(a, v)
+		}
+	})
 	return j
 }
 
@@ -130,12 +141,12 @@ func (w *world) edit(a history.Action, v *validator) {
 	case history.Rotate:
 		w.putNewKey(v)
 	case history.Handover, history.HandoverOut, history.PrepareHandover:
-		if key, private := keyIn(w.cluster.Secret(secretName(v.index))); private {
+		if key, private := keyIn(v.cluster.Secret(secretName(v.index))); private {
 			w.replaceSecret(v, publicEntry, key.public)
 		}
 	case history.DeleteSecret:
 		if slices.Contains(w.network().Status.Retired, v.name) && w.chain.Validator(v.operator).Power == 0 {
-			w.cluster.Remove(cluster.Secrets, secretName(v.index))
+			v.cluster.Remove(cluster.Secrets, secretName(v.index))
 		}
 	case history.ScaleNetwork:
 		if a.N < int(w.network().Spec.Safety.MinValidators) { // the API server rejects it
@@ -158,11 +169,13 @@ func (w *world) edit(a history.Action, v *validator) {
 		w.cluster.Remove(cluster.Networks, networkName)
 		w.applyManifests()
 	case history.ResetManagers:
-		for _, set := range w.cluster.AllStatefulSets() {
+		for _, set := range w.allSets() {
 			w.patch(cluster.StatefulSets, set.Name, byHand, `{"metadata":{"managedFields":null}}`)
 		}
 	case history.Reapply:
 		w.applyManifests()
+	case history.Reassign:
+		w.reassign(a, v)
 	default:
 		w.editUpgrades(a)
 		if w.chain.ForkHeight > 0 {
@@ -172,7 +185,11 @@ func (w *world) edit(a history.Action, v *validator) {
 }
 
 func (w *world) patch(r cluster.Resource, name string, opts cluster.Options, format string, args ...any) {
-	_, err := w.cluster.Patch(r, name, types.MergePatchType, fmt.Appendf(nil, format, args...), opts)
+	m := w.cluster
+	if r == cluster.StatefulSets {
+		m = w.setOwner(name).cluster
+	}
+	_, err := m.Patch(r, name, types.MergePatchType, fmt.Appendf(nil, format, args...), opts)
 	w.must(err)
 }
 
@@ -187,14 +204,16 @@ func (w *world) moveName() {
 // applyManifests applies the manifests, which keep their image until the user edits the template.
 func (w *world) applyManifests() {
 	w.reappliedAt = time.Now()
-	pinned := !w.OnDelete && slices.ContainsFunc(w.cluster.AllStatefulSets(), onDelete)
+	pinned := !w.OnDelete && slices.ContainsFunc(w.allSets(), onDelete)
 	w.reverted = w.reverted || w.currentImage() != oldImage && (pinned || !strings.HasPrefix(w.template.image, w.currentImage()))
 	for _, i := range w.sets() {
-		if err := w.cluster.Apply(cluster.StatefulSets, w.statefulSet(i, w.template), gitOps); err != nil {
+		if err := w.validators[i].cluster.Apply(cluster.StatefulSets, w.statefulSet(i, w.template), gitOps); err != nil {
 			w.violate(Finished, "the manifests can no longer be applied: %v", err)
 		}
 	}
-	w.must(w.cluster.Apply(cluster.Networks, w.networkManifest(w.names), gitOps))
+	for _, m := range w.clusters {
+		w.must(m.Apply(cluster.Networks, w.networkManifest(w.names), gitOps))
+	}
 }
 
 // editTemplate gives every StatefulSet a new template, with the image for the chain's height.
@@ -217,7 +236,7 @@ func (w *world) setTemplate(t template) {
 	if slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && j.variables["NoRollback"] == true }) {
 		w.noRollback = append(w.noRollback, t.edits)
 	}
-	for _, set := range w.cluster.AllStatefulSets() {
+	for _, set := range w.allSets() {
 		containers, err := json.Marshal(w.containers(set.Name, t))
 		w.must(err)
 		w.editedOnDelete[set.Name] = onDelete(set)
@@ -236,7 +255,7 @@ func (w *world) needsNewBinary() bool {
 
 // putNewKey puts a new key into a Secret, unless an earlier rotation is unfinished.
 func (w *world) putNewKey(v *validator) {
-	key, private := keyIn(w.cluster.Secret(secretName(v.index)))
+	key, private := keyIn(v.cluster.Secret(secretName(v.index)))
 	if private && key.address == v.diskKey && key.address == w.chain.Validator(v.operator).Key {
 		w.replaceSecret(v, privateEntry, consensusKeys()[w.maxValidators()+w.rotations].private)
 		w.rotations++
@@ -245,8 +264,8 @@ func (w *world) putNewKey(v *validator) {
 
 func (w *world) replaceSecret(v *validator, entry string, key []byte) {
 	v.secretEditedAt = time.Now()
-	w.cluster.Remove(cluster.Secrets, secretName(v.index))
-	w.cluster.Put(cluster.Secrets, w.secret(v.index, entry, key))
+	v.cluster.Remove(cluster.Secrets, secretName(v.index))
+	v.cluster.Put(cluster.Secrets, w.secret(v.index, entry, key))
 }
 
 // command starts the Job that the plugin would submit.
@@ -287,6 +306,8 @@ func (w *world) command(a history.Action, v *validator) *job {
 		w.recoveryCommand(j, a, v)
 	case history.HandoverIn, history.TakeKey:
 		w.arrivalCommand(j, a, v)
+	case history.Move:
+		c.Operation, j.variables["To"] = operation.Handover, history.ClusterName(a.Other)
 	case history.Backup, history.Restore:
 		w.backupCommand(j, a)
 	case history.Handover, history.HandoverOut:
@@ -335,7 +356,7 @@ func (w *world) scalesDown(wanted int) bool {
 	if w.Each {
 		return network.ScalesDown(n, roster.OrderOf(n), nil, wanted)
 	}
-	return network.ScalesDown(n, roster.OrderOf(n), w.cluster.StatefulSet(sharedSet), wanted)
+	return network.ScalesDown(n, roster.OrderOf(n), w.clusters[0].StatefulSet(sharedSet), wanted)
 }
 
 // reinstate makes the plugin's edit, and runs its scale-up.
@@ -365,6 +386,7 @@ func (w *world) readEvent(e *eventsv1.Event) {
 
 // readRoster starts the new signer of a handover as soon as the roster shows that the key is released.
 func (w *world) readRoster() {
+	w.followMoves()
 	for _, v := range w.validators {
 		if v.arriving {
 			w.noteArrival(v)

@@ -27,6 +27,8 @@ const (
 type validator struct {
 	index               int
 	name, pod, operator string
+	// cluster runs it, and specified is its cluster in the manifest of the network.
+	cluster, specified *member
 
 	disk     chainmodel.Disk
 	diskKey  string // that the volume belongs to
@@ -49,6 +51,9 @@ type validator struct {
 
 	// arriving is true until Rollcall has accepted its key from another network.
 	arriving, destinationSynced bool
+
+	// movable is true for the source and the destination of a move that the user has prepared.
+	movable bool
 
 	standby standby
 	// format is the edit of the template whose binary has last migrated the data.
@@ -99,6 +104,7 @@ func (w *world) operatedBy(operator string) *validator {
 // container is a model of rollcall-node and the node that it runs.
 type container struct {
 	w       *world
+	v       *validator
 	pod     *corev1.Pod
 	node    chainmodel.Node
 	key     string // whose private half the process holds; empty with a remote signer
@@ -162,20 +168,22 @@ func (w *world) delay(milliseconds int) time.Duration {
 	return time.Duration(1+w.random.IntN(milliseconds)) * time.Millisecond
 }
 
-// Run implements cluster.Runtime.
-func (w *world) Run(p *corev1.Pod, secrets map[string]*corev1.Secret) cluster.Container {
-	v := w.owner(p.Name)
+// run starts the container of a node.
+func (w *world) run(v *validator, p *corev1.Pod, secrets map[string]*corev1.Secret) cluster.Container {
 	secret := secrets[secretName(w.principal(v.index))]
 	if w.Each {
 		secret = secrets[cluster.SecretNames(p)[0]]
 	}
 	key, private := keyIn(secret)
+	if private {
+		w.checkSoleHolder(v, key.address)
+	}
 	w.blameStart(v, p, key.address, private)
 	if strings.HasSuffix(cluster.Main(&p.Spec).Image, missingTag) {
 		return nil
 	}
-	c := &container{w: w, pod: p, node: chainmodel.Node{
-		Host: p.Name, Disk: &v.disk, Version: version(&p.Spec), Mute: behavior(&p.Spec) == staysSilent, ExitsAtUpgrade: w.ExitsAtHalt,
+	c := &container{w: w, v: v, pod: p, node: chainmodel.Node{
+		Host: v.cluster.host(p.Name), Disk: &v.disk, Version: version(&p.Spec), Mute: behavior(&p.Spec) == staysSilent, ExitsAtUpgrade: w.ExitsAtHalt,
 		Isolated: time.Now().Before(v.isolatedUntil), Fixed: fixed(&p.Spec), Forked: forked(&p.Spec), HaltHeight: w.haltHeightOf(&p.Spec),
 		HaltsLate: w.LateHalt, ForgetsProposals: w.InternalWAL && v.container != nil,
 	}}
@@ -274,7 +282,7 @@ func (c *container) Stop() {
 
 // runSigners advances resyncs, connects remote signers, ends isolations, and upgrades the nodes of other networks.
 func (w *world) runSigners() {
-	for _, v := range w.validators {
+	for _, v := range slices.Concat(w.validators, w.counterparts) {
 		if c := v.container; c.running() {
 			c.replaceData()
 			if c.waiting && v.signerKey != "" {

@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -57,7 +56,6 @@ type world struct {
 	history.Setup
 	Result
 	clock   *clock.Clock
-	cluster *cluster.Cluster
 	chain   *chainmodel.Chain
 	random  *rand.Rand // used in events only
 	began   time.Time
@@ -66,8 +64,13 @@ type world struct {
 	// installed is true once the network is healthy for the first time.
 	installed bool
 
-	validators []*validator
-	witnesses  [2]witness
+	clusters []*member
+	// cluster is the user's current context.
+	cluster    *member
+	partitions []*partition
+
+	validators, counterparts []*validator
+	witnesses                [2]witness
 	user
 	operator
 	noise   noise
@@ -77,7 +80,6 @@ type world struct {
 	// revertsUntil is when the GitOps tool stops healing.
 	revertsUntil time.Time
 	jobs         []*job
-	watcher      *job
 	// writer is the job whose write is being served; nil for every other change.
 	writer *job
 	// abandoned is true from the kill or termination of a process until another one starts.
@@ -91,9 +93,6 @@ type world struct {
 	lastHolder *job
 	// unattendedAt is the last time at which no process of Rollcall could act.
 	unattendedAt time.Time
-
-	decoded     *v1alpha1.ValidatorNetwork
-	decodedFrom cluster.Object
 }
 
 func newWorld(h history.History, verbose bool) *world {
@@ -120,7 +119,7 @@ func Run(h history.History, o Options) Result {
 	w.install()
 	w.adopt()
 	if w.Watcher {
-		w.do(w.startWatcher)
+		w.do(w.startWatchers)
 		w.sleep(time.Second)
 	}
 	w.startNoise(h.Seed)
@@ -201,19 +200,19 @@ func (w *world) do(f func()) {
 // install creates a healthy network.
 func (w *world) install() {
 	var genesis []chainmodel.Validator
-	w.cluster = cluster.New(w.clock, w)
-	w.cluster.Changed, w.cluster.ControllerDeletes, w.cluster.Fail = w.changed, w.controllerDeletes, w.must
-	w.cluster.NodeOptions = cluster.NodeOptions{Status: w.NodeStatus, Readable: w.NodeReader, SlowStop: w.SlowStop}
+	w.createClusters()
 	w.user = newUser(w.genesis(), w.maxValidators())
 	for i := range w.maxValidators() {
 		v := &validator{index: i, name: validatorName(i), pod: w.podName(i), operator: chainmodel.Operator(operatorKey(i))}
+		v.cluster = w.clusters[w.ClusterOf(i)]
+		v.specified = v.cluster
 		key := consensusKeys()[i]
 		if i < w.genesis() {
 			genesis = append(genesis, chainmodel.Validator{Operator: v.operator, Key: key.address, Power: w.Powers()[i], Status: chain.Bonded})
 			v.disk, v.diskKey = chainmodel.Disk{Stored: initialHeight, Executed: initialHeight, Signed: initialHeight}, key.address
 		}
 		w.validators = append(w.validators, v)
-		w.cluster.Put(cluster.Secrets, w.secret(i, privateEntry, key.private))
+		v.cluster.Put(cluster.Secrets, w.secret(i, privateEntry, key.private))
 	}
 	w.addSentries()
 	w.chain = chainmodel.New(chainID, genesis, initialHeight, w.began, w.blockTime())
@@ -231,8 +230,10 @@ func (w *world) install() {
 	}
 	w.lastBlock = w.began
 	w.startStrangers()
-	w.must(w.cluster.Apply(cluster.Budgets, budget(), gitOps))
-	w.createSettings()
+	for _, m := range w.clusters {
+		w.must(m.Apply(cluster.Budgets, budget(), gitOps))
+		w.createSettings(m)
+	}
 	w.applyManifests()
 	if !w.Each {
 		w.patch(cluster.StatefulSets, sharedSet, cluster.Options{Manager: fieldmanager.Rollcall},
@@ -254,6 +255,7 @@ func (w *world) install() {
 // tick produces the next block, if there is a quorum.
 func (w *world) tick() {
 	w.runSigners()
+	w.deliverKeys()
 	produced := false
 	if time.Since(w.lastBlock) < w.blockTime() {
 		w.chain.Follow(time.Now())
@@ -263,7 +265,10 @@ func (w *world) tick() {
 	if produced {
 		w.lastBlock = time.Now()
 	}
-	w.cluster.Probe()
+	for _, m := range w.clusters {
+		m.Probe()
+	}
+	w.blamePartitions()
 	w.account(produced)
 	w.blamePanics()
 	w.checkNextImages(false)
@@ -271,35 +276,47 @@ func (w *world) tick() {
 	w.checkGap()
 }
 
-// changed is called after every write to the cluster.
-func (w *world) changed(c cluster.Change) {
+// changed is called after every write to a cluster.
+func (w *world) changed(m *member, c cluster.Change) {
 	switch o := c.New.(type) {
 	case *corev1.Pod:
-		if old, ok := c.Old.(*corev1.Pod); !ok {
-			w.tracef("pod %s is created: %s", o.Name, describe(&o.Spec))
-			w.blameUnscheduled(o)
-			w.checkCreated(o)
-		} else if old.DeletionTimestamp == nil && o.DeletionTimestamp != nil && w.writer != nil {
-			w.checkKnown(w.writer, w.owner(o.Name))
-			w.writer.restarted = append(w.writer.restarted, w.owner(o.Name))
-			w.owner(o.Name).restart = &restart{w.writer, o, time.Now()}
-			w.stoppedByRollcall(w.owner(o.Name), "deletes")
-			w.readRoster()
-		}
+		w.podChanged(w.nodeIn(m, o.Name), c, o)
 	case *appsv1.StatefulSet:
-		w.setChanged(c, o)
+		if w.setOwner(o.Name).cluster == m {
+			w.setChanged(c, o)
+		}
 	case *eventsv1.Event:
 		w.tracef("event %s: %s", o.Reason, o.Note)
 		w.readEvent(o)
 	case *unstructured.Unstructured:
-		if c.Resource == cluster.Networks && w.writer != nil {
+		if c.Resource == cluster.Networks && w.writer != nil && w.leads(m) {
 			w.readRoster()
 			w.checkReady(c)
+			w.checkRecordedClusters()
 		}
 		w.noteLock(c)
 		if old, ok := c.Old.(*unstructured.Unstructured); c.Resource == cluster.Networks && (!ok || old.GetGeneration() != o.GetGeneration()) {
 			w.noteUpgrades()
 		}
+	}
+}
+
+func (w *world) podChanged(v *validator, c cluster.Change, p *corev1.Pod) {
+	old, existed := c.Old.(*corev1.Pod)
+	if !existed {
+		w.tracef("pod %s%s is created: %s", p.Name, v.cluster.suffix(), describe(&p.Spec))
+	}
+	switch {
+	case w.isCounterpart(v): // only its key matters, which checkSoleHolder checks
+	case !existed:
+		w.blameUnscheduled(p)
+		w.checkCreated(p)
+	case old.DeletionTimestamp == nil && p.DeletionTimestamp != nil && w.writer != nil:
+		w.checkKnown(w.writer, v)
+		w.writer.restarted = append(w.writer.restarted, v)
+		v.restart = &restart{w.writer, p, time.Now()}
+		w.stoppedByRollcall(v, "deletes")
+		w.readRoster()
 	}
 }
 
@@ -315,15 +332,6 @@ func (w *world) setChanged(c cluster.Change, o *appsv1.StatefulSet) {
 	}
 	w.editedOnDelete[o.Name] = w.editedOnDelete[o.Name] && onDelete(o)
 	w.checkNextImages(false)
-}
-
-// network returns the ValidatorNetwork. The caller must not modify it.
-func (w *world) network() *v1alpha1.ValidatorNetwork {
-	if u, ok := w.cluster.Get(cluster.Networks, networkName).(*unstructured.Unstructured); ok && w.decodedFrom != cluster.Object(u) {
-		w.decoded, w.decodedFrom = &v1alpha1.ValidatorNetwork{}, u
-		w.must(runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, w.decoded))
-	}
-	return w.decoded
 }
 
 // must reports an error of the simulator itself.

@@ -51,10 +51,10 @@ func (c *Chain) Core(without *Node) (core []*Node) {
 
 // partition marks the nodes outside the core.
 func (c *Chain) partition() {
-	if c.Linked == nil {
-		return
+	core := c.nodes
+	if c.Linked != nil {
+		core = c.Core(nil)
 	}
-	core := c.Core(nil)
 	for _, n := range c.nodes {
 		n.cutOff = !slices.Contains(core, n)
 	}
@@ -63,7 +63,7 @@ func (c *Chain) partition() {
 // Links implements chain.Linked. A node's host is its ID, and nodes outside the cluster share one.
 func (a *Adapter) Links(ctx context.Context, e chain.Endpoint) (chain.Links, error) {
 	r, err := a.query(ctx, e, Query{Method: MethodPeers})
-	links := chain.Links{ID: strings.TrimPrefix(string(e), "http://")}
+	links := chain.Links{ID: cmp.Or(r.Host, strings.TrimPrefix(string(e), "http://"))}
 	for _, host := range r.Peers {
 		links.Peers = append(links.Peers, chain.Peer{ID: cmp.Or(host, "outside")})
 	}

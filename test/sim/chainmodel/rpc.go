@@ -52,7 +52,8 @@ type Answer struct {
 	AppHash string
 	// Applied are the upgrades that the node has executed.
 	Applied []chain.Upgrade
-	// Peers are the hosts of the node's peers.
+	// Host is the node's own, and Peers are the hosts of its peers.
+	Host  string
 	Peers []string
 	TxAnswer
 }
@@ -79,6 +80,7 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 		m, _ := c.Set(d.Stored + 1).Find(n.Key)
 		a.Node.VotingPower = m.Power
 	case MethodPeers:
+		a.Host = n.Host
 		for _, peer := range peers {
 			a.Peers = append(a.Peers, peer.Host)
 		}

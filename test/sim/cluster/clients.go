@@ -38,6 +38,8 @@ type Caller interface {
 	Write(ctx context.Context, w Write, serve func() error) error
 	// Deliver returns when the answer to a read has arrived.
 	Deliver(ctx context.Context, r Resource) error
+	// Connected reports whether the caller's watches receive changes. It is called in events.
+	Connected() bool
 }
 
 // connection connects one caller to the cluster.

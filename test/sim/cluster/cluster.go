@@ -66,6 +66,7 @@ type Cluster struct {
 	// NodeOptions must be set before the first pod is created.
 	NodeOptions NodeOptions
 
+	name    string
 	clock   *clock.Clock
 	objects map[Resource][]Object // by name
 	version int
@@ -75,9 +76,9 @@ type Cluster struct {
 	*kubelet
 }
 
-// New returns an empty cluster whose pods run in the runtime.
-func New(c *clock.Clock, r Runtime) *Cluster {
-	cl := &Cluster{clock: c, objects: map[Resource][]Object{}}
+// New returns an empty cluster whose pods run in the runtime. The name keeps its UIDs apart from those of other clusters.
+func New(name string, c *clock.Clock, r Runtime) *Cluster {
+	cl := &Cluster{name: name, clock: c, objects: map[Resource][]Object{}}
 	cl.sets, cl.kubelet = newSetController(cl), newKubelet(cl, r)
 	return cl
 }
@@ -144,7 +145,7 @@ func (c *Cluster) Put(r Resource, o Object) {
 	} else {
 		c.uids++
 		o.SetNamespace(Namespace)
-		o.SetUID(cmp.Or(o.GetUID(), types.UID("uid-"+strconv.Itoa(c.uids))))
+		o.SetUID(cmp.Or(o.GetUID(), types.UID("uid-"+c.name+strconv.Itoa(c.uids))))
 		o.SetCreationTimestamp(now())
 		c.objects[r] = slices.Insert(c.objects[r], i, o)
 	}

@@ -166,7 +166,7 @@ func (c *connection) serveRead(q request) (*http.Response, error) {
 func (c *connection) serveWatch(q request, s selection) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(q.Context())
 	listing := q.URL.Query().Get("sendInitialEvents") == "true"
-	w := c.cluster.watch(ctx, s, listing || q.URL.Query().Get("resourceVersion") == "")
+	w := c.cluster.watch(ctx, c.caller, s, listing || q.URL.Query().Get("resourceVersion") == "")
 	if listing {
 		empty, err := q.resource.empty("")
 		bookmark, ok := empty.(Object)

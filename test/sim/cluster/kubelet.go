@@ -74,6 +74,7 @@ type kubelet struct {
 	workers []*podWorker
 	jobs    []*volumeJob
 	lost    map[string]bool
+	off     bool // the whole cluster
 	// cordoned is until when a node accepts no pod.
 	cordoned map[string]time.Time
 	// cached are the immutable Secrets by node. A kubelet stops watching such a Secret, and keeps
@@ -99,7 +100,7 @@ func (k *kubelet) after(w *podWorker, d time.Duration, step func(*podWorker)) {
 	w.timer++
 	timer := w.timer
 	k.c.clock.After(d, func() {
-		if w.timer == timer && !k.lost[w.node] {
+		if w.timer == timer && !k.off && !k.lost[w.node] {
 			step(w)
 		}
 	})
@@ -232,7 +233,7 @@ func (k *kubelet) start(w *podWorker) {
 // Probe runs the readiness probes and notices containers that have ended. It must be called every second.
 func (k *kubelet) Probe() {
 	for _, w := range k.workers {
-		if w.running == nil || k.lost[w.node] || k.c.Pod(w.name).DeletionTimestamp != nil {
+		if w.running == nil || k.off || k.lost[w.node] || k.c.Pod(w.name).DeletionTimestamp != nil {
 			continue
 		}
 		if code, exited := w.running.Exited(); exited {
@@ -297,18 +298,40 @@ func (k *kubelet) LoseNode(node string, d time.Duration) {
 	}
 	k.c.clock.After(d, func() {
 		delete(k.lost, node)
-		each(func(w *podWorker) {
-			switch {
-			case k.c.Pod(w.name).DeletionTimestamp != nil:
-				k.after(w, stopDelay, k.terminate)
-			case w.running != nil:
-				w.backoff = 0
-				k.restart(w, 255)
-			default:
-				k.after(w, time.Second, k.start)
-			}
-		})
+		each(k.resume)
 	})
+}
+
+// resume continues with a pod whose Kubernetes node has returned.
+func (k *kubelet) resume(w *podWorker) {
+	switch {
+	case k.c.Pod(w.name).DeletionTimestamp != nil:
+		k.after(w, stopDelay, k.terminate)
+	case w.running != nil:
+		w.backoff = 0
+		k.restart(w, 255)
+	default:
+		k.after(w, time.Second, k.start)
+	}
+}
+
+// PowerOff stops the validators' containers on all Kubernetes nodes, and leaves the status of their pods as it is.
+func (k *kubelet) PowerOff() {
+	k.off = true
+	clear(k.cached)
+	for _, w := range k.workers {
+		if w.running != nil {
+			w.running.Stop()
+		}
+	}
+}
+
+// PowerOn ends PowerOff.
+func (k *kubelet) PowerOn() {
+	k.off = false
+	for _, w := range k.workers {
+		k.resume(w)
+	}
 }
 
 // Lost reports whether a Kubernetes node is powered off.

@@ -47,15 +47,16 @@ type event struct {
 type watcher struct {
 	selection
 	c       *Cluster
+	caller  Caller
 	done    <-chan struct{}
 	pending []event
 	events  chan event
 }
 
 // watch starts a watch that lasts until ctx ends. With initial it starts with the existing objects.
-func (c *Cluster) watch(ctx context.Context, s selection, initial bool) *watcher {
+func (c *Cluster) watch(ctx context.Context, caller Caller, s selection, initial bool) *watcher {
 	const capacity = 256
-	w := &watcher{selection: s, c: c, done: ctx.Done(), events: make(chan event, capacity)}
+	w := &watcher{selection: s, c: c, caller: caller, done: ctx.Done(), events: make(chan event, capacity)}
 	if initial {
 		for _, o := range c.list(s) {
 			w.events <- event{watch.Added, o}
@@ -94,6 +95,10 @@ func (w *watcher) observe(change Change) {
 }
 
 func (w *watcher) deliver() {
+	if !w.caller.Connected() && !w.ended() {
+		w.c.clock.After(time.Second, w.deliver)
+		return
+	}
 	for _, e := range w.pending {
 		select {
 		case w.events <- e:

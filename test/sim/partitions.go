@@ -1,0 +1,157 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/test/history"
+	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
+)
+
+// This file has the faults between member clusters.
+
+// partition is one such fault while it lasts.
+type partition struct {
+	kind           history.Kind
+	cluster, other *member
+	since          time.Time
+	// lasting is true if only endPartitions ends it.
+	lasting bool
+}
+
+// blocks reports whether the requests of a pod in one cluster fail to reach the API server of another, or its own.
+func (p *partition) blocks(from, to *member) bool {
+	return p.cutsPeers(from, to) || to == p.cluster && (p.kind == history.CutAPI || p.kind == history.LoseCluster)
+}
+
+func (p *partition) cutsPeers(a, b *member) bool {
+	if p.kind == history.CutAPI || (a == p.cluster) == (b == p.cluster) {
+		return false
+	}
+	return p.kind != history.CutPair || a == p.other || b == p.other
+}
+
+func (w *world) reaches(from, to *member) bool {
+	return !slices.ContainsFunc(w.partitions, func(p *partition) bool { return p.blocks(from, to) })
+}
+
+// canAct reports whether a run in a cluster reaches its own API server, and a majority.
+func (w *world) canAct(from *member) bool {
+	reached := 0
+	for _, to := range w.clusters {
+		if w.reaches(from, to) {
+			reached++
+		}
+	}
+	return w.reaches(from, from) && 2*reached > len(w.clusters)
+}
+
+func (w *world) isOff(m *member) bool {
+	return slices.ContainsFunc(w.partitions, func(p *partition) bool { return p.kind == history.LoseCluster && p.cluster == m })
+}
+
+// useContext selects the user's cluster: the first one from an index on whose API server responds. It
+// reports false if there is none.
+func (w *world) useContext(index int) bool {
+	for i := range w.clusters {
+		if m := w.clusters[(index+i)%len(w.clusters)]; w.reaches(m, m) {
+			w.cluster = m
+			return true
+		}
+	}
+	return false
+}
+
+func (w *world) injectPartition(a history.Action) {
+	if a.Kind == history.CutMajority {
+		for i := range (w.Clusters + 1) / 2 {
+			w.injectPartition(history.Action{Kind: history.CutAPI, Cluster: (a.Cluster + i) % w.Clusters, N: a.N})
+		}
+		return
+	}
+	p := &partition{kind: a.Kind, cluster: w.clusters[a.Cluster], other: w.clusters[a.Other], since: time.Now(), lasting: a.N == 0}
+	if w.isOff(p.cluster) {
+		return
+	}
+	w.partitions = append(w.partitions, p)
+	if p.kind != history.CutAPI {
+		w.chain.Linked = w.linkedAcross
+	}
+	w.blamePartitions()
+	if p.kind == history.LoseCluster {
+		p.cluster.PowerOff()
+		for _, j := range w.jobs {
+			if j.cluster == p.cluster && !j.ended {
+				j.process.retry = !p.lasting
+				j.process.kill()
+			}
+		}
+	}
+	if !p.lasting {
+		w.clock.After(time.Duration(a.N)*time.Second, func() { w.endPartition(p) })
+	}
+}
+
+func (w *world) endPartition(p *partition) {
+	w.tracef("the fault of cluster %s ends", p.cluster.name)
+	if w.partitions = slices.DeleteFunc(w.partitions, func(other *partition) bool { return other == p }); p.kind == history.LoseCluster {
+		p.cluster.PowerOn()
+	}
+	if len(w.partitions) == 0 {
+		w.chain.Linked = nil
+	}
+}
+
+// endPartitions ends the lasting faults, after one reconciliation has met them.
+func (w *world) endPartitions() {
+	lasting := slices.DeleteFunc(slices.Clone(w.partitions), func(p *partition) bool { return !p.lasting })
+	if len(lasting) == 0 || w.Violation != nil {
+		return
+	}
+	w.reconcile()
+	w.do(func() {
+		for _, p := range lasting {
+			w.endPartition(p)
+		}
+	})
+}
+
+// waitsForPower reports whether a job's next pod must wait for its cluster, and starts that pod later. The
+// user gives up a command in a cluster that does not return.
+func (w *world) waitsForPower(j *job) bool {
+	if !w.isOff(j.cluster) {
+		return false
+	}
+	lasting := slices.ContainsFunc(w.partitions, func(p *partition) bool { return p.lasting && p.kind == history.LoseCluster && p.cluster == j.cluster })
+	if lasting {
+		w.endJob(j, errKilled)
+	} else {
+		w.retryJob(j)
+	}
+	return true
+}
+
+func (w *world) peersConnected(a, b *member) bool {
+	return !slices.ContainsFunc(w.partitions, func(p *partition) bool { return p.cutsPeers(a, b) })
+}
+
+// linkedAcross reports whether two nodes are peers. A node outside the clusters is a peer of every node.
+func (w *world) linkedAcross(a, b *chainmodel.Node) bool {
+	_, first, _ := strings.Cut(a.Host, ".")
+	_, second, _ := strings.Cut(b.Host, ".")
+	return first == "" || second == "" || w.peersConnected(w.memberNamed(first), w.memberNamed(second))
+}
+
+// blamePartitions records, for the next second, the fault of each validator whose cluster has no peer cluster.
+func (w *world) blamePartitions() {
+	if len(w.partitions) == 0 {
+		return
+	}
+	w.extendFaults(time.Second)
+	for _, v := range w.validators {
+		if !slices.ContainsFunc(w.clusters, func(m *member) bool { return m != v.cluster && w.peersConnected(m, v.cluster) }) {
+			w.stoppedByFault(v, time.Second, visibleOnChain)
+		}
+	}
+}
