@@ -33,6 +33,9 @@ type Options struct {
 	Network string
 	// ChainID selects one of several chains in the namespace.
 	ChainID string
+	// Clusters are the members whose nodes are adopted; the first one becomes the default. The clients
+	// must reach all of them.
+	Clusters []string
 	// Selector limits the pods that are queried.
 	Selector labels.Selector
 	// RPCPort makes every selected pod a node with this port.
@@ -60,10 +63,11 @@ const (
 
 // node is a pod that runs a chain node.
 type node struct {
-	pod    *corev1.Pod
-	port   int32 // of its RPC
-	status chain.Node
-	key    ed25519.PublicKey
+	cluster string
+	pod     *corev1.Pod
+	port    int32 // of its RPC
+	status  chain.Node
+	key     ed25519.PublicKey
 	// absent is true for a future pod of a shared StatefulSet. pod is then built from the template.
 	absent bool
 	// further are the other nodes behind its remote signer. They are not in adoption.nodes.
@@ -95,11 +99,12 @@ func (v *node) staked() bool {
 // adoption is the state of one call of Propose.
 type adoption struct {
 	Options
-	clients *kube.Clients
-	*inventory
-	nodes   []*node
-	adapter *cosmos.Adapter
-	secrets map[string]map[string][]byte // that were read, by name
+	clients     *kube.Clients
+	*inventory                        // of the clients' own cluster
+	inventories map[string]*inventory // by cluster
+	nodes       []*node
+	adapter     *cosmos.Adapter
+	secrets     map[string]map[string][]byte // that were read, by CLUSTER/NAME
 
 	existing *v1alpha1.ValidatorNetwork // nil for a new network
 	network  *v1alpha1.ValidatorNetwork // as it is proposed
@@ -114,7 +119,7 @@ type adoption struct {
 func Propose(ctx context.Context, c *kube.Clients, o Options) (*Proposal, error) {
 	a := &adoption{Options: o, clients: c, secrets: map[string]map[string][]byte{}}
 	for _, stage := range []func(context.Context) error{
-		a.takeInventory, a.findNodes, a.checkSharedKeys, a.findNetwork, a.groupSharedKeys, a.queryChain, a.assignRoles,
+		a.takeInventory, a.findNodes, a.checkSharedKeys, a.findNetwork, a.groupSharedKeys, a.queryChain, a.separateNames, a.assignRoles,
 		a.findKeys, a.describe, a.describeFurtherNodes, a.checkFutureSpares, a.checkOperatorKeys, a.findHazards,
 	} {
 		if err := stage(ctx); err != nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
 const cosmosAdapter = "cosmos"
@@ -76,10 +75,13 @@ func (a *adoption) connect(options map[string]string) (err error) {
 	}
 	slices.SortStableFunc(synced, func(v, w *node) int { return cmp.Compare(w.status.Height, v.status.Height) })
 	var endpoints []chain.Endpoint
+	route := toPods{}
 	for _, v := range synced {
-		endpoints = append(endpoints, v.endpoint())
+		if route[v.pod.Name] == nil { // a name may repeat in another cluster
+			endpoints, route[v.pod.Name] = append(endpoints, v.endpoint()), a.clients.In(v.cluster)
+		}
 	}
-	a.adapter, err = cosmos.New(options, a.chainID(), endpoints, comet.Through(kube.ToPods{Clients: a.clients}))
+	a.adapter, err = cosmos.New(options, a.chainID(), endpoints, comet.Through(route))
 	return err
 }
 

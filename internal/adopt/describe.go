@@ -30,6 +30,7 @@ func (a *adoption) describe(context.Context) error {
 		desired, _ := order.First(int(network.Target(a.existing, network.Facts{}))) // reconcile reports too few names
 		before = order.Names(desired)
 	}
+	a.listClusters()
 	a.list(before)
 	if err := a.count(before); err != nil {
 		return err
@@ -162,11 +163,14 @@ func (a *adoption) locate(v *node, entry v1alpha1.NodeSpec) (v1alpha1.NodeSpec, 
 	case v.ownsSet():
 		entry.StatefulSet, entry.Replica = v.set.Name, v.replica()
 	default:
-		selector, err := a.selectorOf(v)
+		selector, err := a.in(v.cluster).selectorOf(v)
 		if err != nil {
 			return entry, err
 		}
 		entry.Selector = selector.String()
+	}
+	if c := a.network.Spec.Clusters; c != nil && v.cluster != c.Default {
+		entry.Cluster = v.cluster
 	}
 	at, err := a.addressOf(v)
 	if entry.RPC = at.url(); at.port != v.port {

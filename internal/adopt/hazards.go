@@ -67,6 +67,7 @@ func (a *adoption) workloads() (nodes []hazard.Node) {
 		if ordinal, _ := order.Ordinal(v.name); !v.absent {
 			n := hazard.NodeOf(v.pod.Name, v.set, v.pod)
 			n.RPC = order.Expand(cmp.Or(order.Node(ordinal).RPC, a.network.Spec.Chain.RPC), ordinal)
+			n.Cluster = v.cluster
 			nodes = append(nodes, n)
 		}
 	}
@@ -98,7 +99,7 @@ func (a *adoption) checkClaims(ctx context.Context, v *node) error {
 			continue
 		}
 		name := volume.PersistentVolumeClaim.ClaimName
-		claim, err := a.clients.Kube.CoreV1().PersistentVolumeClaims(a.namespace).Get(ctx, name, metav1.GetOptions{})
+		claim, err := a.clients.In(v.cluster).Kube.CoreV1().PersistentVolumeClaims(a.namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return explain(err, "get", "persistentvolumeclaims", a.namespace, name)
 		}

@@ -29,7 +29,34 @@ type inventory struct {
 }
 
 func (a *adoption) takeInventory(ctx context.Context) error {
-	k, ns, all := a.clients.Kube, a.clients.Namespace, metav1.ListOptions{}
+	a.inventories = map[string]*inventory{}
+	for _, cluster := range a.clusters() {
+		in := &inventory{}
+		if err := in.read(ctx, a.clients.In(cluster)); err != nil {
+			return kube.FailedIn(cluster, err)
+		}
+		if a.inventories[cluster] = in; a.inventory == nil || cluster == a.clients.Cluster {
+			a.inventory = in
+		}
+	}
+	return nil
+}
+
+// allNetworks returns one copy of each network, and prefers that of the clients' own cluster.
+func (a *adoption) allNetworks() *inventory {
+	all := &inventory{networks: slices.Clone(a.networks)}
+	for _, cluster := range a.Clusters {
+		for _, n := range a.in(cluster).networks {
+			if all.networkNamed(n.Name) == nil {
+				all.networks = append(all.networks, n)
+			}
+		}
+	}
+	return all
+}
+
+func (in *inventory) read(ctx context.Context, c *kube.Clients) error {
+	k, ns, all := c.Kube, c.Namespace, metav1.ListOptions{}
 	pods, err := k.CoreV1().Pods(ns).List(ctx, all)
 	if err != nil {
 		return explain(err, "list", "pods", ns, "")
@@ -46,11 +73,11 @@ func (a *adoption) takeInventory(ctx context.Context) error {
 	if err != nil {
 		return explain(err, "list", "deployments.apps", ns, "")
 	}
-	networks, err := network.Open(a.clients, "").Others(ctx)
+	networks, err := network.Open(c, "").Others(ctx)
 	if status := missingPermission(err); status != nil {
 		return explain(status, "list", networkResource, ns, "")
 	}
-	a.inventory = &inventory{
+	*in = inventory{
 		namespace: ns, services: services.Items, sets: sets.Items, deployments: deployments.Items, networks: networks,
 		pods: slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return workload.Finished(&p) }),
 	}

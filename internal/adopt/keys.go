@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"path"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -12,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -37,21 +39,22 @@ func (s keySource) String() string {
 }
 
 // secret returns the data of a Secret; nil if it does not exist.
-func (a *adoption) secret(ctx context.Context, name string) (map[string][]byte, error) {
-	if data, read := a.secrets[name]; read {
+func (a *adoption) secret(ctx context.Context, cluster, name string) (map[string][]byte, error) {
+	id := path.Join(cluster, name)
+	if data, read := a.secrets[id]; read {
 		return data, nil
 	}
-	s, err := a.clients.Kube.CoreV1().Secrets(a.namespace).Get(ctx, name, metav1.GetOptions{})
+	s, err := a.clients.In(cluster).Kube.CoreV1().Secrets(a.namespace).Get(ctx, name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
-		a.secrets[name] = nil
+		a.secrets[id] = nil
 	case err != nil:
-		return nil, explain(err, "get", "secrets", a.namespace, name)
+		return nil, kube.FailedIn(cluster, explain(err, "get", "secrets", a.namespace, name))
 	default:
-		a.secrets[name] = map[string][]byte{}
-		maps.Copy(a.secrets[name], s.Data)
+		a.secrets[id] = map[string][]byte{}
+		maps.Copy(a.secrets[id], s.Data)
 	}
-	return a.secrets[name], nil
+	return a.secrets[id], nil
 }
 
 // findKeys searches the Secrets and ConfigMaps that each pod references for the key that its node
@@ -73,7 +76,7 @@ func (a *adoption) findKeys(ctx context.Context) (err error) {
 
 func (a *adoption) searchSecrets(ctx context.Context, v *node) (found keySource, denied error) {
 	for _, name := range workload.SecretsOf(v.pod.Spec) {
-		data, err := a.secret(ctx, name)
+		data, err := a.secret(ctx, v.cluster, name)
 		denied = cmp.Or(denied, err) // irrelevant if another Secret has the key
 		if entry := keys.PrivateEntry(data, keys.Address(v.key)); entry != "" {
 			return keySource{secret: name, entry: entry}, nil
@@ -89,7 +92,7 @@ func (a *adoption) searchSecrets(ctx context.Context, v *node) (found keySource,
 // so a ConfigMap that cannot be read is skipped.
 func (a *adoption) searchConfigMaps(ctx context.Context, v *node) string {
 	for _, name := range configMapsOf(v.pod.Spec) {
-		m, err := a.clients.Kube.CoreV1().ConfigMaps(a.namespace).Get(ctx, name, metav1.GetOptions{})
+		m, err := a.clients.In(v.cluster).Kube.CoreV1().ConfigMaps(a.namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			continue
 		}
@@ -127,7 +130,7 @@ func (a *adoption) loadFutureKey(ctx context.Context, v *node) error {
 	order := a.order()
 	ordinal, _ := order.Ordinal(v.name)
 	v.source = keySource{secret: order.Secret(ordinal), entry: order.ConsensusEntry(ordinal)}
-	data, err := a.secret(ctx, v.source.secret)
+	data, err := a.secret(ctx, v.cluster, v.source.secret)
 	if err != nil {
 		return err
 	}

@@ -38,16 +38,7 @@ const (
 
 // findNodes queries every pod that declares an RPC port, and keeps the nodes of one chain.
 func (a *adoption) findNodes(ctx context.Context) error {
-	var candidates []*node
-	for i := range a.pods {
-		p := &a.pods[i]
-		if a.Selector != nil && !a.Selector.Matches(labels.Set(p.Labels)) {
-			continue
-		}
-		if port := cmp.Or(a.RPCPort, a.rpcPort(p)); port != 0 {
-			candidates = append(candidates, &node{pod: p, port: port})
-		}
-	}
+	candidates := a.candidates()
 	var silent []string
 	for i, err := range forEach(candidates, func(v *node) error { return a.probe(ctx, v) }) {
 		switch v := candidates[i]; {
@@ -56,11 +47,11 @@ func (a *adoption) findNodes(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case fault.Is(err, fault.Config):
-			return err
+			return kube.FailedIn(v.cluster, err)
 		case errors.Is(err, chain.ErrGarbage) && v.port != defaultRPCPort && a.RPCPort == 0:
 			// Other applications have ports named rpc, too.
 		default:
-			silent = append(silent, fmt.Sprintf("pod %s, port %d: %v", v.pod.Name, v.port, err))
+			silent = append(silent, fmt.Sprintf("pod %s, port %d: %v", v.podTitle(), v.port, err))
 		}
 	}
 	if silent != nil {
@@ -72,6 +63,23 @@ func (a *adoption) findNodes(ctx context.Context) error {
 	}
 	a.identifyWorkloads()
 	return nil
+}
+
+// candidates returns the selected pods that may serve a node's RPC.
+func (a *adoption) candidates() (all []*node) {
+	for _, cluster := range a.clusters() {
+		in := a.in(cluster)
+		for i := range in.pods {
+			p := &in.pods[i]
+			if a.Selector != nil && !a.Selector.Matches(labels.Set(p.Labels)) {
+				continue
+			}
+			if port := cmp.Or(a.RPCPort, in.rpcPort(p)); port != 0 {
+				all = append(all, &node{cluster: cluster, pod: p, port: port})
+			}
+		}
+	}
+	return all
 }
 
 // forEach calls do for every node, concurrently, and returns the errors in the same order.
@@ -147,7 +155,7 @@ func (a *adoption) probe(ctx context.Context, v *node) (err error) {
 	case p.Status.Phase != corev1.PodRunning:
 		return errors.New(cmp.Or(workload.Trouble(p), "the pod has not started"))
 	}
-	proxy := kube.ToPods{Clients: a.clients}
+	proxy := kube.ToPods{Clients: a.clients.In(v.cluster)}
 	v.status, err = comet.New(comet.Through(proxy)).Status(ctx, v.endpoint())
 	if missingPermission(err) != nil {
 		return explain(err, "create", "pods/proxy", a.namespace, v.pod.Name)
@@ -197,14 +205,14 @@ func rawStatus(ctx context.Context, way http.RoundTripper, e chain.Endpoint) ([]
 func (a *adoption) chooseChain() error {
 	pods := map[string][]string{}
 	for _, v := range a.nodes {
-		pods[v.status.ChainID] = append(pods[v.status.ChainID], v.pod.Name)
+		pods[v.status.ChainID] = append(pods[v.status.ChainID], v.podTitle())
 	}
 	var found []string
 	for _, id := range slices.Sorted(maps.Keys(pods)) {
 		found = append(found, fmt.Sprintf("%+q in %s", id, strings.ReplaceAll(fault.Several(pods[id]), "; ", ", ")))
 	}
 	id := a.ChainID
-	if n := a.networkNamed(a.Network); n != nil {
+	if n := a.allNetworks().networkNamed(a.Network); n != nil {
 		id = cmp.Or(id, n.Spec.Chain.ChainID)
 	}
 	switch {
@@ -228,11 +236,11 @@ func refuseSharedKeys(nodes []*node) error {
 	pods := map[string]string{}
 	for _, v := range nodes {
 		if other, taken := pods[v.status.Address]; taken {
-			return fault.New(fault.Refused, "pods %s and %s run with the same consensus key %s", other, v.pod.Name, v.status.Address).
+			return fault.New(fault.Refused, "pods %s and %s run with the same consensus key %s", other, v.podTitle(), v.status.Address).
 				Because("two processes with one key double-sign, and the chain then slashes the validator and bans it permanently").
 				Hint("stop one of the pods now; only if both use one remote signer, give them priv_validator_laddr as a flag or a variable and no private key, or exclude all but one with --selector")
 		}
-		pods[v.status.Address] = v.pod.Name
+		pods[v.status.Address] = v.podTitle()
 	}
 	return nil
 }

@@ -91,7 +91,7 @@ func (a *adoption) keysOf(ctx context.Context, v *node) (keys.Validator, error) 
 		if name == "" || a.network.Spec.Keys.Offline || adapters.Stakeless(a.network.Spec.Chain) {
 			continue
 		}
-		data, err := a.secret(ctx, name)
+		data, err := a.secret(ctx, v.cluster, name)
 		if err != nil {
 			return k, err
 		}
@@ -111,10 +111,12 @@ func (a *adoption) keysOf(ctx context.Context, v *node) (keys.Validator, error) 
 		return k, nil
 	}
 	if k.Operator != nil {
-		a.newSecrets = append(a.newSecrets, &corev1.Secret{
+		s := &corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Name: own, Namespace: a.namespace, Labels: map[string]string{adoptedLabel: a.Network}},
 			Data:       map[string][]byte{entry: k.Operator},
-		})
+		}
+		assign(&s.ObjectMeta, v.cluster)
+		a.newSecrets = append(a.newSecrets, s)
 	}
 	return k, nil
 }

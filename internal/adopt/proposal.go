@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/jsonmergepatch"
+	"k8s.io/client-go/dynamic"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -23,11 +25,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // Node is what was found out about a chain node.
 type Node struct {
 	Name     string
+	Cluster  string // empty without Options.Clusters
 	Role     Role
 	Workload string // such as statefulset/alice
 	Key      string // where the consensus key is; empty if it was not searched
@@ -51,6 +55,8 @@ type Proposal struct {
 
 	clients         *kube.Clients
 	existing        *v1alpha1.ValidatorNetwork // nil if the network is new
+	clusters        []string
+	copies          map[string]*v1alpha1.ValidatorNetwork // existing, as each cluster stores it
 	grant           rbac.Grant
 	services        []*corev1.Service
 	earlierServices []*corev1.Service
@@ -62,11 +68,15 @@ func (a *adoption) proposal() *Proposal {
 	p := &Proposal{
 		Hazards: a.hazards, Network: a.network, clients: a.clients, existing: a.existing, grant: rbac.ForNetwork(a.network, order),
 		services: a.newServices, earlierServices: a.earlierServices(), secrets: a.newSecrets,
+		clusters: a.clusters(), copies: map[string]*v1alpha1.ValidatorNetwork{"": a.existing},
+	}
+	for _, cluster := range a.Clusters {
+		p.copies[cluster] = a.in(cluster).networkNamed(a.Network)
 	}
 	p.grant.AllowReading(hazard.SettingsOf(a.workloads()))
 	for _, v := range a.nodes {
 		found := Node{
-			Name: v.name, Role: v.role, Workload: v.workload(), Address: v.status.Address,
+			Name: v.name, Cluster: v.cluster, Role: v.role, Workload: v.workload(), Address: v.status.Address,
 			Operator: v.record.Operator, State: v.record.Status, Power: v.status.VotingPower, Account: v.account,
 		}
 		if ordinal, _ := order.Ordinal(v.name); v.role != Ignored {
@@ -76,7 +86,7 @@ func (a *adoption) proposal() *Proposal {
 		for _, further := range v.further {
 			ordinal, described := order.Ordinal(further.name)
 			found.Name, found.Role, found.Workload, found.Power, found.Restartable = further.name, Further, further.workload(), 0, described && !order.WatchOnly(ordinal)
-			found.Account = ""
+			found.Cluster, found.Account = further.cluster, ""
 			p.Nodes = append(p.Nodes, found)
 		}
 	}
@@ -87,10 +97,10 @@ func (a *adoption) proposal() *Proposal {
 // describes every node.
 func (p *Proposal) Changes() (lines []string) {
 	for _, s := range p.secrets {
-		lines = append(lines, "create Secret "+s.Name+", with the operator key")
+		lines = append(lines, "create Secret "+s.Name+kube.InCluster(assigned(s))+", with the operator key")
 	}
 	for _, s := range p.services {
-		lines = append(lines, "create Service "+s.Name+", for the node's RPC")
+		lines = append(lines, "create Service "+s.Name+kube.InCluster(assigned(s))+", for the node's RPC")
 	}
 	if lines == nil && !p.changesNetwork() {
 		return nil
@@ -104,11 +114,19 @@ func (p *Proposal) Changes() (lines []string) {
 	case p.changesNetwork():
 		lines = append(lines, "extend ValidatorNetwork "+p.Network.Name)
 	}
+	if c := p.Network.Spec.Clusters; c != nil {
+		lines = append(lines, "store the Role and the ValidatorNetwork in each of the clusters "+strings.Join(c.Names, ", "))
+	}
 	return lines
 }
 
 func (p *Proposal) changesNetwork() bool {
-	return p.existing == nil || !apiequality.Semantic.DeepEqual(p.existing.Spec, p.Network.Spec)
+	return slices.ContainsFunc(p.clusters, p.outdated)
+}
+
+func (p *Proposal) outdated(cluster string) bool {
+	stored := p.copies[cluster]
+	return stored == nil || !apiequality.Semantic.DeepEqual(stored.Spec, p.Network.Spec)
 }
 
 // Manifests returns all objects of the network for a Git repository. They include neither Secrets
@@ -166,46 +184,84 @@ func (p *Proposal) Check(ctx context.Context) error { return p.write(ctx, []stri
 func (p *Proposal) Apply(ctx context.Context) error { return p.write(ctx, nil) }
 
 func (p *Proposal) write(ctx context.Context, dryRun []string) error {
-	core, ns := p.clients.Kube.CoreV1(), p.clients.Namespace
 	create := metav1.CreateOptions{DryRun: dryRun, FieldManager: fieldmanager.Rollcall, FieldValidation: metav1.FieldValidationStrict}
+	for _, stage := range []func(context.Context, string, metav1.CreateOptions) error{p.prepare, p.writeNetwork} {
+		for _, cluster := range p.clusters {
+			if err := stage(ctx, cluster, create); err != nil {
+				return kube.FailedIn(cluster, err)
+			}
+		}
+	}
+	return nil
+}
+
+// prepare writes a cluster's Secrets, Services and Role.
+func (p *Proposal) prepare(ctx context.Context, cluster string, create metav1.CreateOptions) error {
+	c := p.clients.In(cluster)
+	core, ns := c.Kube.CoreV1(), c.Namespace
 	for _, s := range p.secrets {
+		if assigned(s) != cluster {
+			continue
+		}
 		if _, err := core.Secrets(ns).Create(ctx, s, create); err != nil {
 			return explain(err, "create", "secrets", ns, s.Name)
 		}
 	}
 	for _, s := range p.services {
+		if assigned(s) != cluster {
+			continue
+		}
 		if _, err := core.Services(ns).Create(ctx, s, create); err != nil {
 			return explain(err, "create", "services", ns, s.Name)
 		}
 	}
-	if err := p.grant.Apply(ctx, p.clients, dryRun != nil); err != nil {
-		return err
+	return p.grant.Apply(ctx, c, create.DryRun != nil)
+}
+
+// writeNetwork creates or extends a cluster's copy of the network.
+func (p *Proposal) writeNetwork(ctx context.Context, cluster string, create metav1.CreateOptions) error {
+	networks := p.clients.In(cluster).Dynamic.Resource(v1alpha1.NetworkResource).Namespace(p.clients.Namespace)
+	// Once the first member has the change, a watcher may copy it to the others.
+	overtaken := func(err error) bool {
+		return cluster != p.clusters[0] && (apierrors.IsAlreadyExists(err) || apierrors.IsConflict(err) || errors.Is(err, errChanged)) && p.describedIn(ctx, cluster)
 	}
-	switch {
-	case p.existing == nil:
-		o, err := manifest(p.networkManifest())
+	switch stored := p.copies[cluster]; {
+	case stored == nil:
+		n := p.networkManifest()
+		n.Spec = p.Network.Spec // a further copy must agree with the others
+		o, err := manifest(n)
 		if err == nil {
-			_, err = p.clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(ns).Create(ctx, o, create)
+			_, err = networks.Create(ctx, o, create)
 		}
-		return p.explainNetwork(err, "create")
-	case p.changesNetwork():
-		return p.explainNetwork(p.patchNetwork(ctx, dryRun), "patch")
+		if !overtaken(err) {
+			return p.explainNetwork(err, "create")
+		}
+	case p.outdated(cluster):
+		if err := p.patchNetwork(ctx, networks, stored, create.DryRun); !overtaken(err) {
+			return p.explainNetwork(err, "patch")
+		}
 	}
 	return nil
 }
 
+// describedIn reports whether a cluster's copy has the proposed nodes by now.
+func (p *Proposal) describedIn(ctx context.Context, cluster string) bool {
+	n, err := network.Open(p.clients.In(cluster), p.Network.Name).Get(ctx)
+	want := p.Network.Spec.Workload
+	return err == nil && slices.Equal(n.Spec.Workload.Names, want.Names) && slices.Equal(n.Spec.Workload.Nodes, want.Nodes)
+}
+
 // patchNetwork writes only the changed fields, and only if the spec is still the one that was read.
 // The status may change meanwhile, so the resource version is read again.
-func (p *Proposal) patchNetwork(ctx context.Context, dryRun []string) error {
-	networks := p.clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(p.clients.Namespace)
+func (p *Proposal) patchNetwork(ctx context.Context, networks dynamic.ResourceInterface, stored *v1alpha1.ValidatorNetwork, dryRun []string) error {
 	now, err := networks.Get(ctx, p.Network.Name, metav1.GetOptions{})
 	if err != nil {
 		return err
 	}
-	if now.GetUID() != p.existing.UID || now.GetGeneration() != p.existing.Generation {
+	if now.GetUID() != stored.UID || now.GetGeneration() != stored.Generation {
 		return errChanged
 	}
-	before, err := json.Marshal(v1alpha1.ValidatorNetwork{Spec: p.existing.Spec})
+	before, err := json.Marshal(v1alpha1.ValidatorNetwork{Spec: stored.Spec})
 	if err != nil {
 		return err
 	}

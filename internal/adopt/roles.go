@@ -26,29 +26,51 @@ func (in *inventory) networkNamed(name string) *v1alpha1.ValidatorNetwork {
 // network describes, and drops those of other networks.
 func (a *adoption) findNetwork(ctx context.Context) error {
 	id := a.chainID()
-	same := slices.DeleteFunc(slices.Clone(a.networks), func(n *v1alpha1.ValidatorNetwork) bool { return n.Spec.Chain.ChainID != id })
+	same := slices.DeleteFunc(a.allNetworks().networks, func(n *v1alpha1.ValidatorNetwork) bool { return n.Spec.Chain.ChainID != id })
 	if err := a.chooseNetwork(same); err != nil {
 		return err
 	}
-	for _, n := range same {
-		units, err := workload.New(a.clients, n).List(ctx)
+	if err := a.readExisting(ctx); err != nil {
+		return err
+	}
+	if a.existing != nil {
+		units, err := workload.New(a.clients, a.existing).List(ctx)
 		if err != nil {
 			return err
 		}
-		if n == a.existing {
-			a.markListed(units)
-			continue
-		}
-		for _, p := range units.Pods() {
-			if i := slices.IndexFunc(a.nodes, func(v *node) bool { return v.pod.Name == p.Name }); i >= 0 {
-				key := a.nodes[i].status.Address // its further nodes also belong to that network
-				a.nodes = slices.DeleteFunc(a.nodes, func(v *node) bool { return v.status.Address == key })
+		a.markListed(units)
+	}
+	for _, cluster := range a.clusters() {
+		for _, n := range a.in(cluster).networks {
+			if n.Name == a.Network || n.Spec.Chain.ChainID != id {
+				continue
+			}
+			if err := a.dropNodesOf(ctx, n, cluster); err != nil {
+				return err
 			}
 		}
-		if len(a.nodes) == 0 {
-			return fault.New(fault.Refused, "the nodes of chain %s belong to ValidatorNetwork %s, so %s must not manage them", id, n.Name, a.Network).
-				Hint("to add validators to that network: add --network %s", n.Name)
+	}
+	return nil
+}
+
+// dropNodesOf drops the nodes of another network, which a cluster stores.
+func (a *adoption) dropNodesOf(ctx context.Context, n *v1alpha1.ValidatorNetwork, cluster string) error {
+	if n.Spec.Clusters != nil && roster.OrderOf(n).Spread() && len(a.Clusters) == 0 {
+		return fault.New(fault.Config, "ValidatorNetwork %s has validators of this chain in several clusters", n.Name).Hint("add --clusters %s", strings.Join(n.Spec.Clusters.Names, ","))
+	}
+	units, err := workload.New(a.clients.In(cluster), n).List(ctx)
+	if err != nil {
+		return err
+	}
+	for _, p := range units.Pods() {
+		if i := slices.IndexFunc(a.nodes, func(v *node) bool { return v.runs(p, cluster) }); i >= 0 {
+			key := a.nodes[i].status.Address // its further nodes also belong to that network
+			a.nodes = slices.DeleteFunc(a.nodes, func(v *node) bool { return v.status.Address == key })
 		}
+	}
+	if len(a.nodes) == 0 {
+		return fault.New(fault.Refused, "the nodes of chain %s belong to ValidatorNetwork %s, so %s must not manage them", n.Spec.Chain.ChainID, n.Name, a.Network).
+			Hint("to add validators to that network: add --network %s", n.Name)
 	}
 	return nil
 }
@@ -64,7 +86,7 @@ func (a *adoption) chooseNetwork(same []*v1alpha1.ValidatorNetwork) error {
 	default:
 		a.Network = dnsLabel(a.chainID())
 	}
-	a.existing = a.networkNamed(a.Network)
+	a.existing = a.allNetworks().networkNamed(a.Network)
 	switch n := a.existing; {
 	case n == nil && validation.IsDNS1123Label(a.Network) != nil:
 		return fault.New(fault.Config, "%+q is not a valid name for a ValidatorNetwork", fault.Clip(a.Network, 80)).
@@ -72,8 +94,8 @@ func (a *adoption) chooseNetwork(same []*v1alpha1.ValidatorNetwork) error {
 	case n == nil:
 	case !slices.Contains(same, n):
 		return fault.New(fault.Config, "ValidatorNetwork %s manages chain %s, not %s", n.Name, n.Spec.Chain.ChainID, a.chainID()).Hint("add --network with another name")
-	case n.Spec.Chain.Adapter != cosmosAdapter || n.Spec.Clusters != nil:
-		return fault.New(fault.Config, "adopt extends only networks with the cosmos adapter in one cluster, which %s is not", n.Name).
+	case n.Spec.Chain.Adapter != cosmosAdapter:
+		return fault.New(fault.Config, "adopt extends only networks with the cosmos adapter, which %s does not use", n.Name).
 			Hint("add the validators manually: kubectl -n %s edit vnet %s", a.namespace, n.Name)
 	case a.Stake != "" || len(a.ChainOptions) > 0:
 		return fault.New(fault.Config, "--stake and --chain-option apply only to a new network, but ValidatorNetwork %s exists", n.Name).
@@ -87,7 +109,7 @@ func (a *adoption) chooseNetwork(same []*v1alpha1.ValidatorNetwork) error {
 func (a *adoption) markListed(units *workload.Units) {
 	desired, _ := units.Order.First(int(network.Target(a.existing, network.Facts{}))) // reconcile reports too few names
 	for ordinal, p := range units.Pods() {
-		i := slices.IndexFunc(a.nodes, func(v *node) bool { return v.pod.Name == p.Name })
+		i := slices.IndexFunc(a.nodes, func(v *node) bool { return v.runs(p, "") })
 		if i < 0 {
 			continue
 		}
@@ -167,6 +189,7 @@ func (a *adoption) addFutureSpare(name string) error {
 	if v == nil {
 		return a.unknown("--spare", name)
 	}
+	v.cluster = a.sharedCluster()
 	v.role, v.record.Status, v.status.ChainID = Spare, chain.Unstaked, a.chainID()
 	a.nodes = append(a.nodes, v)
 	return nil
@@ -178,7 +201,7 @@ func (a *adoption) refuseConflicts() error {
 		if !v.added() {
 			continue
 		}
-		if a.shared != nil && (v.set == nil || v.set.Name != a.shared.Name) {
+		if a.shared != nil && (v.set == nil || v.set.Name != a.shared.Name || v.cluster != a.sharedCluster()) {
 			return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s, whose validators share StatefulSet %s", v.workload(), a.Network, a.shared.Name).
 				Hint("adopt it as a separate network with --network NAME, or exclude it with --selector")
 		}

@@ -23,28 +23,37 @@ type address struct {
 
 func (at address) url() string { return fmt.Sprintf("http://%s.{namespace}:%d", at.host, at.port) }
 
+// finder searches the Services of a node's cluster for its address.
+type finder func(*inventory, *node) (address, bool)
+
 // addressOf returns an address that leads only to the node, also while its pod is not ready, as on a
 // halted chain. If there is none, it adds a Service.
 func (a *adoption) addressOf(v *node) (address, error) {
+	in := a.in(v.cluster)
 	// The pods of a shared StatefulSet need addresses that also fit their successors in the order.
-	finders := []func(*node) (address, bool){a.ownService, a.podDNS}
+	finders := []finder{(*inventory).ownService, (*inventory).podDNS}
 	if a.shared != nil {
 		slices.Reverse(finders)
 	}
 	for _, find := range finders {
-		if at, ok := find(v); ok {
+		if at, ok := find(in, v); ok && !a.ambiguous(v, at, find) {
 			return at, nil
 		}
 	}
-	selector, err := a.selectorOf(v)
+	selector, err := in.selectorOf(v)
 	if err != nil {
 		return address{}, err
 	}
 	s := rpcService(a.network.ObjectMeta, dnsLabel("rollcall-rpc-"+v.name), selector, v.port)
-	if slices.ContainsFunc(a.services, func(other corev1.Service) bool { return other.Name == s.Name }) {
+	if i := slices.IndexFunc(in.services, func(other corev1.Service) bool { return other.Name == s.Name }); i >= 0 {
+		// An interrupted adoption may have created it beside a Service with an ambiguous name.
+		if at, ok := (&inventory{pods: in.pods, services: in.services[i : i+1]}).ownService(v); ok {
+			return at, nil
+		}
 		return address{}, fault.New(fault.Config, "no Service with publishNotReadyAddresses selects only pod %s, and the name %s for a new Service is taken", v.pod.Name, s.Name).
 			Hint("create a Service with publishNotReadyAddresses: true that selects only that pod and exposes its port %d", v.port)
 	}
+	assign(&s.ObjectMeta, v.cluster)
 	a.newServices = append(a.newServices, s)
 	return address{s.Name, v.port}, nil
 }
@@ -92,9 +101,13 @@ func rpcService(network metav1.ObjectMeta, name string, selector labels.Set, por
 
 // earlierServices returns the Services that an earlier adoption has created for the network.
 func (a *adoption) earlierServices() (all []*corev1.Service) {
-	for _, s := range a.services {
-		if s.Labels[adoptedLabel] == a.Network && len(s.Spec.Ports) > 0 {
-			all = append(all, rpcService(a.network.ObjectMeta, s.Name, s.Spec.Selector, s.Spec.Ports[0].Port))
+	for _, cluster := range a.clusters() {
+		for _, s := range a.in(cluster).services {
+			if s.Labels[adoptedLabel] == a.Network && len(s.Spec.Ports) > 0 {
+				earlier := rpcService(a.network.ObjectMeta, s.Name, s.Spec.Selector, s.Spec.Ports[0].Port)
+				assign(&earlier.ObjectMeta, cluster)
+				all = append(all, earlier)
+			}
 		}
 	}
 	return all

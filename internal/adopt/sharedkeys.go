@@ -31,11 +31,11 @@ func (a *adoption) checkSharedKeys(ctx context.Context) error {
 
 func (a *adoption) signsRemotely(ctx context.Context, v *node) bool {
 	for _, name := range workload.SecretsOf(v.pod.Spec) {
-		if data, err := a.secret(ctx, name); err != nil || keys.PrivateEntry(data, keys.Address(v.key)) != "" {
+		if data, err := a.secret(ctx, v.cluster, name); err != nil || keys.PrivateEntry(data, keys.Address(v.key)) != "" {
 			return false
 		}
 	}
-	return a.searchConfigMaps(ctx, v) == "" && hazard.UsesRemoteSigner(ctx, a.clients, v.pod)
+	return a.searchConfigMaps(ctx, v) == "" && hazard.UsesRemoteSigner(ctx, a.clients.In(v.cluster), v.pod)
 }
 
 // groupSharedKeys keeps one node for each key, so that its power counts once. It prefers the node

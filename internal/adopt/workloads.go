@@ -25,17 +25,19 @@ const (
 
 // identifyWorkloads finds each node's workload, names the nodes, and sorts them by name.
 func (a *adoption) identifyWorkloads() {
-	uses := map[string]int{}
+	uses := map[string][]string{} // the pods with each name; separateNames handles a pod name that repeats
 	for _, v := range a.nodes {
-		a.findOwner(v)
+		a.in(v.cluster).findOwner(v)
 		for _, name := range v.possibleNames() {
-			uses[name]++
+			if !slices.Contains(uses[name], v.pod.Name) {
+				uses[name] = append(uses[name], v.pod.Name)
+			}
 		}
 	}
 	for _, v := range a.nodes {
 		names := v.possibleNames()
 		v.name = names[len(names)-1]
-		if i := slices.IndexFunc(names, func(name string) bool { return uses[name] == 1 }); i >= 0 {
+		if i := slices.IndexFunc(names, func(name string) bool { return len(uses[name]) == 1 }); i >= 0 {
 			v.name = names[i]
 		}
 	}
@@ -46,7 +48,7 @@ func (a *adoption) identifyWorkloads() {
 func (a *adoption) sortNodes() {
 	stem := func(v *node) string { return strings.TrimRight(v.name, "0123456789") }
 	slices.SortFunc(a.nodes, func(v, w *node) int {
-		return cmp.Or(cmp.Compare(stem(v), stem(w)), cmp.Compare(len(v.name), len(w.name)), cmp.Compare(v.name, w.name))
+		return cmp.Or(cmp.Compare(stem(v), stem(w)), cmp.Compare(len(v.name), len(w.name)), cmp.Compare(v.name, w.name), cmp.Compare(v.cluster, w.cluster))
 	})
 }
 
@@ -146,8 +148,8 @@ func (a *adoption) sharedSet(nodes []*node) (*appsv1.StatefulSet, error) {
 	for _, ordinal := range workload.UnitsOf(roster.Order{}, set).Asked() {
 		name := roster.PodName(set.Name, ordinal)
 		switch {
-		case a.find(name) != nil:
-		case slices.ContainsFunc(a.pods, func(p corev1.Pod) bool { return p.Name == name }):
+		case slices.ContainsFunc(a.nodes, func(v *node) bool { return v.set == set && v.pod.Name == name }):
+		case slices.ContainsFunc(a.in(nodes[0].cluster).pods, func(p corev1.Pod) bool { return p.Name == name }):
 			return nil, nil
 		default:
 			return nil, fault.New(fault.Transient, "a node is unreachable, so its chain and its consensus key are unknown").

@@ -18,8 +18,7 @@ func (c *Clients) In(cluster string) *Clients {
 	}
 	member, err := c.member(cluster)
 	if err != nil {
-		// A constant configuration cannot be rejected, and the transport sends nothing.
-		member, _ = newFor(&rest.Config{Host: "https://member.invalid"}, &http.Client{Transport: failing{err}}, c.Namespace)
+		member = Failing(err, c.Namespace)
 	}
 	return &Clients{Kube: member.Kube, Dynamic: member.Dynamic, Namespace: c.Namespace, Cluster: cluster, Members: c.Members}
 }
@@ -39,6 +38,13 @@ func (c *Clients) member(cluster string) (*Clients, error) {
 		}
 	}
 	return nil, fault.New(fault.Config, "there are no credentials for member cluster %s", cluster).Hint("run: kubectl rollcall clusters add %s", cluster)
+}
+
+// Failing returns clients whose every request fails with a cause.
+func Failing(cause error, namespace string) *Clients {
+	// A constant configuration cannot be rejected, and the transport sends nothing.
+	c, _ := newFor(&rest.Config{Host: "https://member.invalid"}, &http.Client{Transport: failing{cause}}, namespace)
+	return c
 }
 
 // failing is a transport that fails every request.

@@ -49,21 +49,29 @@ type Grant struct {
 func ForNetwork(n *v1alpha1.ValidatorNetwork, order roster.Order) Grant {
 	n = n.DeepCopy()
 	n.Spec.Keys.OperatorEntry = cmp.Or(n.Spec.Keys.OperatorEntry, defaultOperatorEntry)
+	all := validators(n, order)
+	rules, accounts := append(Rules(n, order, all), pullRules(order, all)...), Accounts
+	if order.Spread() {
+		rules, accounts = append(rules, SpreadRules()...), append(slices.Clone(accounts), MemberAccount)
+	}
+	return newGrant(RoleName(n.Name), n.Namespace, rules, accounts)
+}
+
+func newGrant(name, namespace string, rules []rbacv1.PolicyRule, accounts []string) Grant {
 	// Without the label app.kubernetes.io/name, an uninstall keeps both objects with the network.
-	meta := metav1.ObjectMeta{Name: RoleName(n.Name), Namespace: n.Namespace, Labels: map[string]string{"app.kubernetes.io/part-of": "rollcall"}}
+	meta := metav1.ObjectMeta{Name: name, Namespace: namespace, Labels: map[string]string{"app.kubernetes.io/part-of": "rollcall"}}
 	kind := func(name string) metav1.TypeMeta {
 		return metav1.TypeMeta{APIVersion: rbacv1.SchemeGroupVersion.String(), Kind: name}
 	}
-	all := validators(n, order)
 	g := Grant{
-		Role: &rbacv1.Role{TypeMeta: kind("Role"), ObjectMeta: meta, Rules: append(Rules(n, order, all), pullRules(order, all)...)},
+		Role: &rbacv1.Role{TypeMeta: kind("Role"), ObjectMeta: meta, Rules: rules},
 		Binding: &rbacv1.RoleBinding{
 			TypeMeta: kind("RoleBinding"), ObjectMeta: *meta.DeepCopy(),
 			RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: meta.Name},
 		},
 	}
-	for _, account := range Accounts {
-		g.Binding.Subjects = append(g.Binding.Subjects, rbacv1.Subject{Kind: rbacv1.ServiceAccountKind, Name: account, Namespace: n.Namespace})
+	for _, account := range accounts {
+		g.Binding.Subjects = append(g.Binding.Subjects, rbacv1.Subject{Kind: rbacv1.ServiceAccountKind, Name: account, Namespace: namespace})
 	}
 	return g
 }

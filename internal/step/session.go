@@ -41,6 +41,8 @@ type Session struct {
 	Now    func() time.Time
 	// Way to the nodes of a chain on CometBFT; nil goes straight to their addresses.
 	Way http.RoundTripper
+	// Reach finds the member clusters for Join; nil in a pod.
+	Reach Reach
 	// Out receives tables for users, such as the plan.
 	Out io.Writer
 	// Preview edits the network in memory when a dry run reads it; nil for none.
@@ -62,7 +64,8 @@ type Session struct {
 	part   Operation        // that the step works for; empty for the run's own
 	focus  *roster.Ordinals // see Focus
 
-	substitutes *Substitutes // nil outside of the simulator
+	joined      map[string]*kube.Clients // the members, after Join
+	substitutes *Substitutes             // nil outside of the simulator
 }
 
 // openFromEnvironment connects to the cluster that this process is for.
@@ -111,6 +114,7 @@ func (s *Session) next(step string) (*Session, error) {
 		return nil, err
 	}
 	n.Way, n.Out, n.Preview, n.passed, n.part = s.Way, s.Out, s.Preview, s.passed, s.part
+	n.join(s.Clients.Cluster, s.joined)
 	return n, nil
 }
 
@@ -143,7 +147,7 @@ func (s *Session) Find(ctx context.Context) error {
 func (s *Session) WorkOn(store *network.Store) {
 	s.Store = store
 	s.Log = s.Log.With("network", s.Clients.Namespace+"/"+store.Name())
-	if s.Common.ClustersKubeconfig != "" {
+	if s.Common.ClustersKubeconfig != "" || s.joined != nil {
 		store.Across(s.Common.Cluster, s.Clients.Members, s.Log)
 	}
 }

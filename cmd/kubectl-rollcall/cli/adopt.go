@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/adopt"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
 // adoptFlags are the flags of adopt, as the user has typed them.
@@ -42,6 +44,7 @@ only to stake, unstake or unjail. Run the command again to add validators, spare
 keys; it changes nothing else.`,
 		Example: `  kubectl rollcall adopt -n my-chain
   kubectl rollcall adopt -n my-chain --dry-run -o yaml > network.yaml
+  kubectl rollcall adopt -n my-chain --clusters east,west,north,south
   kubectl rollcall adopt -n my-chain --spare erin --operator-key erin=erin.mnemonic`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -49,12 +52,12 @@ keys; it changes nothing else.`,
 			if err := f.parse(); err != nil {
 				return err
 			}
-			s, err := o.connect(cmd, "")
+			c, err := o.adoptionClients(cmd, f.Clusters)
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "Querying the chain nodes of namespace %s...\n", s.Clients.Namespace)
-			p, err := adopt.Propose(cmd.Context(), s.Clients, f.Options)
+			fmt.Fprintf(cmd.ErrOrStderr(), "Querying the chain nodes of namespace %s...\n", c.Namespace)
+			p, err := adopt.Propose(cmd.Context(), c, f.Options)
 			if err != nil {
 				return err
 			}
@@ -63,6 +66,8 @@ keys; it changes nothing else.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.ChainID, "chain-id", "", "chain to adopt, if the namespace has nodes of several")
+	flags.StringSliceVar(&f.Clusters, "clusters", nil, "contexts of the member clusters whose nodes form one network, each set up with clusters add")
+	completeFlag(cmd, "clusters", completeValue(o.contextNames))
 	flags.StringVarP(&f.selector, "selector", "l", "", "label selector that limits the pods to query")
 	flags.Uint16Var(&f.rpcPort, "rpc-port", 0, "RPC port of every selected pod; by default 26657 or a port named rpc, if the pod declares one")
 	flags.StringSliceVar(&f.Spares, "spare", nil, "node without a stake that may be staked later, in the order of joining (repeatable)")
@@ -73,6 +78,27 @@ keys; it changes nothing else.`,
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print what was found, and apply nothing")
 	f.output = addOutputFlag(cmd)
 	return cmd
+}
+
+// adoptionClients connects to the selected cluster, and to the members if there are any.
+func (o *options) adoptionClients(cmd *cobra.Command, clusters []string) (*kube.Clients, error) {
+	for i, name := range clusters {
+		if clusters[i] = strings.TrimSpace(name); clusters[i] == "" || slices.Contains(clusters[:i], clusters[i]) {
+			return nil, fault.New(fault.Config, "--clusters has an empty or repeated name").Hint("name each member's context once, as in --clusters east,west,north")
+		}
+	}
+	s, err := o.connect(cmd, "")
+	if err != nil {
+		return nil, err
+	}
+	if len(clusters) == 0 {
+		return s.Clients, nil
+	}
+	contexts, err := o.memberContexts(s)
+	if err != nil {
+		return nil, err
+	}
+	return contexts.Verified(cmd.Context(), clusters)
 }
 
 // parse fills the options from the flags' text.

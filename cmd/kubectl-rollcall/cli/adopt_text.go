@@ -26,11 +26,12 @@ func writeAdoption(w io.Writer, p *adopt.Proposal, changes []string) error {
 	fmt.Fprintf(w, "Chain:    %q at height %d\nOptions:  %s\nStake:    %s\n\n", spec.Chain.ChainID, p.Height, strings.Join(options, " "), stake)
 
 	t := newTable(w)
-	fmt.Fprintln(t, "NAME\tROLE\tWORKLOAD\tADDRESS\tCONSENSUS KEY\tSTATE\tPOWER\tOPERATOR\tROLLCALL CAN")
+	fmt.Fprintln(t, "NAME"+column(spec.Clusters != nil, "CLUSTER")+"\tROLE\tWORKLOAD\tADDRESS\tCONSENSUS KEY\tSTATE\tPOWER\tOPERATOR\tROLLCALL CAN")
 	var notes []string
 	for _, v := range p.Nodes {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%.8s\t%s\t%s\t%d\t%s\t%s\n", v.Name, v.Role, v.Workload, v.Address, cmp.Or(v.Key, "-"), v.State, v.Power, cmp.Or(v.Operator, "-"), abilities(v))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%.8s\t%s\t%s\t%d\t%s\t%s\n", v.Name+column(spec.Clusters != nil, v.Cluster), v.Role, v.Workload, v.Address, cmp.Or(v.Key, "-"), v.State, v.Power, cmp.Or(v.Operator, "-"), abilities(v))
 		switch {
+		case strings.Contains(v.Name, "@"): // it has a managed node's name, so it cannot be a spare
 		case v.Role == adopt.Ignored:
 			notes = append(notes, fmt.Sprintf("%s has no stake. To make it a candidate, add: --spare %[1]s", v.Name))
 		case v.Role == adopt.Spare && v.Account == "" && !spec.Keys.Offline && !stakeless:

@@ -37,7 +37,7 @@ func (o *options) backup() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			d, err := o.find(cmd, "")
+			d, _, err := o.find(cmd, "")
 			if err != nil {
 				return err
 			}

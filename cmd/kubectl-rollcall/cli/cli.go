@@ -51,7 +51,7 @@ func Command() *cobra.Command {
 		}
 	}
 	addGroup(root, "recover", "Troubleshoot and recover:", o.doctor(), o.lock(), o.forceUnlock(), o.backup(), o.restore())
-	addGroup(root, "create", "Create or adopt a network:", o.adopt(), o.create(), o.rbac(), o.profile())
+	addGroup(root, "create", "Create or adopt a network:", o.adopt(), o.create(), o.clusters(), o.rbac(), o.profile())
 	addGroup(root, "other", "Other commands:", versionCommand())
 	root.SetHelpCommandGroupID("other")
 	root.SetCompletionCommandGroupID("other")
@@ -80,13 +80,17 @@ func (o *options) addGlobalFlags(root *cobra.Command) {
 	completeFlag(root, "network", completeValue(o.networks))
 }
 
-// find connects and finds the network.
-func (o *options) find(cmd *cobra.Command, reason string) (*step.Session, error) {
+// find connects, and reads the network from its clusters.
+func (o *options) find(cmd *cobra.Command, reason string) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
 	d, err := o.connect(cmd, reason)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = d.Find(cmd.Context())
 	}
-	return d, d.Find(cmd.Context())
+	if err != nil {
+		return nil, nil, err
+	}
+	n, err := d.Discover(cmd.Context())
+	return d, n, err
 }
 
 // connect with the flags' cluster and namespace.
@@ -105,15 +109,14 @@ func (o *options) connect(cmd *cobra.Command, reason string) (*step.Session, err
 		// As the steps have it; only a network with spec.clusters needs them.
 		Cluster: os.Getenv(step.Prefix + "_CLUSTER"), ClustersKubeconfig: os.Getenv(step.Prefix + "_CLUSTERS_KUBECONFIG"),
 	}
-	return step.Connect(cmd.Name(), *c, config, ns, slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)))
+	s, err := step.Connect(cmd.Name(), *c, config, ns, slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)))
+	if err == nil && c.ClustersKubeconfig == "" {
+		s.Reach = o.contexts(s).Reach
+	}
+	return s, err
 }
 
 // read connects and reads the network, without taking the lock.
 func (o *options) read(cmd *cobra.Command) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
-	d, err := o.find(cmd, "")
-	if err != nil {
-		return nil, nil, err
-	}
-	n, err := d.Store.Get(cmd.Context())
-	return d, n, err
+	return o.find(cmd, "")
 }

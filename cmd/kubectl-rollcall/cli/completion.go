@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -132,4 +133,10 @@ func profileNames(*cobra.Command) ([]string, error) {
 		names = append(names, p.Name)
 	}
 	return names, err
+}
+
+// contextNames returns the contexts of the user's kubeconfig.
+func (o *options) contextNames(*cobra.Command) ([]string, error) {
+	raw, err := o.flags.ToRawKubeConfigLoader().RawConfig()
+	return slices.Sorted(maps.Keys(raw.Contexts)), err
 }

@@ -119,7 +119,7 @@ lock is still alive, its next change is refused.`,
 		Example: `  kubectl rollcall force-unlock demo-7 --reason "node lost, pod stuck in Terminating"`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			d, err := o.find(cmd, reason)
+			d, _, err := o.find(cmd, reason)
 			if err != nil {
 				return err
 			}

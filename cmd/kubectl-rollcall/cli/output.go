@@ -90,6 +90,14 @@ func (o *output) encode(w io.Writer, value any) error {
 // newTable returns a writer that aligns tab-separated columns. The caller flushes it.
 func newTable(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 2, 4, 2, ' ', 0) }
 
+// column returns a further cell of a table's row, or nothing if the column is not shown.
+func column(shown bool, text string) string {
+	if !shown {
+		return ""
+	}
+	return "\t" + text
+}
+
 // orEmpty makes a nil slice encode as [] and not as null.
 func orEmpty[T any](s []T) []T {
 	if s == nil {

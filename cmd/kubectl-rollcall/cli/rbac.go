@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -25,7 +28,8 @@ func (o *options) rbac() *cobra.Command {
 network's StatefulSets, pods and Secrets. No installation file overwrites it.
 
 Apply it again after you add names to the network, raise spec.safety.maxValidators, or
-retire validators of a shared StatefulSet.`,
+retire validators of a shared StatefulSet. With validators in several clusters, every member
+needs the same objects, and --apply covers all of them.`,
 		Example: `  kubectl rollcall rbac --apply
   kubectl rollcall rbac > role.yaml   # for Git`,
 		Args: cobra.NoArgs,
@@ -34,7 +38,7 @@ retire validators of a shared StatefulSet.`,
 			if err != nil {
 				return err
 			}
-			order, err := workload.New(s.Clients, n).Order(cmd.Context())
+			order, err := workload.NewPartial(s.Clients, n).Order(cmd.Context())
 			// A StatefulSet that does not exist yet is assumed to start at ordinal 0.
 			if err != nil && (!fault.Is(err, fault.Config) || apierrors.IsForbidden(err)) {
 				return err
@@ -48,24 +52,41 @@ retire validators of a shared StatefulSet.`,
 				}
 				return err
 			}
-			if err := grant.Apply(cmd.Context(), s.Clients, false); err != nil {
-				return err
-			}
-			fmt.Fprintf(out, "applied Role and RoleBinding %s/%s\n", n.Namespace, grant.Role.Name)
-			for _, r := range grant.Role.Rules {
-				fmt.Fprintf(out, "  %s %s: %s\n", strings.Join(r.Verbs, ", "), strings.Join(r.Resources, ", "), strings.Join(r.ResourceNames, ", "))
-			}
-			return nil
+			return applyGrant(cmd.Context(), out, s.Clients, grant, rbac.Clusters(n))
 		},
 	}
 	cmd.Flags().BoolVar(&apply, "apply", false, "apply the objects instead of printing them")
 	return cmd
 }
 
+// applyGrant applies a network's Role in each cluster. It continues after a failure, because the
+// replacements of a lost member's validators need their permissions in the other members.
+func applyGrant(ctx context.Context, out io.Writer, c *kube.Clients, grant rbac.Grant, clusters []string) error {
+	var errs []error
+	for _, cluster := range clusters {
+		switch err := grant.Apply(ctx, c.In(cluster), false); {
+		case err == nil:
+			fmt.Fprintf(out, "applied Role and RoleBinding %s/%s%s\n", c.Namespace, grant.Role.Name, kube.InCluster(cluster))
+		case cluster == "":
+			return err
+		default:
+			errs = append(errs, kube.FailedIn(cluster, err))
+		}
+	}
+	if len(errs) > 0 {
+		return fault.New(fault.CodeOf(errs[0]), "the Role was applied in only %d of %d member clusters", len(clusters)-len(errs), len(clusters)).
+			Because("%w", errors.Join(errs...)).Hint("run the command again when the other members accept it; a lost member needs no Role")
+	}
+	for _, r := range grant.Role.Rules {
+		fmt.Fprintf(out, "  %s %s: %s\n", strings.Join(r.Verbs, ", "), strings.Join(r.Resources, ", "), cmp.Or(strings.Join(r.ResourceNames, ", "), "any"))
+	}
+	return nil
+}
+
 // nodeSettings returns the ConfigMaps of the validators' pods. The permission to read them is
 // optional, so workloads that are absent or unreadable have none.
 func nodeSettings(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork) []string {
-	units, err := workload.New(c, n).List(ctx)
+	units, err := workload.NewPartial(c, n).List(ctx)
 	if err != nil {
 		return nil
 	}

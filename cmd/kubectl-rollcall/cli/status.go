@@ -54,7 +54,7 @@ cannot be queried, live is absent and notLive has the reason. A halted chain add
   kubectl rollcall status -o json | jq -r '.live.validators[] | select(.signing | not) | .name'`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, err := o.find(cmd, "")
+			d, _, err := o.find(cmd, "")
 			if err != nil {
 				return err
 			}

@@ -21,7 +21,7 @@ roleRef:
   kind: ClusterRole
   name: {{ quote $name }}
 subjects:
-{{- range list "rollcall" "rollcall-reconcile" "rollcall-watch" }}
+{{- range list "rollcall" "rollcall-reconcile" "rollcall-watch" "rollcall-member" }}
   - {kind: ServiceAccount, name: {{ . }}, namespace: {{ quote $.Release.Namespace }}}
 {{- end }}
 {{- end }}

@@ -34,7 +34,7 @@ spec:
       expression: "!variables.scale && has(oldObject.spec.ordinals) && has(oldObject.spec.ordinals.start) ? oldObject.spec.ordinals.start : 0"
     - name: rollcall
       expression: >-
-        ['rollcall', 'rollcall-reconcile', 'rollcall-watch'].exists(a,
+        ['rollcall', 'rollcall-reconcile', 'rollcall-watch', 'rollcall-member'].exists(a,
         request.userInfo.username == 'system:serviceaccount:' + request.namespace + ':' + a)
     # The genesis Job stops the pod that waits for the genesis before it starts the validators.
     - name: genesis

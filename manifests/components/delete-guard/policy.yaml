@@ -27,7 +27,7 @@ spec:
         : has(object.spec.replicas) && object.spec.replicas == 0 && (!has(oldObject.spec.replicas) || oldObject.spec.replicas > 0))
     - name: not-rollcall
       expression: >-
-        !['rollcall', 'rollcall-reconcile', 'rollcall-watch'].exists(a,
+        !['rollcall', 'rollcall-reconcile', 'rollcall-watch', 'rollcall-member'].exists(a,
         request.userInfo.username == 'system:serviceaccount:' + request.namespace + ':' + a)
     - name: no-emergency
       expression: >-

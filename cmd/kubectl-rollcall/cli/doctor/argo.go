@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/crds"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
@@ -28,7 +29,7 @@ func (x *examination) argo(ctx context.Context, users imageUsers) {
 	ns := x.d.Clients.Namespace
 	// Argo CD serves the same API group.
 	served, err := x.d.Clients.Kube.Discovery().ServerResourcesForGroupVersion(wfv1.SchemeGroupVersion.String())
-	if apierrors.IsNotFound(err) || err == nil && !serves(served, "workflowtemplates") {
+	if apierrors.IsNotFound(err) || err == nil && !crds.Serves(served, "workflowtemplates") {
 		x.add("Argo", Absent, "", "Argo Workflows is not installed, "+asJobs)
 		return
 	}

@@ -22,7 +22,7 @@ func (x *examination) network(ctx context.Context, name string) bool {
 	store, err := network.Find(ctx, x.d.Clients, name)
 	if err == nil {
 		x.d.WorkOn(store)
-		x.n, err = store.Get(ctx)
+		x.n, err = x.d.Discover(ctx)
 	}
 	if errors.Is(err, network.ErrNone) {
 		x.add(check, Failed, "select another namespace with -n, or adopt running validators: kubectl rollcall -n "+x.d.Clients.Namespace+" adopt",

@@ -40,7 +40,7 @@ spec:
     name: start
   - expression: '!variables.scale && has(oldObject.spec.ordinals) && has(oldObject.spec.ordinals.start) ? oldObject.spec.ordinals.start : 0'
     name: startBefore
-  - expression: '[''rollcall'', ''rollcall-reconcile'', ''rollcall-watch''].exists(a, request.userInfo.username == ''system:serviceaccount:'' + request.namespace + '':'' + a)'
+  - expression: '[''rollcall'', ''rollcall-reconcile'', ''rollcall-watch'', ''rollcall-member''].exists(a, request.userInfo.username == ''system:serviceaccount:'' + request.namespace + '':'' + a)'
     name: rollcall
   - expression: '!variables.scale && request.userInfo.username == ''system:serviceaccount:'' + request.namespace + '':genesis'' && !(has(oldObject.status) && has(oldObject.status.readyReplicas) && oldObject.status.readyReplicas > 0)'
     name: genesis

@@ -12,7 +12,7 @@ spec:
   matchConditions:
   - expression: 'request.operation == ''DELETE'' || (has(request.subResource) && request.subResource == ''scale'' ? !has(object.spec.replicas) && has(oldObject.spec.replicas) : has(object.spec.replicas) && object.spec.replicas == 0 && (!has(oldObject.spec.replicas) || oldObject.spec.replicas > 0))'
     name: stops
-  - expression: '![''rollcall'', ''rollcall-reconcile'', ''rollcall-watch''].exists(a, request.userInfo.username == ''system:serviceaccount:'' + request.namespace + '':'' + a)'
+  - expression: '![''rollcall'', ''rollcall-reconcile'', ''rollcall-watch'', ''rollcall-member''].exists(a, request.userInfo.username == ''system:serviceaccount:'' + request.namespace + '':'' + a)'
     name: not-rollcall
   - expression: '!(has(oldObject.metadata.annotations) && ''rollcall.dev/break-glass'' in oldObject.metadata.annotations && oldObject.metadata.annotations[''rollcall.dev/break-glass''] != '''') && !(request.operation == ''UPDATE'' && has(object.metadata.annotations) && ''rollcall.dev/break-glass'' in object.metadata.annotations && object.metadata.annotations[''rollcall.dev/break-glass''] != '''')'
     name: no-emergency

@@ -1,0 +1,87 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/members"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+func (o *options) clusters() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "clusters", Short: "Set up the member clusters of a network", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(o.addCluster())
+	return cmd
+}
+
+func (o *options) addCluster() *cobra.Command {
+	var a members.Addition
+	cmd := &cobra.Command{
+		Use:   "add CONTEXT",
+		Short: "Add a member cluster, or renew its credentials",
+		Long: `Creates the ServiceAccount rollcall-member in the context's cluster, with a Role and a
+token. It stores the tokens of all members in each member, and restarts their watchers. The
+context's name becomes the member's name. Each member needs the namespace and the CRDs.
+
+Add the cluster of the current context first. Run the command again to replace a token that
+is no longer valid. To revoke a token, delete the ServiceAccount first.`,
+		Example: `  kubectl rollcall -n my-chain clusters add east
+  kubectl rollcall -n my-chain clusters add west --server https://10.2.0.1:6443`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: completeArgs(o.contextNames),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, err := o.connect(cmd, "")
+			if err != nil {
+				return err
+			}
+			a.Name = args[0]
+			server, updated, err := o.contexts(s).Add(cmd.Context(), a)
+			if err != nil {
+				return err
+			}
+			out := cmd.OutOrStdout()
+			fmt.Fprintf(out, "cluster %s is a member, at %s\nstored the credentials in: %s\n", a.Name, server, strings.Join(updated, ", "))
+			if len(a.Skip) > 0 {
+				fmt.Fprintf(out, "skipped: %s; run the command again if a skipped member returns\n", strings.Join(a.Skip, ", "))
+			}
+			return nil
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&a.Server, "server", "", "`URL` at which the pods of all members reach the API server; by default the stored one, or the context's")
+	flags.StringVar(&a.TLSServerName, "tls-server-name", "", "name in the API server's certificate, if it lacks the host of --server")
+	flags.StringSliceVar(&a.Skip, "skip", nil, "member that is down, and does not get the credentials (repeatable)")
+	completeFlag(cmd, "skip", completeValue(o.contextNames))
+	return cmd
+}
+
+// contexts returns the user's connections to other clusters than the session's.
+func (o *options) contexts(s *step.Session) members.Contexts {
+	raw, _ := o.flags.ToRawKubeConfigLoader().RawConfig() // the session has loaded it
+	return members.Contexts{
+		Kubeconfig: raw, Own: s.Clients, Selected: cmp.Or(*o.flags.Context, raw.CurrentContext),
+		As: rest.ImpersonationConfig{UserName: *o.flags.Impersonate, UID: *o.flags.ImpersonateUID, Groups: *o.flags.ImpersonateGroup},
+	}
+}
+
+// memberContexts is contexts, unless ROLLCALL_CLUSTERS_KUBECONFIG names a file with the members' contexts.
+func (o *options) memberContexts(s *step.Session) (members.Contexts, error) {
+	c := o.contexts(s)
+	if file := s.Common.ClustersKubeconfig; file != "" {
+		raw, err := (&clientcmd.ClientConfigLoadingRules{ExplicitPath: file}).Load()
+		if err != nil {
+			return c, fault.New(fault.Config, "read the member clusters' kubeconfig: %w", err).Hint("correct or unset ROLLCALL_CLUSTERS_KUBECONFIG")
+		}
+		c.Kubeconfig = *raw
+	}
+	return c, nil
+}

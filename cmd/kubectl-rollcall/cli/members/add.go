@@ -1,0 +1,157 @@
+package members
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"maps"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/rest"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// Addition is a request to add a member, or to renew its credentials.
+type Addition struct {
+	Name string
+	// Server is the member's API server as pods reach it, and TLSServerName a name in its certificate.
+	// Both default to the stored values, and then to those of the context.
+	Server, TLSServerName string
+	// Skip names the members that are down, and keep their present credentials.
+	Skip []string
+}
+
+// Add creates a member's account and token, and stores the credentials of all members in each of them. It
+// returns the member's address and the updated members. Nothing changes unless all accept a dry run.
+func (c Contexts) Add(ctx context.Context, a Addition) (server string, updated []string, err error) {
+	all, known, err := c.gather(ctx, a)
+	if err != nil {
+		return "", nil, err
+	}
+	added := all[slices.IndexFunc(all, func(m *Member) bool { return m.Name == a.Name })]
+	cluster, err := a.address(added.config, known)
+	if err != nil {
+		return "", nil, err
+	}
+	store := func(dryRun bool) error {
+		return cmp.Or(each(all, func(m *Member) error { return m.store(ctx, known, dryRun) })...)
+	}
+	if _, err := added.applyAccount(ctx, true); err != nil {
+		return "", nil, err
+	}
+	if err := store(true); err != nil {
+		return "", nil, err
+	}
+	account, err := added.applyAccount(ctx, false)
+	if err != nil {
+		return "", nil, err
+	}
+	token, err := added.token(ctx, account)
+	if err != nil {
+		return "", nil, err
+	}
+	if cluster.CertificateAuthorityData, err = authorities(added.config, cluster.Server, token.Data[corev1.ServiceAccountRootCAKey]); err != nil {
+		return "", nil, err
+	}
+	known[a.Name] = access{cluster, userOf(token)}
+	for _, m := range all {
+		updated = append(updated, m.Name)
+	}
+	slices.Sort(updated)
+	return cluster.Server, updated, store(false)
+}
+
+// gather inspects the new member and all that the stored credentials name, and merges those credentials.
+func (c Contexts) gather(ctx context.Context, a Addition) (all []*Member, known credentials, err error) {
+	if known, err = storedCredentials(ctx, c.Own); err != nil {
+		return nil, nil, c.explain(err, "read Secret "+credentialsSecret)
+	}
+	for count := -1; count < len(known); { // a member that was skipped earlier knows fewer than the others
+		count = len(known)
+		others := slices.DeleteFunc(slices.Sorted(maps.Keys(known)), func(name string) bool { return name == a.Name || slices.Contains(a.Skip, name) })
+		all = c.Inspect(ctx, append(others, a.Name))
+		for _, m := range all {
+			if m.Err != nil {
+				return nil, nil, a.blockedBy(m)
+			}
+			known.merge(m)
+		}
+	}
+	for _, name := range a.Skip {
+		if _, found := known[name]; !found || name == a.Name {
+			return nil, nil, fault.New(fault.Config, "--skip names %+q, which is not another member", fault.Clip(name, 253)).Hint("correct or omit --skip")
+		}
+	}
+	own, err := c.selected(ctx, all)
+	if err == nil && own == nil { // the two clusters would not learn of each other
+		err = fault.New(fault.Config, "the selected context %s does not lead to a member", c.Selected).
+			Hint("select a member with --context, or add this cluster first: kubectl rollcall -n %s clusters add %s", c.Own.Namespace, c.Selected)
+	}
+	return all, known, err
+}
+
+// merge adds a member's stored credentials. Its entry for itself is the newest, because a renewal never skips it.
+func (all credentials) merge(m *Member) {
+	for name, entry := range m.stored {
+		if _, found := all[name]; !found || name == m.Name {
+			all[name] = entry
+		}
+	}
+}
+
+func (a Addition) blockedBy(m *Member) error {
+	if m.Name == a.Name {
+		return m.Err
+	}
+	return fault.RewriteHints(m.Err, func(hint string) string { return hint + "\nif that member is lost, add --skip " + m.Name })
+}
+
+// address returns where pods reach the member's API server.
+func (a Addition) address(config *rest.Config, known credentials) (*clientcmdapi.Cluster, error) {
+	const hint = "add --server https://HOST:PORT, with the address at which the pods of all members reach the API server of %s"
+	cluster := &clientcmdapi.Cluster{Server: config.Host, TLSServerName: config.ServerName}
+	previous, renewal := known[a.Name]
+	if renewal {
+		cluster = &clientcmdapi.Cluster{Server: previous.cluster.Server, TLSServerName: previous.cluster.TLSServerName, ProxyURL: previous.cluster.ProxyURL}
+	}
+	cluster.Server, cluster.TLSServerName = cmp.Or(a.Server, cluster.Server), cmp.Or(a.TLSServerName, cluster.TLSServerName)
+	u, err := url.Parse(cluster.Server)
+	switch {
+	case err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil:
+		return nil, fault.New(fault.Config, "the address of cluster %s is not of the form https://HOST:PORT", a.Name).Hint(hint, a.Name)
+	case a.Server == "" && !renewal && local(u.Hostname()):
+		return nil, fault.New(fault.Config, "context %s has the address %s, which no pod can reach", a.Name, cluster.Server).Hint(hint, a.Name)
+	case strings.HasPrefix(u.Hostname(), "kubernetes.default"):
+		return nil, fault.New(fault.Config, "%s leads each pod to its own cluster", cluster.Server).Hint(hint, a.Name)
+	}
+	for name, other := range known {
+		if name != a.Name && other.cluster.Server == cluster.Server && other.cluster.TLSServerName == cluster.TLSServerName {
+			return nil, fault.New(fault.Config, "%s is the address of member %s", cluster.Server, name).Hint(hint, a.Name)
+		}
+	}
+	return cluster, nil
+}
+
+func local(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && (ip.IsLoopback() || ip.IsUnspecified())
+}
+
+// authorities returns the certificates that pods trust for a server: the context's, and the cluster's own
+// for an internal address. There are none for an address that the context verifies with public authorities.
+func authorities(config *rest.Config, server string, internal []byte) ([]byte, error) {
+	config = rest.CopyConfig(config)
+	if err := rest.LoadTLSFiles(config); err != nil {
+		return nil, fault.New(fault.Config, "cannot read the certificates of the context: %w", err)
+	}
+	if server == config.Host && !config.Insecure || bytes.Contains(config.CAData, internal) {
+		return config.CAData, nil
+	}
+	return slices.Concat(config.CAData, []byte("\n"), internal), nil
+}

@@ -1,0 +1,132 @@
+// Package members connects the plugin to the member clusters of a network, checks them, and sets up
+// the credentials with which runs reach them.
+//
+// A member is reached through the user's kubeconfig context of the same name. No other context is
+// loaded or contacted, and the user's own credentials are never stored.
+package members
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// Contexts are the user's connections to member clusters.
+type Contexts struct {
+	Kubeconfig clientcmdapi.Config
+	// Own are the clients of the selected context, and Selected is its name.
+	Own      *kube.Clients
+	Selected string
+	// As is the identity that the command line impersonates, if any.
+	As rest.ImpersonationConfig
+}
+
+func (c Contexts) config(name string) (*rest.Config, error) {
+	if c.Kubeconfig.Contexts[name] == nil {
+		return nil, fault.New(fault.Config, "your kubeconfig has no context named %+q", fault.Clip(name, 253)).
+			Hint("give the member's context that name: kubectl config rename-context CONTEXT %s", name)
+	}
+	config, err := clientcmd.NewNonInteractiveClientConfig(c.Kubeconfig, name, &clientcmd.ConfigOverrides{}, nil).ClientConfig()
+	if err != nil {
+		return nil, fault.New(fault.Config, "cannot load context %s", name).Because("%w", err).Hint("correct it, and test it with: kubectl --context %s version", name)
+	}
+	if c.As.UserName != "" {
+		config.Impersonate = c.As
+	}
+	return config, nil
+}
+
+// Reach is a step.Reach. A network whose validators run in one cluster needs no contexts, so it is read
+// from the selected cluster alone unless a majority of its members can be reached.
+func (c Contexts) Reach(ctx context.Context, n *v1alpha1.ValidatorNetwork) (string, map[string]*kube.Clients) {
+	names := n.Spec.Clusters.Names
+	if !roster.OrderOf(n).Spread() && !c.reachesMajority(ctx, names) {
+		return "", nil
+	}
+	own, err := storedName(ctx, c.Own)
+	if err != nil || own == "" { // a viewer may not read ConfigMaps
+		own = c.Selected
+	}
+	if !slices.Contains(names, own) {
+		own = ""
+	}
+	return own, c.Clients(own, names)
+}
+
+func (c Contexts) reachesMajority(ctx context.Context, names []string) bool {
+	errs := each(names, func(name string) error {
+		_, err := c.clients(name).Dynamic.Resource(v1alpha1.NetworkResource).Namespace(c.Own.Namespace).List(ctx, metav1.ListOptions{Limit: 1})
+		return err
+	})
+	return len(slices.DeleteFunc(errs, func(err error) bool { return err != nil })) >= kube.Majority(len(names))
+}
+
+// Clients returns the clients of members, of which own is the selected cluster. It sends no request. A
+// member without a usable context fails every request, like one that is down.
+func (c Contexts) Clients(own string, names []string) map[string]*kube.Clients {
+	all := map[string]*kube.Clients{}
+	for _, name := range names {
+		if all[name] = c.Own; name != own {
+			all[name] = c.clients(name)
+		}
+	}
+	return all
+}
+
+func (c Contexts) clients(name string) *kube.Clients {
+	m, err := c.open(name)
+	if err != nil {
+		return kube.Failing(err, c.Own.Namespace)
+	}
+	config := rest.CopyConfig(m.config)
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return &confirming{member: m, next: next} })
+	clients, err := kube.New(config, c.Own.Namespace)
+	if err != nil {
+		return kube.Failing(err, c.Own.Namespace)
+	}
+	return clients
+}
+
+// confirming is a transport that first compares the context's name with the cluster's own. A context that
+// leads to another member would show running validators as missing, and count twice in a majority.
+type confirming struct {
+	member    *Member
+	next      http.RoundTripper
+	confirmed atomic.Bool
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t *confirming) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !t.confirmed.Load() {
+		// Credentials that are rejected, or may not read the name, get their answer from the request itself.
+		if err := t.member.readName(r.Context()); err != nil && !apierrors.IsForbidden(err) && !apierrors.IsUnauthorized(err) {
+			return nil, err
+		}
+		t.confirmed.Store(true)
+	}
+	return t.next.RoundTrip(r)
+}
+
+// each calls do for all items concurrently, so that several members that are down cost one timeout.
+func each[T, R any](items []T, do func(T) R) []R {
+	results := make([]R, len(items))
+	var all sync.WaitGroup
+	for i, item := range items {
+		all.Go(func() { results[i] = do(item) })
+	}
+	all.Wait()
+	return results
+}

@@ -1,0 +1,222 @@
+package members
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/crds"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
+)
+
+// Member is a member cluster as the user's context shows it.
+type Member struct {
+	Name string
+	// Err is why the cluster cannot serve as a member; nil if it can.
+	Err error
+
+	config  *rest.Config
+	clients *kube.Clients
+	uid     types.UID   // of the namespace, which identifies the cluster
+	named   atomic.Bool // the cluster stores its name
+	stored  credentials // empty if no run can start there
+}
+
+func (c Contexts) open(name string) (m *Member, err error) {
+	m = &Member{Name: name}
+	if m.config, err = c.config(name); err == nil {
+		m.clients, err = kube.New(m.config, c.Own.Namespace)
+	}
+	return m, err
+}
+
+// Inspect checks that members are reachable and distinct, and have the namespace and the CRDs.
+func (c Contexts) Inspect(ctx context.Context, names []string) []*Member {
+	all := each(names, func(name string) *Member {
+		m, err := c.open(name)
+		if m.Err = err; err == nil {
+			m.Err = m.inspect(ctx)
+		}
+		return m
+	})
+	for i, m := range all {
+		if j := slices.IndexFunc(all[:i], func(other *Member) bool { return other.Err == nil && other.uid == m.uid }); j >= 0 && m.Err == nil {
+			m.Err = sameCluster(all[j].Name, m.Name)
+		}
+	}
+	return all
+}
+
+func (m *Member) inspect(ctx context.Context) (err error) {
+	ns := m.clients.Namespace
+	m.uid, err = identify(ctx, m.clients)
+	if apierrors.IsNotFound(err) {
+		return fault.New(fault.Config, "cluster %s has no namespace %s", m.Name, ns).Hint("kubectl --context %s create namespace %s", m.Name, ns)
+	}
+	if err != nil {
+		return m.explain(err, "read namespace "+ns)
+	}
+	if err := m.checkCRDs(ctx); err != nil {
+		return err
+	}
+	if err := m.readName(ctx); err != nil {
+		return m.explain(err, "read ConfigMap "+nameConfigMap)
+	}
+	m.stored, err = storedCredentials(ctx, m.clients)
+	return m.explain(err, "read Secret "+credentialsSecret)
+}
+
+func identify(ctx context.Context, c *kube.Clients) (types.UID, error) {
+	ns, err := c.Kube.CoreV1().Namespaces().Get(ctx, c.Namespace, metav1.GetOptions{})
+	if err != nil {
+		return "", err
+	}
+	return ns.UID, nil
+}
+
+func (m *Member) checkCRDs(ctx context.Context) error {
+	const install = "kubectl rollcall new definitions | kubectl --context %s apply --server-side --force-conflicts -f -"
+	missing, err := crds.Missing(m.clients)
+	if err != nil {
+		return m.explain(err, "read the CRDs")
+	}
+	if len(missing) > 0 {
+		return fault.New(fault.Config, "cluster %s lacks the CRDs of %s", m.Name, strings.Join(missing, " and ")).Hint(install, m.Name)
+	}
+	// A schema is published a moment after its CRD is served, so an unreadable schema is no fault.
+	if unknown, _ := crds.UnknownFields(ctx, m.clients); len(unknown) > 0 {
+		return fault.New(fault.Config, "the CRDs of cluster %s are older than this plugin, and lack %s", m.Name, fault.Clip(strings.Join(unknown, ", "), 300)).Hint(install, m.Name)
+	}
+	return nil
+}
+
+// readName refuses a cluster that has another member's name.
+func (m *Member) readName(ctx context.Context) error {
+	name, err := storedName(ctx, m.clients)
+	if name != "" && name != m.Name {
+		return sameCluster(name, m.Name)
+	}
+	m.named.Store(name != "")
+	return err
+}
+
+func sameCluster(member, name string) error {
+	return fault.New(fault.Config, "context %s leads to the same cluster as member %s", name, member).
+		Because("one cluster would count twice in a majority").Hint("correct context %s: kubectl config get-contexts", name)
+}
+
+// explain describes the failure of a request with the user's credentials.
+func (m *Member) explain(err error, action string) error {
+	failure := func(code fault.Code) *fault.Error {
+		return fault.New(code, "cannot %s in cluster %s", action, m.Name).Because("%w", err)
+	}
+	_, explained := errors.AsType[*fault.Error](err)
+	switch {
+	case err == nil:
+		return nil
+	case explained:
+		return fmt.Errorf("cluster %s: %w", m.Name, err)
+	case apierrors.IsUnauthorized(err):
+		return fault.New(fault.Config, "cluster %s rejects the credentials of your context, which may have expired", m.Name).
+			Hint("log in again, and test it with: kubectl --context %s auth whoami", m.Name)
+	case apierrors.IsForbidden(err), apierrors.IsInvalid(err):
+		return failure(fault.Config).Hint("%s", cmp.Or(kube.Refusal(err.Error()), "run the command as an administrator of namespace "+m.clients.Namespace))
+	}
+	return failure(fault.Transient).Hint("run the command again when the cluster responds: kubectl --context %s version", m.Name)
+}
+
+// selected returns the member to which the selected context leads; nil if there is none.
+func (c Contexts) selected(ctx context.Context, all []*Member) (*Member, error) {
+	uid, err := identify(ctx, c.Own)
+	if i := slices.IndexFunc(all, func(m *Member) bool { return m.uid == uid }); err == nil && i >= 0 {
+		return all[i], nil
+	}
+	return nil, c.explain(err, "read namespace "+c.Own.Namespace)
+}
+
+// explain is Member.explain for the selected context.
+func (c Contexts) explain(err error, action string) error {
+	return (&Member{Name: c.Selected, clients: c.Own}).explain(err, action)
+}
+
+// CheckCredentials checks that a member accepts the credentials that all members store for it.
+func (m *Member) CheckCredentials(ctx context.Context, all []*Member) error {
+	refusal := func(format string, args ...any) error {
+		return fault.New(fault.Config, format, args...).Hint("kubectl rollcall -n %s clusters add %s", m.clients.Namespace, m.Name)
+	}
+	holders := slices.DeleteFunc(slices.Clone(all), func(holder *Member) bool { return holder.Err != nil || len(holder.stored) == 0 })
+	switch {
+	case len(holders) == 0:
+		return refusal("no member stores credentials for cluster %s", m.Name)
+	case len(m.stored) > 0 && !m.named.Load():
+		return refusal("cluster %s lacks its name in ConfigMap %s", m.Name, nameConfigMap)
+	}
+	for _, holder := range holders {
+		entry, found := holder.stored[m.Name]
+		if !found {
+			return refusal("cluster %s stores no credentials for cluster %s", holder.Name, m.Name)
+		}
+		switch err := m.try(ctx, entry.user); {
+		case apierrors.IsUnauthorized(err):
+			return refusal("cluster %s rejects the credentials that cluster %s stores for it, which have expired or were revoked", m.Name, holder.Name)
+		case apierrors.IsForbidden(err):
+			return refusal("the credentials that cluster %s stores for cluster %s lack permission to read the lock", holder.Name, m.Name)
+		case err != nil:
+			return m.explain(err, "test the stored credentials")
+		}
+	}
+	return nil
+}
+
+// try sends a request with stored credentials. It uses the address of the user's context, because the stored
+// one is for pods. It reads no file and runs no credential plugin that the cluster's data names.
+func (m *Member) try(ctx context.Context, user *clientcmdapi.AuthInfo) error {
+	config := rest.AnonymousClientConfig(m.config)
+	config.BearerToken, config.CertData, config.KeyData = user.Token, user.ClientCertificateData, user.ClientKeyData
+	c, err := kube.New(config, m.clients.Namespace)
+	if err != nil {
+		return err
+	}
+	if _, err = c.Dynamic.Resource(v1alpha1.LockResource).Namespace(c.Namespace).Get(ctx, rbac.MemberAccount, metav1.GetOptions{}); apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
+}
+
+// Verified returns clients for members that are all set up. The selected cluster must be one of them.
+func (c Contexts) Verified(ctx context.Context, names []string) (*kube.Clients, error) {
+	all := c.Inspect(ctx, names)
+	clients := map[string]*kube.Clients{}
+	for _, m := range all {
+		if m.Err != nil {
+			return nil, m.Err
+		}
+		clients[m.Name] = m.clients
+	}
+	if err := cmp.Or(each(all, func(m *Member) error { return m.CheckCredentials(ctx, all) })...); err != nil {
+		return nil, err
+	}
+	own, err := c.selected(ctx, all)
+	if err != nil {
+		return nil, err
+	}
+	if own == nil {
+		return nil, fault.New(fault.Config, "the selected context leads to none of the clusters %s", strings.Join(names, ", ")).Hint("add --context %s", names[0])
+	}
+	joined := *c.Own
+	joined.Cluster, joined.Members = own.Name, func() (map[string]*kube.Clients, error) { return clients, nil }
+	return &joined, nil
+}

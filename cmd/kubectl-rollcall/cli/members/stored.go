@@ -1,0 +1,109 @@
+package members
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	applycore "k8s.io/client-go/applyconfigurations/core/v1"
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+)
+
+// The objects from which Rollcall's pods get the members' credentials and their own cluster's name.
+const (
+	credentialsSecret, credentialsEntry = "rollcall-clusters", "kubeconfig"
+	nameConfigMap, nameEntry            = "rollcall-cluster", "name"
+)
+
+const watcher = "rollcall-watch"
+
+// access is how pods reach one member.
+type access struct {
+	cluster *clientcmdapi.Cluster
+	user    *clientcmdapi.AuthInfo
+}
+
+// credentials are the content of the Secret, by member.
+type credentials map[string]access
+
+// storedName returns a cluster's name among the members; empty if it has none.
+func storedName(ctx context.Context, c *kube.Clients) (string, error) {
+	m, err := c.Kube.CoreV1().ConfigMaps(c.Namespace).Get(ctx, nameConfigMap, metav1.GetOptions{})
+	if err != nil {
+		return "", ignoreNotFound(err)
+	}
+	return m.Data[nameEntry], nil
+}
+
+func storedCredentials(ctx context.Context, c *kube.Clients) (credentials, error) {
+	all := credentials{}
+	s, err := c.Kube.CoreV1().Secrets(c.Namespace).Get(ctx, credentialsSecret, metav1.GetOptions{})
+	if err != nil {
+		return all, ignoreNotFound(err)
+	}
+	config, err := clientcmd.Load(s.Data[credentialsEntry])
+	if err != nil { // the parser's message may quote a token
+		return nil, fault.New(fault.Config, "Secret %s does not contain a kubeconfig", credentialsSecret).
+			Hint("delete that Secret, and run kubectl rollcall clusters add from another member")
+	}
+	for name, entry := range config.Contexts {
+		if a := (access{config.Clusters[entry.Cluster], config.AuthInfos[entry.AuthInfo]}); a.cluster != nil && a.user != nil {
+			all[name] = a
+		}
+	}
+	return all, nil
+}
+
+func (all credentials) kubeconfig(namespace string) ([]byte, error) {
+	config := clientcmdapi.NewConfig()
+	for name, a := range all {
+		config.Clusters[name], config.AuthInfos[name] = a.cluster, a.user
+		config.Contexts[name] = &clientcmdapi.Context{Cluster: name, AuthInfo: name, Namespace: namespace}
+	}
+	return clientcmd.Write(*config)
+}
+
+// store writes the credentials and the member's own name. A watcher reads both only when it starts, so
+// their checksum goes into its pod template.
+func (m *Member) store(ctx context.Context, all credentials, dryRun bool) error {
+	core, ns, options := m.clients.Kube.CoreV1(), m.clients.Namespace, applyOptions(dryRun)
+	text, err := all.kubeconfig(ns)
+	if err != nil {
+		return err
+	}
+	name := applycore.ConfigMap(nameConfigMap, ns).WithLabels(partOf).WithData(map[string]string{nameEntry: m.Name})
+	if _, err := core.ConfigMaps(ns).Apply(ctx, name, options); err != nil {
+		return m.explain(err, "apply ConfigMap "+nameConfigMap)
+	}
+	secret := applycore.Secret(credentialsSecret, ns).WithLabels(partOf).WithData(map[string][]byte{credentialsEntry: text})
+	if _, err := core.Secrets(ns).Apply(ctx, secret, options); err != nil {
+		return m.explain(err, "apply Secret "+credentialsSecret)
+	}
+	patch := fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{"rollcall.dev/clusters-checksum":"%x"}}}}}`, sha256.Sum256(text))
+	_, err = m.clients.Kube.AppsV1().Deployments(ns).Patch(ctx, watcher, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: options.FieldManager, DryRun: options.DryRun})
+	return m.explain(ignoreNotFound(err), "restart Deployment "+watcher)
+}
+
+var partOf = map[string]string{"app.kubernetes.io/part-of": "rollcall"}
+
+func applyOptions(dryRun bool) metav1.ApplyOptions {
+	options := metav1.ApplyOptions{FieldManager: "kubectl-rollcall", Force: true}
+	if dryRun {
+		options.DryRun = []string{metav1.DryRunAll}
+	}
+	return options
+}
+
+func ignoreNotFound(err error) error {
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
+}

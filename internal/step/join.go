@@ -1,0 +1,47 @@
+package step
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+)
+
+// Reach returns the clients of a network's member clusters, and the name of the session's own cluster
+// if it is known. Without clients, the session keeps to its own cluster.
+type Reach func(context.Context, *v1alpha1.ValidatorNetwork) (own string, members map[string]*kube.Clients)
+
+// Join connects a session of the plugin to the member clusters of a network, and reports whether the
+// store now reads more clusters than before. A pod has its members from the start.
+func (s *Session) Join(ctx context.Context, n *v1alpha1.ValidatorNetwork) bool {
+	if s.Reach == nil || s.joined != nil || n.Spec.Clusters == nil {
+		return false
+	}
+	s.join(s.Reach(ctx, n))
+	return s.joined != nil
+}
+
+func (s *Session) join(own string, members map[string]*kube.Clients) {
+	if members == nil {
+		return
+	}
+	s.joined, s.Common.Cluster, s.Clients.Cluster = members, own, own
+	s.Clients.Members = func() (map[string]*kube.Clients, error) { return members, nil }
+	if s.Store != nil {
+		s.Store.Across(own, s.Clients.Members, s.Log)
+	}
+}
+
+// Discover reads the network, and joins the members that this cluster's copy lists. If their majority
+// cannot be read, it returns that copy together with the error.
+func (s *Session) Discover(ctx context.Context) (*v1alpha1.ValidatorNetwork, error) {
+	own, err := s.Store.Get(ctx)
+	if err != nil || !s.Join(ctx, own) {
+		return own, err
+	}
+	n, err := s.Store.Get(ctx)
+	if err != nil {
+		return own, err
+	}
+	return n, nil
+}
