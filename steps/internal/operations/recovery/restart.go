@@ -193,7 +193,8 @@ func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) erro
 	switch {
 	case len(left) == 0:
 		return cause
-	case len(proven) > 0 || height > 0 && r.passed(ctx, batch, height):
+	// Nodes may execute the block at which they failed, and still lack a quorum for the next.
+	case len(proven) > 0 || height > 0 && !errors.Is(cause, gate.ErrInconclusive) && r.passed(ctx, batch, height):
 		// What is left is an ordinary restart, which plan.Unblocked reopens only for a node that works.
 		if err := r.Edit(ctx, left, func(t *v1alpha1.Transition) {
 			t.Kind, t.FromRevision, t.Image = v1alpha1.TransitionRestart, t.ToRevision, ""
