@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 
@@ -20,6 +21,13 @@ func InFlight(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.InFlightTx {
 		return e.InFlight.DeepCopy()
 	}
 	return nil
+}
+
+// SetInFlight records a validator's transaction. It binds a new validator to the member cluster in which its
+// node was checked, so that no edit of the spec can separate the stake from that node.
+func SetInFlight(n *v1alpha1.ValidatorNetwork, ordinal int, cluster string, tx *v1alpha1.InFlightTx) {
+	e := Ensure(n, ordinal)
+	e.InFlight, e.Cluster = tx.DeepCopy(), cmp.Or(e.Cluster, cluster)
 }
 
 // WithTxInFlight returns the validators that have a transaction in flight.

@@ -95,7 +95,7 @@ func (x *Sender) record(ctx context.Context, ordinal int, tx *v1alpha1.InFlightT
 func (x *Sender) write(ctx context.Context, txs map[int]*v1alpha1.InFlightTx) error {
 	n, err := x.s.Store.UpdateStatus(ctx, x.s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		for o, tx := range txs {
-			network.Ensure(n, o).InFlight = tx.DeepCopy()
+			network.SetInFlight(n, o, x.s.Order.Cluster(o), tx)
 		}
 		return true
 	})
@@ -116,7 +116,7 @@ func (x *Sender) write(ctx context.Context, txs map[int]*v1alpha1.InFlightTx) er
 func (x *Sender) Close(ctx context.Context, note func(*v1alpha1.ValidatorNetwork) bool) error {
 	n, err := x.s.Store.UpdateStatus(ctx, x.s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		for o, tx := range x.settled {
-			network.Ensure(n, o).InFlight = tx.DeepCopy()
+			network.SetInFlight(n, o, x.s.Order.Cluster(o), tx)
 		}
 		return note(n) || len(x.settled) > 0
 	})
