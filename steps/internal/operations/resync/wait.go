@@ -75,11 +75,17 @@ const longestResync = 24 * time.Hour
 // follow polls a validator's resync for as long as it advances, and returns the last report. poll
 // gets no census if none is possible.
 func (rs *resyncer) follow(ctx context.Context, ordinal int, what string, poll func(context.Context, workload.Unit, *census.Census) (progress, error)) (*nodeapi.Sync, error) {
+	defer rs.s.Focus(roster.Ordinals{ordinal})()
 	pods, advanced := gate.NewProof(rs.s, rs.Patience), time.Now()
 	var p progress
 	var mark string
 	err := rs.s.WaitBlocks(ctx, what, step.Limit{Floor: longestResync}, rs.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		u, err := rs.s.Workload.List(ctx)
+		// The run would hold the lock that the replacement of a lost validator needs.
+		if errors.Is(err, workload.ErrUnknown) && time.Since(advanced) > rs.StartLimit() {
+			p.failure = err
+			return true, "", nil
+		}
 		if err != nil {
 			return false, "", err
 		}
