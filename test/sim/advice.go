@@ -115,6 +115,7 @@ func (w *world) mustSucceed(a history.Action, situation string) {
 	if w.Violation != nil {
 		return
 	}
+	w.do(w.withdrawCopies) // the refusal of any command names this edit
 	j := w.typeCommand(a, "")
 	if w.await("a command does not end", func() bool { return j.ended }); j.err != nil {
 		w.violate(NoDeadEnd, "%s, but %s fails: %s", situation, j.name, step.Line(j.err))
@@ -247,6 +248,8 @@ func (w *world) advisedEdit(message string) bool {
 	case strings.Contains(message, "with pub_validator_key.json"):
 		a, _ := w.lastCommand()
 		w.edit(history.Action{Kind: history.PrepareHandover}, w.validators[a.Validator])
+	case strings.Contains(message, "its private consensus key is in cluster"):
+		w.withdrawCopies()
 	case strings.Contains(message, "restore the temporary key"):
 		w.withdrawUnacceptedKeys()
 	case strings.Contains(message, "correct the pod template") && w.hasMistake():
@@ -355,7 +358,10 @@ func (w *world) typeCommand(a history.Action, message string) (j *job) {
 	})
 	w.sleep(time.Second)
 	w.awaitWatcher() // as the plugin does, with its default of --lock-wait
-	w.do(func() { j = w.command(a, w.validators[a.Validator]) })
+	w.do(func() {
+		w.installSpares(a)
+		j = w.command(a, w.validators[a.Validator])
+	})
 	w.lastTyped = j
 	return j
 }
@@ -406,4 +412,23 @@ func (w *world) requestRestart() {
 
 func (w *world) lowOnBlocks(r chainmodel.Validator) bool {
 	return r.Status == chain.Bonded && r.Missed > w.chain.MaxMissed()/4
+}
+
+// repeatStalledMoves repeats a stalled move once, as soon as the clusters are connected. Its user is
+// present, because the validator misses blocks until it has its key.
+func (w *world) repeatStalledMoves() {
+	for _, v := range w.validators {
+		if !v.movable || v.moveRepeated || len(w.partitions) > 0 || w.lockHolder() != "" {
+			continue
+		}
+		if t := w.entry(v).Transition; t != nil && t.ToCluster != "" && t.Stalled != "" {
+			var j *job
+			v.moveRepeated = true
+			w.tracef("> repeat the stalled move of %s", v.name)
+			w.do(func() {
+				j = w.command(history.Action{Kind: history.Move, Validator: v.index, Other: w.memberNamed(t.ToCluster).index}, v)
+			})
+			w.await("a command does not end", func() bool { return j.ended })
+		}
+	}
 }

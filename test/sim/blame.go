@@ -202,6 +202,9 @@ func (w *world) noteUpgrades() {
 		if !slices.Contains(w.upgrades, entry.Name) {
 			w.upgrades = append(w.upgrades, entry.Name)
 		}
+		if 2*w.copiesWithUpgrade(entry.Name) > len(w.clusters) {
+			w.replicated[entry.Name] = true
+		}
 	}
 }
 
@@ -276,14 +279,17 @@ func (w *world) account(produced bool) {
 }
 
 // outOfReach reports whether a partition keeps Rollcall from acting on a validator: the lock's holder, or
-// without one every process, lacks a majority or the validator's cluster.
+// without one every process, lacks a majority or the validator's cluster. A move also needs its destination.
 func (w *world) outOfReach(v *validator) bool {
 	if len(w.partitions) == 0 {
 		return false
 	}
-	holder := w.storedHolder()
+	holder, destination := w.storedHolder(), v.cluster
+	if t := w.entry(v).Transition; t != nil && t.ToCluster != "" {
+		destination = w.memberNamed(t.ToCluster)
+	}
 	return !slices.ContainsFunc(w.jobs, func(j *job) bool {
-		return (j.name == holder || holder == "" && !j.ended) && w.canAct(j.cluster) && w.reaches(j.cluster, v.cluster)
+		return (j.name == holder || holder == "" && !j.ended) && w.canAct(j.cluster) && w.reaches(j.cluster, v.cluster) && w.reaches(j.cluster, destination)
 	})
 }
 

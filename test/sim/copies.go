@@ -84,3 +84,20 @@ func (w *world) lockHolder() string {
 	}
 	return ""
 }
+
+// copiesWithUpgrade counts the copies that have an entry of spec.upgrades.
+func (w *world) copiesWithUpgrade(name string) (copies int) {
+	for _, m := range w.clusters {
+		if n := w.copyIn(m); n != nil && slices.ContainsFunc(n.Spec.Upgrades, func(e v1alpha1.UpgradeSpec) bool { return e.Name == name }) {
+			copies++
+		}
+	}
+	return copies
+}
+
+// lostUpgrade reports whether a partition has kept the entry for the chain's upgrade from reaching a
+// majority, whose spec has replaced it since. Such an edit was never accepted.
+func (w *world) lostUpgrade() bool {
+	name := w.chain.Upgraded().Name
+	return w.partitioned && w.chain.Height() == w.chain.Upgraded().Height && !w.replicated[name] && w.copiesWithUpgrade(name) == 0
+}

@@ -60,3 +60,20 @@ func (w *world) checkSoleHolder(v *validator, key string) {
 		}
 	}
 }
+
+// withdrawCopies undoes reassign, as the refusal of a copied key advises.
+func (w *world) withdrawCopies() {
+	for _, c := range w.counterparts {
+		if v := w.validators[c.index]; !c.movable {
+			c.cluster.Remove(cluster.Secrets, secretName(c.index))
+			w.specify(v, v.cluster)
+		}
+	}
+}
+
+// supplyOperatorKey stores the operator key of a validator in an unreachable cluster where a run can read it.
+func (w *world) supplyOperatorKey(v *validator) {
+	if name := secretName(v.index); !w.reaches(w.cluster, v.cluster) && w.cluster.Secret(name) == nil {
+		w.cluster.Put(cluster.Secrets, w.secret(v.index, operatorEntry, operatorKey(v.index)))
+	}
+}

@@ -74,7 +74,7 @@ func (w *world) injectPartition(a history.Action) {
 	if w.isOff(p.cluster) {
 		return
 	}
-	w.partitions = append(w.partitions, p)
+	w.partitions, w.partitioned = append(w.partitions, p), true
 	if p.kind != history.CutAPI {
 		w.chain.Linked = w.linkedAcross
 	}

@@ -34,6 +34,7 @@ func (w *world) settle() {
 	deadline, failures, repairs := time.Now().Add(settleLimit+w.slowness()), 0, 0
 	for pause := 3 * time.Second; w.Violation == nil; pause = min(pause+time.Second, 15*time.Second) {
 		w.awaitWatcher()
+		w.repeatStalledMoves()
 		calm := w.calm()
 		j := w.reconcile()
 		if failures++; !j.locked || j.err == nil {
@@ -131,18 +132,25 @@ func (w *world) checkNoTransition() {
 	}
 }
 
+// awaitedUser returns why only the user can end a halt; empty if there is no such reason.
+func (w *world) awaitedUser() string {
+	switch {
+	case w.chain.Height() == w.chain.Upgraded().Height && !w.upgradeAccepted():
+		return "the user has given no image for the upgrade"
+	case w.lostUpgrade():
+		return "the entry for the upgrade has never reached a majority of the clusters"
+	case !w.advised && !w.revertsUntil.IsZero() && w.haltIsPlanned() && w.condition(v1alpha1.ConditionStalled):
+		return "a tool has reverted an upgrade, until the user follows the advice"
+	case !w.advised && slices.ContainsFunc(w.validators, w.heldBack):
+		return "OrderedReady holds back a pod that a fault has deleted, until the user runs recover"
+	}
+	return ""
+}
+
 // checkHalt checks a halt that reconcile does not end.
 func (w *world) checkHalt() {
-	if w.chain.Height() == w.chain.Upgraded().Height && !w.upgradeAccepted() {
-		w.exempt("halt: the user has given no image for the upgrade")
-		return
-	}
-	if !w.advised && !w.revertsUntil.IsZero() && w.haltIsPlanned() && w.condition(v1alpha1.ConditionStalled) {
-		w.exempt("halt: a tool has reverted an upgrade, until the user follows the advice")
-		return
-	}
-	if !w.advised && slices.ContainsFunc(w.validators, w.heldBack) {
-		w.exempt("halt: OrderedReady holds back a pod that a fault has deleted, until the user runs recover")
+	if why := w.awaitedUser(); why != "" {
+		w.exempt("halt: " + why)
 		return
 	}
 	if w.chain.Split(time.Now()) {

@@ -39,6 +39,8 @@ type user struct {
 	reappliedAt time.Time
 	// upgrades are the names of the entries of spec.upgrades that the user has not removed.
 	upgrades []string
+	// replicated are those that a majority of the clusters has had.
+	replicated map[string]bool
 	// scaledSet is true when the user changed a StatefulSet's replicas last.
 	scaledSet bool
 	// reverted is true once the user has applied the old image after the upgrade's block, or a
@@ -71,6 +73,7 @@ type user struct {
 
 func newUser(validators, maxValidators int) user {
 	u := user{lastUpgrade: history.Upgrade, plannedVersion: 2, template: template{image: oldImage}, Requests: history.RequestsOf(validators), editedOnDelete: map[string]bool{}}
+	u.replicated = map[string]bool{}
 	for i := range maxValidators {
 		u.names = append(u.names, validatorName(i))
 	}
@@ -329,6 +332,9 @@ func (w *world) command(a history.Action, v *validator) *job {
 // startCommand starts a command's Job, whose outcome is counted and checked.
 func (w *world) startCommand(j *job) *job {
 	a, c := j.action, &j.common
+	if operation.Of(c.Operation).Retires {
+		w.supplyOperatorKey(w.validators[a.Validator])
+	}
 	index, edits, began := len(w.Commands), w.edits, time.Now()
 	w.Commands = append(w.Commands, Command{})
 	if a.Interruption != "" {

@@ -53,7 +53,7 @@ type validator struct {
 	arriving, destinationSynced bool
 
 	// movable is true for the source and the destination of a move that the user has prepared.
-	movable bool
+	movable, moveRepeated bool
 
 	standby standby
 	// format is the edit of the template whose binary has last migrated the data.

@@ -68,6 +68,8 @@ type world struct {
 	// cluster is the user's current context.
 	cluster    *member
 	partitions []*partition
+	// partitioned is true once there has been one.
+	partitioned bool
 
 	validators, counterparts []*validator
 	witnesses                [2]witness
