@@ -6,6 +6,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -30,8 +31,15 @@ func (s *Session) tolerates(ordinal int) bool {
 func (s *Session) continuesMove() bool {
 	return operation.Of(s.Common.Operation).Accepts(operation.ParamTo) && slices.ContainsFunc(s.Common.Names, func(name string) bool {
 		ordinal, known := s.Order.Ordinal(name)
-		return known && network.Move(s.Network, ordinal) != nil
+		return known && (network.Move(s.Network, ordinal) != nil || s.hasMoved(ordinal))
 	})
+}
+
+// hasMoved reports whether this run has taken a validator to the cluster in its plan, and only has to record that.
+func (s *Session) hasMoved(ordinal int) bool {
+	op := s.Network.Status.LastOperation
+	p, _ := plan.Recorded(op) // an unreadable plan is not this run's
+	return p.Moving != nil && p.Moving.To == s.Order.Cluster(ordinal) && op.Run.UID == s.Common.RunUID
 }
 
 // Focus lets the step depend only on the clusters of some nodes, until done is called. A validator that is

@@ -17,6 +17,10 @@ const destinationLimit = 30 * time.Second
 func (w *world) prepareMove(a history.Action, v *validator) (prepared bool) {
 	var c *validator
 	key, private := keyIn(v.cluster.Secret(secretName(v.index)))
+	if t := w.entry(v).Transition; t != nil && v.movable && (t.ToCluster == history.ClusterName(a.Other) || t.FromCluster == history.ClusterName(a.Other)) {
+		w.do(func() { w.prepareReturn(a, v) })
+		return true
+	}
 	w.do(func() {
 		entry, content := publicEntry, key.public
 		if v.signerKey == "" {
@@ -39,6 +43,24 @@ func (w *world) prepareMove(a history.Action, v *validator) (prepared bool) {
 	return true
 }
 
+// prepareReturn takes the key back from a destination, unless the command only repeats the move.
+func (w *world) prepareReturn(a history.Action, v *validator) {
+	if key, private := keyIn(v.cluster.Secret(secretName(v.index))); private && v.cluster.index != a.Other && !w.lacksKey(v) {
+		w.replaceSecret(v, publicEntry, key.public)
+		v.keyDueAt = time.Now().Add(destinationLimit)
+	}
+}
+
+// checkDestination checks that a key is not given to a cluster from which Rollcall could not take it back.
+func (w *world) checkDestination(c *validator) {
+	lost := func(p *partition) bool {
+		return time.Since(p.since) > comeback && p.blocks(w.writer.cluster, c.cluster)
+	}
+	if w.writer != nil && slices.Contains(w.writer.restarted, w.validators[c.index]) && slices.ContainsFunc(w.partitions, lost) {
+		w.violate(Known, "%s gives %s to cluster %s, which it cannot read", w.writer.name, c.name, c.cluster.name)
+	}
+}
+
 // followMoves makes a counterpart the validator once the roster names its cluster, if the user has asked for that move.
 func (w *world) followMoves() {
 	for i, c := range w.counterparts {
@@ -49,6 +71,7 @@ func (w *world) followMoves() {
 		w.tracef("%s now belongs to cluster %s", v.name, c.cluster.name)
 		if v.signerKey == "" {
 			w.checkReleased(v, w.chain.Validator(v.operator).Key)
+			w.checkDestination(c)
 		}
 		c.blame, c.specified, c.signatures, c.paused = v.blame, c.cluster, v.signatures, v.paused
 		w.validators[c.index], w.counterparts[i] = c, v
@@ -58,12 +81,13 @@ func (w *world) followMoves() {
 // deliverKeys puts a released key into the Secret of its new cluster.
 func (w *world) deliverKeys() {
 	for _, v := range w.validators {
-		if !v.movable || v.signerKey != "" || !w.lacksKey(v) || !w.reaches(v.cluster, v.cluster) {
+		if !v.movable || v.signerKey != "" || time.Now().Before(v.keyDueAt) || !w.lacksKey(v) || !w.reaches(v.cluster, v.cluster) {
 			continue
 		}
 		if t := w.entry(v).Transition; t != nil && t.Resync == nil && t.MinSigningHeight > 0 {
 			w.tracef("the user puts the key of %s into its Secret%s", v.name, v.cluster.suffix())
 			w.putPrivateKey(v, w.chain.Validator(v.operator).Key)
+			v.released = release{} // by the signing state that comes with it
 		}
 	}
 }
@@ -75,8 +99,13 @@ func (w *world) unmoved(a history.Action) string {
 	switch {
 	case v.cluster.index != a.Other:
 		return v.name + " still belongs to cluster " + v.cluster.name
-	case slices.ContainsFunc(w.counterparts, func(c *validator) bool { return c.container.running() && c.container.node.Key == key }):
-		return "the source of " + v.name + " still runs with its key"
+	case w.mustSign(v) && !v.container.signed && v.lastFault.IsZero():
+		return v.name + " has not signed" + v.cluster.suffix()
+	}
+	for _, c := range w.counterparts {
+		if held, private := keyIn(c.cluster.Secret(secretName(c.index))); c.container.running() && c.container.key == key || c.movable && private && held.address == key {
+			return "the private key of " + v.name + " is still" + c.cluster.suffix()
+		}
 	}
 	return ""
 }

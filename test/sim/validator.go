@@ -55,6 +55,11 @@ type validator struct {
 	// movable is true for the source and the destination of a move that the user has prepared.
 	movable, moveRepeated bool
 
+	// keyDueAt is the time before which the user supplies no key for a move.
+	keyDueAt time.Time
+	// mute is true if its nodes never vote, whatever their template.
+	mute bool
+
 	standby standby
 	// format is the edit of the template whose binary has last migrated the data.
 	format     int
@@ -183,7 +188,7 @@ func (w *world) run(v *validator, p *corev1.Pod, secrets map[string]*corev1.Secr
 		return nil
 	}
 	c := &container{w: w, v: v, pod: p, node: chainmodel.Node{
-		Host: v.cluster.host(p.Name), Disk: &v.disk, Version: version(&p.Spec), Mute: behavior(&p.Spec) == staysSilent, ExitsAtUpgrade: w.ExitsAtHalt,
+		Host: v.cluster.host(p.Name), Disk: &v.disk, Version: version(&p.Spec), Mute: v.mute || behavior(&p.Spec) == staysSilent, ExitsAtUpgrade: w.ExitsAtHalt,
 		Isolated: time.Now().Before(v.isolatedUntil), Fixed: fixed(&p.Spec), Forked: forked(&p.Spec), HaltHeight: w.haltHeightOf(&p.Spec),
 		HaltsLate: w.LateHalt, ForgetsProposals: w.InternalWAL && v.container != nil,
 	}}

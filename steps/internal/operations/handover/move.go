@@ -217,7 +217,11 @@ func installedIn(ctx context.Context, s *step.Session, ordinal int, cluster stri
 	if err != nil {
 		return workload.Unit{}, err
 	}
+	defer view.Focus(roster.Ordinals{ordinal})()
 	u, err := view.Workload.List(ctx)
+	if errors.Is(err, workload.ErrUnknown) { // its text assumes that the validator runs there
+		err = fault.New(fault.CodeOf(err), "cannot read cluster %s", cluster).Because("%s", fault.Describe(err).Cause).Hint("check it with kubectl rollcall doctor, and run the command again")
+	}
 	if err != nil {
 		return workload.Unit{}, err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -17,6 +18,9 @@ import (
 )
 
 // This file moves a validator whose private key is in its Secret.
+
+// destinationGrace is how long a released key waits for a destination that cannot be read.
+const destinationGrace = 10 * time.Second
 
 // release takes the key from the source, waits until it is silent, and gives the validator to the destination.
 func (m move) release(ctx context.Context, limit step.Limit) error {
@@ -33,7 +37,13 @@ func (m move) release(ctx context.Context, limit step.Limit) error {
 		return err
 	}
 	// A key that was given to an unreachable cluster could not be taken back.
-	unit, err := installedIn(ctx, m.s, m.ordinal, t.ToCluster)
+	var unit workload.Unit
+	err = m.s.Wait(ctx, "cluster "+t.ToCluster, destinationGrace, m.Patience.ReadyPoll, func(ctx context.Context) (_ bool, _ string, err error) {
+		if unit, err = installedIn(ctx, m.s, m.ordinal, t.ToCluster); err != nil {
+			return false, withoutHint(err), nil
+		}
+		return true, "", nil
+	})
 	if err != nil && !control.Disabled("move-to-lost-cluster") {
 		return m.stall(ctx, err, "restore the destination")
 	}
