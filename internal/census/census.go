@@ -64,6 +64,8 @@ type Validator struct {
 	Excluded bool
 	// SharesSigner is true if other nodes sign for the same validator.
 	SharesSigner bool
+	// KeySupplied is true if its stalled move waits for the private key, and its Secret now holds that key.
+	KeySupplied bool
 }
 
 // Power in the consensus set; 0 when it isn't in it.
@@ -264,6 +266,7 @@ func (t *Taker) Take(ctx context.Context, o Options) (*Census, error) {
 		}
 		c.Validators = append(c.Validators, v)
 	}
+	t.findSuppliedKeys(ctx, c)
 	c.addFurther()
 	if err := t.observe(ctx, c, o); err != nil {
 		return nil, noWitnessError{err}

@@ -34,3 +34,8 @@ func RefusePlacement(n *v1alpha1.ValidatorNetwork, before, after *census.Census)
 	}
 	return Membership{Network: n, Census: before}.refuse(after.Placement(), "choose another cluster")
 }
+
+// mayTakeKey reports whether a stalled move has got its key, and no process signs with that key.
+func mayTakeKey(c *census.Census, v *census.Validator) bool {
+	return v.KeySupplied && !c.SignedLately(v.Identity.Address)
+}

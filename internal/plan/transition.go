@@ -73,6 +73,8 @@ func Unblocked(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 	switch {
 	case v == nil:
 		return false
+	case mayTakeKey(c, v):
+		return true
 	case !unit.Asked && unit.Pod == nil:
 		return v.Member == nil && !v.Staked() || c.Redundant(*v)
 	case Obsolete(c, ordinal, t):

@@ -115,7 +115,7 @@ func TestMoveOutcomes(t *testing.T) {
 }
 
 // With a remote signer, the validator misses only the blocks of its earlier handover to that signer.
-func TestMoveIsDisturbedAtEachEffect(t *testing.T) {
+func TestDisturbedMoves(t *testing.T) {
 	signer, _ := playMove(t, scenario(moving, useSigner))
 	for key, before := range map[string][]action{"private key": nil, "remote signer": {useSigner}} {
 		whole, _ := playMove(t, scenario(moving, append(before, moveThere)...))
@@ -125,7 +125,11 @@ func TestMoveIsDisturbedAtEachEffect(t *testing.T) {
 			"source cut off": func(effect int) []action { return []action{moveThere, cutAPI(moveSource, 40).during(effect, 0)} },
 		} {
 			t.Run(key+", "+name, func(t *testing.T) {
-				for effect := 1; effect <= whole.Commands[len(before)].Effects; effect++ {
+				stride := moving.Clusters + 1 // most effects are the same write to another member
+				if name == "killed" {
+					stride = 1
+				}
+				for effect := 1; effect <= whole.Commands[len(before)].Effects; effect += stride {
 					r, trace := playMove(t, scenario(moving, slices.Concat(before, disturb(effect))...))
 					require.NotContains(t, trace, "the chain jails")
 					if before != nil {
