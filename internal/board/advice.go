@@ -39,7 +39,7 @@ func advise(f *Facts, r *roll, s state) (all []Advice) {
 			all = append(all, Advice{"Distribute the voting power more evenly", "A validator with a third of the voting power can halt the chain alone. Delegate more stake to the other validators.", ""})
 		}
 	}
-	all = append(all, f.diagnosed(s)...)
+	all = slices.Concat(all, f.unreadable(), f.diagnosed(s))
 	if s == blocksCome || s == unheard || s == unasked {
 		all = append(all, f.resume()...)
 	}
@@ -184,10 +184,13 @@ var podProblems = []census.Reason{
 func (f *Facts) worst(ms []member) (member, census.Reason, string) {
 	for _, want := range podProblems {
 		for _, m := range ms {
-			if reason, message := census.PodProblem(f.Pods[m.ordinal], f.Now); f.Pods != nil && reason == want {
+			if reason, message := census.PodProblem(f.Pods[m.ordinal], f.Now); f.Pods != nil && reason == want && !f.Unknown.Has(m.ordinal) {
 				return m, reason, message
 			}
 		}
+	}
+	if i := slices.IndexFunc(ms, func(m member) bool { return f.Unknown.Has(m.ordinal) }); i >= 0 {
+		return ms[i], census.ReasonClusterUnknown, ""
 	}
 	return ms[0], "", ""
 }
@@ -197,6 +200,8 @@ func (f *Facts) trouble(ms []member) string {
 	switch m, reason, message := f.worst(ms); {
 	case f.Pods == nil:
 		return "Check the pods and their logs for the cause."
+	case reason == census.ReasonClusterUnknown:
+		return "The pod is unknown, because cluster " + plain(f.clusterOf(m.ordinal)) + " cannot be read."
 	case reason == "":
 		return "The pod is ready. Check its log for the cause."
 	case reason == census.ReasonPodMissing:
@@ -210,17 +215,22 @@ func (f *Facts) trouble(ms []member) string {
 
 // inspect is the command that shows more about validators that do not sign.
 func (f *Facts) inspect(ms []member) string {
-	switch m, reason, _ := f.worst(ms); {
+	m, reason, _ := f.worst(ms)
+	kubectl := f.kubectlFor(m.ordinal)
+	switch {
+	case reason == census.ReasonClusterUnknown:
+		return kubectl + " get --raw /readyz"
 	case reason == census.ReasonPodMissing && roster.OrderOf(f.Network).WatchOnly(m.ordinal):
-		return f.Kubectl + " events --types=Warning"
+		return kubectl + " events --types=Warning"
 	case reason == census.ReasonPodMissing:
-		return f.Kubectl + " describe statefulset " + roster.OrderOf(f.Network).StatefulSet(m.ordinal)
+		return kubectl + " describe statefulset " + roster.OrderOf(f.Network).StatefulSet(m.ordinal)
 	case reason == census.ReasonPodCrashing:
-		return f.Kubectl + " logs " + m.pod + " --previous"
+		return kubectl + " logs " + m.pod + " --previous"
 	case reason == "" && f.Pods != nil:
-		return f.Kubectl + " logs " + m.pod
+		return kubectl + " logs " + m.pod
 	}
-	command := f.Kubectl + " describe pod"
+	ms = slices.DeleteFunc(slices.Clone(ms), func(other member) bool { return f.clusterOf(other.ordinal) != f.clusterOf(m.ordinal) })
+	command := kubectl + " describe pod"
 	for _, m := range ms[:min(len(ms), 3)] {
 		command += " " + m.pod
 	}

@@ -39,6 +39,7 @@ type Board struct {
 	chain  *blocks // of the loop that follows the chain
 	spec   v1alpha1.ChainSpec
 	asked  []int
+	where  []string // the clusters of asked
 	unable string
 
 	located time.Time // when the loop that reads the cluster last noted the pods' locations
@@ -125,7 +126,7 @@ func (b *Board) note(change func(*Facts)) {
 func (f *Facts) troubled() bool {
 	switch f.state() {
 	case blocksCome:
-		return call(f).missed()
+		return call(f).missed() || len(f.Unknown) > 0
 	case standsStill, unheard, stale:
 		return true
 	}
@@ -150,13 +151,14 @@ func (b *Board) record(ctx context.Context) time.Duration {
 	if !b.now().troubled() {
 		b.note(func(f *Facts) { f.Pods, f.PodsErr = nil, nil })
 		if b.source.Zones != nil && time.Since(b.located) >= locateEvery {
-			pods, _ := b.source.Pods(ctx, n) // the permission is optional
+			pods, unknown, _ := b.source.Pods(ctx, n) // the permission is optional
+			b.note(func(f *Facts) { f.Unknown = unknown })
 			b.locate(ctx, pods)
 		}
 		return recordEvery
 	}
-	pods, err := b.source.Pods(ctx, n)
-	b.note(func(f *Facts) { f.Pods, f.PodsErr = pods, err })
+	pods, unknown, err := b.source.Pods(ctx, n)
+	b.note(func(f *Facts) { f.Pods, f.Unknown, f.PodsErr = pods, unknown, err })
 	b.locate(ctx, pods)
 	return recordEvery
 }
@@ -184,7 +186,7 @@ func (b *Board) follow(ctx context.Context) time.Duration {
 // validators.
 func (b *Board) reach(n *v1alpha1.ValidatorNetwork) error {
 	ordinals := ordinals(n)
-	if b.asked != nil && slices.Equal(ordinals, b.asked) && reflect.DeepEqual(n.Spec.Chain, b.spec) {
+	if b.asked != nil && slices.Equal(ordinals, b.asked) && slices.Equal(clustersOf(n, ordinals), b.where) && reflect.DeepEqual(n.Spec.Chain, b.spec) {
 		return nil
 	}
 	if len(ordinals) == 0 {
@@ -203,7 +205,7 @@ func (b *Board) reach(n *v1alpha1.ValidatorNetwork) error {
 			b.chain.found, b.chain.seen, b.chain.past = before.found, before.seen, before.past
 		}
 	}
-	b.asked, b.spec = ordinals, *n.Spec.Chain.DeepCopy()
+	b.asked, b.where, b.spec = ordinals, clustersOf(n, ordinals), *n.Spec.Chain.DeepCopy()
 	return nil
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/cometbft"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -132,9 +133,9 @@ func (w *world) source() Source {
 			w.count("cluster")
 			return lock.Standing{}, nil
 		},
-		Pods: func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, error) {
+		Pods: func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, roster.Ordinals, error) {
 			w.count("pods")
-			return map[int]*corev1.Pod{0: pod(0, true, ""), 1: pod(1, true, "")}, nil
+			return map[int]*corev1.Pod{0: pod(0, true, ""), 1: pod(1, true, "")}, nil, nil
 		},
 		Nodes: func(_ *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
 			var es []chain.Endpoint

@@ -49,11 +49,11 @@ func (f *Facts) diagnosed(s state) []Advice {
 
 func diagnoseInside(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error) {
 	witnesses, usable := census.WitnessesOf(n)
-	a, err := adapters.New(n.Spec.Chain, append([]chain.Endpoint{census.Endpoint(n, 0)}, usable...), comet.Witnesses(usable...))
+	a, err := adapters.New(n.Spec.Chain, append([]chain.Endpoint{census.Endpoint(n, 0)}, usable...), append(census.AcrossClusters(s.Clients, n), comet.Witnesses(usable...))...)
 	if err != nil {
 		return nil, err
 	}
-	t := census.Taker{Clients: s.Clients, Network: n, Workload: workload.New(s.Clients, n), Order: roster.OrderOf(n), Adapter: a, Witnesses: witnesses}
+	t := census.Taker{Clients: s.Clients, Network: n, Workload: workload.NewPartial(s.Clients, n), Order: roster.OrderOf(n), Adapter: a, Witnesses: witnesses}
 	return t.Diagnose(ctx)
 }
 

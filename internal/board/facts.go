@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 )
 
@@ -32,6 +33,8 @@ type Facts struct {
 	// is missing; PodsErr is why they can't be.
 	Pods    map[int]*corev1.Pod
 	PodsErr error
+	// Unknown are the nodes whose clusters could not be read. They are not in Pods, but may run.
+	Unknown roster.Ordinals
 	// Locations are where the pods ran when they were last read, by ordinal.
 	Locations map[int]domains.Location
 

@@ -1,5 +1,7 @@
 package board
 
+import ()
+
 // Picture is all that the page shows. Whatever is a sentence in it was made here, so that
 // a test can hold it without a browser.
 type Picture struct {
@@ -76,8 +78,9 @@ type Advice struct {
 
 // Validator is one of this deployment's.
 type Validator struct {
-	Name  string `json:"name"`
-	Share string `json:"share,omitempty"`
+	Name    string `json:"name"`
+	Cluster string `json:"cluster,omitempty"`
+	Share   string `json:"share,omitempty"`
 	// Votes has a letter for each block, the newest last: S signed, N voted for none, A
 	// absent, - not in the set. Told says the same in words.
 	Votes string `json:"votes,omitempty"`

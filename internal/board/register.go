@@ -1,6 +1,7 @@
 package board
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -17,7 +18,7 @@ func register(p *Picture, f *Facts, r *roll, s state) {
 		p.First, p.Last = f.Chain.Commits[0].Height, f.Chain.Commits[blocks-1].Height
 	}
 	for _, m := range r.members {
-		v := Validator{Name: m.name, Share: share(m.power, r.power.Total), Votes: m.votes}
+		v := Validator{Name: m.name, Cluster: plain(f.clusterOf(m.ordinal)), Share: share(m.power, r.power.Total), Votes: m.votes}
 		if blocks > 0 {
 			v.Told = told(m.votes, p.First)
 			v.Note, v.Wrong = r.note(f, m, s)
@@ -26,6 +27,9 @@ func register(p *Picture, f *Facts, r *roll, s state) {
 			if m.entry.Signing {
 				v.Note = "was signing"
 			}
+		}
+		if f.Unknown.Has(m.ordinal) && s != standsStill {
+			v.Note = cmp.Or(v.Note, "signing") + ", pod unknown"
 		}
 		p.Validators = append(p.Validators, v)
 	}
@@ -62,10 +66,7 @@ func (r *roll) strangers() string {
 // note is the news of a validator; of one that signs every block there is none.
 func (r *roll) note(f *Facts, m member, s state) (note string, wrong bool) {
 	if s == standsStill && f.Pods != nil && m.power > 0 {
-		if workload.Ready(f.Pods[m.ordinal]) {
-			return "pod ready", false
-		}
-		return "pod not ready", true
+		return f.podNote(m.ordinal)
 	}
 	blocks := len(m.votes) - strings.Count(m.votes, "-")
 	missed := blocks - strings.Count(m.votes, "S")
@@ -93,6 +94,16 @@ func (r *roll) note(f *Facts, m member, s state) (note string, wrong bool) {
 		return fmt.Sprintf("signing since block %d", f.Chain.Commits[0].Height+int64(strings.LastIndex(m.votes, "-"))+1), false
 	}
 	return "", false
+}
+
+func (f *Facts) podNote(ordinal int) (note string, wrong bool) {
+	switch {
+	case f.Unknown.Has(ordinal):
+		return "pod unknown", true
+	case workload.Ready(f.Pods[ordinal]):
+		return "pod ready", false
+	}
+	return "pod not ready", true
 }
 
 // told reads a strip of blocks aloud.

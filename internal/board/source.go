@@ -26,7 +26,8 @@ import (
 type Source struct {
 	Network func(context.Context) (*v1alpha1.ValidatorNetwork, error)
 	Lock    func(context.Context, *v1alpha1.ValidatorNetwork) (lock.Standing, error)
-	Pods    func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, error)
+	// Pods also returns the nodes whose clusters cannot be read.
+	Pods func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, roster.Ordinals, error)
 	// Zones returns the zones of the pods' Kubernetes nodes. Without it no failure domains are shown.
 	Zones func(context.Context, map[int]*corev1.Pod) domains.Zones
 	// Nodes makes the way to the nodes of the ordinals. If this process has none it says why.
@@ -48,7 +49,7 @@ func Inside(s *step.Session) Source {
 		}
 		_, witnesses := census.WitnessesOf(n)
 		es = append(es, witnesses...)
-		a, err := adapters.New(n.Spec.Chain, es, comet.Witnesses(witnesses...))
+		a, err := adapters.New(n.Spec.Chain, es, append(census.AcrossClusters(s.Clients, n), comet.Witnesses(witnesses...))...)
 		return a, es, "", err
 	}
 	return all
@@ -96,7 +97,7 @@ func ThroughAPIServer(c *kube.Clients, n *v1alpha1.ValidatorNetwork, ordinals []
 		e, _ := throughPod(n, ordinal) // the template is the one that was just parsed
 		return e
 	}
-	return &census.Taker{Clients: c, Network: n, Workload: workload.New(c, n), Order: roster.OrderOf(n), Adapter: a, Route: route, Witnesses: witnesses}, nil
+	return &census.Taker{Clients: c, Network: n, Workload: workload.NewPartial(c, n), Order: roster.OrderOf(n), Adapter: a, Route: route, Witnesses: witnesses}, nil
 }
 
 // outsideWay separates the requests to witnesses from those to the validators' nodes.
@@ -146,12 +147,12 @@ func from(s *step.Session) Source {
 			}
 			return l.Look(ctx)
 		},
-		Pods: func(ctx context.Context, n *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, error) {
-			units, err := workload.New(s.Clients, n).List(ctx)
+		Pods: func(ctx context.Context, n *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, roster.Ordinals, error) {
+			units, err := workload.NewPartial(s.Clients, n).List(ctx)
 			if err != nil {
-				return nil, err
+				return nil, nil, err
 			}
-			return units.Pods(), nil
+			return units.Pods(), units.Unknown(), nil
 		},
 	}
 }

@@ -57,7 +57,7 @@ func Say(f *Facts) Picture {
 // Of makes the picture of a census, for a caller that shows more of the same census beside it.
 func Of(n *v1alpha1.ValidatorNetwork, c *census.Census, l *lock.Standing) Picture {
 	return Say(&Facts{
-		Now: c.Taken, Since: c.Taken, Network: n, NetworkAt: c.Taken, Lock: l, Pods: c.Units.Pods(),
+		Now: c.Taken, Since: c.Taken, Network: n, NetworkAt: c.Taken, Lock: l, Pods: c.Units.Pods(), Unknown: c.Units.Unknown(),
 		Chain: Chain{
 			HeardAt: c.Taken, Height: c.Height, GrewAt: c.BlockTime, Interval: c.Interval,
 			Stands: c.Progress != census.Producing, Idle: c.Progress == census.AwaitingTx, Set: c.Set, Commits: c.Commits,
@@ -227,6 +227,8 @@ func (r *roll) halt(f *Facts) string {
 		return said + " More than a third of the voting power is offline, or the nodes cannot reach each other."
 	case r.power.OK():
 		return said + " The ready pods have enough voting power, so either the nodes cannot reach each other or the chain’s application has stopped."
+	case len(f.Unknown) > 0:
+		return said + " The pods in cluster " + list(f.unknownClusters(), "and") + " are unknown."
 	case r.power.Live == 0:
 		return said + " No validator pod is ready."
 	}
@@ -251,7 +253,7 @@ func (f *Facts) lost(r *roll) string {
 
 // bar is the voting power, if it is known who has it.
 func (r *roll) bar(f *Facts, s state) *Power {
-	known := s == blocksCome || s == stale && len(f.Chain.Commits) > 0 || s == standsStill && f.Pods != nil && !r.power.OK()
+	known := s == blocksCome || s == stale && len(f.Chain.Commits) > 0 || s == standsStill && f.Pods != nil && len(f.Unknown) == 0 && !r.power.OK()
 	if !known || r.power.Total == 0 {
 		return nil
 	}

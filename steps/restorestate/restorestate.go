@@ -66,8 +66,8 @@ func Restore(ctx context.Context, s *step.Session, c Config, out io.Writer, conf
 	s.WorkOn(network.Open(s.Clients, name))
 	s.Common.Operation = operation
 	s.MinToken = doc.Token()
-	existing, err := s.Store.Get(ctx)
-	if err != nil && !errors.Is(err, network.ErrNotFound) {
+	existing, err := readExisting(ctx, s, doc)
+	if err != nil {
 		return step.Result{}, err
 	}
 	target, err := doc.Target(existing)
@@ -108,6 +108,19 @@ func Restore(ctx context.Context, s *step.Session, c Config, out io.Writer, conf
 		return step.Result{Message: "nothing was restored"}, err
 	}
 	return write(ctx, c, s, doc, target, now)
+}
+
+// readExisting returns the present network; nil if there is none. If this cluster has no copy, the member
+// clusters that the backup lists may have one.
+func readExisting(ctx context.Context, s *step.Session, doc *backup.Document) (*v1alpha1.ValidatorNetwork, error) {
+	n, err := s.Discover(ctx)
+	if saved, invalid := doc.Target(nil); invalid == nil && errors.Is(err, network.ErrNotFound) && s.Join(ctx, saved) {
+		n, err = s.Store.Get(ctx)
+	}
+	if errors.Is(err, network.ErrNotFound) {
+		return nil, nil
+	}
+	return n, err
 }
 
 // sameChain refuses to restore beside nodes of another chain, as far as they

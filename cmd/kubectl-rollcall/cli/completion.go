@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // completionExecutable is what kubectl runs to complete the plugin's command line. kubectl passes
@@ -74,6 +75,9 @@ func completeFlag(cmd *cobra.Command, flag string, complete cobra.CompletionFunc
 // completeValidatorArgs completes the arguments of the commands that take validator names.
 func (o *options) completeValidatorArgs(commands []*cobra.Command) {
 	for _, cmd := range commands {
+		if cmd.Flags().Lookup(operation.ParamTo) != nil {
+			completeFlag(cmd, operation.ParamTo, completeValue(o.memberNames))
+		}
 		switch operations := operation.ByCommand(cmd.Name()); {
 		case cmd.Name() == "reinstate":
 			cmd.ValidArgsFunction = completeArgs(o.retiredValidators)
@@ -102,7 +106,7 @@ func (o *options) networks(cmd *cobra.Command) ([]string, error) {
 }
 
 func (o *options) desiredValidators(cmd *cobra.Command) ([]string, error) {
-	s, n, err := o.read(cmd)
+	s, n, err := o.readOwnCopy(cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -119,11 +123,32 @@ func (o *options) desiredValidators(cmd *cobra.Command) ([]string, error) {
 }
 
 func (o *options) retiredValidators(cmd *cobra.Command) ([]string, error) {
-	_, n, err := o.read(cmd)
+	_, n, err := o.readOwnCopy(cmd)
 	if err != nil {
 		return nil, err
 	}
 	return roster.Retired(n), nil
+}
+
+func (o *options) memberNames(cmd *cobra.Command) ([]string, error) {
+	_, n, err := o.readOwnCopy(cmd)
+	if err != nil || n.Spec.Clusters == nil {
+		return nil, err
+	}
+	return n.Spec.Clusters.Names, nil
+}
+
+// readOwnCopy is read without the user's other contexts, which may be slow or ask for a login.
+func (o *options) readOwnCopy(cmd *cobra.Command) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
+	s, err := o.connect(cmd, "")
+	if err == nil {
+		err = s.Find(cmd.Context())
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	n, err := s.Store.Get(cmd.Context())
+	return s, n, err
 }
 
 func profileNames(*cobra.Command) ([]string, error) {

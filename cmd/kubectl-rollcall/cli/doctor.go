@@ -3,6 +3,8 @@ package cli
 import (
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/report"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
+	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 func (o *options) doctor() *cobra.Command {
@@ -22,7 +25,8 @@ func (o *options) doctor() *cobra.Command {
 		Long: `Checks the CRDs, the ValidatorNetwork, its workloads, update strategies, volume claims and
 keys, the next candidate, the permissions of each ServiceAccount and your own, Argo Workflows,
 the templates, pod admission, the nodes' RPC, consensus, the lock and the conditions. On a
-new cluster it lists what is still missing.
+new cluster it lists what is still missing. Of each member cluster, it checks the CRDs, and
+the stored credentials with their permissions.
 
 The command changes nothing in the cluster. A check for which you lack permission is reported
 as unknown. The exit code is 2 if a check fails.
@@ -40,6 +44,10 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 			if err != nil {
 				return err
 			}
+			contexts, err := o.memberContexts(d)
+			if err != nil {
+				return err
+			}
 			var archive *report.File
 			if cmd.Flags().Changed("report") {
 				if archive, err = report.Create(reportPath); err != nil {
@@ -47,7 +55,7 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 				}
 				defer archive.Close()
 			}
-			result := doctorResult{Checks: doctor.Run(ctx, d, o.network, account)}
+			result := doctorResult{Checks: doctor.Run(ctx, d, contexts, o.network, account)}
 			if ctx.Err() != nil { // the remaining checks have failed for that reason alone
 				return fault.New(fault.Transient, "the checks were interrupted")
 			}
@@ -56,7 +64,7 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 			}
 			if archive != nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), "collecting the report")
-				if err := archive.Write(ctx, d.Clients, result.Checks); err != nil {
+				if err := archive.Write(ctx, d.Clients, otherMembers(d), result.Checks); err != nil {
 					return err
 				}
 				fmt.Fprintf(cmd.ErrOrStderr(), "wrote %s; review it before you share it\n", reportPath)
@@ -68,6 +76,15 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 	cmd.Flags().StringVar(&account, "service-account", account, "ServiceAccount that the runs use")
 	cmd.Flags().StringVar(&reportPath, "report", "", "write a .tar.gz archive for a bug report to this new `FILE`")
 	return cmd
+}
+
+// otherMembers returns the member clusters that a session has joined, without its own.
+func otherMembers(s *step.Session) []string {
+	all, _ := s.Clients.Members() // it fails if there are none
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool {
+		unrelated := s.Network != nil && (s.Network.Spec.Clusters == nil || !slices.Contains(s.Network.Spec.Clusters.Names, name))
+		return unrelated || name == s.Clients.Cluster
+	})
 }
 
 // doctorResult is the output of doctor.

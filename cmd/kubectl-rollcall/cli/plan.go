@@ -8,12 +8,16 @@ import (
 
 	"github.com/spf13/cobra"
 	authorizationv1 "k8s.io/api/authorization/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/loadkeys"
 	planstep "github.com/rollcall-dev/rollcall/steps/plan"
@@ -80,13 +84,32 @@ func (t *target) whyNotLocal(ctx context.Context) string {
 	if kind := t.network.Spec.Chain.Adapter; !adapters.OnCometBFT(kind) {
 		return "the " + kind + " adapter can query nodes only from inside the cluster"
 	}
-	ns := t.network.Namespace
+	if missing := missingPermission(ctx, t.session.Clients, false); missing != "" {
+		return missing
+	}
+	for _, cluster := range rbac.Clusters(t.network) {
+		if c := t.session.Clients.In(cluster); c != t.session.Clients {
+			if missing := missingPermission(ctx, c, true); missing != "" {
+				return missing + kube.InCluster(cluster)
+			}
+		}
+	}
+	return ""
+}
+
+// missingPermission returns what the user may not do for a plan. With mayBeDown, a cluster that does not
+// respond is left to the plan, which decides whether the operation needs it.
+func missingPermission(ctx context.Context, c *kube.Clients, mayBeDown bool) string {
+	ns := c.Namespace
 	for _, r := range []authorizationv1.ResourceAttributes{
 		{Verb: "create", Resource: "pods", Subresource: "proxy"}, {Verb: "list", Resource: "pods"}, {Verb: "get", Resource: "secrets"},
 	} {
 		r.Namespace = ns
 		review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: &r}}
-		got, err := t.session.Clients.Kube.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, review, metav1.CreateOptions{})
+		got, err := c.Kube.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, review, metav1.CreateOptions{})
+		if mayBeDown && err != nil && !fault.Is(err, fault.Config) && !apierrors.IsUnauthorized(err) {
+			return ""
+		}
 		if err != nil || !got.Status.Allowed {
 			what := r.Resource
 			if r.Subresource != "" {

@@ -39,6 +39,7 @@ func (t *target) secretURL(ctx context.Context, address string) (*secretURL, err
 	if err := t.acceptsReference(ctx, ordinal, address); err != nil {
 		return nil, err
 	}
+	c = c.In(order.Cluster(ordinal))
 	set, err := workload.StatefulSetOf(ctx, c, order, ordinal)
 	if err != nil {
 		return nil, err

@@ -54,15 +54,17 @@ cannot be queried, live is absent and notLive has the reason. A halted chain add
   kubectl rollcall status -o json | jq -r '.live.validators[] | select(.signing | not) | .name'`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, _, err := o.find(cmd, "")
+			d, first, err := o.read(cmd)
 			if err != nil {
 				return err
 			}
 			var now *board.Board // it remembers the blocks between two pictures
-			show := func(ctx context.Context) error {
-				n, err := d.Store.Get(ctx)
-				if err != nil {
-					return err
+			show := func(ctx context.Context) (err error) {
+				n := first
+				if first = nil; n == nil {
+					if n, err = d.Discover(ctx); err != nil {
+						return err
+					}
 				}
 				p := picture{Network: n, wide: output.format == formatWide}
 				var standing *lock.Standing

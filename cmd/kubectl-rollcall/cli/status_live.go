@@ -18,6 +18,8 @@ type liveStatus struct {
 
 type liveValidator struct {
 	Name    string             `json:"name"`
+	Cluster string             `json:"cluster,omitempty"`
+	Unknown bool               `json:"unknown,omitempty"` // its cluster cannot be read
 	Address string             `json:"address"`
 	State   v1alpha1.BondState `json:"state"`
 	Power   int64              `json:"power"` // 0 outside the consensus set
@@ -72,6 +74,7 @@ func (p picture) withLiveValues() picture {
 		p.Live.Validators = append(p.Live.Validators, liveValidator{
 			Name: order.Name(v.Ordinal), Address: v.Identity.Address, State: v1alpha1.BondState(v.Record.Status),
 			Power: v.Power(), Signing: c.Signs(v), Health: c.Health(c.Serving(v)), Nodes: liveNodes(c, v),
+			Cluster: order.Cluster(v.Ordinal), Unknown: c.Unknown(v),
 		})
 	}
 	return p

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
@@ -115,6 +118,7 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 	if p.census == nil {
 		return
 	}
+	unknownRows(w, p.census.Units, row)
 	for _, v := range p.census.Validators {
 		name := roster.OrderOf(n).Name(v.Ordinal)
 		if v.SharesSigner {
@@ -125,6 +129,18 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 			if advice := census.PodAdvice(v.Pod, p.census.Taken); advice != "" {
 				row("", advice)
 			}
+		}
+	}
+}
+
+// unknownRows lists the member clusters that cannot be read.
+func unknownRows(w io.Writer, units *workload.Units, row func(label, text string)) {
+	groups := units.Order.ByCluster(units.Unknown())
+	for _, cluster := range slices.Sorted(maps.Keys(groups)) {
+		nodes := groups[cluster]
+		row("Unknown", paint(w, yellow, fmt.Sprintf("cluster %s cannot be read, so the pods of %s are unknown and may still run", cluster, strings.Join(units.Order.Names(nodes), ", "))))
+		if cause := fault.Describe(units.Each[nodes[0]].Unknown).Cause; cause != "" {
+			row("", cause)
 		}
 	}
 }
@@ -173,6 +189,9 @@ func pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text
 	for _, o := range network.InTransition(n) {
 		t := network.Transition(n, o)
 		text := fmt.Sprintf("%s of %s since height %d", strings.ToLower(string(t.Kind)), roster.OrderOf(n).Name(o), t.Height)
+		if t.ToCluster != "" {
+			text += fmt.Sprintf(", from cluster %s to %s", t.FromCluster, t.ToCluster)
+		}
 		if t.JailHeight > 0 {
 			text += fmt.Sprintf("; jailed at height %d unless it signs", t.JailHeight)
 		}
@@ -203,18 +222,19 @@ func (p picture) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork) error {
 	if p.census == nil {
 		signs = "SIGNED"
 	}
-	head := "VALIDATOR\tSTATE\t" + signs + "\tPOWER\tJOINED\tLEFT\tADDRESS"
+	order := roster.OrderOf(n)
+	head := "VALIDATOR" + column(order.Spread(), "CLUSTER") + "\tSTATE\t" + signs + "\tPOWER\tJOINED\tLEFT\tADDRESS"
 	if p.wide {
 		head += "\tOPERATOR\tTX"
 	}
 	fmt.Fprintln(t, head)
-	order := roster.OrderOf(n)
 	for _, r := range n.Status.Roster {
 		signing := "no"
 		if r.Signing {
 			signing = "yes"
 		}
-		row := fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\t%s", order.Name(int(r.Ordinal)), r.State, signing, r.Power, dash(r.JoinedHeight), dash(r.LeftHeight), r.Address)
+		name := order.Name(int(r.Ordinal)) + column(order.Spread(), order.Cluster(int(r.Ordinal)))
+		row := fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\t%s", name, r.State, signing, r.Power, dash(r.JoinedHeight), dash(r.LeftHeight), r.Address)
 		if p.wide {
 			row += "\t" + r.Operator + "\t" + r.Tx
 		}

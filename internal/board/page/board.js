@@ -70,7 +70,7 @@ function row(v) {
       el('td', {class: 'blocks', role: 'cell'}, r.told, svg), r.note)
     rows.set(v.name, r)
   }
-  write(r.share, v.share ?? '')
+  write(r.share, [v.cluster, v.share].filter(Boolean).join(', '))
   write(r.told, v.told ?? '')
   write(r.note, v.note ?? 'signing')
   r.note.className = v.wrong ? 'note wrong' : 'note'

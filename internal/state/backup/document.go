@@ -85,7 +85,7 @@ type Lock struct {
 
 // Keys are Secrets encrypted with age (age-encryption.org).
 type Keys struct {
-	// Secrets whose entries are inside.
+	// Secrets whose entries are inside; CLUSTER/NAME if the validators run in member clusters.
 	Secrets []string `json:"secrets"`
 	// Recipients are the public keys that they are encrypted for.
 	Recipients []string `json:"recipients"`

@@ -16,22 +16,43 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// secrets by name, each with its entries.
+// secrets by secretID, each with its entries.
 type secrets map[string]map[string][]byte
 
-// readSecrets reads the named Secrets; all problems in one error.
-func readSecrets(ctx context.Context, c *kube.Clients, names []string) (secrets, error) {
-	all := secrets{}
-	for _, name := range names {
-		s, err := c.Kube.CoreV1().Secrets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
-		if err != nil {
-			return nil, fmt.Errorf("back up the keys: %w", kube.Explain(err, "get", "secrets", c.Namespace, name))
+// readSecrets reads the Secrets of the roster's validators, each from its cluster.
+func readSecrets(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork) (secrets, error) {
+	all, order := secrets{}, roster.OrderOf(n)
+	read := func(ordinal int, name string, optional bool) error {
+		id := secretID(n, ordinal, name)
+		switch data, err := readSecret(ctx, c, id); {
+		case err == nil:
+			all[id] = data
+		case optional && apierrors.IsNotFound(err):
+		case order.Dispensable(ordinal) && apierrors.ReasonForError(err) == metav1.StatusReasonUnknown: // replaced, and its cluster is lost
+		default:
+			return fmt.Errorf("back up the keys: %w", err)
 		}
-		all[name] = s.Data
+		return nil
+	}
+	for _, e := range n.Status.Roster {
+		ordinal := int(e.Ordinal)
+		if order.PublicKey(ordinal) == nil { // otherwise the key is in no Secret
+			if err := read(ordinal, census.SecretName(n, ordinal), false); err != nil {
+				return nil, err
+			}
+		}
+		if name := census.OperatorSecretName(n, ordinal); name != "" {
+			if err := read(ordinal, name, true); err != nil { // its owner may keep the key elsewhere
+				return nil, err
+			}
+		}
 	}
 	return all, nil
 }
@@ -117,7 +138,15 @@ func (d *Document) OpenKeys(ctx context.Context, c *kube.Clients, identity strin
 	}
 	n.Namespace = d.Source.Namespace // Secret names may contain it
 	r := &Restorable{clients: c, secrets: s, withheld: withhold(s, n, now)}
-	return r, r.compare(ctx)
+	clusters := membersOf(n, now)
+	maps.DeleteFunc(s, func(id string, _ map[string][]byte) bool { // a former member gets no keys
+		cluster, _ := splitID(id)
+		return cluster != "" && !slices.Contains(clusters, cluster)
+	})
+	if err := r.compare(ctx); err != nil {
+		return nil, err
+	}
+	return r, r.refuseCopies(ctx, n, clusters)
 }
 
 func (r *Restorable) compare(ctx context.Context) error {
@@ -125,14 +154,14 @@ func (r *Restorable) compare(ctx context.Context) error {
 	r.missing = nil
 	ns := r.clients.Namespace
 	for _, name := range slices.Sorted(maps.Keys(r.secrets)) {
-		old, err := r.clients.Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
+		old, err := readSecret(ctx, r.clients, name)
 		switch {
 		case apierrors.IsNotFound(err):
 			r.missing = append(r.missing, name)
 		case err != nil:
-			return kube.Explain(err, "get", "secrets", ns, name)
+			return err
 		case len(r.withheld[name]) > 0: // the backup is known to be older than this Secret
-		case !maps.EqualFunc(old.Data, r.secrets[name], bytes.Equal):
+		case !maps.EqualFunc(old, r.secrets[name], bytes.Equal):
 			differ = append(differ, name)
 		}
 	}
@@ -171,9 +200,10 @@ func (r *Restorable) Create(ctx context.Context) error {
 		return nil
 	}
 	ns := r.clients.Namespace
-	for _, name := range r.missing {
-		_, err := r.clients.Kube.CoreV1().Secrets(ns).Create(ctx, &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: ns}, Data: r.secrets[name],
+	for _, id := range r.missing {
+		cluster, name := splitID(id)
+		_, err := r.clients.In(cluster).Kube.CoreV1().Secrets(ns).Create(ctx, &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: ns}, Data: r.secrets[id],
 		}, metav1.CreateOptions{FieldManager: "rollcall"})
 		if apierrors.IsAlreadyExists(err) {
 			again := *r
@@ -183,7 +213,7 @@ func (r *Restorable) Create(ctx context.Context) error {
 			continue
 		}
 		if err != nil {
-			return kube.Explain(err, "create", "secrets", ns, name)
+			return kube.FailedIn(cluster, kube.Explain(err, "create", "secrets", ns, name))
 		}
 	}
 	return nil

@@ -53,6 +53,9 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 				Hint("the backup is of another deployment, or the key has changed since; use a newer backup, and never restore the keys of a running network into a second namespace")
 		}
 	}
+	if err := keepClusters(n, existing); err != nil {
+		return nil, err
+	}
 	n.ObjectMeta = *existing.ObjectMeta.DeepCopy()
 	n.Spec.Token = existing.Spec.Token
 	// What a manifest says here is left to it, unless another number is restored.
@@ -117,6 +120,7 @@ func mergeRoster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1
 			all = append(all, e)
 		case all[i].Address == "":
 			e.Transition, e.RemoteSigner = cmp.Or(all[i].Transition, e.Transition), all[i].RemoteSigner || e.RemoteSigner
+			e.Cluster = cmp.Or(all[i].Cluster, e.Cluster)
 			if elsewhere(all[i]) {
 				e.State = all[i].State
 			}

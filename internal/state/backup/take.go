@@ -5,8 +5,6 @@ import (
 	"maps"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -51,24 +49,9 @@ func Take(ctx context.Context, c *kube.Clients, store *network.Store, lk *lock.L
 	if len(o.Recipients) == 0 {
 		return d, nil
 	}
-	var names []string
-	for _, e := range n.Status.Roster {
-		if roster.OrderOf(n).PublicKey(int(e.Ordinal)) == nil { // otherwise the key is in no Secret
-			names = append(names, census.SecretName(n, int(e.Ordinal)))
-		}
-	}
-	s, err := readSecrets(ctx, c, names)
+	s, err := readSecrets(ctx, c, n)
 	if err != nil {
 		return nil, err
-	}
-	for _, e := range n.Status.Roster {
-		if name := census.OperatorSecretName(n, int(e.Ordinal)); name != "" {
-			operator, err := readSecrets(ctx, c, []string{name})
-			if err != nil && !apierrors.IsNotFound(err) { // its owner may keep the key elsewhere
-				return nil, err
-			}
-			maps.Copy(s, operator)
-		}
 	}
 	if d.Keys, err = encrypt(s, o.Recipients); err != nil {
 		return nil, err
@@ -81,7 +64,7 @@ func Take(ctx context.Context, c *kube.Clients, store *network.Store, lk *lock.L
 // key. One that can't be read is backed up as it is, and counts as whole.
 func remote(n *v1alpha1.ValidatorNetwork, s secrets) (names []string) {
 	for _, e := range n.Status.Roster {
-		k, err := census.LoadKeys(n, s[census.SecretName(n, int(e.Ordinal))], "", int(e.Ordinal))
+		k, err := census.LoadKeys(n, s[keySecretID(n, int(e.Ordinal))], "", int(e.Ordinal))
 		if err == nil && k.Remote {
 			names = append(names, roster.OrderOf(n).Name(int(e.Ordinal)))
 		}

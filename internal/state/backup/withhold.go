@@ -1,12 +1,12 @@
 package backup
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -31,13 +31,13 @@ func withhold(all secrets, n *v1alpha1.ValidatorNetwork, now Present) map[string
 	}
 	for _, e := range n.Status.Roster {
 		ordinal := int(e.Ordinal)
-		name, entry := census.SecretName(n, ordinal), order.ConsensusEntry(ordinal)
+		name, entry := keySecretID(n, ordinal), order.ConsensusEntry(ordinal)
 		public, err := keys.ParseConsensus(all[name][entry])
 		if err != nil { // no private key that a node could load
 			continue
 		}
 		address := keys.Address(public)
-		reason := moved(known, address)
+		reason := cmp.Or(moved(known, address), relocated(order, ordinal, now.Live))
 		switch {
 		case rotated(known, address) || slices.Contains(now.Replaced, address):
 			reason = "the key was rotated or is being rotated; add the validator's current key"

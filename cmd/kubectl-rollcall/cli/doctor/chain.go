@@ -58,6 +58,8 @@ func (x *examination) nodes(ctx context.Context) {
 	for _, v := range c.Nodes() {
 		switch ok, why := c.Synced(&v); {
 		case !slices.Contains(x.ordinals(), x.order.ValidatorOf(v.Ordinal)), v.Elsewhere():
+		case c.Unknown(v):
+			x.add(checkNodes, Unknown, "", "not checked for %s: %s", x.order.Name(v.Ordinal), c.Units.Each[v.Ordinal].Lacks)
 		case ok:
 			synced++
 		case v.NodeErr != nil:

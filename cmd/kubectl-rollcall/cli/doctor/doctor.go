@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/members"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -37,19 +38,21 @@ type Check struct {
 
 // Run makes all checks. network may be empty if the namespace has only one; account is the
 // ServiceAccount of the runs.
-func Run(ctx context.Context, s *step.Session, network, account string) []Check {
-	x := &examination{d: s, account: account}
+func Run(ctx context.Context, s *step.Session, contexts members.Contexts, network, account string) []Check {
+	s.Partial = true
+	x := &examination{d: s, contexts: contexts, account: account}
 	x.run(ctx, network)
 	return x.checks
 }
 
 // examination is one run of the doctor.
 type examination struct {
-	d       *step.Session
-	account string
-	n       *v1alpha1.ValidatorNetwork
-	order   roster.Order
-	units   *workload.Units // nil until the pods are listed
+	d        *step.Session
+	contexts members.Contexts
+	account  string
+	n        *v1alpha1.ValidatorNetwork
+	order    roster.Order
+	units    *workload.Units // nil until the pods are listed
 	// candidate is the validator that joins next, if its keys may exist.
 	candidate []int
 	sources   map[string]string // where each consensus key of the validators is, by address
@@ -100,6 +103,7 @@ func (x *examination) run(ctx context.Context, name string) {
 		x.hazards(ctx)
 		x.keys(ctx)
 		x.nextCandidate(ctx)
+		x.clusters(ctx)
 	}
 	x.volumes(ctx)
 	x.templates(ctx)

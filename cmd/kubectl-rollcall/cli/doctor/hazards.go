@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -27,24 +28,18 @@ func (x *examination) hazards(ctx context.Context) {
 	if x.units == nil {
 		return // the check of the pods has failed
 	}
-	l, err := x.d.Clients.Kube.AppsV1().StatefulSets(x.n.Namespace).List(ctx, metav1.ListOptions{})
+	sets, err := x.statefulSets(ctx)
 	if err != nil {
 		x.add(checkStrategy, Unknown, "", "cannot list StatefulSets: %v", err)
 		x.add(checkClaims, Unknown, "", "cannot list StatefulSets: %v", err)
 		return
-	}
-	sets := map[string]*appsv1.StatefulSet{}
-	for i, set := range l.Items {
-		if slices.ContainsFunc(x.ordinals(), func(o int) bool { return x.order.StatefulSet(o) == set.Name }) {
-			sets[set.Name] = &l.Items[i]
-		}
 	}
 	before := len(x.checks)
 	for _, name := range slices.Sorted(maps.Keys(sets)) {
 		if f, found := hazard.Strategy(sets[name]); found && x.n.Annotations[automaticRollouts] == "true" {
 			x.add(checkStrategy, Differs, "", "%s, which the annotation %s accepts", f.Message, automaticRollouts)
 		} else if found {
-			x.add(checkStrategy, Failed, f.Fix, "%s", f.Message)
+			x.add(checkStrategy, Failed, commandIn(x.order.ClusterOfSet(name), f.Fix), "%s", f.Message)
 		}
 	}
 	if watched := slices.DeleteFunc(x.ordinals(), func(o int) bool { return !x.order.WatchOnly(o) }); len(watched) > 0 {
@@ -55,6 +50,23 @@ func (x *examination) hazards(ctx context.Context) {
 	}
 	x.claims(ctx, sets)
 	x.emergencies(ctx)
+}
+
+// statefulSets returns those of the desired validators, by name, from the clusters that can be read.
+func (x *examination) statefulSets(ctx context.Context) (map[string]*appsv1.StatefulSet, error) {
+	sets := map[string]*appsv1.StatefulSet{}
+	for cluster, ordinals := range x.order.ByCluster(x.readable(checkStrategy)) {
+		l, err := x.d.Clients.In(cluster).Kube.AppsV1().StatefulSets(x.n.Namespace).List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return nil, kube.FailedIn(cluster, err)
+		}
+		for i, set := range l.Items {
+			if slices.ContainsFunc(ordinals, func(o int) bool { return x.order.StatefulSet(o) == set.Name }) {
+				sets[set.Name] = &l.Items[i]
+			}
+		}
+	}
+	return sets, nil
 }
 
 // emergencies checks what would hinder an upgrade or a recovery.
@@ -80,9 +92,10 @@ func (x *examination) emergencies(ctx context.Context) {
 
 // claims checks the claims of all validators' pods. A retired validator needs its signing state to return.
 func (x *examination) claims(ctx context.Context, sets map[string]*appsv1.StatefulSet) {
-	core, pods := x.d.Clients.Kube.CoreV1(), x.units.Pods()
+	pods := x.units.Pods()
 	before, checked := len(x.checks), 0
 	for _, o := range slices.Sorted(maps.Keys(pods)) {
+		core := x.clientsOf(o).Kube.CoreV1()
 		pod, err := core.Pods(x.n.Namespace).Get(ctx, pods[o].Name, metav1.GetOptions{}) // a unit's pod has no volumes
 		if err != nil {
 			x.add(checkClaims, Unknown, "", "cannot read pod %s: %v", pods[o].Name, err)
@@ -98,7 +111,7 @@ func (x *examination) claims(ctx context.Context, sets map[string]*appsv1.Statef
 				return
 			}
 			checked++
-			x.claim(ctx, claim, sets[x.order.StatefulSet(o)])
+			x.claim(ctx, o, claim, sets[x.order.StatefulSet(o)])
 		}
 	}
 	switch {
@@ -110,12 +123,13 @@ func (x *examination) claims(ctx context.Context, sets map[string]*appsv1.Statef
 	}
 }
 
-func (x *examination) claim(ctx context.Context, claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) {
+func (x *examination) claim(ctx context.Context, ordinal int, claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) {
 	f, found := hazard.Claim(claim, set)
 	if !found || claim.Spec.VolumeName == "" { // an unbound claim has no data, and its pod is reported
 		return
 	}
-	volume, err := x.d.Clients.Kube.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+	f.Fix = commandIn(x.order.Cluster(ordinal), f.Fix)
+	volume, err := x.clientsOf(ordinal).Kube.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
 	switch {
 	case apierrors.IsForbidden(err):
 		x.add(checkClaims, Unknown, f.Fix, "%s, unless its volume is retained; you do not have permission to read the volume", f.Message)

@@ -16,7 +16,7 @@ import (
 // volumes looks whether the validators' claims get a volume where none is named.
 func (x *examination) volumes(ctx context.Context) {
 	const check = "volumes"
-	classes, err := x.d.Clients.Kube.StorageV1().StorageClasses().List(ctx, metav1.ListOptions{})
+	classes, err := x.clientsOf(0).Kube.StorageV1().StorageClasses().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return // cluster-wide: few may look, and a claim that waits shows as a pod that does
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
 // load returns a validator's keys, as a run would read them.
@@ -18,8 +19,8 @@ func (x *examination) load(ctx context.Context, ordinal int) (keys.Validator, er
 		return keys.Validator{Ordinal: ordinal, Consensus: key, Source: "the entry " + x.order.Name(ordinal) + " of spec.workload.nodes"}, nil
 	}
 	name := census.SecretName(x.n, ordinal)
-	source := "Secret " + name
-	s, err := x.d.Clients.Kube.CoreV1().Secrets(x.n.Namespace).Get(ctx, name, metav1.GetOptions{})
+	source := "Secret " + name + kube.InCluster(x.order.Cluster(ordinal))
+	s, err := x.clientsOf(ordinal).Kube.CoreV1().Secrets(x.n.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return keys.Validator{}, fmt.Errorf("%s: %w", source, err)
 	}
@@ -32,7 +33,7 @@ func (x *examination) keys(ctx context.Context) {
 	var loaded []keys.Validator
 	signers := 0
 	x.sources = map[string]string{}
-	for _, o := range x.ordinals() {
+	for _, o := range x.readable(check) {
 		k, err := x.load(ctx, o)
 		if apierrors.IsForbidden(err) {
 			x.add(check, Unknown, "", "you do not have permission to read Secret %s; the ServiceAccount's permissions are checked below", census.SecretName(x.n, o))
@@ -72,7 +73,11 @@ func (x *examination) nextCandidate(ctx context.Context) {
 	}
 	ordinal := more.Without(x.ordinals())[0]
 	name, secret := x.order.Name(ordinal), census.SecretName(x.n, ordinal)
-	create := x.kubectl("create secret generic %s --from-file=%s=FILE", secret, x.order.ConsensusEntry(ordinal))
+	if x.unknown(ordinal) {
+		x.add(check, Unknown, "", "not checked for %s: %s", name, x.units.Each[ordinal].Lacks)
+		return
+	}
+	create := x.kubectlFor(ordinal, "create secret generic %s --from-file=%s=FILE", secret, x.order.ConsensusEntry(ordinal))
 	k, err := x.load(ctx, ordinal)
 	if apierrors.IsNotFound(err) {
 		x.add(check, Absent, create, "Secret %s of %s does not exist, "+blocked, secret, name)
@@ -89,9 +94,9 @@ func (x *examination) nextCandidate(ctx context.Context) {
 	case apierrors.IsForbidden(err):
 		x.add(check, Unknown, "", "you do not have permission to read Secret %s of %s", secret, name)
 	case err != nil:
-		x.addError(check, err, x.kubectl("edit secret %s", secret))
+		x.addError(check, err, x.kubectlFor(ordinal, "edit secret %s", secret))
 	case other != "":
-		x.add(check, Failed, "give it a new key: "+x.kubectl("edit secret %s", secret), "%s has the same consensus key as %s, and would double-sign", name, other)
+		x.add(check, Failed, "give it a new key: "+x.kubectlFor(ordinal, "edit secret %s", secret), "%s has the same consensus key as %s, and would double-sign", name, other)
 	default:
 		x.add(check, OK, "", "the keys of %s are valid", name)
 	}

@@ -77,7 +77,7 @@ func (x *examination) kept(ctx context.Context, set *appsv1.StatefulSet) (bool, 
 	if err != nil {
 		return false, err
 	}
-	got, err := x.d.Clients.Kube.AppsV1().StatefulSets(set.Namespace).Patch(ctx, set.Name, types.MergePatchType, patch,
+	got, err := x.clientsOf(0).Kube.AppsV1().StatefulSets(set.Namespace).Patch(ctx, set.Name, types.MergePatchType, patch,
 		metav1.PatchOptions{FieldManager: "rollcall-doctor", DryRun: []string{metav1.DryRunAll}})
 	if apierrors.IsForbidden(err) {
 		return false, fmt.Errorf("you do not have permission to patch the StatefulSet")

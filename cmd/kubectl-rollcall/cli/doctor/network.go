@@ -31,6 +31,8 @@ func (x *examination) network(ctx context.Context, name string) bool {
 	}
 	if err != nil {
 		x.addError(check, err, x.kubectl("get validatornetworks"))
+		x.clusters(ctx) // if this cluster's copy was read, the members show the cause
+		x.n = nil
 		return false
 	}
 	x.order = roster.OrderOf(x.n)
@@ -74,18 +76,21 @@ func (x *examination) workload(ctx context.Context) {
 		}
 	}
 	var lostNode string // the advice on the first one
-	for _, o := range x.ordinals() {
+	known, inspect := x.readable(check), ""
+	for _, o := range known {
 		lostNode = cmp.Or(lostNode, census.PodAdvice(units.Each[o].Pod, time.Now()))
 		switch reason, message := census.PodProblem(units.Each[o].Pod, time.Now()); reason {
 		case "":
+			continue
 		case census.ReasonPodMissing:
 			problems = append(problems, cmp.Or(units.Each[o].Lacks, x.order.Pod(o)+" does not exist"))
 		default:
 			problems = append(problems, message)
 		}
+		inspect = cmp.Or(inspect, x.kubectlFor(o, "describe pod"))
 	}
-	x.addProblems(check, fmt.Sprintf("%d pods of %s are ready", len(x.ordinals()), kind),
-		cmp.Or(lostNode, x.kubectl("describe pod")+"; to change the count, run "+x.plugin("scale N")), problems)
+	x.addProblems(check, fmt.Sprintf("%d pods of %s are ready", len(known), kind),
+		cmp.Or(lostNode, cmp.Or(inspect, x.kubectl("describe pod"))+"; to change the count, run "+x.plugin("scale N")), problems)
 }
 
 func (x *examination) lock(ctx context.Context) {

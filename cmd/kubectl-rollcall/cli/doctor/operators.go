@@ -32,7 +32,7 @@ func (x *examination) operatorKeys(ctx context.Context, validators []keys.Valida
 			x.add(check, Unknown, "", "you do not have permission to read Secret %s", x.operatorSecret(k.Ordinal))
 			return
 		case err != nil:
-			x.addError(check, err, x.kubectl("edit secret %s", x.operatorSecret(k.Ordinal)))
+			x.addError(check, err, x.kubectlFor(k.Ordinal, "edit secret %s", x.operatorSecret(k.Ordinal)))
 		}
 	}
 	if len(without) > 0 {
@@ -72,6 +72,6 @@ func (x *examination) operatorSecret(ordinal int) string {
 
 // storeOperatorKey returns the command that adds an operator key, and keeps a Secret's other entries.
 func (x *examination) storeOperatorKey(ordinal int) string {
-	return x.kubectl("create secret generic %s --from-file=%s=FILE --dry-run=client -o yaml", x.operatorSecret(ordinal), x.order.Expand(adapters.OperatorEntry(x.n.Spec), ordinal)) +
-		" | kubectl apply --server-side --field-manager=operator-key -f -"
+	return x.kubectlFor(ordinal, "create secret generic %s --from-file=%s=FILE --dry-run=client -o yaml", x.operatorSecret(ordinal), x.order.Expand(adapters.OperatorEntry(x.n.Spec), ordinal)) +
+		commandIn(x.order.Cluster(ordinal), " | kubectl apply --server-side --field-manager=operator-key -f -")
 }

@@ -66,8 +66,13 @@ const concurrentReviews = 8
 
 // denied returns the permissions that the API server does not give a ServiceAccount, or the user
 // if account is empty.
-func (x *examination) denied(ctx context.Context, account string, all []permission) (denied []permission, err error) {
-	config := rest.CopyConfig(x.d.Config)
+func (x *examination) denied(ctx context.Context, account string, all []permission) ([]permission, error) {
+	return x.deniedAt(ctx, x.d.Config, account, all)
+}
+
+// deniedAt is denied for another cluster or identity.
+func (x *examination) deniedAt(ctx context.Context, config *rest.Config, account string, all []permission) (denied []permission, err error) {
+	config = rest.CopyConfig(config)
 	config.QPS, config.Timeout = -1, kube.RequestTimeout
 	client, err := authorization.NewForConfig(config)
 	if err != nil {

@@ -29,7 +29,7 @@ func Taker(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) (
 	if !adapters.OnCometBFT(n.Spec.Chain.Adapter) {
 		return nil, ErrInsideOnly
 	}
-	units, err := workload.New(d.Clients, n).List(ctx)
+	units, err := workload.NewPartial(d.Clients, n).List(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -42,6 +42,9 @@ func Taker(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) (
 		}
 	}
 	if len(ready)+len(others) == 0 {
+		if unknown := units.Unknown(); len(unknown) > 0 {
+			return nil, units.Each[unknown[0]].Unknown
+		}
 		return nil, errNoPod
 	}
 	slices.Sort(ready)

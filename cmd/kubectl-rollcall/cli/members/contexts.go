@@ -10,9 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"sync/atomic"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
@@ -92,32 +90,12 @@ func (c Contexts) clients(name string) *kube.Clients {
 		return kube.Failing(err, c.Own.Namespace)
 	}
 	config := rest.CopyConfig(m.config)
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return &confirming{member: m, next: next} })
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return newGuard(next, m.probe) })
 	clients, err := kube.New(config, c.Own.Namespace)
 	if err != nil {
 		return kube.Failing(err, c.Own.Namespace)
 	}
 	return clients
-}
-
-// confirming is a transport that first compares the context's name with the cluster's own. A context that
-// leads to another member would show running validators as missing, and count twice in a majority.
-type confirming struct {
-	member    *Member
-	next      http.RoundTripper
-	confirmed atomic.Bool
-}
-
-// RoundTrip implements http.RoundTripper.
-func (t *confirming) RoundTrip(r *http.Request) (*http.Response, error) {
-	if !t.confirmed.Load() {
-		// Credentials that are rejected, or may not read the name, get their answer from the request itself.
-		if err := t.member.readName(r.Context()); err != nil && !apierrors.IsForbidden(err) && !apierrors.IsUnauthorized(err) {
-			return nil, err
-		}
-		t.confirmed.Store(true)
-	}
-	return t.next.RoundTrip(r)
 }
 
 // each calls do for all items concurrently, so that several members that are down cost one timeout.

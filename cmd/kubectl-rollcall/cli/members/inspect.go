@@ -181,12 +181,26 @@ func (m *Member) CheckCredentials(ctx context.Context, all []*Member) error {
 	return nil
 }
 
-// try sends a request with stored credentials. It uses the address of the user's context, because the stored
-// one is for pods. It reads no file and runs no credential plugin that the cluster's data names.
-func (m *Member) try(ctx context.Context, user *clientcmdapi.AuthInfo) error {
+// as returns the connection with stored credentials. It has the address of the user's context, because the
+// stored one is for pods. It reads no file and runs no credential plugin that the cluster's data names.
+func (m *Member) as(user *clientcmdapi.AuthInfo) *rest.Config {
 	config := rest.AnonymousClientConfig(m.config)
 	config.BearerToken, config.CertData, config.KeyData = user.Token, user.ClientCertificateData, user.ClientKeyData
-	c, err := kube.New(config, m.clients.Namespace)
+	return config
+}
+
+// AsRuns returns the connection with the identity that runs have in the member, after CheckCredentials.
+func (m *Member) AsRuns(all []*Member) *rest.Config {
+	known := credentials{}
+	for _, holder := range all {
+		known.merge(holder)
+	}
+	return m.as(known[m.Name].user)
+}
+
+// try sends a request with stored credentials.
+func (m *Member) try(ctx context.Context, user *clientcmdapi.AuthInfo) error {
+	c, err := kube.New(m.as(user), m.clients.Namespace)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -59,17 +60,39 @@ type collection struct {
 	failures []string
 }
 
-func collect(ctx context.Context, clients *kube.Clients, checks []doctor.Check) map[string][]byte {
-	c := &collection{clients: clients, files: map[string][]byte{}}
-	c.learnSecrets(ctx)
-	c.addJSON("doctor.json", checks)
-	server, err := clients.Kube.Discovery().ServerVersion()
+func collect(ctx context.Context, clients *kube.Clients, clusters []string, checks []doctor.Check) map[string][]byte {
+	parts := map[string]*collection{"": {clients: clients}} // by directory
+	for _, cluster := range clusters {
+		parts["cluster-"+url.QueryEscape(cluster)+"/"] = &collection{clients: clients.In(cluster)}
+	}
+	var values redactor // the shared status may quote a value of any member
+	for _, c := range parts {
+		values = append(values, c.secretValues(ctx)...)
+	}
+	slices.SortFunc(values, func(a, b string) int { return len(b) - len(a) }) // a value may contain another
+	files := map[string][]byte{}
+	for dir, c := range parts {
+		c.redactor, c.files = values, map[string][]byte{}
+		if dir == "" {
+			c.addJSON("doctor.json", checks)
+		}
+		c.namespace(ctx)
+		for name, content := range c.files {
+			files[dir+name] = content
+		}
+	}
+	return files
+}
+
+// namespace adds the state of one cluster.
+func (c *collection) namespace(ctx context.Context) {
+	server, err := c.clients.Kube.Discovery().ServerVersion()
 	if err != nil { // every further request would wait for its timeout
 		c.addText("version.txt", version.String()+"\n")
 		c.addText("errors.txt", fmt.Sprintf("the API server does not respond: %v\n", err))
-		return c.files
+		return
 	}
-	c.addText("version.txt", fmt.Sprintf("%s\nKubernetes %s\nnamespace %s\n", version.String(), server.GitVersion, clients.Namespace))
+	c.addText("version.txt", fmt.Sprintf("%s\nKubernetes %s\nnamespace %s\n", version.String(), server.GitVersion, c.clients.Namespace))
 	for _, s := range selected {
 		c.objects(ctx, s.resource, slices.Concat(identity, s.fields))
 	}
@@ -77,7 +100,6 @@ func collect(ctx context.Context, clients *kube.Clients, checks []doctor.Check) 
 	if len(c.failures) > 0 {
 		c.addText("errors.txt", strings.Join(c.failures, "\n")+"\n")
 	}
-	return c.files
 }
 
 func (c *collection) addText(name, text string) { c.files[name] = []byte(c.redactor.text(text)) }
@@ -97,18 +119,18 @@ func (c *collection) failed(what string, err error) bool {
 	return err != nil
 }
 
-// learnSecrets reads the passwords and API keys of Rollcall's pods, which match no pattern.
-func (c *collection) learnSecrets(ctx context.Context) {
+// secretValues reads the passwords and API keys of Rollcall's pods, which match no pattern.
+func (c *collection) secretValues(ctx context.Context) (values []string) {
 	s, err := c.clients.Kube.CoreV1().Secrets(c.clients.Namespace).Get(ctx, "rollcall-settings", metav1.GetOptions{})
 	if c.failed("values to redact", err) {
-		return
+		return nil
 	}
 	for _, value := range s.Data {
 		if v := strings.TrimSpace(string(value)); len(v) >= 4 { // a shorter value would match everywhere
-			c.redactor = append(c.redactor, v)
+			values = append(values, v)
 		}
 	}
-	slices.SortFunc(c.redactor, func(a, b string) int { return len(b) - len(a) }) // a value may contain another
+	return values
 }
 
 func (c *collection) objects(ctx context.Context, resource schema.GroupVersionResource, fields []string) {

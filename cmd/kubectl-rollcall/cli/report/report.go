@@ -45,9 +45,9 @@ func Create(path string) (*File, error) {
 }
 
 // Write collects the state of the namespace and writes the archive. Objects that cannot be read
-// are listed in errors.txt.
-func (f *File) Write(ctx context.Context, c *kube.Clients, checks []doctor.Check) error {
-	files := collect(ctx, c, checks)
+// are listed in errors.txt. Each further member cluster gets a directory.
+func (f *File) Write(ctx context.Context, c *kube.Clients, clusters []string, checks []doctor.Check) error {
+	files := collect(ctx, c, clusters, checks)
 	if ctx.Err() != nil {
 		return fault.New(fault.Transient, "the report was interrupted, and no file was written")
 	}

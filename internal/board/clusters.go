@@ -1,0 +1,47 @@
+package board
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// clusterOf returns a node's member cluster; empty unless the network assigns clusters.
+func (f *Facts) clusterOf(ordinal int) string { return roster.OrderOf(f.Network).Cluster(ordinal) }
+
+// kubectlFor begins a command for the cluster of a node. The last --context takes precedence.
+func (f *Facts) kubectlFor(ordinal int) string {
+	if cluster := f.clusterOf(ordinal); cluster != "" {
+		return f.Kubectl + " --context '" + strings.ReplaceAll(plain(cluster), "'", `'\''`) + "'"
+	}
+	return f.Kubectl
+}
+
+// unknownClusters returns the members that could not be read.
+func (f *Facts) unknownClusters() (names []string) {
+	for _, o := range f.Unknown {
+		if name := plain(f.clusterOf(o)); !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// unreadable is the advice on those members.
+func (f *Facts) unreadable() (all []Advice) {
+	for _, name := range f.unknownClusters() {
+		all = append(all, Advice{"Cluster " + name + " cannot be read", "Its validators may still be signing. Do not start their keys elsewhere.", f.Plugin + " doctor"})
+	}
+	return all
+}
+
+// clustersOf returns the cluster of each node. The route to a node changes when it moves.
+func clustersOf(n *v1alpha1.ValidatorNetwork, ordinals []int) (names []string) {
+	order := roster.OrderOf(n)
+	for _, o := range ordinals {
+		names = append(names, order.Cluster(o))
+	}
+	return names
+}
