@@ -64,14 +64,8 @@ func clustersLostCluster(t *testing.T, s *clustersSite) {
 	s.run(t, "b", fault.OK, "status")
 
 	s.heal(t, "a")
-	s.awaitHealthy(t)
-	// The first run either fails, or its Job acquires the lock again and completes the roll.
-	code := s.exitCode(t, p)
-	t.Log(p.output.String())
-	if code != fault.OK {
-		s.run(t, "b", fault.OK, "roll")
-	}
-	s.requireRolled(t)
+	t.Logf("the first run exits with %d:\n%s", s.exitCode(t, p), &p.output)
+	s.until(t, "the rest of the roll, without a further command", func() bool { return s.rolled(t) })
 }
 
 // An upgrade continues in the members that answer, and a watcher finishes it in the last one.
@@ -86,7 +80,7 @@ func clustersPartialUpgrade(t *testing.T, s *clustersSite) {
 	require.Less(t, s.height(t), height-1, "the cut came too late")
 	s.until(t, "blocks after the upgrade", func() bool { return s.audit.height > height+3 })
 	s.requireImage(t, image)
-	require.NotEqual(t, fault.OK, s.exitCode(t, p), "a validator is not upgraded")
+	s.requireExit(t, p, fault.TimedOut)
 	t.Log(p.output.String())
 
 	s.heal(t, "d")

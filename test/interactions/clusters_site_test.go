@@ -142,11 +142,12 @@ func (s *clustersSite) stageTemplate(t *testing.T) {
 	}
 }
 
-func (s *clustersSite) requireRolled(t *testing.T) {
+// rolled reports whether every validator has a pod with the template of stageTemplate.
+func (s *clustersSite) rolled(t *testing.T) bool {
 	t.Helper()
-	for _, p := range s.listPods(t, validatorSelector) {
-		require.Contains(t, p.Spec.Containers[0].Env, corev1.EnvVar{Name: "SCENARIO", Value: t.Name()}, "pod %s", p.Name)
-	}
+	return s.validators == len(slices.DeleteFunc(s.listPods(t, validatorSelector), func(p corev1.Pod) bool {
+		return !slices.Contains(p.Spec.Containers[0].Env, corev1.EnvVar{Name: "SCENARIO", Value: t.Name()})
+	}))
 }
 
 // blocksSince returns the blocks from a height to the latest.

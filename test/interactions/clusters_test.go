@@ -85,7 +85,7 @@ func clustersRoll(t *testing.T, s *clustersSite) {
 	}
 	s.run(t, "c", fault.OK, "roll")
 	s.onPoll = nil
-	s.requireRolled(t)
+	require.True(t, s.rolled(t), "whether every pod has the new template")
 }
 
 // voteUpgrade loads the next release into every member, and has the chain plan its upgrade.
