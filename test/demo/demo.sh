@@ -358,7 +358,7 @@ up_clusters() {
 		clusters node 4 a
 		phase "kubectl rollcall clusters add, for each cluster"
 		clusters connect
-		plugin "" adopt --yes --network demo --clusters "$(IFS=, && echo "${members[*]}")" --spare validator-4
+		plugin "" adopt --yes --network demo --clusters "$(IFS=, && echo "${members[*]}")" --spare validator-4-node
 	fi
 	await_signatures
 	stop_log

@@ -19,7 +19,7 @@ import (
 func clustersCutAPIServer(t *testing.T, s *clustersSite) {
 	pods, transactions := s.podUIDs(t), s.transactions(t)
 	s.cut(t, "d", "--api-server")
-	for _, args := range [][]string{{"roll"}, {"handover", validator(3), "--to", "c"}} {
+	for _, args := range [][]string{{"roll"}, {"handover", adoptedName(3), "--to", "c"}} {
 		p := s.submit(t, args...)
 		require.NotEqual(t, fault.OK, s.exitCode(t, p))
 		require.Contains(t, p.output.String(), "cluster d")
@@ -29,7 +29,7 @@ func clustersCutAPIServer(t *testing.T, s *clustersSite) {
 		return meta.FindStatusCondition(s.resource(t).Status.Conditions, v1alpha1.ConditionReady).Reason == v1alpha1.ReasonClusterUnknown
 	})
 	require.True(t, s.rosterEntry(t, 3).Signing, "the status must not report the validator as stopped")
-	require.Contains(t, s.run(t, "b", fault.OK, "status"), validator(3))
+	require.Contains(t, s.run(t, "b", fault.OK, "status"), adoptedName(3))
 	s.awaitHealthy(t)
 	require.Len(t, s.listPods(t, validatorSelector), len(pods)-1, "pods outside of d")
 

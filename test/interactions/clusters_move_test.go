@@ -30,7 +30,7 @@ func clustersMove(t *testing.T, s *clustersSite) {
 		d[publicEntry] = parseKey(t, d[privateEntry]).Public
 		delete(d, privateEntry)
 	})
-	p := s.submit(t, "handover", validator(moving), "--to", "b")
+	p := s.submit(t, "handover", adoptedName(moving), "--to", "b")
 	s.during(t, p, "the release of the key", func() bool {
 		transition := s.rosterEntry(t, moving).Transition
 		return transition != nil && transition.MinSigningHeight > 0

@@ -125,6 +125,9 @@ func (s *clustersSite) adopt(t *testing.T, flags ...string) {
 	s.run(t, "a", fault.OK, append([]string{"adopt", "--yes", "--network", s.namespace, "--clusters", strings.Join(memberNames, ",")}, flags...)...)
 }
 
+// adoptedName is the name that adopt derives from a validator's StatefulSet.
+func adoptedName(ordinal int) string { return validator(ordinal) + "-node" }
+
 // awaitReady waits until every member's copy of the network is Ready.
 func (s *clustersSite) awaitReady(t *testing.T) {
 	t.Helper()

@@ -115,7 +115,7 @@ func clustersUpgrade(t *testing.T, s *clustersSite) {
 // The run stakes a validator whose node and keys are in another member.
 func clustersScaleUp(t *testing.T, s *clustersSite) {
 	s.script(t, "node", "4", "a")
-	s.adopt(t, "--spare", validator(4))
+	s.adopt(t, "--spare", adoptedName(4))
 	transactions := s.transactions(t)
 	s.run(t, "d", fault.OK, "scale", "5")
 	require.Contains(t, s.validatorSet(t), s.rosterEntry(t, 4).Address)
