@@ -64,11 +64,12 @@ up() {
 	KUBECONFIG=${files#:} kubectl config view --flatten >"$DIR/kubeconfig"
 }
 
-# genesis MEMBER... writes the genesis and the keys. The first spare validator belongs to member a.
+# genesis MEMBER... writes the genesis and the keys. Nodes that start later dial these validators.
 genesis() {
 	local i=0 member hosts=''
-	for member in "$@" a; do
-		hosts+=,$(peer_address $((i++)) "$member")
+	for member; do
+		hosts+=,$(peer_address $i "$member")
+		i=$((i + 1))
 	done
 	# A validator may miss 600 blocks, so a member can stay cut off for longer than the lock's TTL.
 	go run ./test/localnet/cmd/network -validators $# -accounts $(($# + 2)) -hosts "${hosts#,}" \
