@@ -350,7 +350,7 @@ func (s *Session) LockView(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 	if o.Members, err = s.Clients.Members(); err != nil {
 		return nil, err
 	}
-	o.Names, o.Generation = n.Spec.Clusters.Names, n.Spec.Clusters.Generation
+	o.Names, o.Generation, o.Laggards = n.Spec.Clusters.Names, n.Spec.Clusters.Generation, s.Store.Laggards()
 	return lock.New(o)
 }
 

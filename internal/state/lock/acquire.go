@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/sethvargo/go-retry"
@@ -130,6 +131,8 @@ func (l *Lock) claimOn(ctx context.Context, v view, runs map[string]runState) cl
 		c.take = true
 	case v.lock.Spec.Holder.Run.UID == l.holder.Run.UID:
 		c.take, c.ours = true, true
+	case v.leftover:
+		c.take, c.ending, c.why = true, v.endedAs, "the holding has ended in a majority of the member clusters"
 	case v.still >= ttlOf(v.lock):
 		c.take, c.ending = true, endExpired
 		c.why = fmt.Sprintf("the lock was not renewed for %s; its TTL is %s", span(v.still), span(ttlOf(v.lock)))
@@ -196,6 +199,9 @@ func (l *Lock) try(ctx context.Context) (*Held, *Info, error) {
 
 // enough reports the clusters that gave no answer when they are too many.
 func (l *Lock) enough(views []view) error {
+	if err := l.distinct(); err != nil {
+		return err
+	}
 	missing := len(views) - len(answered(views))
 	if len(views)-missing >= l.quorum() {
 		return nil
@@ -297,42 +303,46 @@ func tokens(claims []claim) []int64 {
 	return slices.Compact(ts)
 }
 
-// take writes token into the members in sorted order, so that contenders meet
-// in the same cluster first, and stops as soon as it can't win any more. Who
-// loses gives back what it took.
+// takeMembers writes the token into the members in sorted order, so that contenders meet in the same
+// cluster first, and stops as soon as it cannot win any more. After the first success it writes to
+// the others at once, unless the member list is new.
+func (l *Lock) takeMembers(ctx context.Context, h *Held, claims []claim, p terms) (touched []*member, taken []claim, lost []error) {
+	left := slices.DeleteFunc(slices.Clone(claims), func(c claim) bool { return !c.take })
+	for len(left) > 0 && len(taken)+len(left) >= p.need {
+		batch := left[:1]
+		if len(taken) > 0 && !p.founding {
+			batch = left
+		}
+		left = left[len(batch):]
+		errs := make([]error, len(batch))
+		var writes sync.WaitGroup
+		for i, c := range batch {
+			writes.Go(func() {
+				o, sent, err := c.m.swap(ctx, c.lock, l.acquisition(c, p, h.token))
+				if errs[i] = err; err == nil {
+					h.clusters[c.m].lock, h.clusters[c.m].sent = o, sent
+				}
+			})
+		}
+		writes.Wait()
+		for i, c := range batch {
+			if touched = append(touched, c.m); errs[i] != nil {
+				lost = append(lost, errs[i])
+				continue
+			}
+			if taken = append(taken, c); c.ending != "" && !c.leftover {
+				l.log.Info("took over the lock", "id", h.ID(), "cluster", c.m.name, "from", who(*c.lock.Spec.Holder), "because", c.why)
+			}
+		}
+	}
+	return touched, taken, lost
+}
+
+// take acquires the lock with a token. A run that loses gives back what it took.
 func (l *Lock) take(ctx context.Context, claims, retired []claim, p terms, token int64) (*Held, error) {
 	h := l.holding(token)
-	var touched []*member
-	var taken []claim
-	var lost []error
-	won, left := 0, 0
-	for _, c := range claims {
-		if c.take {
-			left++
-		}
-	}
-	for _, c := range claims {
-		if !c.take {
-			continue
-		}
-		if won+left < p.need {
-			break
-		}
-		left--
-		touched = append(touched, c.m)
-		o, sent, err := c.m.swap(ctx, c.lock, l.acquisition(c, p, token))
-		if err != nil {
-			lost = append(lost, err)
-			continue
-		}
-		s := h.clusters[c.m]
-		s.lock, s.sent = o, sent
-		won++
-		taken = append(taken, c)
-		if c.ending != "" {
-			l.log.Info("took over the lock", "id", ID(l.name, token), "cluster", c.m.name, "from", who(*c.lock.Spec.Holder), "because", c.why)
-		}
-	}
+	touched, taken, lost := l.takeMembers(ctx, h, claims, p)
+	won := len(taken)
 	for _, c := range retired {
 		if won < p.need || !c.take {
 			continue

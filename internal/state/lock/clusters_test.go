@@ -453,3 +453,36 @@ func TestARunDoesNotOverwriteAHoldingThatItCannotProve(t *testing.T) {
 	net.set(nil, "b")
 	require.Equal(t, h.Token(), again.acquire(t).Token())
 }
+
+func TestOneClusterUnderTwoNamesIsNoMajority(t *testing.T) {
+	t.Parallel()
+	for name, f := range map[string]fleet{"a new list": newFleet(t, 3), "a list in force": founded(t, 3)} {
+		r, _ := fleet{"a": f["a"], "b": f["a"], "c": f["c"]}.run(t, "first")
+		_, err := r.Acquire(t.Context(), 0)
+		requireCode(t, fault.Config, err, "the members a and b are the same cluster", "clusters add")
+		require.Nil(t, f["a"].get(t).Spec.Holder, name)
+	}
+}
+
+func TestTheLockOfARunInALostClusterIsTakenOverAndStaysFreeWhenTheClusterReturns(t *testing.T) {
+	t.Parallel()
+	f := founded(t, 3)
+	ref := f["a"].workflow(t, "the-run")
+	ref.Cluster = "a"
+	lost, _ := f.run(t, ref.UID, short, func(o *lock.Options) { o.Holder.Run = ref })
+	lost.acquire(t)
+	next, net := f.run(t, "next")
+	net.set(hung, "a")
+	h, err := next.Acquire(t.Context(), time.Minute)
+	require.NoError(t, err)
+	require.NoError(t, h.Release(t.Context()))
+	require.NotContains(t, net["a"].Requests(), "GET the-run", "each attempt would wait for that request")
+
+	later, _ := f.run(t, "later")
+	require.NotNil(t, f["a"].get(t).Spec.Holder)
+	is, err := later.Look(t.Context())
+	require.NoError(t, err)
+	require.False(t, is.Info.Held)
+	require.NoError(t, later.acquire(t).Release(t.Context()))
+	f.eventually(t, isFree, f.names()...)
+}

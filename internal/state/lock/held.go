@@ -403,7 +403,7 @@ func (h *Held) Release(ctx context.Context) error {
 
 func (h *Held) releaseOnce(ctx context.Context) error {
 	straggle := min(time.Second, h.l.requestTimeout())
-	answers := each(ctx, h.l.members, h.releaseIn, func(answers []answer) <-chan time.Time {
+	answers := eachPrompt(ctx, h.l, h.l.members, h.releaseIn, func(answers []answer) <-chan time.Time {
 		if h.decided(answers) == nil {
 			return nil
 		}

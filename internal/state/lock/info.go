@@ -101,10 +101,10 @@ func (l *Lock) info(views []view) Info {
 			c.Error = v.err.Error()
 		case v.lock != nil:
 			c.Token = v.lock.Spec.Token
-			if top == nil || c.Token > top.Spec.Token {
+			if top == nil || c.Token > top.Spec.Token || c.Token == top.Spec.Token && top.Spec.Holder != nil {
 				top = v.lock
 			}
-			if h := v.lock.Spec.Holder; h != nil {
+			if h := v.lock.Spec.Holder; h != nil && !v.leftover {
 				c.Holder = who(*h)
 				key := fmt.Sprint(h.Run.UID, " ", c.Token)
 				votes[key]++

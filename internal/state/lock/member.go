@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/state/laggard"
 )
 
 // maxPrevious holders are kept; the CRD allows no more.
@@ -51,6 +52,9 @@ type view struct {
 	err   error                    // why the cluster gave no answer
 	took  time.Duration            // for the answer
 	still time.Duration            // that the object has stood still before our eyes
+
+	leftover bool // see Lock.leftover
+	endedAs  string
 }
 
 func newMember(name string, c *kube.Clients, l *Lock) *member {
@@ -95,7 +99,7 @@ func (m *member) get(ctx context.Context) (*v1alpha1.DeploymentLock, error) {
 	u, err := m.objects.Get(ctx, m.lock.name, metav1.GetOptions{})
 	switch {
 	case err == nil:
-		return decode(u)
+		return m.identify(u)
 	case noSuchObject(err):
 		return nil, nil
 	default:
@@ -120,7 +124,7 @@ func (m *member) put(ctx context.Context, o *v1alpha1.DeploymentLock) (*v1alpha1
 	if err != nil {
 		return nil, err
 	}
-	return decode(u)
+	return m.identify(u)
 }
 
 // errMoved is a write that somebody else's write made void.
@@ -196,8 +200,8 @@ func onlyTransient(err error) error {
 
 // explain gives an API error its exit code and advice.
 func (m *member) explain(err error, verb string) error {
-	if err == nil {
-		return nil
+	if err == nil || errors.Is(err, m.lock.distinct()) {
+		return err
 	}
 	l, ns := m.lock, m.clients.Namespace
 	switch {
@@ -287,6 +291,15 @@ func each[T any](ctx context.Context, members []*member, ask func(context.Contex
 	return kube.Gather(ctx, members[0].lock.ttl, members, ask, enough)
 }
 
+// eachPrompt is each for an enough that grants the slower clusters a grace period, which laggards do not get.
+func eachPrompt[T any](ctx context.Context, l *Lock, members []*member, ask func(context.Context, *member) T, enough func([]T) <-chan time.Time) []T {
+	var names []string
+	for _, m := range members {
+		names = append(names, m.name)
+	}
+	return laggard.Gather(ctx, l.laggards, l.ttl, names, func(ctx context.Context, name string) T { return ask(ctx, members[slices.Index(names, name)]) }, enough)
+}
+
 // atOnce is a limit that has passed.
 func atOnce() <-chan time.Time {
 	c := make(chan time.Time)
@@ -298,7 +311,7 @@ func atOnce() <-chan time.Time {
 // more moment; who is slower than that is named and not waited for.
 func (l *Lock) readAll(ctx context.Context, members []*member) []view {
 	straggle := min(kube.Straggle, l.requestTimeout())
-	got := each(ctx, members, func(ctx context.Context, m *member) view { return m.read(ctx) }, func(vs []view) <-chan time.Time {
+	got := eachPrompt(ctx, l, members, func(ctx context.Context, m *member) view { return m.read(ctx) }, func(vs []view) <-chan time.Time {
 		if len(answered(vs)) < kube.Majority(len(members)) {
 			return nil
 		}
@@ -311,6 +324,9 @@ func (l *Lock) readAll(ctx context.Context, members []*member) []view {
 		}
 	}
 	slices.SortFunc(got, func(a, b view) int { return slices.Index(members, a.m) - slices.Index(members, b.m) })
+	for i := range got {
+		got[i].endedAs, got[i].leftover = l.leftover(got[i], got)
+	}
 	l.reportTrouble(got)
 	return got
 }

@@ -76,7 +76,7 @@ func (l *Lock) found(ctx context.Context, views []view, p *terms) error {
 	p.founding, p.need = true, len(l.members)
 	for _, v := range views {
 		if v.err != nil {
-			return fault.New(fault.Transient, "acquire lock %s: the member list %s (generation %d) is new, so all of its clusters must respond once: %w",
+			return fault.New(fault.CodeOf(v.err), "acquire lock %s: the member list %s (generation %d) is new, so all of its clusters must respond once: %w",
 				l.name, strings.Join(l.names, ", "), l.generation, v.err)
 		}
 	}

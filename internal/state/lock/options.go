@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -11,11 +12,13 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/state/laggard"
 )
 
 // Bounds of a lock's TTL. The lower one is for tests; the ValidatorNetwork
@@ -39,6 +42,8 @@ type Options struct {
 	// Generation of Names. Another list needs a higher one. Zero counts as one
 	// when there are Members.
 	Generation int64
+	// Laggards are the members that are not waited for once a majority has responded. May be nil.
+	Laggards *laggard.Set
 
 	// Name of the DeploymentLock, in the namespace of each cluster's clients.
 	Name string
@@ -72,17 +77,21 @@ type Lock struct {
 	log        *slog.Logger
 	clock      clock.Clock
 	wall       func() time.Time
+	laggards   *laggard.Set
 
 	mu         sync.Mutex
-	unreadable map[string]bool // runs that this lock already said it can't look up
-	trouble    map[string]bool // clusters that this lock already said are in trouble
+	unreadable map[string]bool      // runs that this lock already said it can't look up
+	trouble    map[string]bool      // clusters that this lock already said are in trouble
+	owners     map[types.UID]string // the member that returned each object
+	duplicate  error                // see distinct
 }
 
 // New validates the options. It makes no request. Errors are fault.Config.
 func New(o Options) (*Lock, error) {
 	l := &Lock{
 		name: o.Name, ttl: o.TTL, holder: o.Holder, floor: o.Floor, log: o.Logger, clock: o.Clock, wall: o.Wall,
-		unreadable: map[string]bool{}, trouble: map[string]bool{},
+		unreadable: map[string]bool{}, trouble: map[string]bool{}, owners: map[types.UID]string{},
+		laggards: cmp.Or(o.Laggards, &laggard.Set{}),
 	}
 	if l.ttl == 0 {
 		l.ttl = DefaultTTL

@@ -28,7 +28,7 @@ func (l *Lock) lookUpRun(ctx context.Context, v view) runState {
 	home := l.home(v.m, run)
 	resource, known := resources[run.Kind]
 	gv, err := schema.ParseGroupVersion(run.APIVersion)
-	if home == nil || !known || err != nil || run.Name == "" {
+	if home == nil || l.laggards.Has(home.name) || !known || err != nil || run.Name == "" {
 		return runState{}
 	}
 	ns := cmp.Or(run.Namespace, home.clients.Namespace)

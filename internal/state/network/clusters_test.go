@@ -160,6 +160,7 @@ func TestAWriteWhoseAnswersAreLostIsNotLost(t *testing.T) {
 	t.Parallel()
 	ss := newSites(t, "a", "b", "c")
 	st, nets, _ := ss.store(t, "a")
+	synced(t, st)
 	for _, n := range nets {
 		n.Set(lose)
 	}

@@ -3,11 +3,8 @@ package network
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"time"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -32,6 +29,11 @@ type replica struct {
 	current document // stored, upgraded to this version's schema
 	network *v1alpha1.ValidatorNetwork
 	err     error // why there is no answer
+
+	// Only for a network with spec.clusters:
+	sections  map[string]section
+	stamp     stamp
+	nextStamp string // to write with the spec
 }
 
 // record is the network as all its clusters together have it.
@@ -39,6 +41,14 @@ type record struct {
 	document document
 	network  *v1alpha1.ValidatorNetwork
 	replicas []replica
+
+	// Only for a network with spec.clusters:
+	own     replica             // in this process's cluster, which need not be a member
+	lister  replica             // has the newest member list
+	current []*replica          // have the newest status
+	sources map[string]*replica // of the spec's sections
+	counter *replica            // the source of spec.validators and of the field managers
+	since   int64               // of the newest stamp; 0 without stamps
 }
 
 func (s *Store) replica(ctx context.Context, cluster string, c *kube.Clients) replica {
@@ -55,20 +65,25 @@ func (s *Store) replica(ctx context.Context, cluster string, c *kube.Clients) re
 // decode is replica.set that reuses the previous result if the object has not changed: most reads
 // are polls. Only the typed network is copied, so the documents must not be modified.
 func (s *Store) decode(r *replica, u *unstructured.Unstructured) {
-	last := s.decoded.Load()
-	if last == nil || last.cluster != r.cluster || last.network.UID != u.GetUID() || last.network.ResourceVersion != u.GetResourceVersion() || u.GetResourceVersion() == "" {
+	cached, _ := s.decoded.Load(r.cluster)
+	last, _ := cached.(*replica)
+	if last == nil || last.network.UID != u.GetUID() || last.network.ResourceVersion != u.GetResourceVersion() || u.GetResourceVersion() == "" {
 		last = &replica{cluster: r.cluster}
 		if last.set(u, s.upgrades); last.err == nil {
-			s.decoded.Store(last)
+			s.decoded.Store(r.cluster, last)
 		}
 	}
 	r.stored, r.current, r.network, r.err = last.stored, last.current, last.network.DeepCopy(), last.err
+	r.stamp, r.sections = last.stamp, last.sections
 }
 
 // set takes an answer of the API server.
 func (r *replica) set(u *unstructured.Unstructured, upgrades []Upgrade) {
 	r.stored, r.current = u.Object, upgraded(u.Object, upgrades)
 	r.network, r.err = fromUnstructured(&unstructured.Unstructured{Object: r.current})
+	if r.err == nil && r.network.Spec.Clusters != nil {
+		r.stamp, r.sections = stampOf(r.network), sectionsOf(part(r.current, "spec"))
+	}
 }
 
 // answered reports whether the cluster said what it has, be it nothing.
@@ -78,10 +93,7 @@ func missing(err error) bool {
 	return apierrors.IsNotFound(err) && !apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse)
 }
 
-// read finds the newest record. A network in several clusters is read from a
-// majority of them; its spec is the one with the highest token, its status the
-// one with the highest token and revision. This run's own cluster comes first
-// among equals: there people edit it.
+// read finds the newest record. A network in several clusters is read from a majority of them.
 func (s *Store) read(ctx context.Context) (*record, error) {
 	own := s.replica(ctx, s.cluster, s.clients)
 	switch {
@@ -97,146 +109,7 @@ func (s *Store) read(ctx context.Context) (*record, error) {
 		}
 		return nil, err
 	}
-	replicas := map[string]replica{s.cluster: own}
-	if s.cluster == "" {
-		delete(replicas, "")
-	}
-	names := []string{s.cluster}
-	if own.network != nil {
-		names = own.network.Spec.Clusters.Names
-	} else {
-		for name := range members {
-			names = append(names, name)
-		}
-	}
-	for generation := int64(0); ; {
-		if err := s.ask(ctx, names, members, replicas); err != nil {
-			return nil, err
-		}
-		list := memberList(replicas)
-		if list == nil || list.Generation <= generation {
-			break
-		}
-		generation, names = list.Generation, list.Names
-	}
-	r := &record{}
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		r.replicas = append(r.replicas, replicas[name])
-	}
-	return r, s.merge(r, own)
-}
-
-// ask reads the network from the named clusters that weren't asked yet.
-func (s *Store) ask(ctx context.Context, names []string, members map[string]*kube.Clients, replicas map[string]replica) error {
-	var open []string
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		if _, known := replicas[name]; known {
-			continue
-		}
-		if members[name] == nil {
-			return fault.New(fault.Config, "read network %s: no credentials for member cluster %q", s.name, name).
-				Hint("add a context with that name to the member clusters' kubeconfig")
-		}
-		open = append(open, name)
-		replicas[name] = replica{cluster: name, err: fault.New(fault.Transient, "no response within %s after the majority responded", kube.Straggle)}
-	}
-	need := kube.Majority(len(names)) - (len(names) - len(open))
-	for _, r := range kube.Gather(ctx, kube.RequestTimeout, open,
-		func(ctx context.Context, name string) replica { return s.replica(ctx, name, members[name]) },
-		afterMajority(need, func(r replica) bool { return r.answered() })) {
-		replicas[r.cluster] = r
-	}
-	return ctx.Err()
-}
-
-// afterMajority gives the slower clusters one more moment once need have done well.
-func afterMajority[T any](need int, well func(T) bool) func([]T) <-chan time.Time {
-	return func(ts []T) <-chan time.Time {
-		n := 0
-		for _, t := range ts {
-			if well(t) {
-				n++
-			}
-		}
-		if n < need {
-			return nil
-		}
-		return time.After(kube.Straggle)
-	}
-}
-
-// memberList returns the newest member list that any cluster has.
-func memberList(replicas map[string]replica) (newest *v1alpha1.ClustersSpec) {
-	for _, r := range replicas {
-		if r.network == nil || r.network.Spec.Clusters == nil {
-			continue
-		}
-		if c := r.network.Spec.Clusters; newest == nil || c.Generation > newest.Generation {
-			newest = c
-		}
-	}
-	return newest
-}
-
-// merge fills r from its replicas.
-func (s *Store) merge(r *record, own replica) error {
-	var answers []replica
-	var errs []error
-	code := fault.Transient
-	for _, c := range r.replicas {
-		switch {
-		case c.network != nil && c.cluster == own.cluster:
-			answers = slices.Insert(answers, 0, c)
-		case c.network != nil:
-			answers = append(answers, c)
-		case !c.answered():
-			err := explain(c.err, "get", s.clients.Namespace, s.name)
-			if !fault.Is(err, fault.Transient) {
-				code = fault.CodeOf(err)
-			}
-			errs = append(errs, fmt.Errorf("cluster %s: %w", c.cluster, err))
-		}
-	}
-	if all, need := len(r.replicas), kube.Majority(len(r.replicas)); all-len(errs) < need {
-		return fault.New(code, "read network %s: %d of %d member clusters did not respond, %d are required: %w", s.name, len(errs), all, need, errors.Join(errs...))
-	}
-	if len(answers) == 0 {
-		return explain(own.err, "get", s.clients.Namespace, s.name)
-	}
-	spec, status := answers[0], answers[0]
-	for _, a := range answers[1:] {
-		if a.network.Spec.Token > spec.network.Spec.Token {
-			spec = a
-		}
-		if newer(a.network.Status, status.network.Status) {
-			status = a
-		}
-	}
-	r.document = document{"metadata": answers[0].current["metadata"], "spec": spec.current["spec"]}
-	if own.stored != nil { // also when this run doesn't say which of them it is
-		r.document["metadata"] = own.current["metadata"]
-	}
-	for _, k := range []string{"apiVersion", "kind"} {
-		r.document[k] = spec.current[k]
-	}
-	if st, ok := status.current["status"]; ok {
-		r.document["status"] = st
-	}
-	var err error
-	if r.network, err = fromUnstructured(&unstructured.Unstructured{Object: r.document}); err != nil {
-		return err
-	}
-	// Who wrote the spec is told by the cluster that it is from, where the same tool may
-	// apply another file.
-	r.network.ManagedFields, r.network.Annotations = slices.Clone(spec.network.ManagedFields), spec.network.Annotations
-	for i := range r.network.ManagedFields {
-		r.network.ManagedFields[i].Manager += fieldmanager.InCluster + spec.cluster
-	}
-	return nil
-}
-
-func newer(a, b v1alpha1.ValidatorNetworkStatus) bool {
-	return a.Token > b.Token || a.Token == b.Token && a.Revision > b.Revision
+	return s.readMembers(ctx, own, members)
 }
 
 // extent is how much of a network a write is about, beside its status.
@@ -244,110 +117,41 @@ type extent int
 
 const (
 	statusOnly extent = iota
-	wantedToo         // spec.wanted, where it is what was read
+	wantedToo         // spec.wanted
 	specToo
 )
 
 // write brings the clusters from what they have to changed, which was made from
 // r.network. It is done when a majority has it. Another run's write in between
-// is an apierrors.IsConflict; the caller reads again. A cluster that lags, or has
-// no network at all, gets everything; only a run that changes the spec, or finds
-// an older one, writes specs.
+// is an apierrors.IsConflict; the caller reads again.
 func (s *Store) write(ctx context.Context, r *record, changed *v1alpha1.ValidatorNetwork, e extent) (*v1alpha1.ValidatorNetwork, error) {
 	patch, err := difference(r.document, r.network, changed)
 	if err != nil {
 		return nil, err
 	}
 	want := merged(r.document, patch)
-	spec := func(c replica) any {
-		switch {
-		case e == specToo || c.network == nil || c.network.Spec.Token < r.network.Spec.Token:
-			return want["spec"]
-		case e == wantedToo && c.network.Spec.Wanted == r.network.Spec.Wanted && changed.Spec.Wanted > 0:
-			own, _ := c.current["spec"].(map[string]any)
-			own = maps.Clone(own)
-			own["wanted"] = int64(changed.Spec.Wanted)
-			return own
-		}
-		return c.current["spec"]
-	}
-	if len(r.replicas) == 1 {
-		c := r.replicas[0]
-		err := s.put(ctx, &c, want, spec(c), r.network.Generation)
-		return c.network, err
-	}
-	type ack struct {
-		replica
-		cause error // why the cluster doesn't have it; nil when it does
-	}
-	put := func(ctx context.Context, c replica) ack {
-		if !c.answered() {
-			return ack{c, explain(c.err, "get", s.clients.Namespace, s.name)}
-		}
-		if lag := c.lag(r); lag != "" {
-			s.log.Warn("updating an outdated copy in a member cluster", "cluster", c.cluster, "because", lag)
-		}
-		err := s.put(ctx, &c, want, spec(c), r.network.Generation)
-		return ack{c, err}
-	}
-	need := kube.Majority(len(r.replicas))
-	acks := kube.Gather(ctx, 2*kube.RequestTimeout, r.replicas, put, afterMajority(need, func(a ack) bool { return a.cause == nil }))
-	done := changed.DeepCopy()
-	var errs []error
-	var lost, conflict error
-	for _, a := range acks {
-		switch {
-		case a.cause == nil && a.cluster == s.cluster:
-			done = a.network
-		case a.cause == nil:
-		case fault.Is(a.cause, fault.LockLost):
-			lost = a.cause
-		case apierrors.IsConflict(a.cause):
-			conflict = a.cause
-			fallthrough
-		default:
-			errs = append(errs, fmt.Errorf("cluster %s: %w", a.cluster, a.cause))
-		}
-	}
-	well := len(acks) - len(errs)
-	errs = append(errs, ctx.Err()) // nil, or why the others weren't waited for
-	switch {
-	case lost != nil:
-		return nil, lost
-	case well >= need:
-		if err := errors.Join(errs...); err != nil {
-			s.log.Warn("failed to update the ValidatorNetwork in a member cluster", "error", err.Error())
-		}
-		return done, nil
-	case conflict != nil:
-		return nil, conflict
+	switch spec := part(r.document, "spec"); {
+	case e == specToo:
+	case e == wantedToo && changed.Spec.Wanted > 0:
+		want["spec"] = withCount(spec, "wanted", int64(changed.Spec.Wanted))
 	default:
-		return nil, fault.New(fault.Transient, "write network %s: %d of %d member clusters were updated, %d are required: %w",
-			s.name, well, len(r.replicas), need, errors.Join(errs...)).Hint("run the command again when the clusters are reachable")
+		want["spec"] = spec
 	}
-}
-
-// lag tells in what a cluster is behind the record, if it is.
-func (r *replica) lag(newest *record) string {
-	switch {
-	case r.network == nil:
-		return "the ValidatorNetwork does not exist there"
-	case r.network.Spec.Token < newest.network.Spec.Token:
-		return fmt.Sprintf("its spec has token %d, the newest is %d", r.network.Spec.Token, newest.network.Spec.Token)
-	case newer(newest.network.Status, r.network.Status):
-		return fmt.Sprintf("its status has token %d revision %d, the newest is %d revision %d",
-			r.network.Status.Token, r.network.Status.Revision, newest.network.Status.Token, newest.network.Status.Revision)
+	if r.replicated() {
+		return s.replicate(ctx, r, want)
 	}
-	return ""
+	c := r.replicas[0]
+	err = s.put(ctx, &c, want, part(want, "spec"), r.network.Generation)
+	return c.network, err
 }
 
 // put writes what differs in one cluster: the spec, and the status. Each write builds on
 // the version of the one before, so nothing gets between. read is the generation that a
 // status answers which was made from what was read: written, it answers the spec that it
 // is written with.
-func (s *Store) put(ctx context.Context, c *replica, want document, spec any, read int64) error {
+func (s *Store) put(ctx context.Context, c *replica, want, spec document, read int64) error {
 	if c.stored == nil {
-		u := &unstructured.Unstructured{Object: document{"apiVersion": want["apiVersion"], "kind": want["kind"], "spec": want["spec"]}}
+		u := &unstructured.Unstructured{Object: document{"apiVersion": want["apiVersion"], "kind": want["kind"], "spec": spec}}
 		u.SetName(s.name)
 		u, err := c.objects.Create(ctx, u, metav1.CreateOptions{FieldManager: fieldManager})
 		if apierrors.IsAlreadyExists(err) {
@@ -356,9 +160,11 @@ func (s *Store) put(ctx context.Context, c *replica, want document, spec any, re
 		if err != nil {
 			return explain(err, "create", s.clients.Namespace, s.name)
 		}
-		c.set(u, s.upgrades)
+		if c.set(u, s.upgrades); c.err != nil {
+			return c.err
+		}
 	}
-	if err := s.patch(ctx, c, "spec", spec); err != nil {
+	if err := s.patchSpec(ctx, c, spec); err != nil {
 		return err
 	}
 	if status, _ := want["status"].(map[string]any); status["wanted"] == int64(c.network.Spec.Validators) {
@@ -366,35 +172,25 @@ func (s *Store) put(ctx context.Context, c *replica, want document, spec any, re
 			return err
 		}
 	}
-	return s.patch(ctx, c, "status", answering(want["status"], read, c.network.Generation), "status")
+	if want["status"] == nil {
+		return nil
+	}
+	status := observing(part(want, "status"), func(_ string, was int64) int64 {
+		if was != read && c.nextStamp == "" {
+			return was
+		}
+		return generationIf(was == read, c.network.Generation)
+	})
+	return s.patch(ctx, c, mergePatch(document{"status": c.stored["status"]}, document{"status": status}), "status")
 }
 
-// answering is a status that answers another generation of the spec.
-func answering(status any, before, now int64) any {
-	st, ok := status.(map[string]any)
-	if !ok || before == now {
-		return status
+// patchSpec brings one cluster's spec to target, together with its stamp.
+func (s *Store) patchSpec(ctx context.Context, c *replica, target document) error {
+	patch := mergePatch(document{"spec": c.stored["spec"]}, document{"spec": target})
+	if c.nextStamp != "" && c.nextStamp != c.network.Annotations[stampAnnotation] {
+		patch["metadata"] = document{"annotations": document{stampAnnotation: c.nextStamp}}
 	}
-	const field = "observedGeneration"
-	answer := func(o map[string]any) map[string]any {
-		if g, ok := o[field].(int64); !ok || g != before {
-			return o
-		}
-		o = maps.Clone(o)
-		o[field] = now
-		return o
-	}
-	st = maps.Clone(answer(st))
-	if conditions, ok := st["conditions"].([]any); ok {
-		conditions = slices.Clone(conditions)
-		for i, c := range conditions {
-			if c, ok := c.(map[string]any); ok {
-				conditions[i] = answer(c)
-			}
-		}
-		st["conditions"] = conditions
-	}
-	return st
+	return s.patch(ctx, c, patch)
 }
 
 // leaveToManifests takes Rollcall's name off spec.validators, and those of hands whose
@@ -413,14 +209,13 @@ func (s *Store) leaveToManifests(ctx context.Context, c *replica) error {
 	return s.send(ctx, c, p)
 }
 
-// patch brings one part of one cluster's object to target, if it isn't there.
-func (s *Store) patch(ctx context.Context, c *replica, part string, target any, sub ...string) error {
-	patch := mergePatch(document{part: c.stored[part]}, document{part: target})
+// patch applies a merge patch to one cluster's object, unless the patch is empty.
+func (s *Store) patch(ctx context.Context, c *replica, patch document, sub ...string) error {
 	if len(patch) == 0 {
 		return nil
 	}
 	// Only for the very version that it was made for.
-	patch["metadata"] = document{"resourceVersion": c.network.ResourceVersion, "uid": string(c.network.UID)}
+	patch["metadata"] = merged(part(patch, "metadata"), document{"resourceVersion": c.network.ResourceVersion, "uid": string(c.network.UID)})
 	p, err := json.Marshal(patch)
 	if err != nil {
 		return fmt.Errorf("encode network: %w", err)
@@ -430,8 +225,16 @@ func (s *Store) patch(ctx context.Context, c *replica, part string, target any, 
 
 // send sends a merge patch to one cluster.
 func (s *Store) send(ctx context.Context, c *replica, patch []byte, sub ...string) error {
-	u, err := c.objects.Patch(ctx, s.name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldManager}, sub...)
+	options := metav1.PatchOptions{FieldManager: fieldManager}
+	if c.nextStamp != "" && len(sub) == 0 {
+		options.FieldValidation = metav1.FieldValidationStrict // a field that an older CRD prunes would look like an edit
+	}
+	u, err := c.objects.Patch(ctx, s.name, types.MergePatchType, patch, options, sub...)
 	switch {
+	case err != nil && strings.Contains(err.Error(), "strict decoding error"):
+		_, fields, _ := strings.Cut(err.Error(), "strict decoding error")
+		return fault.New(fault.Config, "patch network %s: the CRD %s is outdated%s", s.name, resource, fields).
+			Hint("update the CRDs: kubectl rollcall new definitions | kubectl --context %s apply --server-side -f -", c.cluster)
 	case apierrors.IsConflict(err):
 		return err
 	case err != nil:

@@ -3,15 +3,10 @@ package network
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
-
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -79,7 +74,7 @@ func (r Request) Apply(n *v1alpha1.ValidatorNetwork) {
 
 // Request writes a user's edit into the spec in one write, without the lock. decide computes
 // the edit from the current network, and is called again after a conflict. With several
-// clusters it writes this cluster's copy, as kubectl patch does, and the next run spreads it.
+// clusters it writes to a majority.
 func (s *Store) Request(ctx context.Context, decide func(*v1alpha1.ValidatorNetwork) (Request, error)) error {
 	return s.retryConflicts(ctx, func(ctx context.Context) error {
 		r, err := s.read(ctx)
@@ -90,22 +85,17 @@ func (s *Store) Request(ctx context.Context, decide func(*v1alpha1.ValidatorNetw
 		if err != nil {
 			return err
 		}
-		own := s.replica(ctx, s.cluster, s.clients)
-		switch {
-		case own.err != nil:
-			return explain(own.err, "get", s.clients.Namespace, s.name)
-		case own.network.ResourceVersion != r.network.ResourceVersion:
-			return apierrors.NewConflict(v1alpha1.NetworkResource.GroupResource(), s.name, fmt.Errorf("the object changed after version %s", r.network.ResourceVersion))
-		case own.network.Spec.Token < r.network.Spec.Token:
-			return fault.New(fault.Refused, "update network %s: this cluster's copy is outdated, so an edit here would be ignored: %s", s.name, own.lag(r)).
-				Hint("run the command in another member cluster, or update this copy with: kubectl rollcall scale %d", Target(r.network, Facts{}))
+		retired := []any{} // null would delete the list
+		for _, name := range request.Retired {
+			retired = append(retired, name)
 		}
-		request.Retired = append([]string{}, request.Retired...) // null would delete the list
-		patch, err := json.Marshal(document{"metadata": document{"resourceVersion": own.network.ResourceVersion}, "spec": request})
-		if err != nil {
-			return fmt.Errorf("encode network: %w", err)
+		edit := document{"spec": document{"wanted": int64(request.Wanted), "retired": retired}}
+		if !r.replicated() {
+			return s.patch(ctx, &r.replicas[0], edit)
 		}
-		return s.send(ctx, &own, patch)
+		edit["status"] = nil // it does not answer the edit
+		_, err = s.replicate(ctx, r, merged(r.document, edit))
+		return err
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -42,7 +41,7 @@ func TestAStepWritesTheRightEntryAfterTheNamesWereReordered(t *testing.T) {
 	require.Equal(t, []v1alpha1.RosterEntry{{Ordinal: 1, Name: "a", Address: "A", State: "Unknown"}, {Ordinal: 2, Name: "b", Address: "B", State: "Unknown"}}, n.Status.Roster)
 }
 
-func TestARequestIsWrittenOnlyWhereItCounts(t *testing.T) {
+func TestARequestSurvivesTheLossOfItsCluster(t *testing.T) {
 	t.Parallel()
 	ss := newSites(t, "a", "b", "c")
 	st, _, _ := ss.store(t, "a")
@@ -54,12 +53,8 @@ func TestARequestIsWrittenOnlyWhereItCounts(t *testing.T) {
 
 	five := func(*v1alpha1.ValidatorNetwork) (network.Request, error) { return network.Request{Wanted: 5}, nil }
 	require.NoError(t, st.Request(t.Context(), five))
-	n, err := st.Get(t.Context())
+	n, err := ss.without(t, "b", "a").Get(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 5, network.Target(n, network.Facts{}))
 	require.Equal(t, []string{}, n.Spec.Retired, "an absent list would fall back to status.retired")
-
-	ss["b"].mergePatch(t, `{"spec":{"token":2}}`)
-	ss["c"].mergePatch(t, `{"spec":{"token":2}}`)
-	require.Equal(t, fault.Refused, fault.CodeOf(st.Request(t.Context(), five)), "the copy in cluster a is outdated")
 }

@@ -15,6 +15,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +30,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/state/laggard"
 )
 
 const resource = "validatornetworks.rollcall.dev"
@@ -46,11 +48,24 @@ type Store struct {
 	now      func() time.Time
 	upgrades []Upgrade
 	order    atomic.Pointer[listOrder] // see KeepOrder
-	decoded  atomic.Pointer[replica]   // the last response; see decode
+	decoded  sync.Map                  // the last response of each cluster; see decode
 
 	cluster string
 	members func() (map[string]*kube.Clients, error)
 	log     *slog.Logger
+
+	named    atomic.Bool // cluster is confirmed to be the name of the clients' cluster
+	laggards laggard.Set
+	outdated sync.Map // by cluster, the resource version that Sync last found outdated
+	failing  sync.Map // the clusters whose failure has been logged
+}
+
+// Laggards returns the member clusters that the store does not wait for, to be shared with the lock.
+func (s *Store) Laggards() *laggard.Set {
+	if s == nil {
+		return nil
+	}
+	return &s.laggards
 }
 
 // Open returns the store of the named network, without looking whether it exists.
@@ -171,7 +186,7 @@ func (s *Store) Document(ctx context.Context) (map[string]any, *v1alpha1.Validat
 // Replace bring it to the other clusters.
 func (s *Store) Create(ctx context.Context, n *v1alpha1.ValidatorNetwork) error {
 	object, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&v1alpha1.ValidatorNetwork{
-		ObjectMeta: metav1.ObjectMeta{Name: s.name, Labels: n.Labels, Annotations: n.Annotations}, Spec: n.Spec,
+		ObjectMeta: metav1.ObjectMeta{Name: s.name, Labels: n.Labels, Annotations: withoutStamp(n.Annotations)}, Spec: n.Spec,
 	})
 	if err != nil {
 		return fmt.Errorf("encode network: %w", err)
@@ -306,11 +321,14 @@ func (s *Store) update(ctx context.Context, token int64, e extent, mutate func(*
 			return fault.New(fault.LockLost, "update network %s: a newer run with token %d has written it; this run has token %d", s.name, t, token)
 		}
 		changed := r.network.DeepCopy()
-		if !mutate(changed) {
+		switch {
+		case mutate(changed):
+			out, err = s.write(ctx, r, changed, e)
+		case r.durable():
 			out = r.network
-			return nil
+		default: // the caller relies on what it has read, which may be its own incomplete write
+			out, err = s.replicate(ctx, r, r.document)
 		}
-		out, err = s.write(ctx, r, changed, e)
 		return err
 	})
 	return out, err
