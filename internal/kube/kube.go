@@ -86,6 +86,7 @@ func Contexts(path, namespace string) (map[string]*Clients, error) {
 					Hint("use a service account token for that cluster (docs/guides/multi-cluster.md)")
 			}
 		}
+		FailFast(c)
 		if all[name], err = New(c, namespace); err != nil {
 			return nil, err
 		}
