@@ -81,6 +81,9 @@ func refuseEveryDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workl
 	if c.Halted() {
 		return "the chain is halted"
 	}
+	if unknown := now.Unknown(); len(unknown) > 0 {
+		return fmt.Sprintf("cluster %s cannot be read, and its budgets may be open", now.Each[unknown[0]].Cluster)
+	}
 	if pending := network.InTransition(n); len(pending) > 0 {
 		return fmt.Sprintf("%s has a pending %s", c.Title(pending[0]), strings.ToLower(string(network.Transition(n, pending[0]).Kind)))
 	}
@@ -105,7 +108,7 @@ func refuseEveryDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workl
 // first, and all validators whose pods it covers.
 func coveredMembers(b pdb.Budget, c *census.Census, now *workload.Units) (members, pods []census.Validator) {
 	for _, v := range c.Nodes() {
-		if pod := now.Each[v.Ordinal].Pod; pod != nil && b.Covers.Matches(labels.Set(pod.Labels)) {
+		if pod := now.Each[v.Ordinal].Pod; pod != nil && now.Each[v.Ordinal].Cluster == b.Cluster && b.Covers.Matches(labels.Set(pod.Labels)) {
 			pods = append(pods, v)
 			if v.Member != nil {
 				members = append(members, v)

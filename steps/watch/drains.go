@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
+	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
 )
 
 // podStopped notes a pod that isn't ready any more, if it may be a validator's.
@@ -24,6 +25,7 @@ func (w *watcher) holdDrains(ctx context.Context, g pdb.Guard) {
 		case <-ctx.Done():
 			return
 		case <-w.stopped:
+			g.Clusters = reconciler.GuardedClusters(w.network.Load())
 			_, _ = g.Close(ctx, "a pod has just stopped") // the look tells what fails
 			w.touch()
 		}

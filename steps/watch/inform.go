@@ -19,17 +19,21 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // inform starts the informers and waits until they have seen everything once.
 func (w *watcher) inform(ctx context.Context) error {
-	n, err := w.s.Store.Get(ctx)
+	n, err := w.firstRead(ctx)
 	if err != nil {
 		return err
 	}
-	units, err := workload.New(w.s.Clients, n).List(ctx)
-	if err != nil {
-		return err
+	w.network.Store(n)
+	units := &workload.Units{}
+	if !roster.OrderOf(n).Spread() { // otherwise the workloads may be in a cluster that is down
+		if units, err = workload.New(w.s.Clients, n).List(ctx); err != nil {
+			return err
+		}
 	}
 	config := rest.CopyConfig(w.s.Config) // without the time-out of a request: a watch has none
 	config.Timeout = 0

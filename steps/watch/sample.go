@@ -66,6 +66,7 @@ func newSampler(ctx context.Context, s *step.Session) *sampler {
 }
 
 func takeSample(ctx context.Context, s *step.Session) (*sample, error) {
+	s.Partial = true
 	if err := s.Read(ctx); err != nil {
 		return nil, err
 	}

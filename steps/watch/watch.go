@@ -113,6 +113,8 @@ type watcher struct {
 	trigger   chan struct{} // holds at most one: something has changed
 	stopped   chan struct{} // the same: a pod has stopped
 	ready     atomic.Bool
+	network   atomic.Pointer[v1alpha1.ValidatorNetwork] // as last read, for other goroutines
+	recorded  reconciler.Recorded
 	shown     string // the last differences that were logged
 	lacks     string // the last reason why node drains aren't guarded that was logged
 }
@@ -218,6 +220,8 @@ func (w *watcher) work(ctx context.Context) error {
 	if len(w.c.Guard) > 0 {
 		go w.holdDrains(ctx, pdb.Guard{Clients: w.s.Clients, Budgets: w.c.Guard, Log: w.s.Log, Now: w.s.Now})
 	}
+	store, clients := w.s.Store, w.s.Clients
+	go w.pollMembers(ctx, func(ctx context.Context) polled { return pollOnce(ctx, store, clients) })
 	w.react(ctx)
 	return nil
 }
@@ -274,8 +278,9 @@ type result struct {
 // once looks; a repair of the drift that failed before is left out.
 func (w *watcher) once(ctx context.Context, failed string) (r result) {
 	start := time.Now()
-	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{Settings: w.c.Settings, Skip: failed, Show: w.show})
+	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{Settings: w.c.Settings, Skip: failed, Show: w.show, Recorded: &w.recorded})
 	if n := w.s.Network; n != nil {
+		w.network.Store(n.DeepCopy())
 		r.unprepared = meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
 	}
 	w.metrics.seen(r, time.Since(start))

@@ -10,6 +10,8 @@ type Budget struct {
 	Name                         string
 	Covers                       labels.Selector
 	MinAvailable, MaxUnavailable *intstr.IntOrString
+	// Cluster is the member cluster whose pods it covers; empty if the network assigns no clusters.
+	Cluster string
 	// Pods is how many pods its controller has counted, which may include other than validators.
 	Pods int
 }

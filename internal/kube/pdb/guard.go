@@ -81,14 +81,19 @@ type Guard struct {
 	Budgets []string // names
 	Log     *slog.Logger
 	Now     func() time.Time
+	// Clusters may each have any of the budgets. If it is empty, all are in the cluster of Clients.
+	Clusters []Cluster
+
+	cluster, home string // of Clients and of the process; see in
 }
 
 // Close closes every budget for a reason. It returns since when the first of them is closed. All
 // problems are in one error.
 func (g Guard) Close(ctx context.Context, why string) (since time.Time, err error) {
-	var r outcome
-	for _, name := range g.Budgets {
-		r.add(g.write(ctx, name, nil, g.closing(why)))
+	all, errs := g.visit(func(g Guard, name string) (*budget, error) { return g.write(ctx, name, nil, g.closing(why)) })
+	r := outcome{errs: errs}
+	for _, b := range all {
+		r.add(b, nil)
 	}
 	return r.since, errors.Join(r.errs...)
 }
@@ -134,7 +139,7 @@ func (g Guard) read(ctx context.Context, name string) (*budget, error) {
 		return nil, err
 	}
 	s := own(b, h)
-	return &budget{b, h, Budget{Name: name, Covers: covers, MinAvailable: s.MinAvailable, MaxUnavailable: s.MaxUnavailable, Pods: int(b.Status.ExpectedPods)}}, nil
+	return &budget{b, h, Budget{Name: name, Cluster: g.cluster, Covers: covers, MinAvailable: s.MinAvailable, MaxUnavailable: s.MaxUnavailable, Pods: int(b.Status.ExpectedPods)}}, nil
 }
 
 // closing is the decision of write that closes a budget for a reason.
@@ -275,6 +280,9 @@ var errMissing = errors.New("does not exist")
 // explain says what to do about an error of the API server.
 func (g Guard) explain(err error, verb, name string) error {
 	switch {
+	case g.cluster != "" && g.cluster != g.home && (apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err)):
+		return fault.New(fault.Config, "%s PodDisruptionBudget %s/%s: %w", verb, g.Clients.Namespace, name, err).
+			Hint("renew the member's credentials and permissions: kubectl rollcall clusters add %s, then kubectl rollcall rbac --apply", g.cluster)
 	case apierrors.IsNotFound(err):
 		return fault.New(fault.Config, "PodDisruptionBudget %s/%s %w", g.Clients.Namespace, name, errMissing).
 			Hint("set ROLLCALL_GUARD to the validators' PodDisruptionBudgets (kubectl get pdb), or create one")

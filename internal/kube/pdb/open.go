@@ -28,22 +28,16 @@ const (
 // The watcher and the CronJob may run at once, and no write spans two budgets. So a closed budget
 // is first claimed, then all others are closed, which removes their claims, and it opens only if
 // its claim is still there. Of two concurrent calls at least one therefore sees the other.
+// That needs no common API server, so it also holds for processes and budgets in different clusters.
 func (g Guard) Open(ctx context.Context, observe func(context.Context) Judge) (since time.Time, err error) {
-	var r outcome
-	var all []*budget
-	for _, name := range g.Budgets {
-		if b, err := g.read(ctx, name); err != nil {
-			r.errs = append(r.errs, err)
-		} else {
-			all = append(all, b)
-		}
-	}
+	all, errs := g.visit(func(g Guard, name string) (*budget, error) { return g.read(ctx, name) })
+	r := outcome{errs: errs}
 	open, closed := choose(all, observe(ctx), g.Now())
 	claim, claimed := rand.Text(), false
 	for _, b := range open {
 		if b.hold != nil && !b.switchedOff() {
 			claimed = true
-			if _, err := g.write(ctx, b.Name, nil, g.claiming(claim)); err != nil {
+			if _, err := g.in(b.owned.Cluster).write(ctx, b.Name, nil, g.claiming(claim)); err != nil {
 				r.errs = append(r.errs, err)
 			}
 		}
@@ -56,8 +50,8 @@ func (g Guard) Open(ctx context.Context, observe func(context.Context) Judge) (s
 		return b
 	}
 	for _, b := range all {
-		if why, ok := closed[b.Name]; ok {
-			r.add(g.write(ctx, b.Name, known(b), g.closing(why)))
+		if why, ok := closed[b]; ok {
+			r.add(g.in(b.owned.Cluster).write(ctx, b.Name, known(b), g.closing(why)))
 		}
 	}
 	decide := g.opening(claim)
@@ -67,7 +61,7 @@ func (g Guard) Open(ctx context.Context, observe func(context.Context) Judge) (s
 		}
 	}
 	for _, b := range open {
-		r.add(g.write(ctx, b.Name, known(b), decide))
+		r.add(g.in(b.owned.Cluster).write(ctx, b.Name, known(b), decide))
 	}
 	return r.since, errors.Join(r.errs...)
 }
@@ -115,18 +109,18 @@ func (g Guard) opening(claim string) func(*budget) *hold {
 	}
 }
 
-// choose returns the budgets that are to be open, and by name why each other one is closed. A
+// choose returns the budgets that are to be open, and why each other one is closed. A
 // budget whose guard is switched off is open in any case, and uses up the margin first.
-func choose(all []*budget, judge Judge, now time.Time) (open []*budget, closed map[string]string) {
-	closed = map[string]string{}
+func choose(all []*budget, judge Judge, now time.Time) (open []*budget, closed map[*budget]string) {
+	closed = map[*budget]string{}
 	for _, b := range queue(all, now) {
 		switch why := judge(b.owned); {
 		case b.switchedOff():
 			open = append(open, b)
 		case why != "":
-			closed[b.Name] = why
+			closed[b] = why
 		case len(open) > 0 && judge(append(settings(open), b.owned)...) != "":
-			closed[b.Name] = whyTurn
+			closed[b] = whyTurn
 		default:
 			open = append(open, b)
 		}

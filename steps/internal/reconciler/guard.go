@@ -2,11 +2,32 @@ package reconciler
 
 import (
 	"context"
+	"slices"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
+
+// GuardedClusters returns the member clusters in which budgets are guarded; none if the validators run in
+// the cluster of this process. n may be nil.
+func GuardedClusters(n *v1alpha1.ValidatorNetwork) (all []pdb.Cluster) {
+	if n == nil || n.Spec.Clusters == nil {
+		return nil
+	}
+	order := roster.OrderOf(n)
+	if !order.Spread() {
+		return nil
+	}
+	used := order.ByCluster(slices.DeleteFunc(slices.Clone(order.Separate()), order.Dispensable))
+	for _, name := range slices.Sorted(slices.Values(n.Spec.Clusters.Names)) {
+		shared := !order.Named() && order.Cluster(0) == name
+		all = append(all, pdb.Cluster{Name: name, Idle: !shared && len(used[name]) == 0})
+	}
+	return all
+}
 
 // guard has node drains wait while they must not take a validator, if there are budgets to do
 // that by. atWork: a run changes the network, or begins to.
@@ -14,7 +35,7 @@ func (o *Outcome) guard(ctx context.Context, s *step.Session, budgets []string, 
 	if len(budgets) == 0 {
 		return
 	}
-	g := pdb.Guard{Clients: s.Clients, Budgets: budgets, Log: s.Log, Now: s.Now}
+	g := pdb.Guard{Clients: s.Clients, Budgets: budgets, Clusters: GuardedClusters(s.Network), Log: s.Log, Now: s.Now}
 	switch {
 	case atWork || o.Ending == Busy:
 		o.Waits, o.Unguarded = g.Close(ctx, "a run is in progress")

@@ -34,6 +34,8 @@ type Options struct {
 	Show func(drift.Report) error
 	// Skip is the summary of a drift whose repair has just failed: it is not tried.
 	Skip string
+	// Recorded is kept between the reconciliations of a watcher; nil for a single one.
+	Recorded *Recorded
 }
 
 // Ending is how a reconciliation ended.
@@ -122,7 +124,8 @@ func compare(ctx context.Context, s *step.Session, c Options) (o Outcome, err er
 		return busy(after.Line()), nil
 	}
 	o.Report = drift.Find(s.Network, o.found, drift.Options{Budget: c.Budget, Dead: after.Over, Token: after.Info.Token, Upgrades: upgrades})
-	if err := recordDrift(ctx, s, o.found, o.Report, after.Info.Token); err != nil {
+	record := func() error { return recordDrift(ctx, s, o.found, o.Report, after.Info.Token) }
+	if err := c.Recorded.unlessRepeated(s, partialView(o.found, o.Report), record); err != nil {
 		if fault.Is(err, fault.LockLost) {
 			return busy("it started during this reconciliation"), nil
 		}
@@ -137,6 +140,9 @@ func releaseDeadLock(ctx context.Context, s *step.Session, c Options, o *Outcome
 	n, err := s.Store.Get(ctx)
 	if err != nil {
 		return state, err
+	}
+	if n.Spec.Clusters != nil {
+		s.Network = n // the guard needs the members, also if a run holds the lock
 	}
 	if state, err = lockStanding(ctx, s, n); err != nil {
 		return state, err
@@ -182,7 +188,7 @@ func toRepair(s *step.Session, c Options, o Outcome, is lock.Standing) (Outcome,
 // withoutCensus records that the nodes do not show the chain's state, and finds the accepted work
 // that must continue regardless.
 func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, is lock.Standing, cause error) (Outcome, error) {
-	if err := recordUnreachable(ctx, s, cause); err != nil {
+	if err := c.Recorded.unlessRepeated(s, "no census", func() error { return recordUnreachable(ctx, s, cause) }); err != nil {
 		return o, errors.Join(cause, err)
 	}
 	upgrades, err := upgrade.Check(ctx, s, nil)
