@@ -1,6 +1,7 @@
 package census
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
@@ -20,6 +21,13 @@ func (c *Census) Zones() domains.Zones {
 	return domains.ZonesOf(c.Units.Pods())
 }
 
+// Locate returns where a node runs. Its cluster is known even without a pod.
+func (c *Census) Locate(zones domains.Zones, v Validator) domains.Location {
+	at := zones.Locate(v.Pod)
+	at.Cluster = cmp.Or(at.Cluster, c.Units.Each[v.Ordinal].Cluster, c.Units.Order.Cluster(v.Ordinal))
+	return at
+}
+
 // Placement returns the consensus set with the location of each of the network's members.
 func (c *Census) Placement() domains.Set {
 	set, zones := domains.Set{Power: c.Power}, c.Zones()
@@ -30,9 +38,9 @@ func (c *Census) Placement() domains.Set {
 		if v.Member == nil {
 			continue
 		}
-		pod := c.Serving(v).Pod
-		h := domains.Holder{Name: c.Units.Order.Name(v.Ordinal), Location: zones.Locate(pod), Power: v.Power(), Signs: c.Signs(v)}
-		if h.Signs && pod == nil { // the last commits predate the loss of its pod
+		node := c.Serving(v)
+		h := domains.Holder{Name: c.Units.Order.Name(v.Ordinal), Location: c.Locate(zones, node), Power: v.Power(), Signs: c.Signs(v)}
+		if h.Signs && !c.MayRun(node) { // the last commits predate the loss of its pod
 			h.Signs, set.Power.Live = false, set.Power.Live-h.Power
 		}
 		set.Holders = append(set.Holders, h)

@@ -22,7 +22,11 @@ func restartBatch(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []cens
 		return batch
 	}
 	// An order by domain wins a tie, but never shrinks the batch.
-	for _, order := range slices.Backward(ordersByDomain(c, signing, len(batch))) {
+	orders := ordersByDomain(c, signing, len(batch), v1alpha1.DomainZone)
+	if len(c.Placement().By(v1alpha1.DomainCluster).Domains) > 1 {
+		orders = append(ordersByDomain(c, signing, len(batch), v1alpha1.DomainCluster), orders...)
+	}
+	for _, order := range slices.Backward(orders) {
 		if k := size(order); k >= len(batch) && k > 1 {
 			batch = order[:k]
 		}
@@ -30,14 +34,14 @@ func restartBatch(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []cens
 	return slices.SortedFunc(slices.Values(batch), func(a, b census.Validator) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
 }
 
-// ordersByDomain returns orders of the validators that keep each zone together, and each Kubernetes
-// node within it, the preferred order first. Zones that divide into batches of the given size lead,
+// ordersByDomain returns orders of the validators that keep each domain together, and each Kubernetes
+// node within it, the preferred order first. Domains that divide into batches of the given size lead,
 // so that the others' remainders can fill a batch together.
-func ordersByDomain(c *census.Census, signing []census.Validator, size int) (orders [][]census.Validator) {
+func ordersByDomain(c *census.Census, signing []census.Validator, size int, kind v1alpha1.DomainKind) (orders [][]census.Validator) {
 	zones, byDomain := c.Zones(), map[string][]census.Validator{}
 	for _, v := range signing {
-		at := zones.Locate(v.Pod)
-		name := cmp.Or(at.Zone, at.Node)
+		at := c.Locate(zones, v)
+		name := cmp.Or(at.In(kind), at.Node)
 		byDomain[name] = append(byDomain[name], v)
 	}
 	var groups [][]census.Validator

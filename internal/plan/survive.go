@@ -63,7 +63,7 @@ func (m Membership) After() domains.Set {
 	for _, v := range m.joining() {
 		power := JoinPower(v, m.Stake)
 		set.Power.Total, set.Power.Live = set.Power.Total+power, set.Power.Live+power
-		set.Holders = append(set.Holders, domains.Holder{Name: c.Units.Order.Name(v.Ordinal), Location: zones.Locate(v.Pod), Power: power, Signs: true})
+		set.Holders = append(set.Holders, domains.Holder{Name: c.Units.Order.Name(v.Ordinal), Location: c.Locate(zones, v), Power: power, Signs: true})
 	}
 	return set
 }
@@ -78,7 +78,7 @@ func (m Membership) Judged() bool {
 	failed := 0 // leaving validators, whose replacement is a repair
 	for _, v := range Leaving(c, m.Wanted) {
 		switch {
-		case v.Pod != nil && c.Signs(v):
+		case c.MayRun(v) && c.Signs(v):
 			if len(members) == 0 || slices.Contains(members, c.Units.Order.Name(v.Ordinal)) {
 				return true
 			}
@@ -94,16 +94,16 @@ func (m Membership) Judged() bool {
 // scheduled. A scale-up that also repairs a validator is left to RefuseStake, which lets the repair pass.
 func (m Membership) RefusePlan() error {
 	repairs := func(v census.Validator) bool {
-		return m.Wanted.Has(v.Ordinal) && (v.Member != nil && v.Pod == nil || v.Member == nil && m.returns(v))
+		return m.Wanted.Has(v.Ordinal) && (v.Member != nil && !m.Census.MayRun(v) || v.Member == nil && m.returns(v))
 	}
 	if !m.Judged() || operation.Of(m.Operation).OnlyStakes() && slices.ContainsFunc(m.Census.Validators, repairs) {
 		return nil
 	}
 	after := m.After()
 	for i, h := range after.Holders {
-		if h.Signs && h.Node == "" { // at best, it gets a domain of its own
+		if h.Signs && h.Node == "" { // at best, it gets a Kubernetes node and a zone of its own
 			own := "of " + h.Name
-			after.Holders[i].Location = domains.Location{Node: own, Zone: own}
+			after.Holders[i].Location = domains.Location{Node: own, Zone: own, Cluster: h.Cluster}
 		}
 	}
 	return m.refuse(after, "choose other validators or another count")
@@ -124,9 +124,13 @@ func (m Membership) refuse(set domains.Set, otherwise string) error {
 		return nil
 	}
 	if after.Unlocated.Live > 0 {
+		advice := "label the Nodes with topology.kubernetes.io/zone and let Rollcall read them"
+		if kind == v1alpha1.DomainCluster {
+			advice = domains.AssignClusters
+		}
 		return fault.New(fault.Refused, "spec.safety.survive: %s cannot be checked for this change", kind).
 			Because("the %s of %s is unknown", domains.Noun(kind), domains.Names(after.Unlocated.Validators, "and")).
-			Hint("label the Nodes with topology.kubernetes.io/zone and let Rollcall read them (docs/guides/failure-domains.md), or remove spec.safety.survive")
+			Hint("%s (docs/guides/failure-domains.md), or remove spec.safety.survive", advice)
 	}
 	if remaining(after).Cmp(remaining(before)) >= 0 { // so the rule was broken before
 		return nil

@@ -7,15 +7,15 @@ import (
 )
 
 var (
-	domainPower     = describe("domain_power", "Voting power of the network's validators in a Kubernetes node or zone.", "kind", "domain")
-	domainHalts     = describe("domain_loss_halts", "1 if the loss of the Kubernetes node or zone would halt the chain, 0 if not; absent if that is unknown.", "kind", "domain")
-	domainUnlocated = describe("domain_unknown_power", "Voting power of the network's validators whose Kubernetes node or zone is unknown.", "kind")
+	domainPower     = describe("domain_power", "Voting power of the network's validators in a Kubernetes node, zone or cluster.", "kind", "domain")
+	domainHalts     = describe("domain_loss_halts", "1 if the loss of the Kubernetes node, zone or cluster would halt the chain, 0 if not; absent if that is unknown.", "kind", "domain")
+	domainUnlocated = describe("domain_unknown_power", "Voting power of the network's validators whose Kubernetes node, zone or cluster is unknown.", "kind")
 	surviveMet      = describe("survive_met", "1 while the chain is known to survive the loss that spec.safety.survive specifies, 0 otherwise; absent without that field.", "kind")
 )
 
 // collectDomains exports the voting power by failure domain.
 func (s *sample) collectDomains(gauge func(*prometheus.Desc, float64, ...string)) {
-	for _, spread := range s.Placement().Spreads() {
+	for _, spread := range s.Placement().Spreads(s.survive) {
 		kind := string(spread.Kind)
 		gauge(domainUnlocated, float64(spread.Unlocated.Power), kind)
 		for _, d := range spread.Domains {

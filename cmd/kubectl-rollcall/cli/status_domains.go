@@ -21,7 +21,7 @@ func (p picture) spreads() []domains.Spread {
 	if p.census == nil {
 		return nil
 	}
-	return slices.DeleteFunc(p.census.Placement().Spreads(), func(s domains.Spread) bool {
+	return slices.DeleteFunc(p.census.Placement().Spreads(p.Network.Spec.Safety.Survive), func(s domains.Spread) bool {
 		return !s.Located() && !p.wide && s.Kind != p.Network.Spec.Safety.Survive
 	})
 }
@@ -37,7 +37,7 @@ func (p picture) domainRows(w io.Writer, row func(label, text string)) {
 	}
 }
 
-// writeDomains lists the voting power by Kubernetes node and by zone.
+// writeDomains lists the voting power by failure domain.
 func (p picture) writeDomains(w io.Writer) error {
 	spreads := p.spreads()
 	if len(spreads) == 0 {

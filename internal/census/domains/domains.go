@@ -1,5 +1,5 @@
 // Package domains sums voting power by failure domain, and predicts whether the loss of one
-// Kubernetes node or zone halts the chain.
+// Kubernetes node, zone or member cluster halts the chain.
 //
 // A prediction counts validators that do not sign as lost already. It assumes that external
 // validators share no domain with the network's own, and it does not know where remote signers and
@@ -17,7 +17,7 @@ import (
 )
 
 // Kinds are the kinds of failure domains, the smaller one first.
-var Kinds = []v1alpha1.DomainKind{v1alpha1.DomainNode, v1alpha1.DomainZone}
+var Kinds = []v1alpha1.DomainKind{v1alpha1.DomainNode, v1alpha1.DomainZone, v1alpha1.DomainCluster}
 
 // Holder is one of the network's validators with voting power.
 type Holder struct {
@@ -44,7 +44,7 @@ const (
 	Unknown   Outcome = "unknown"
 )
 
-// Domain is the voting power in one Kubernetes node or zone.
+// Domain is the voting power in one Kubernetes node, zone or member cluster.
 type Domain struct {
 	Name       string   `json:"name"`
 	Validators []string `json:"validators,omitempty"`
@@ -69,13 +69,16 @@ type Spread struct {
 	External  int64  `json:"external,omitempty"`
 }
 
-// Spreads returns a Spread of each kind; none if no validator's pod has a Kubernetes node.
-func (s Set) Spreads() (all []Spread) {
-	if !slices.ContainsFunc(s.Holders, func(h Holder) bool { return h.Node != "" }) {
+// Spreads returns a Spread of each kind; none if no validator has a location. It omits the clusters of a
+// network that assigns none, unless that kind is required.
+func (s Set) Spreads(required ...v1alpha1.DomainKind) (all []Spread) {
+	if !slices.ContainsFunc(s.Holders, func(h Holder) bool { return h.Node != "" || h.Cluster != "" }) {
 		return nil
 	}
 	for _, kind := range Kinds {
-		all = append(all, s.By(kind))
+		if spread := s.By(kind); kind != v1alpha1.DomainCluster || spread.Located() || slices.Contains(required, kind) {
+			all = append(all, spread)
+		}
 	}
 	return all
 }

@@ -12,18 +12,31 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// Location is where a pod runs. A field is empty if it is unknown.
-type Location struct{ Node, Zone string }
+// Location is where a pod runs. A field is empty if it is unknown. Zones of the same name are one zone,
+// because clusters can share a data center.
+type Location struct{ Node, Zone, Cluster string }
 
 // In returns the name of the location's domain of a kind.
 func (l Location) In(kind v1alpha1.DomainKind) string {
-	if kind == v1alpha1.DomainZone {
+	switch kind {
+	case v1alpha1.DomainCluster:
+		return l.Cluster
+	case v1alpha1.DomainZone:
 		return l.Zone
+	default:
+		return l.Node
 	}
-	return l.Node
 }
 
-// Zones are the zones of Kubernetes nodes, by node name.
+// nodeOf names a pod's Kubernetes node. The name includes a member cluster, because clusters can repeat names.
+func nodeOf(p *corev1.Pod) string {
+	if cluster := kube.ClusterOf(p); cluster != "" && p.Spec.NodeName != "" {
+		return cluster + "/" + p.Spec.NodeName
+	}
+	return p.Spec.NodeName
+}
+
+// Zones are the zones of Kubernetes nodes, by Location.Node.
 type Zones map[string]string
 
 // ZonesOf returns the zones that the pods' labels show. From Kubernetes 1.35 on, the API server copies
@@ -31,7 +44,7 @@ type Zones map[string]string
 func ZonesOf(pods map[int]*corev1.Pod) Zones {
 	zones, contradicted := Zones{}, map[string]bool{}
 	for _, p := range pods {
-		node, zone := p.Spec.NodeName, p.Labels[corev1.LabelTopologyZone]
+		node, zone := nodeOf(p), p.Labels[corev1.LabelTopologyZone]
 		switch {
 		case node == "" || zone == "" || contradicted[node]:
 		case zones[node] != "" && zones[node] != zone: // the Node was relabeled, or a pod template is wrong
@@ -49,7 +62,7 @@ func (z Zones) Locate(p *corev1.Pod) Location {
 	if p == nil {
 		return Location{}
 	}
-	return Location{Node: p.Spec.NodeName, Zone: z[p.Spec.NodeName]}
+	return Location{Node: nodeOf(p), Zone: z[nodeOf(p)], Cluster: kube.ClusterOf(p)}
 }
 
 // remembered is how long a NodeReader keeps what it has read, and a denial.
@@ -59,30 +72,30 @@ const remembered = 10 * time.Minute
 // use by one goroutine.
 type NodeReader struct {
 	since  time.Time
-	read   Zones // with an empty zone for a Node that has none
-	denied bool
+	read   Zones           // with an empty zone for a Node that has none
+	denied map[string]bool // by cluster
 }
 
 // Zones returns the zones of the pods' Kubernetes nodes. A Node that cannot be read is left out,
 // because the permission is optional.
 func (r *NodeReader) Zones(ctx context.Context, c *kube.Clients, pods map[int]*corev1.Pod) Zones {
 	if time.Since(r.since) > remembered {
-		*r = NodeReader{since: time.Now(), read: Zones{}}
+		*r = NodeReader{since: time.Now(), read: Zones{}, denied: map[string]bool{}}
 	}
-	zones, failed := ZonesOf(pods), false
+	zones, failed := ZonesOf(pods), map[string]bool{}
 	for _, p := range pods {
-		name := p.Spec.NodeName
+		name, cluster := nodeOf(p), kube.ClusterOf(p)
 		if name == "" || zones[name] != "" {
 			continue
 		}
-		if _, known := r.read[name]; !known && !r.denied && !failed {
-			switch node, err := c.Kube.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{}); {
+		if _, known := r.read[name]; !known && !r.denied[cluster] && !failed[cluster] {
+			switch node, err := c.Of(p).Kube.CoreV1().Nodes().Get(ctx, p.Spec.NodeName, metav1.GetOptions{}); {
 			case err == nil:
 				r.read[name] = node.Labels[corev1.LabelTopologyZone]
 			case apierrors.IsNotFound(err):
 				r.read[name] = ""
 			default: // the next request would fail, too
-				r.denied, failed = apierrors.IsForbidden(err), true
+				r.denied[cluster], failed[cluster] = apierrors.IsForbidden(err), true
 			}
 		}
 		if zone := r.read[name]; zone != "" {

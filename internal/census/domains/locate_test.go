@@ -65,3 +65,24 @@ func TestNodesAreReadOnlyWhereNeededAndAllowed(t *testing.T) {
 		})
 	}
 }
+
+func TestNodesOfOneNameAreReadFromTheirOwnClusters(t *testing.T) {
+	t.Parallel()
+	members, pods := map[string]*kube.Clients{}, map[int]*corev1.Pod{}
+	for i, cluster := range []string{"a", "b", "denied"} {
+		fakeAPI := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if w.Header().Set("Content-Type", "application/json"); cluster == "denied" || r.URL.Path != "/api/v1/nodes/worker" {
+				w.WriteHeader(http.StatusForbidden)
+				return
+			}
+			_ = json.NewEncoder(w).Encode(corev1.Node{ObjectMeta: podOn("", "zone-"+cluster).ObjectMeta}) // the client reports a failure
+		}))
+		t.Cleanup(fakeAPI.Close)
+		clients, err := kube.New(&rest.Config{Host: fakeAPI.URL}, "test")
+		require.NoError(t, err)
+		members[cluster], pods[i] = clients, podOn("worker", "")
+		kube.Mark(pods[i], cluster)
+	}
+	own := &kube.Clients{Members: func() (map[string]*kube.Clients, error) { return members, nil }}
+	require.Equal(t, domains.Zones{"a/worker": "zone-a", "b/worker": "zone-b"}, new(domains.NodeReader).Zones(t.Context(), own, pods))
+}

@@ -60,10 +60,16 @@ func (s Set) Rebalance(kind v1alpha1.DomainKind) (moves []Move, tooStrong []stri
 	return moves, nil
 }
 
+// AssignClusters is the advice for a network that must survive the loss of a cluster, but assigns none.
+const AssignClusters = "assign the validators to member clusters with spec.clusters.default and spec.workload.nodes"
+
 // Suggest describes a placement with which the chain survives the loss of any domain of a kind. It
 // is empty if the chain survives already, or if the location of a signing validator is unknown.
 func (s Set) Suggest(kind v1alpha1.DomainKind) string {
 	spread, noun := s.By(kind), Noun(kind)
+	if kind == v1alpha1.DomainCluster && !spread.Located() {
+		return AssignClusters
+	}
 	if spread.IfLost != Halts || spread.Unlocated.Live > 0 {
 		return ""
 	}

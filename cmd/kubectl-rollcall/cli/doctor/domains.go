@@ -9,13 +9,13 @@ import (
 
 const domainsGuide = "docs/guides/failure-domains.md"
 
-// failureDomains reports whether the chain survives the loss of a Kubernetes node, and of a zone.
+// failureDomains reports whether the chain survives the loss of a domain of each kind.
 // Only the kind that spec.safety.survive requires can fail.
 func (x *examination) failureDomains(set domains.Set) {
 	if !set.Power.OK() { // the check of consensus reports the halt
 		return
 	}
-	for _, s := range set.Spreads() {
+	for _, s := range set.Spreads(x.n.Spec.Safety.Survive) {
 		result, fix := OK, set.Suggest(s.Kind)
 		if s.Kind == v1alpha1.DomainZone && s.Unlocated.Live > 0 {
 			fix = cmp.Or(fix, "label the Nodes with topology.kubernetes.io/zone; before Kubernetes 1.35, zones also need permission to get Nodes")
