@@ -61,12 +61,14 @@ func (w *world) checkSoleHolder(v *validator, key string) {
 	}
 }
 
-// withdrawCopies undoes reassign, as the refusal of a copied key advises.
+// withdrawCopies undoes reassign, and takes a restored key from the source of a move, as the refusal of a copied key advises.
 func (w *world) withdrawCopies() {
 	for _, c := range w.counterparts {
 		if v := w.validators[c.index]; !c.movable {
 			c.cluster.Remove(cluster.Secrets, secretName(c.index))
 			w.specify(v, v.cluster)
+		} else if key, private := keyIn(c.cluster.Secret(secretName(c.index))); private && key.address == w.chain.Validator(v.operator).Key {
+			w.replaceSecret(c, publicEntry, key.public)
 		}
 	}
 }
