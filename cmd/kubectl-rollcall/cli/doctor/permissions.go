@@ -204,7 +204,7 @@ func (x *examination) reachable() []int {
 func (x *examination) withoutAccount(ctx context.Context) string {
 	if l, err := x.d.Clients.Kube.CoreV1().ServiceAccounts(x.d.Clients.Namespace).List(ctx, metav1.ListOptions{}); err == nil {
 		for _, a := range l.Items {
-			own := slices.Contains(rbac.Accounts, a.Name) || a.Name == "rollcall-try"
+			own := slices.Contains(rbac.Accounts, a.Name) || a.Name == "rollcall-try" || a.Name == rbac.MemberAccount
 			if strings.HasSuffix(a.Name, "-"+x.account) || strings.HasPrefix(a.Name, x.account+"-") && !own {
 				return fmt.Sprintf("ServiceAccount %s exists, but Rollcall's names are fixed: remove namePrefix and nameSuffix from your kustomization, and run kubectl apply -k DIRECTORY", a.Name)
 			}

@@ -11,6 +11,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
@@ -89,12 +90,15 @@ func identify(ctx context.Context, c *kube.Clients) (types.UID, error) {
 
 func (m *Member) checkCRDs(ctx context.Context) error {
 	const install = "kubectl rollcall new definitions | kubectl --context %s apply --server-side --force-conflicts -f -"
-	missing, err := crds.Missing(m.clients)
-	if err != nil {
-		return m.explain(err, "read the CRDs")
-	}
-	if len(missing) > 0 {
-		return fault.New(fault.Config, "cluster %s lacks the CRDs of %s", m.Name, strings.Join(missing, " and ")).Hint(install, m.Name)
+	// Discovery lags behind CRDs that were just applied, so the resources themselves are requested.
+	for _, resource := range []schema.GroupVersionResource{v1alpha1.NetworkResource, v1alpha1.LockResource} {
+		_, err := m.clients.Dynamic.Resource(resource).Namespace(m.clients.Namespace).List(ctx, metav1.ListOptions{Limit: 1})
+		if apierrors.IsNotFound(err) {
+			return fault.New(fault.Config, "cluster %s lacks the CRDs of Rollcall", m.Name).Hint(install, m.Name)
+		}
+		if err != nil {
+			return m.explain(err, "list "+resource.Resource)
+		}
 	}
 	// A schema is published a moment after its CRD is served, so an unreadable schema is no fault.
 	if unknown, _ := crds.UnknownFields(ctx, m.clients); len(unknown) > 0 {
