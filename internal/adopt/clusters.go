@@ -79,10 +79,14 @@ func (a *adoption) readExisting(ctx context.Context) (err error) {
 	if names := n.Spec.Clusters.Names; !slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(a.Clusters))) {
 		return fault.New(fault.Config, "ValidatorNetwork %s has the member clusters %s", n.Name, strings.Join(names, ", ")).Hint("add --clusters %s", strings.Join(names, ","))
 	}
-	store := network.Open(a.clients, n.Name)
-	store.Across(a.clients.Cluster, a.clients.Members, slog.New(slog.DiscardHandler))
-	a.existing, err = store.Get(ctx)
+	a.existing, err = acrossMembers(a.clients, n.Name).Get(ctx)
 	return err
+}
+
+func acrossMembers(c *kube.Clients, name string) *network.Store {
+	store := network.Open(c, name)
+	store.Across(c.Cluster, c.Members, slog.New(slog.DiscardHandler))
+	return store
 }
 
 // separateNames refuses nodes to be managed whose workloads have one name in two clusters. Any other node

@@ -125,8 +125,7 @@ func (p *Proposal) changesNetwork() bool {
 }
 
 func (p *Proposal) outdated(cluster string) bool {
-	stored := p.copies[cluster]
-	return stored == nil || !apiequality.Semantic.DeepEqual(stored.Spec, p.Network.Spec)
+	return p.copies[cluster] == nil || !apiequality.Semantic.DeepEqual(p.existing.Spec, p.Network.Spec)
 }
 
 // Manifests returns all objects of the network for a Git repository. They include neither Secrets
@@ -181,7 +180,13 @@ func (p *Proposal) Check(ctx context.Context) error { return p.write(ctx, []stri
 
 // Apply makes the changes. The network comes last, because the watcher acts on it immediately. After
 // a failure, a new proposal continues with what is missing.
-func (p *Proposal) Apply(ctx context.Context) error { return p.write(ctx, nil) }
+func (p *Proposal) Apply(ctx context.Context) error {
+	err := p.write(ctx, nil)
+	if err == nil && p.Network.Spec.Clusters != nil { // so that a later edit of one copy is recognized as newer
+		_, err = acrossMembers(p.clients, p.Network.Name).Sync(ctx)
+	}
+	return err
+}
 
 func (p *Proposal) write(ctx context.Context, dryRun []string) error {
 	create := metav1.CreateOptions{DryRun: dryRun, FieldManager: fieldmanager.Rollcall, FieldValidation: metav1.FieldValidationStrict}
@@ -261,7 +266,7 @@ func (p *Proposal) patchNetwork(ctx context.Context, networks dynamic.ResourceIn
 	if now.GetUID() != stored.UID || now.GetGeneration() != stored.Generation {
 		return errChanged
 	}
-	before, err := json.Marshal(v1alpha1.ValidatorNetwork{Spec: stored.Spec})
+	before, err := json.Marshal(v1alpha1.ValidatorNetwork{Spec: p.existing.Spec})
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func (b *Board) locate(ctx context.Context, pods map[int]*corev1.Pod) {
 	b.note(func(f *Facts) { f.Locations = locations })
 }
 
-// failureDomains describes the voting power by Kubernetes node and by zone, while blocks are produced.
+// failureDomains describes the voting power by Kubernetes node, zone and cluster, while blocks are produced.
 func failureDomains(f *Facts, r *roll, s state) (all []Domains) {
 	if s != blocksCome {
 		return nil
@@ -39,7 +39,9 @@ func failureDomains(f *Facts, r *roll, s state) (all []Domains) {
 	set := domains.Set{Power: r.power}
 	for _, m := range r.members {
 		if m.power > 0 {
-			set.Holders = append(set.Holders, domains.Holder{Name: m.name, Location: f.Locations[m.ordinal], Power: m.power, Signs: m.place == signs})
+			at := f.Locations[m.ordinal]
+			at.Cluster = f.clusterOf(m.ordinal) // also known without a pod
+			set.Holders = append(set.Holders, domains.Holder{Name: m.name, Location: at, Power: m.power, Signs: m.place == signs})
 		}
 	}
 	for _, spread := range set.Spreads() {

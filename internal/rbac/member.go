@@ -27,7 +27,7 @@ func ForMember(namespace string) (Grant, error) {
 func SpreadRules() []rbacv1.PolicyRule {
 	return []rbacv1.PolicyRule{
 		onAll("", "pods/proxy", "get", "create"),
-		onAll("policy", "poddisruptionbudgets", "get", "list", "patch"),
+		onAll("policy", "poddisruptionbudgets", "get", "patch"),
 		onAll("batch", "jobs", "create", "delete"),
 	}
 }

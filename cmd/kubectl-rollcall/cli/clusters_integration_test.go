@@ -149,6 +149,8 @@ func TestMemberClusters(t *testing.T) {
 	} {
 		t.Run(stage.name, stage.run)
 	}
+	f.sites["b"].ResumeServer(t)
+	f.sites["c"].ResumeServer(t)
 }
 
 func (f *fleet) refusals(t *testing.T) {
@@ -297,7 +299,7 @@ func (f *fleet) backups(t *testing.T) {
 
 func (f *fleet) memberDown(t *testing.T) {
 	t.Helper()
-	f.sites["c"].KillServer(t)
+	f.sites["c"].PauseServer(t) // requests time out, as they do for a lost cluster
 	require.Regexp(t, `carol +c +Bonded`, f.ok(t, "status"))
 	archive := filepath.Join(t.TempDir(), "report.tar.gz")
 	findings := f.run(t, "doctor --report "+archive)
@@ -324,7 +326,7 @@ func (f *fleet) memberDown(t *testing.T) {
 
 func (f *fleet) majorityDown(t *testing.T) {
 	t.Helper()
-	f.sites["b"].KillServer(t)
+	f.sites["b"].PauseServer(t)
 	f.fails(t, "replace carol", "2 of 3 member clusters")
 	require.Regexp(t, `cluster b +WRONG`, f.run(t, "doctor"))
 }

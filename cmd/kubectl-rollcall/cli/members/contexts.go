@@ -44,6 +44,7 @@ func (c Contexts) config(name string) (*rest.Config, error) {
 	if c.As.UserName != "" {
 		config.Impersonate = c.As
 	}
+	kube.FailFast(config)
 	return config, nil
 }
 
@@ -90,7 +91,7 @@ func (c Contexts) clients(name string) *kube.Clients {
 		return kube.Failing(err, c.Own.Namespace)
 	}
 	config := rest.CopyConfig(m.config)
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return newGuard(next, m.probe) })
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return &confirming{member: m, next: next} })
 	clients, err := kube.New(config, c.Own.Namespace)
 	if err != nil {
 		return kube.Failing(err, c.Own.Namespace)

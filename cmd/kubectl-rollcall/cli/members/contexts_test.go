@@ -1,15 +1,11 @@
 package members
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
@@ -54,44 +50,4 @@ func TestANetworkThatOnlyReplicatesItsStateNeedsNoContexts(t *testing.T) {
 	n.Spec.Clusters = &v1alpha1.ClustersSpec{Names: []string{"east", "west", "north"}}
 	_, all := fakeContexts(t, nil).Reach(t.Context(), n)
 	require.Nil(t, all)
-}
-
-// fakeLink is a connection whose requests time out while it is cut.
-type fakeLink struct{ cut atomic.Bool }
-
-func (l *fakeLink) probe(context.Context) error {
-	if !l.cut.Load() {
-		return nil
-	}
-	<-time.After(kube.RequestTimeout)
-	return context.DeadlineExceeded
-}
-
-func (l *fakeLink) RoundTrip(r *http.Request) (*http.Response, error) {
-	return &http.Response{Body: http.NoBody}, l.probe(r.Context())
-}
-
-func TestASilentMemberCostsOneTimeoutAndIsUsedWhenItReturns(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		link, start := &fakeLink{}, time.Now()
-		g := newGuard(link, link.probe)
-		request := func() error {
-			defer synctest.Wait()
-			answer, err := g.RoundTrip(&http.Request{})
-			if err != nil {
-				return err
-			}
-			return answer.Body.Close()
-		}
-		link.cut.Store(true)
-		for range 5 {
-			require.ErrorIs(t, request(), context.DeadlineExceeded)
-		}
-		require.Equal(t, kube.RequestTimeout, time.Since(start))
-		link.cut.Store(false)
-		<-time.After(2 * kube.RequestTimeout) // of the fake clock: the pending probe ends
-		_ = request()                         // starts the next probe
-		require.NoError(t, request())
-	})
 }
