@@ -221,3 +221,31 @@ func TestMisconfiguredMembersAreNamedAndNothingIsWritten(t *testing.T) {
 	nets["c"].Set(locktest.Always(locktest.Any, locktest.Fault{Status: http.StatusNotFound}))
 	refused(st, `(?s)cluster b: .*rejected the credentials.*cluster c: .*CRD \S+ is not installed`)
 }
+
+func TestTheRosterFollowsNamesThatWereReorderedInAnotherMember(t *testing.T) {
+	t.Parallel()
+	ss, st := acceptedSites(t)
+	ss["a"].mergePatch(t, `{"spec":{"workload":{"statefulSet":"{name}","names":["x","y"]}}}`)
+	_, err := st.UpdateStatus(t.Context(), 1, func(n *v1alpha1.ValidatorNetwork) bool {
+		network.Ensure(n, 0).Address = "X"
+		return true
+	})
+	require.NoError(t, err)
+	ss.eventually(t, func(n *v1alpha1.ValidatorNetwork) bool { return len(n.Status.Roster) == 1 })
+	ss["c"].mergePatch(t, `{"spec":{"workload":{"names":["y","x"]}}}`)
+	n, err := ss.without(t, "a", "b").Get(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, []v1alpha1.RosterEntry{{Ordinal: 1, Name: "x", Address: "X", State: "Unknown"}}, n.Status.Roster)
+}
+
+func TestAMemberWhoseCRDLacksAFieldDoesNotDropIt(t *testing.T) {
+	t.Parallel()
+	ss, _ := acceptedSites(t)
+	st, _, _ := ss.store(t, "a")
+	st.WithUpgrades(func(object map[string]any) bool {
+		return unstructured.SetNestedField(object, true, "spec", "later") == nil
+	})
+	_, err := st.Sync(t.Context())
+	require.Equal(t, fault.Config, fault.CodeOf(err), "%v", err)
+	require.ErrorContains(t, err, `is outdated: unknown field "spec.later"`)
+}

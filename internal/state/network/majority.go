@@ -52,7 +52,7 @@ func (s *Store) readMembers(ctx context.Context, own replica, members map[string
 	if !found {
 		return nil, explain(own.err, "get", s.clients.Namespace, s.name)
 	}
-	return r, r.merge()
+	return r, r.merge(s.upgrades)
 }
 
 // ask reads the network from the named clusters that were not asked yet.

@@ -27,7 +27,7 @@ func (r *record) copies() (all []*replica) {
 }
 
 // merge fills r from its replicas, of which at least one has the network.
-func (r *record) merge() (err error) {
+func (r *record) merge(upgrades []Upgrade) (err error) {
 	copies := r.copies()
 	local := copies[0] // events and generations refer to this copy
 	if r.own.network != nil {
@@ -36,12 +36,13 @@ func (r *record) merge() (err error) {
 	r.current = newestStatus(copies)
 	spec := r.mergeSpec(copies)
 	r.document = document{"apiVersion": local.current["apiVersion"], "kind": local.current["kind"], "metadata": local.current["metadata"], "spec": spec}
-	if status := part(r.current[0].current, "status"); status != nil {
+	if status := part(r.current[0].stored, "status"); status != nil {
 		edited := slices.ContainsFunc(copies, r.hasEdit)
 		r.document["status"] = observing(status, func(condition string, _ int64) int64 {
 			return generationIf(!edited && !slices.ContainsFunc(r.current, func(c *replica) bool { return !c.observed(condition) }), local.network.Generation)
 		})
 	}
+	r.document = upgraded(r.document, upgrades) // the roster follows the names, which may be another copy's
 	if r.network, err = fromUnstructured(&unstructured.Unstructured{Object: r.document}); err != nil {
 		return err
 	}
@@ -113,7 +114,7 @@ func (r *replica) writtenAt(field string, runsToo bool) (last int64) {
 func newestStatus(copies []*replica) []*replica {
 	copies = best(copies, func(c *replica) []int64 { return []int64{c.network.Status.Token, c.network.Status.Revision} })
 	plain := func(c *replica) document {
-		return observing(part(c.current, "status"), func(string, int64) int64 { return 0 })
+		return observing(part(c.stored, "status"), func(string, int64) int64 { return 0 })
 	}
 	return prevailing(copies, "status", func(a, b *replica) bool { return reflect.DeepEqual(plain(a), plain(b)) })
 }

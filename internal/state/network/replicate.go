@@ -147,7 +147,7 @@ func (s *Store) conclude(ctx context.Context, r *record, acks []replica) (*v1alp
 	}
 	need := kube.Majority(len(r.replicas))
 	if len(done.replicas) >= need {
-		err := done.merge()
+		err := done.merge(s.upgrades)
 		return done.network, err
 	}
 	if conflict != nil {
