@@ -69,7 +69,7 @@ func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
 		if t.Network.Spec.Keys.OperatorSecret != "" {
 			needed.Operator = ""
 		}
-		return keys.Validator{}, fault.New(fault.Config, "load keys of %s: Secret %s/%s does not exist%s", t.Order.Title(ordinal), ns, name, inCluster(t.Order.Cluster(ordinal))).
+		return keys.Validator{}, fault.New(fault.Config, "load keys of %s: Secret %s/%s does not exist%s", t.Order.Title(ordinal), ns, name, kube.InCluster(t.Order.Cluster(ordinal))).
 			Hint("create the Secret with the entries %s", needed)
 	}
 	if err != nil {
@@ -93,26 +93,6 @@ func (t *Taker) RecordedKey(ordinal int) (k keys.Validator, recorded bool) {
 
 // RosterSource is the source of the keys that RecordedKey returns.
 const RosterSource = "status.roster"
-
-// inCluster locates a Secret in a message; empty for a network in one cluster.
-func inCluster(cluster string) string {
-	if cluster == "" {
-		return ""
-	}
-	return " in cluster " + cluster
-}
-
-// findSuppliedKeys sets Validator.KeySupplied. If a Secret cannot be read, its move stays stalled.
-func (t *Taker) findSuppliedKeys(ctx context.Context, c *Census) {
-	for _, e := range t.Network.Status.Roster {
-		o, move := int(e.Ordinal), e.Transition
-		stalled := move != nil && move.ToCluster != "" && move.Stalled != ""
-		if stalled && move.MinSigningHeight > 0 && move.Side == "" && !move.RemoteSigner && c.Units.Each[o].Unknown == nil {
-			k, err := t.key(ctx, o)
-			c.Get(o).KeySupplied = err == nil && !k.Remote && keys.Address(k.Consensus) == move.ToKey
-		}
-	}
-}
 
 // identities returns the public identities of the ordinals: from the roster
 // where it has them, so that a step that only looks needs no right to Secrets.

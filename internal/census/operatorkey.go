@@ -55,7 +55,7 @@ func (t *Taker) WithOperatorKey(ctx context.Context, k keys.Validator) (keys.Val
 	switch {
 	case apierrors.IsNotFound(err), err == nil && s.Data[entry] == nil:
 		return k, fault.New(fault.Config, "%s needs a transaction, but %w", t.Order.Title(k.Ordinal), ErrNoOperatorKey).
-			Hint("store the key as entry %s of Secret %s/%s%s, or set spec.keys.offline to sign outside the cluster", entry, ns, name, inCluster(cluster))
+			Hint("store the key as entry %s of Secret %s/%s%s, or set spec.keys.offline to sign outside the cluster", entry, ns, name, kube.InCluster(cluster))
 	case err != nil:
 		return k, kube.Explain(err, "get", "secrets", ns, name)
 	}

@@ -12,7 +12,7 @@ import (
 // RefuseStake explains with numbers why power may not join now.
 func RefuseStake(p quorum.Power, power int64, ordinal int, c *census.Census) error {
 	largest := max(0, (3*p.Live-1)/2-p.Total)
-	hint := "fix the validators that are not signing, or lower spec.stake.amount"
+	hint := "fix the validators that are not signing, wait until the chain has jailed them, or lower spec.stake.amount"
 	if p.Live == p.Total {
 		hint = "lower spec.stake.amount to that power, then run again"
 	}
