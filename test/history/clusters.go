@@ -56,7 +56,7 @@ func Clusters(seed uint64) History {
 	d := dice{rand.New(rand.NewPCG(seed, 54))}
 	s := Setup{
 		Each: !d.oneIn(16), Watcher: d.oneIn(3), OnDelete: d.oneIn(8), Unjail: d.oneIn(4), Unguarded: d.oneIn(3), ExitsAtHalt: d.oneIn(3),
-		Resyncs: true, NodeStatus: true, SilentCuts: d.oneIn(2),
+		Resyncs: true, NodeStatus: true, SilentCuts: d.oneIn(2), Survive: d.oneIn(12),
 	}
 	s.Clusters = pick(d.Rand, []int{3, 4, 4, 4, 5})
 	if d.oneIn(2) {
@@ -69,6 +69,9 @@ func Clusters(seed uint64) History {
 	h := History{Seed: seed, Setup: s}
 	if d.oneIn(3) {
 		last.Delay += time.Duration(d.IntN(12)) * time.Second
+		if last.Kind == Replace && d.oneIn(2) { // a small network admits the successor of a silent validator only after its jailing
+			last.Delay += time.Minute
+		}
 		h.Actions = slices.Insert(work, len(work)-1, fault)
 	} else {
 		fault.During, fault.Delay = d.clusterEffect(s), time.Duration(d.IntN(pick(d.Rand, []int{1, 30, 200})))*100*time.Millisecond
@@ -114,6 +117,14 @@ func (d dice) clusterWork(s Setup, focus int) []Action {
 	case Scale, ScaleNetwork:
 		if a.N = len(s.Powers()) + 1; a.N > InitialValidators && d.oneIn(2) {
 			a.N -= 2
+		}
+	case Remove:
+		if len(s.Powers()) < InitialValidators { // it would always be refused
+			a.Kind = Replace
+		}
+	case Move:
+		if d.oneIn(4) { // with a remote signer
+			return []Action{{Kind: Handover, Validator: focus}, a}
 		}
 	case Unjail:
 		a.Delay = 75 * time.Second

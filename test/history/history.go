@@ -48,7 +48,7 @@ type Setup struct {
 	LateTx      bool // a transaction waits 15 blocks in the mempool
 	LostTx      bool // the first broadcast is lost
 	FullSet     bool // max_validators is the number with which the chain starts
-	Survive     bool // spec.safety.survive: a zone if there are Zones, and otherwise a Kubernetes node
+	Survive     bool // spec.safety.survive: a cluster or a zone if there are any, and otherwise a Kubernetes node
 	Arriving    bool // the last validator runs in another network, and can move into this one
 	SilentCuts  bool // a request across a partition of member clusters times out; otherwise it is refused
 

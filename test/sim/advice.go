@@ -414,14 +414,14 @@ func (w *world) lowOnBlocks(r chainmodel.Validator) bool {
 	return r.Status == chain.Bonded && r.Missed > w.chain.MaxMissed()/4
 }
 
-// repeatStalledMoves repeats a stalled move once, as soon as the clusters are connected. Its user is
-// present, because the validator misses blocks until it has its key.
+// repeatStalledMoves repeats a move that has stalled before its release, once the clusters are connected.
+// Its user is present, because the validator misses blocks until it has its key.
 func (w *world) repeatStalledMoves() {
 	for _, v := range w.validators {
 		if !v.movable || v.moveRepeated || len(w.partitions) > 0 || w.lockHolder() != "" {
 			continue
 		}
-		if t := w.entry(v).Transition; t != nil && t.ToCluster != "" && t.Stalled != "" {
+		if t := w.entry(v).Transition; t != nil && t.ToCluster != "" && t.Stalled != "" && t.MinSigningHeight == 0 {
 			var j *job
 			v.moveRepeated = true
 			w.tracef("> repeat the stalled move of %s", v.name)

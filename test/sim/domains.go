@@ -34,6 +34,9 @@ func (w *world) Zone(node string) string {
 
 // domainOf returns a validator's failure domain of the kind that spec.safety.survive names.
 func (w *world) domainOf(v *validator) string {
+	if w.Clusters > 0 {
+		return v.cluster.name
+	}
 	if w.Zones == 0 {
 		return w.nodeOf(v)
 	}
@@ -41,6 +44,9 @@ func (w *world) domainOf(v *validator) string {
 }
 
 func (w *world) surviveKind() string {
+	if w.Clusters > 0 {
+		return "cluster"
+	}
 	if w.Zones == 0 {
 		return "node"
 	}

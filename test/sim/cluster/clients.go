@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"maps"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -269,9 +270,17 @@ func (r resourceClient) Namespace(namespace string) dynamic.ResourceInterface {
 	return objectClient{r.NamespaceableResourceInterface.Namespace(namespace), r.c, r.resource}
 }
 
-// Get implements dynamic.ResourceInterface.
+// Get implements dynamic.ResourceInterface. As with items, the caller must not modify what the fields refer to.
 func (o objectClient) Get(ctx context.Context, name string, _ metav1.GetOptions, _ ...string) (*unstructured.Unstructured, error) {
-	return copied[*unstructured.Unstructured](o.c.get(ctx, o.resource, name))
+	return shared(o.c.get(ctx, o.resource, name))
+}
+
+// shared returns a shallow copy of a custom resource.
+func shared(o Object, err error) (*unstructured.Unstructured, error) {
+	if u, ok := o.(*unstructured.Unstructured); ok && err == nil {
+		return &unstructured.Unstructured{Object: maps.Clone(u.Object)}, nil
+	}
+	return nil, err
 }
 
 // Create implements dynamic.ResourceInterface.
@@ -284,7 +293,7 @@ func (o objectClient) Update(ctx context.Context, u *unstructured.Unstructured, 
 	renewals, _, _ := unstructured.NestedInt64(u.Object, "spec", "renewals")
 	holder, _, _ := unstructured.NestedFieldNoCopy(u.Object, "spec", "holder")
 	w := Write{Verb: "update", Resource: o.resource, Name: u.GetName(), Effect: renewals == 0 || holder == nil}
-	return copied[*unstructured.Unstructured](o.c.write(ctx, w, func() (Object, error) { //nolint:contextcheck // the model does not wait, so it needs no context
+	return shared(o.c.write(ctx, w, func() (Object, error) { //nolint:contextcheck // the model does not wait, so it needs no context
 		return o.c.cluster.Update(o.resource, u.DeepCopy(), Options{Manager: opts.FieldManager})
 	}))
 }
@@ -295,5 +304,5 @@ func (o objectClient) Patch(ctx context.Context, name string, kind types.PatchTy
 	if len(subresources) > 0 {
 		options.Subresource = subresources[0]
 	}
-	return copied[*unstructured.Unstructured](o.c.patch(ctx, o.resource, name, kind, patch, options))
+	return shared(o.c.patch(ctx, o.resource, name, kind, patch, options))
 }

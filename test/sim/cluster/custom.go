@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"k8s.io/apiextensions-apiserver/pkg/apis/apiextensions"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
@@ -27,6 +28,10 @@ type definition struct {
 }
 
 var definitions = map[Resource]definition{}
+
+// lastValid is the last change of each resource that its rules have accepted. Every member cluster gets the
+// same change in turn, and the rules are slow.
+var lastValid = map[Resource]any{}
 
 // LoadCRDs compiles Rollcall's CRDs from a directory. It must be called once, before New.
 func LoadCRDs(dir string) error {
@@ -83,8 +88,27 @@ func admitCustom(r Resource, old, o *unstructured.Unstructured, opts Options) er
 	pruning.Prune(o.Object, d.schema, true)
 	defaulting.PruneNonNullableNullsWithoutDefaults(o.Object, d.schema)
 	defaulting.Default(o.Object, d.schema)
+	previous, _ := before.(document)
+	change := []any{o.Object["spec"], o.Object["status"], previous["spec"], previous["status"]}
+	if equalJSON(change, lastValid[r]) {
+		return nil
+	}
 	if errs, _ := d.rules.Validate(context.Background(), nil, d.schema, o.Object, before, celconfig.RuntimeCELCostBudget); len(errs) > 0 {
 		return apierrors.NewInvalid(o.GroupVersionKind().GroupKind(), o.GetName(), errs)
 	}
+	lastValid[r] = change
 	return nil
+}
+
+// equalJSON is a fast reflect.DeepEqual for decoded JSON.
+func equalJSON(a, b any) bool {
+	switch a := a.(type) {
+	case document:
+		b, ok := b.(document)
+		return ok && maps.EqualFunc(a, b, equalJSON)
+	case []any:
+		b, ok := b.([]any)
+		return ok && slices.EqualFunc(a, b, equalJSON)
+	}
+	return a == b
 }
