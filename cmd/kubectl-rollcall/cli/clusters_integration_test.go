@@ -149,8 +149,6 @@ func TestMemberClusters(t *testing.T) {
 	} {
 		t.Run(stage.name, stage.run)
 	}
-	f.sites["b"].ResumeServer(t)
-	f.sites["c"].ResumeServer(t)
 }
 
 func (f *fleet) refusals(t *testing.T) {
@@ -248,6 +246,9 @@ func (f *fleet) permissions(t *testing.T) {
 	f.createNetwork(t)
 	f.doctorFinds(t, `cluster b +WRONG +the stored credentials lack permission to patch statefulsets \(alice, bob, carol\).*\n.*rbac --apply`)
 	f.ok(t, "rbac --apply --context c")
+	completions, _, err := typed(t, "__complete", "handover", "bob", "--kubeconfig="+f.kubeconfig, "--to", "")
+	require.NoError(t, err)
+	require.Contains(t, completions, "a\nb\nc\n")
 	require.Contains(t, f.doctorFinds(t, `(cluster [abc] +ok .*\n){3}`), "3 consensus keys are valid and distinct")
 	require.Regexp(t, `bob +b +Bonded`, f.ok(t, "status --context twin"))
 }
@@ -327,6 +328,7 @@ func (f *fleet) memberDown(t *testing.T) {
 func (f *fleet) majorityDown(t *testing.T) {
 	t.Helper()
 	f.sites["b"].PauseServer(t)
+	f.sites["c"].PauseServer(t)
 	f.fails(t, "replace carol", "2 of 3 member clusters")
 	require.Regexp(t, `cluster b +WRONG`, f.run(t, "doctor"))
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"errors"
+	"io"
 	"testing"
 	"time"
 
@@ -10,6 +11,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func statusText(t *testing.T, p picture) string {
@@ -57,4 +61,15 @@ func TestStatusShowsUnfinishedWork(t *testing.T) {
 	} {
 		require.Contains(t, text, want)
 	}
+}
+
+func TestStatusNamesAnUnreadableCluster(t *testing.T) {
+	t.Parallel()
+	n := recorded()
+	n.Spec.Clusters = &v1alpha1.ClustersSpec{Names: []string{"a", "b"}, Default: "b"}
+	unknown := fault.New(fault.Transient, "cannot read cluster b").Because("no route to host")
+	var rows []string
+	unknownRows(io.Discard, &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{1: {Asked: true, Unknown: unknown}}},
+		func(_, text string) { rows = append(rows, text) })
+	require.Equal(t, []string{"cluster b cannot be read, so the pods of validator-1 are unknown and may still run", "no route to host"}, rows)
 }
