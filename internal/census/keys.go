@@ -94,6 +94,18 @@ func (t *Taker) RecordedKey(ordinal int) (k keys.Validator, recorded bool) {
 // RosterSource is the source of the keys that RecordedKey returns.
 const RosterSource = "status.roster"
 
+// findSuppliedKeys sets Validator.KeySupplied. If a Secret cannot be read, its move stays stalled.
+func (t *Taker) findSuppliedKeys(ctx context.Context, c *Census) {
+	for _, e := range t.Network.Status.Roster {
+		o, move := int(e.Ordinal), e.Transition
+		stalled := move != nil && move.ToCluster != "" && move.Stalled != ""
+		if stalled && move.MinSigningHeight > 0 && move.Side == "" && !move.RemoteSigner && c.Units.Each[o].Unknown == nil {
+			k, err := t.key(ctx, o)
+			c.Get(o).KeySupplied = err == nil && !k.Remote && keys.Address(k.Consensus) == move.ToKey
+		}
+	}
+}
+
 // identities returns the public identities of the ordinals: from the roster
 // where it has them, so that a step that only looks needs no right to Secrets.
 func (t *Taker) identities(ctx context.Context, ordinals []int) (map[int]chain.Identity, error) {
