@@ -19,10 +19,9 @@ import (
 func clustersCutAPIServer(t *testing.T, s *clustersSite) {
 	pods, transactions := s.podUIDs(t), s.transactions(t)
 	s.cut(t, "d", "--api-server")
-	for _, args := range [][]string{{"roll"}, {"handover", adoptedName(3), "--to", "c"}} {
-		p := s.submit(t, args...)
+	for _, p := range []*invocation{s.submit(t, "roll"), s.submit(t, "handover", adoptedName(3), "--to", "c", "--context", "c")} {
 		require.NotEqual(t, fault.OK, s.exitCode(t, p))
-		require.Contains(t, p.output.String(), "cluster d")
+		require.Contains(t, p.output.String(), "cannot read cluster d")
 		t.Log(p.output.String())
 	}
 	s.until(t, "a watcher to report the member", func() bool {
