@@ -40,6 +40,9 @@ type Config struct {
 var Step = step.New("acquire-lock", "acquire the network's lock for this run", acquire, step.Looking)
 
 func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
+	if c.Resume { // a pending restart must be proven or rolled back even while another cluster is lost
+		defer s.Focus(nil)()
+	}
 	units, err := s.Workload.List(ctx) // what can't be worked with is refused before anything changes
 	if err != nil {
 		return step.Result{}, err
