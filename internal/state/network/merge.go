@@ -2,7 +2,6 @@ package network
 
 import (
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -116,7 +115,20 @@ func newestStatus(copies []*replica) []*replica {
 	plain := func(c *replica) document {
 		return observing(part(c.stored, "status"), func(string, int64) int64 { return 0 })
 	}
-	return prevailing(copies, "status", func(a, b *replica) bool { return reflect.DeepEqual(plain(a), plain(b)) })
+	return prevailing(copies, "status", func(a, b *replica) bool { return equalJSON(plain(a), plain(b)) })
+}
+
+// equalJSON is reflect.DeepEqual for decoded JSON. It is several times faster, and every poll compares the copies.
+func equalJSON(a, b any) bool {
+	switch a := a.(type) {
+	case document:
+		b, ok := b.(document)
+		return ok && maps.EqualFunc(a, b, equalJSON)
+	case []any:
+		b, ok := b.([]any)
+		return ok && slices.EqualFunc(a, b, equalJSON)
+	}
+	return a == b
 }
 
 // mergeSpec takes each section from the copy with its highest version, and prefers an edit of that version.
