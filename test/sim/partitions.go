@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 )
@@ -110,11 +111,41 @@ func (w *world) endPartitions() {
 		return
 	}
 	w.reconcile()
+	w.checkRestartsFinished()
 	w.do(func() {
 		for _, p := range lasting {
 			w.endPartition(p)
 		}
 	})
+}
+
+// checkRestartsFinished checks that a restart does not wait for another cluster than its own (I6). A jailing
+// would not show that, because the lock of a lost run outlasts the slashing window.
+func (w *world) checkRestartsFinished() {
+	var left *validator
+	for range failedRepairs + 1 {
+		if left = w.finishableRestart(); left == nil || w.Violation != nil {
+			return
+		}
+		w.sleep(comeback)
+		w.reconcile()
+	}
+	if w.finishableRestart() == left {
+		w.violate(Finished, "the restart of %s is neither proven nor rolled back, although its cluster responds", left.name)
+	}
+}
+
+// finishableRestart returns a validator whose pending roll a run in the user's cluster could finish now, or nil.
+func (w *world) finishableRestart() *validator {
+	if !w.canAct(w.cluster) || w.storedHolder() != "" || time.Since(w.lastBlock) > w.blockTime() {
+		return nil
+	}
+	for _, v := range w.validators {
+		if t := w.entry(v).Transition; t != nil && (t.Kind == v1alpha1.TransitionRestart || t.Kind == v1alpha1.TransitionRollback) && t.Stalled == "" && w.reaches(w.cluster, v.cluster) {
+			return v
+		}
+	}
+	return nil
 }
 
 // waitsForPower reports whether a job's next pod must wait for its cluster, and starts that pod later. The

@@ -20,7 +20,7 @@ func inClusters(clusters int, watcher bool) history.Setup {
 
 // withLongWindow lets a validator outlast the timeout of a run.
 func withLongWindow(s history.Setup) history.Setup {
-	s.Window = 400
+	s.Window = 600
 	return s
 }
 
@@ -58,6 +58,10 @@ var clusterOutcomes = map[string]struct {
 	"clusters-lose-the-run": {
 		scenario(inClusters(5, true), on(history.RollTemplate, 0).inCluster(4), clusterFault(history.LoseCluster, 4, 0).during(1, 5*time.Second), on(history.Reapply, 0).after(5*time.Minute)),
 		fault.Unexpected, []string{"delete pods/", "power off cluster e", "delete pods/", "delete pods/", "delete pods/", "the fault of cluster e ends"},
+	},
+	"clusters-lose-the-run-and-a-validator": {
+		scenario(withLongWindow(inClusters(4, false)), on(history.RollTemplate, 0).inCluster(3), clusterFault(history.LoseCluster, 3, 0).during(1, 5*time.Second)),
+		fault.Unexpected, []string{"power off cluster d", "event Restarted: validator-0", "the fault of cluster d ends"},
 	},
 	"clusters-upgrade-in-a-cut": {
 		scenario(inClusters(4, false), clusterFault(history.CutAPI, 3, 50), on(history.Upgrade, 0).inCluster(1)),
