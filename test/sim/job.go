@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"reflect"
 	"regexp"
 	"slices"
@@ -79,6 +80,7 @@ type job struct {
 type process struct {
 	w          *world
 	job        *job
+	transports []http.RoundTripper // to each cluster
 	terminate  context.CancelFunc
 	killed     bool
 	terminated bool

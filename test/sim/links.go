@@ -2,7 +2,11 @@ package sim
 
 import (
 	"context"
+	"net/http"
+	"net/url"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/client-go/rest"
@@ -25,6 +29,7 @@ type link struct {
 func (p *process) connect() (own *kube.Clients, config *rest.Config) {
 	members := map[string]*kube.Clients{}
 	for _, m := range p.w.clusters {
+		p.transports = append(p.transports, link{p, m}.failingFast())
 		clients, c, err := m.Connect(link{p, m})
 		p.w.must(err)
 		if members[m.name] = clients; m == p.job.cluster {
@@ -43,7 +48,7 @@ func (l link) Connected() bool { return l.w.reaches(l.job.cluster, l.to) }
 
 // Read implements cluster.Caller.
 func (l link) Read(ctx context.Context, serve func() error) error {
-	if err := l.cross(ctx); err != nil {
+	if err := l.cross(ctx, "/apis"); err != nil {
 		return err
 	}
 	return l.read(ctx, serve)
@@ -51,32 +56,54 @@ func (l link) Read(ctx context.Context, serve func() error) error {
 
 // Write implements cluster.Caller. A write that is under way when a partition begins takes effect, and loses its reply.
 func (l link) Write(ctx context.Context, w cluster.Write, serve func() error) error {
-	if err := l.cross(ctx); err != nil {
+	if err := l.cross(ctx, "/apis"); err != nil {
 		return err
 	}
 	if err := l.write(ctx, l.to, w, serve); err != nil {
 		return err
 	}
-	return l.cross(ctx)
+	return l.cross(ctx, "/apis")
 }
 
-// cross fails a request that a partition blocks: at once, or with SilentCuts at its deadline.
-func (l link) cross(ctx context.Context) error {
-	connected := true
-	if l.w.Clusters > 0 {
-		l.w.do(func() { connected = l.Connected() })
+// hosts makes the address of each link unique, because kube.FailFast keeps its state for the whole test process.
+var hosts atomic.Int64
+
+// failingFast returns the link behind the transport that kube.Contexts gives another member.
+func (l link) failingFast() http.RoundTripper {
+	if l.to == l.job.cluster || !l.w.SilentCuts {
+		return l
 	}
-	switch {
-	case connected:
+	config := &rest.Config{Host: strconv.FormatInt(hosts.Add(1), 10)}
+	kube.FailFast(config)
+	return config.WrapTransport(l)
+}
+
+// cross returns the error of a request for a path that a partition blocks.
+func (l link) cross(ctx context.Context, path string) error {
+	if l.w.Clusters == 0 {
 		return nil
+	}
+	response, err := l.transports[l.to.index].RoundTrip((&http.Request{URL: &url.URL{Path: path}}).WithContext(ctx))
+	if err != nil {
+		return err
+	}
+	return response.Body.Close()
+}
+
+// RoundTrip gives an empty response. In a partition it fails: at once, or with SilentCuts at the deadline.
+func (l link) RoundTrip(r *http.Request) (*http.Response, error) {
+	var connected bool
+	switch l.w.do(func() { connected = l.Connected() }); {
+	case connected:
+		return &http.Response{Body: http.NoBody}, nil
 	case !l.w.SilentCuts:
-		return errRefused
+		return nil, errRefused
 	}
 	select {
-	case <-ctx.Done():
-		return ctx.Err()
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
 	case <-time.After(kube.RequestTimeout - time.Duration(1+l.to.index)*time.Microsecond): // apart from every other timer
-		return errNoRoute
+		return nil, errNoRoute
 	}
 }
 
@@ -94,5 +121,5 @@ func (p *process) route(ctx context.Context, order roster.Order, e chain.Endpoin
 	if e = chain.Endpoint(to.host(string(e))); to == p.job.cluster {
 		return e, nil
 	}
-	return e, link{p, to}.cross(ctx)
+	return e, link{p, to}.cross(ctx, "/proxy")
 }

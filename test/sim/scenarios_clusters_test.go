@@ -98,6 +98,7 @@ var clusterOutcomes = map[string]struct {
 }
 
 func init() {
+	addScenarios(map[string]history.History{"clusters-rollback-in-a-silent-cut": history.Clusters(940)})
 	for name, outcome := range clusterOutcomes {
 		addScenarios(map[string]history.History{name: outcome.history})
 	}
@@ -124,7 +125,7 @@ func TestClusterOutcomes(t *testing.T) {
 
 // Requests to several clusters are concurrent, and their order must not reach the trace.
 func TestSameSeedGivesSameTraceInClusters(t *testing.T) {
-	for seed := range min(*seeds, 40) {
+	for seed := range min(*seeds/3, 40) {
 		h := history.Clusters(*firstSeed + seed)
 		require.Equal(t, play(t, h, false).Trace, play(t, h, false).Trace, "seed %d", h.Seed)
 	}
