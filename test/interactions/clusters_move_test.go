@@ -40,6 +40,7 @@ func clustersMove(t *testing.T, s *clustersSite) {
 	edit(destination, func(d map[string][]byte) { d[privateEntry] = keys[privateEntry] })
 	s.requireExit(t, p, fault.OK)
 	t.Log(p.output.String())
+	require.NotContains(t, p.output.String(), "is incomplete", "every member is readable")
 
 	require.Equal(t, "b", s.rosterEntry(t, moving).Cluster)
 	require.Nil(t, source.findPod(t, moving), "the pod at the source")

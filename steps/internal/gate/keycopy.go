@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -91,6 +92,8 @@ func keySecrets(ctx context.Context, c *kube.Clients, order roster.Order, ordina
 			names = append(names, order.Secret(o))
 		}
 	}
+	// The pods of rollcall-node refer to this Secret for URLs, and no run may read it.
+	names = slices.DeleteFunc(names, func(name string) bool { return name == nodepod.SnapshotSecret })
 	slices.Sort(names)
 	return slices.Compact(names)
 }
