@@ -45,7 +45,7 @@ func (s *clustersSite) timeRoll(t *testing.T, name string) (seconds float64, det
 	seconds = time.Since(began).Seconds()
 	detail = fmt.Sprintf("%.1f s in %d blocks", seconds, s.height(t)-from)
 	require.True(t, s.rolled(t), "whether every pod has the new template")
-	log := s.kubectl(t, "logs", "--tail=-1", "--all-containers", "-l", "rollcall.dev/operation=roll")
+	log := s.kubectl(t, "logs", "--tail=-1", "--all-containers", "job/"+s.resource(t).Status.LastOperation.Run.Name)
 	require.NoError(t, os.WriteFile("../../out/roll-"+name+".log", []byte(log), 0o600))
 	return seconds, detail
 }

@@ -40,7 +40,8 @@ func clustersCutAPIServer(t *testing.T, s *clustersSite) {
 // Member a is lost with the run, a watcher and a validator, while the run restarts the validator in c.
 func clustersLostCluster(t *testing.T, s *clustersSite) {
 	const restarting, ttl = 2, 45
-	s.patchResource(t, fmt.Sprintf(`{"spec": {"lock": {"ttlSeconds": %d}}}`, ttl))
+	// With the policy report, which adopt sets, reconcile finishes a restart but not the rest of a roll.
+	s.patchResource(t, fmt.Sprintf(`{"spec": {"drift": {"policy": "restore"}, "lock": {"ttlSeconds": %d}}}`, ttl))
 	s.stageTemplate(t)
 	old, b := s.pod(t, restarting), s.in["b"]
 	p := s.submit(t, "roll")
@@ -67,7 +68,7 @@ func clustersLostCluster(t *testing.T, s *clustersSite) {
 	s.until(t, "the rest of the roll, without a further command", func() bool { return s.rolled(t) })
 }
 
-// An upgrade continues in the members that answer, and a watcher finishes it in the last one.
+// An upgrade continues in the members that answer, and is finished in the last member when that returns.
 func clustersPartialUpgrade(t *testing.T, s *clustersSite) {
 	image, height := s.voteUpgrade(t)
 	p := s.submit(t, "upgrade", image)
@@ -79,9 +80,10 @@ func clustersPartialUpgrade(t *testing.T, s *clustersSite) {
 	require.Less(t, s.height(t), height-1, "the cut came too late")
 	s.until(t, "blocks after the upgrade", func() bool { return s.audit.height > height+3 })
 	s.requireImage(t, image)
-	s.requireExit(t, p, fault.TimedOut)
-	t.Log(p.output.String())
+	s.during(t, p, "the end of the Job's first attempt", func() bool { return s.resource(t).Status.LastOperation.Phase == v1alpha1.OperationFailed })
+	require.Contains(t, s.resource(t).Status.LastOperation.Message, "cluster d cannot be read")
 
 	s.heal(t, "d")
-	s.awaitPod(t, 3, "to get the new image", func(p *corev1.Pod) bool { return imageOf(p) == image })
+	s.requireExit(t, p, fault.OK)
+	s.requireImage(t, image)
 }
