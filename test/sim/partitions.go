@@ -17,7 +17,7 @@ type partition struct {
 	kind           history.Kind
 	cluster, other *member
 	since          time.Time
-	// lasting is true if only endPartitions ends it.
+	// lasting is true if it outlasts the commands.
 	lasting bool
 }
 
@@ -89,12 +89,27 @@ func (w *world) injectPartition(a history.Action) {
 			}
 		}
 	}
-	if !p.lasting {
+	if p.lasting {
+		w.clock.After(upgradePatience, func() { w.endForUpgrade(p) })
+	} else {
 		w.clock.After(time.Duration(a.N)*time.Second, func() { w.endPartition(p) })
 	}
 }
 
+// upgradePatience is how long a lasting fault outlasts an upgrade that waits for it to end.
+const upgradePatience = 10 * time.Minute
+
+// endForUpgrade ends a fault while an upgrade waits for its height. That wait holds no lock, and has no limit by design.
+func (w *world) endForUpgrade(p *partition) {
+	if slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && j.action.Kind.IsUpgrade() && !j.locked }) {
+		w.endPartition(p)
+	}
+}
+
 func (w *world) endPartition(p *partition) {
+	if !slices.Contains(w.partitions, p) {
+		return
+	}
 	w.tracef("the fault of cluster %s ends", p.cluster.name)
 	if w.partitions = slices.DeleteFunc(w.partitions, func(other *partition) bool { return other == p }); p.kind == history.LoseCluster {
 		p.cluster.PowerOn()
