@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -69,6 +70,19 @@ func (w *world) checkRecordedClusters() {
 		}
 		if e := w.entry(v); e.JoinedHeight > 0 && e.Cluster != v.cluster.name {
 			w.violate(Known, "%s records the cluster %q for %s, which runs%s", w.writer.name, e.Cluster, v.name, v.cluster.suffix())
+		}
+	}
+}
+
+// checkReportedPods checks that an event does not call a pod missing that has existed since before a partition.
+func (w *world) checkReportedPods(note string) {
+	if len(w.partitions) == 0 {
+		return
+	}
+	for _, v := range w.validators {
+		p := v.cluster.Pod(v.pod)
+		if p != nil && w.partitions[0].since.Sub(p.CreationTimestamp.Time) > time.Second && strings.Contains(note, v.name+" has no pod") {
+			w.violate(Known, "Rollcall reports that %s has no pod, but its pod exists%s", v.name, v.cluster.suffix())
 		}
 	}
 }

@@ -290,6 +290,7 @@ func (w *world) changed(m *member, c cluster.Change) {
 	case *eventsv1.Event:
 		w.tracef("event %s: %s", o.Reason, o.Note)
 		w.readEvent(o)
+		w.checkReportedPods(o.Note)
 	case *unstructured.Unstructured:
 		if c.Resource == cluster.Networks && w.writer != nil && w.leads(m) {
 			w.readRoster()
