@@ -55,6 +55,7 @@ func ends(ctx context.Context, cause error) bool {
 // replaceData continues a validator's Resync transition until the validator signs again, or is synced
 // if it is not in the consensus set.
 func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
+	defer rs.s.Focus(roster.Ordinals{ordinal})()
 	r := rs.replacerOf(ordinal)
 	cause := rs.tryNewData(ctx, r, ordinal)
 	if revert := (revertError{}); ctx.Err() == nil && errors.As(cause, &revert) {

@@ -75,7 +75,6 @@ const longestResync = 24 * time.Hour
 // follow polls a validator's resync for as long as it advances, and returns the last report. poll
 // gets no census if none is possible.
 func (rs *resyncer) follow(ctx context.Context, ordinal int, what string, poll func(context.Context, workload.Unit, *census.Census) (progress, error)) (*nodeapi.Sync, error) {
-	defer rs.s.Focus(roster.Ordinals{ordinal})()
 	pods, advanced := gate.NewProof(rs.s, rs.Patience), time.Now()
 	var p progress
 	var mark string
