@@ -61,7 +61,8 @@ func (w *world) available(v *validator, key string) bool {
 	if v.elsewhere != nil {
 		return v.elsewhere.Key == key
 	}
-	return slices.ContainsFunc(w.nodesOf(v), func(node *validator) bool { return w.votes(node, key) })
+	// A remote signer also serves the destination of a move.
+	return slices.ContainsFunc(append(w.nodesOf(v), w.counterparts...), func(node *validator) bool { return w.votes(node, key) })
 }
 
 // votes is available for one node.
@@ -289,7 +290,7 @@ func (w *world) outOfReach(v *validator) bool {
 		destination = w.memberNamed(t.ToCluster)
 	}
 	return !slices.ContainsFunc(w.jobs, func(j *job) bool {
-		return (j.name == holder || holder == "" && !j.ended) && w.canAct(j.cluster) && w.reaches(j.cluster, v.cluster) && w.reaches(j.cluster, destination)
+		return (j.name == holder || holder == "" && !j.ended && w.seesFreeLock(j.cluster)) && w.canAct(j.cluster) && w.reaches(j.cluster, v.cluster) && w.reaches(j.cluster, destination)
 	})
 }
 
