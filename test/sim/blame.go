@@ -290,7 +290,7 @@ func (w *world) outOfReach(v *validator) bool {
 		destination = w.memberNamed(t.ToCluster)
 	}
 	return !slices.ContainsFunc(w.jobs, func(j *job) bool {
-		return (j.name == holder || holder == "" && !j.ended && w.seesFreeLock(j.cluster)) && w.canAct(j.cluster) && w.reaches(j.cluster, v.cluster) && w.reaches(j.cluster, destination)
+		return (j.name == holder || holder == "" && !j.ended) && w.canAct(j.cluster) && w.reaches(j.cluster, v.cluster) && w.reaches(j.cluster, destination)
 	})
 }
 

@@ -101,17 +101,3 @@ func (w *world) lostUpgrade() bool {
 	name := w.chain.Upgraded().Name
 	return w.partitioned && w.chain.Height() == w.chain.Upgraded().Height && !w.replicated[name] && w.copiesWithUpgrade(name) == 0
 }
-
-// seesFreeLock reports whether a run in a cluster can know that the lock is free. A copy that has missed the
-// release counts as held until its TTL expires, if the holder's cluster cannot be read.
-func (w *world) seesFreeLock(from *member) bool {
-	free := 0
-	for _, m := range w.clusters {
-		if lock, ok := m.Get(cluster.Locks, networkName).(*unstructured.Unstructured); ok && w.reaches(from, m) {
-			if home, _, _ := unstructured.NestedString(lock.Object, "spec", "holder", "run", "cluster"); home == "" || w.reaches(from, w.memberNamed(home)) {
-				free++
-			}
-		}
-	}
-	return 2*free > len(w.clusters)
-}
