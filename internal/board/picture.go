@@ -1,7 +1,5 @@
 package board
 
-import ()
-
 // Picture is all that the page shows. Whatever is a sentence in it was made here, so that
 // a test can hold it without a browser.
 type Picture struct {

@@ -44,16 +44,8 @@ func (s *Session) censusAfterFailure(ctx context.Context) *census.Census {
 	return found
 }
 
-// noteFailure records in the network that this run's step failed, if the run
-// still holds the lock; whoever took over writes its own story. The lock is given back
-// when the run ends with that: when another try wouldn't help, or when ctx, the process'
-// own, has ended by a signal. Then nobody has to wait for the exit handler, Argo or the TTL.
-func (s *Session) noteFailure(ctx context.Context, err error) {
-	code := fault.CodeOf(err)
-	if s.Held == nil || code == fault.LockLost {
-		return
-	}
-	over := ctx.Err() != nil || code != fault.Transient
+// failureMessage returns what the status records about the error of a step.
+func (s *Session) failureMessage(ctx context.Context, err error) string {
 	line := Line(err)
 	if errors.Is(ctx.Err(), context.Canceled) && fault.Describe(err).Next == "" {
 		line = "stopped by a signal: " + line + "; run again to resume"
@@ -65,6 +57,20 @@ func (s *Session) noteFailure(ctx context.Context, err error) {
 	if s.Common.Resume && errors.Is(err, workload.ErrUnknown) {
 		line = network.Postponed(line)
 	}
+	return line
+}
+
+// noteFailure records in the network that this run's step failed, if the run
+// still holds the lock; whoever took over writes its own story. The lock is given back
+// when the run ends with that: when another try wouldn't help, or when ctx, the process'
+// own, has ended by a signal. Then nobody has to wait for the exit handler, Argo or the TTL.
+func (s *Session) noteFailure(ctx context.Context, err error) {
+	code := fault.CodeOf(err)
+	if s.Held == nil || code == fault.LockLost {
+		return
+	}
+	over := ctx.Err() != nil || code != fault.Transient
+	line := s.failureMessage(ctx, err)
 	found := s.censusAfterFailure(ctx)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noteTimeout)
 	defer cancel()

@@ -62,7 +62,7 @@ func refuseNewNode(ctx context.Context, s *step.Session, c *census.Census, ordin
 	if err := refuseNewKeys(c, v, k, id, t.RemoteSigner); err != nil {
 		return err
 	}
-	if reports(&v, t.ToKey) && (!t.RemoteSigner || gate.KeyReport(ctx, s, v.Pod) == gate.HasKey) {
+	if runsWith(&v, t.ToKey) && (!t.RemoteSigner || gate.KeyReport(ctx, s, v.Pod) == gate.HasKey) {
 		return fault.New(fault.Refused, "the new node of %s already runs with the private key, and can double-sign", c.Title(ordinal)).
 			Hint("delete its pod now, and remove any copy of the key from its volume")
 	}

@@ -114,7 +114,7 @@ func (m move) takeKey(ctx context.Context, limit step.Limit) error {
 	}
 	v, unit := c.Get(m.ordinal), c.Units.Each[m.ordinal]
 	t = moveTransition(*t, unit)
-	if t.Side = plan.In; v.Pod != nil && !reports(v, t.ToKey) {
+	if t.Side = plan.In; v.Pod != nil && !runsWith(v, t.ToKey) {
 		t.Pod = string(v.Pod.UID)
 	}
 	if err := m.record(ctx, t); err != nil {
@@ -167,13 +167,13 @@ func (m move) awaitOnlySigner(ctx context.Context, limit step.Limit) (c *census.
 		}
 		v := c.Get(m.ordinal)
 		switch {
-		case reports(v, t.ToKey), t.FromCluster == t.ToCluster && c.Halted(): // the key has never left, and no silent block can come
+		case runsWith(v, t.ToKey), t.FromCluster == t.ToCluster && c.Halted(): // the key has never left, and no silent block can come
 			return true, "", nil
 		case !gate.Silent(ctx, m.s, c, t.ToKey, plan.Silence) && !control.Disabled("move-silence"):
 			return false, fmt.Sprintf("the key of %s to be silent for %d blocks", c.Title(m.ordinal), plan.Silence), nil
 		}
 		if refusal := plan.RefuseRelay(c, *v); refusal != nil {
-			return false, step.Line(refusal), nil //nolint:nilerr // a refusal may pass
+			return false, step.Line(refusal), nil // a refusal may pass
 		}
 		return true, "", nil
 	})
@@ -183,7 +183,7 @@ func (m move) awaitOnlySigner(ctx context.Context, limit step.Limit) (c *census.
 	return c, err
 }
 
-// reports reports whether a validator's node states that it runs with a key.
-func reports(v *census.Validator, address string) bool {
+// runsWith reports whether a validator's node states that it runs with a key.
+func runsWith(v *census.Validator, address string) bool {
 	return v.Node != nil && v.Node.Address == address
 }

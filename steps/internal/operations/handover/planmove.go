@@ -126,7 +126,7 @@ func nextMove(c *census.Census, v *census.Validator, remote bool, pending *v1alp
 	next := moveTransition(t, unit)
 	if t.RemoteSigner || from == to { // no key has to be released
 		next.MinSigningHeight = c.Height
-	} else if workload.Ready(v.Pod) && (pending == nil || reports(v, t.ToKey)) {
+	} else if workload.Ready(v.Pod) && (pending == nil || runsWith(v, t.ToKey)) {
 		next.Pod = string(v.Pod.UID)
 	}
 	return next

@@ -142,7 +142,7 @@ func (f *Facts) RefuseSplit(ctx context.Context, u chain.Upgrade) error {
 // passes reports whether a node executes the block of an upgrade at a halt height with the previous binary.
 func (f *Facts) passes(ctx context.Context, planner haltPlanner, ordinal int, u chain.Upgrade, haltHeight int64) (bool, error) {
 	switch pod := f.Units.Each[ordinal].Pod; {
-	case f.Units.Each[ordinal].Unknown != nil: // it may
+	case f.Units.Unknown().Has(ordinal): // it may
 		return true, nil
 	case pod == nil || f.halted(ctx, ordinal, u):
 		return false, nil
