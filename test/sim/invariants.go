@@ -168,7 +168,7 @@ func (w *world) unmet(j *job, a history.Action, began time.Time) string {
 		return v.name + " does not run with the key of its Secret"
 	case a.Kind == history.Move:
 		return w.unmoved(a)
-	case j.common.Operation == operation.Handover && j.common.Side != step.In && v.container.running() && v.container.key == record.Key:
+	case j.common.Operation == operation.Handover && j.common.Side != step.In && v.runsWithKey(record.Key):
 		return "the pod of " + v.name + " still holds the key"
 	case a.Kind == history.RecoverImage:
 		return w.unfixed(j)
@@ -176,6 +176,10 @@ func (w *world) unmet(j *job, a history.Action, began time.Time) string {
 		return w.unrolled(j, began)
 	}
 	return ""
+}
+
+func (v *validator) runsWithKey(key string) bool {
+	return v.container.running() && v.container.key == key
 }
 
 // staked returns the number of staked validators. It is not exact once a key is in another network.

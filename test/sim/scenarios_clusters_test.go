@@ -127,6 +127,7 @@ func TestClusterOutcomes(t *testing.T) {
 func TestSameSeedGivesSameTraceInClusters(t *testing.T) {
 	for seed := range min(*seeds/3, 40) {
 		h := history.Clusters(*firstSeed + seed)
-		require.Equal(t, play(t, h, false).Trace, play(t, h, false).Trace, "seed %d", h.Seed)
+		first, second := play(t, h, false), play(t, h, false)
+		require.Equal(t, first.Trace, second.Trace, "seed %d", h.Seed)
 	}
 }

@@ -109,7 +109,7 @@ func TestMoveOutcomes(t *testing.T) {
 			for i, code := range c.codes {
 				require.Equal(t, code, fault.CodeOf(r.Commands[i].Err), trace)
 			}
-			require.True(t, strings.Contains(trace, c.want), trace)
+			require.Contains(t, trace, c.want)
 		})
 	}
 }

@@ -318,15 +318,19 @@ func (w *world) command(a history.Action, v *validator) *job {
 			c.Side = step.Out
 		}
 	default:
-		c.Operation, w.mayRoll = operation.Roll, true
-		if a.Kind == history.RollNoRollback || a.Kind == history.RollMigrating {
-			j.variables["NoRollback"], w.noRollback = true, append(w.noRollback, w.template.edits)
-		}
-		if w.Large {
-			j.variables["AtOnce"] = operation.Auto
-		}
+		w.rollCommand(j, a)
 	}
 	return w.startCommand(j)
+}
+
+func (w *world) rollCommand(j *job, a history.Action) {
+	j.common.Operation, w.mayRoll = operation.Roll, true
+	if a.Kind == history.RollNoRollback || a.Kind == history.RollMigrating {
+		j.variables["NoRollback"], w.noRollback = true, append(w.noRollback, w.template.edits)
+	}
+	if w.Large {
+		j.variables["AtOnce"] = operation.Auto
+	}
 }
 
 // startCommand starts a command's Job, whose outcome is counted and checked.
