@@ -132,7 +132,7 @@ func (l *Lock) claimOn(ctx context.Context, v view, runs map[string]runState) cl
 	case v.lock.Spec.Holder.Run.UID == l.holder.Run.UID:
 		c.take, c.ours = true, true
 	case v.leftover:
-		c.take, c.ending, c.why = true, v.endedAs, "the holding has ended in a majority of the member clusters"
+		c.take, c.ending, c.why = true, v.endedAs, "other member clusters show that the holding has ended"
 	case v.still >= ttlOf(v.lock):
 		c.take, c.ending = true, endExpired
 		c.why = fmt.Sprintf("the lock was not renewed for %s; its TTL is %s", span(v.still), span(ttlOf(v.lock)))

@@ -486,3 +486,40 @@ func TestTheLockOfARunInALostClusterIsTakenOverAndStaysFreeWhenTheClusterReturns
 	require.NoError(t, later.acquire(t).Release(t.Context()))
 	f.eventually(t, isFree, f.names()...)
 }
+
+func TestACopyThatMissedTheReleaseDoesNotDelayTheNextRun(t *testing.T) {
+	t.Parallel()
+	f := founded(t, 3)
+	first, net := f.run(t, "first")
+	h := first.acquire(t)
+	net.set(away, "c")
+	require.NoError(t, h.Release(t.Context()))
+	require.NotNil(t, f["c"].get(t).Spec.Holder)
+
+	next, net := f.run(t, "next")
+	net.set(away, "b")
+	require.Greater(t, next.acquire(t).Token(), h.Token())
+}
+
+func TestAHoldingThatContinuesAfterAFailedReleaseIsNotTakenOver(t *testing.T) {
+	t.Parallel()
+	f := founded(t, 3)
+	first, net := f.run(t, "first")
+	h := first.acquire(t)
+	net.set(away, "b", "c")
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	released := make(chan error, 1)
+	go func() { released <- h.Release(ctx) }()
+	f.eventually(t, isFree, "a")
+	giveUp()
+	require.Error(t, <-released)
+
+	retry, _ := f.run(t, "first")
+	continued := retry.acquire(t)
+	require.Equal(t, h.Token(), continued.Token())
+	other, _ := f.run(t, "other")
+	_, err := other.Acquire(t.Context(), 0)
+	requireCode(t, fault.LockBusy, err)
+	require.NoError(t, continued.Check(t.Context()))
+}
