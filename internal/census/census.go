@@ -42,6 +42,8 @@ const (
 	// maxObservers is how many nodes of validators that sign are asked about
 	// themselves: they only tell of the others, and a few are enough for that.
 	maxObservers = 16
+	// freshFor is how long the responses in a census may replace new requests.
+	freshFor = 2 * time.Second
 )
 
 // Validator is one validator of this deployment.
@@ -117,6 +119,9 @@ type Census struct {
 
 	zones domains.Zones // nil until ReadZones
 }
+
+// Fresh reports whether the census was taken a moment ago. It is false for nil.
+func (c *Census) Fresh() bool { return c != nil && time.Since(c.Taken) < freshFor }
 
 // Running is how many validators the network has now, those aside that are retired: the
 // pods that the one StatefulSet is to run. Where each has its own, a node that runs says
@@ -287,7 +292,7 @@ func (noWitnessError) Is(target error) bool { return target == ErrNoWitness }
 
 // observe adds what the nodes report about themselves and about consensus.
 func (t *Taker) observe(ctx context.Context, c *Census, o Options) (err error) {
-	first, rest := t.interviewees(c.running())
+	first, rest := t.interviewees(c.running(o.Subjects))
 	c.Taken = time.Now() // before the queries: a node that times out must not age the others' blocks
 	// The witnesses come first, so that their latency never makes a validator's node seem behind.
 	if c.Witnesses, err = t.AskWitnesses(ctx); err != nil {
@@ -320,10 +325,15 @@ func (t *Taker) observe(ctx context.Context, c *Census, o Options) (err error) {
 	return err
 }
 
-// running are the ordinals with a pod.
-func (c *Census) running() (all []int) {
+// running returns the nodes to query: those with a pod. Across clusters, a subject whose pod is terminating
+// counts as not responding, because the pod proxy hangs for seconds once the pod's address is gone.
+func (c *Census) running(subjects []int) (all []int) {
 	for _, v := range c.Nodes() {
-		if v.Pod != nil {
+		switch {
+		case v.Pod == nil:
+		case v.Pod.DeletionTimestamp != nil && c.Units.Order.Spread() && slices.Contains(subjects, v.Ordinal):
+			c.Get(v.Ordinal).NodeErr = fault.New(fault.Transient, "pod %s is terminating", v.Pod.Name)
+		default:
 			all = append(all, v.Ordinal)
 		}
 	}

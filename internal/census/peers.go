@@ -11,9 +11,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// Mesh asks the nodes of the ordinals for their peers. It needs no synced node.
-func (t *Taker) Mesh(ctx context.Context, ordinals []int) mesh.Mesh {
+// Mesh asks the nodes of the ordinals for their peers. It needs no synced node, and does not query those
+// that have listed their peers for c, if that census is fresh.
+func (t *Taker) Mesh(ctx context.Context, c *Census, ordinals []int) mesh.Mesh {
 	nodes, _ := askEach(ordinals, func(o int) (mesh.Node, error) { // a node that does not respond connects nothing
+		if c.Fresh() {
+			if v := c.Get(o); v != nil && v.Node != nil && v.Node.Links != nil {
+				return mesh.Node{Links: *v.Node.Links}, nil
+			}
+		}
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
 		if linked, ok := t.Adapter.(chain.Linked); ok {
@@ -37,7 +43,7 @@ func (t *Taker) ReadMesh(ctx context.Context, c *Census) {
 			responsive = append(responsive, v.Ordinal)
 		}
 	}
-	c.Mesh = t.Mesh(ctx, responsive)
+	c.Mesh = t.Mesh(ctx, c, responsive)
 }
 
 // explainIsolation reads the mesh only if a node has no peers, so that a healthy network pays nothing.

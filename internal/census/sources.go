@@ -28,7 +28,7 @@ func (t *Taker) source(c *Census, v *Validator) Source {
 // Sources returns the synced nodes other than the subjects': the network's own nodes, which have
 // no rate limit, and then the witnesses. In each group the most advanced node is first.
 func (t *Taker) Sources(c *Census, subjects ...int) (all []Source) {
-	for _, o := range c.Observers(subjects...) {
+	for _, o := range t.localFirst(c.Observers(subjects...)) {
 		all = append(all, t.source(c, c.Get(o)))
 	}
 	own := len(all)
@@ -37,8 +37,18 @@ func (t *Taker) Sources(c *Census, subjects ...int) (all []Source) {
 			all = append(all, w.source())
 		}
 	}
-	slices.SortStableFunc(all[own:], func(a, b Source) int { return cmp.Compare(b.Height, a.Height) })
+	for _, group := range [][]Source{all[:own], all[own:]} {
+		slices.SortStableFunc(group, func(a, b Source) int { return cmp.Compare(b.Height, a.Height) })
+	}
 	return all
+}
+
+// localFirst prefers the nodes that need no request between clusters.
+func (t *Taker) localFirst(nodes []int) []int {
+	if !t.Order.Spread() {
+		return nodes
+	}
+	return t.Order.LocalFirst(t.Clients.Cluster, nodes)
 }
 
 // Advanced reports whether one of the first few sources has a block above the census.

@@ -44,6 +44,7 @@ type Node struct {
 	Peers       int
 	Address     string // consensus address of the node's own key, uppercase hex; "" where a node doesn't tell
 	VotingPower int64
+	Links       *Links `json:"-"` // nil unless the response also identified every peer
 }
 
 // Runs reports whether the node runs with the key of a consensus address, as far

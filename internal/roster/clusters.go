@@ -156,3 +156,16 @@ func (o Order) CheckClusters() error {
 	}
 	return nil
 }
+
+// LocalFirst returns the nodes of a cluster, and then the others, each in the given order.
+func (o Order) LocalFirst(cluster string, nodes []int) (ordered []int) {
+	var remote []int
+	for _, node := range nodes {
+		if o.Cluster(node) == cluster {
+			ordered = append(ordered, node)
+		} else {
+			remote = append(remote, node)
+		}
+	}
+	return append(ordered, remote...)
+}

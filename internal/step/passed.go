@@ -60,5 +60,9 @@ func (p *passed) lately(now time.Time) int64 {
 	return p.last.Height
 }
 
-// PassedHeight returns a height that an earlier step of the run has just seen the chain pass, or 0.
+// NoteHeight tells the next step of the run which height was the highest at a time.
+func (s *Session) NoteHeight(height int64, at time.Time) { s.passed.note(height, at, 0) }
+
+// PassedHeight returns a height that an earlier step of the run has seen a moment ago, or 0. Any block
+// above it shows that the chain runs.
 func (s *Session) PassedHeight(now time.Time) int64 { return s.passed.lately(now) }

@@ -59,10 +59,11 @@ type Session struct {
 	Wanted roster.Ordinals
 	Held   *lock.Held // nil while this run doesn't hold the lock
 
-	log    *slog.Logger     // without what this step adds
-	passed *passed          // nil for a step on its own
-	part   Operation        // that the step works for; empty for the run's own
-	focus  *roster.Ordinals // see Focus
+	log     *slog.Logger     // without what this step adds
+	earlier *network.Store   // of the run in whose process this step works; nil for none
+	passed  *passed          // nil for a step on its own
+	part    Operation        // that the step works for; empty for the run's own
+	focus   *roster.Ordinals // see Focus
 
 	joined      map[string]*kube.Clients // the members, after Join
 	substitutes *Substitutes             // nil outside of the simulator
@@ -113,7 +114,7 @@ func (s *Session) next(step string) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.Way, n.Out, n.Preview, n.passed, n.part = s.Way, s.Out, s.Preview, s.passed, s.part
+	n.Way, n.Out, n.Preview, n.passed, n.part, n.earlier = s.Way, s.Out, s.Preview, s.passed, s.part, s.Store
 	n.join(s.Clients.Cluster, s.joined)
 	return n, nil
 }
@@ -149,6 +150,7 @@ func (s *Session) WorkOn(store *network.Store) {
 	s.Log = s.Log.With("network", s.Clients.Namespace+"/"+store.Name())
 	if s.Common.ClustersKubeconfig != "" || s.joined != nil {
 		store.Across(s.Common.Cluster, s.Clients.Members, s.Log)
+		store.Continue(s.earlier)
 	}
 }
 
@@ -167,7 +169,7 @@ func (s *Session) Read(ctx context.Context) error {
 // Use makes the ways to the chain and the pods that a network describes.
 func (s *Session) Use(n *v1alpha1.ValidatorNetwork) error {
 	var es []chain.Endpoint
-	for _, o := range speakers(n, int(s.Common.Wanted)) {
+	for _, o := range roster.OrderOf(n).LocalFirst(s.Clients.Cluster, speakers(n, int(s.Common.Wanted))) {
 		es = append(es, census.Endpoint(n, o))
 	}
 	witnesses, usable := census.WitnessesOf(n)
@@ -245,7 +247,7 @@ func (s *Session) within(ctx context.Context, n needs, work func(context.Context
 // with the step's error and returns the error to end with.
 func (s *Session) hold(ctx context.Context) (_ context.Context, done func(error) error, err error) {
 	done = func(err error) error { return err }
-	n, err := s.Store.Get(ctx)
+	n, err := s.Store.Recall(ctx)
 	if err != nil {
 		return ctx, done, err
 	}
@@ -357,19 +359,24 @@ func (s *Session) LockView(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 // floor is the highest token that the network or one of its StatefulSets has recorded. The
 // StatefulSets outlive a network that is deleted and created again, and refuse lower tokens.
 func (s *Session) floor(ctx context.Context, n *v1alpha1.ValidatorNetwork) (int64, error) {
-	t, err := s.Store.Token(ctx)
-	if err != nil && !errors.Is(err, network.ErrNotFound) {
-		return 0, err
-	}
-	claims, err := workload.Claims(ctx, s.Clients, roster.OrderOf(n))
-	// A run that may not read the StatefulSets, such as a restore, cannot change them either.
-	if err != nil && !apierrors.IsForbidden(err) {
-		return 0, err
-	}
-	for _, c := range claims {
-		t = max(t, c.Token)
-	}
-	return max(t, s.MinToken), nil
+	var recorded, claimed int64
+	err := s.Overlap(func() (err error) {
+		if recorded, err = s.Store.Token(ctx); errors.Is(err, network.ErrNotFound) {
+			return nil
+		}
+		return err
+	}, func() error {
+		claims, err := workload.Claims(ctx, s.Clients, roster.OrderOf(n))
+		for _, c := range claims {
+			claimed = max(claimed, c.Token)
+		}
+		// A run that may not read the StatefulSets, such as a restore, cannot change them either.
+		if apierrors.IsForbidden(err) {
+			return nil
+		}
+		return err
+	})
+	return max(recorded, claimed, s.MinToken), err
 }
 
 // Change is what pods are started and stopped with: the lock that this run holds.

@@ -53,8 +53,8 @@ func (s *Session) Focus(nodes roster.Ordinals) (done func()) {
 // KeysOrRecorded is Keys, but takes the public keys in a cluster that cannot be read from the roster. It
 // omits those that the roster lacks. The result shows nothing about the key with which a pod would start.
 func (s *Session) KeysOrRecorded(ctx context.Context, ordinals []int) (map[int]keys.Validator, error) {
-	if !s.Order.Spread() {
-		return s.Keys(ctx, ordinals)
+	if ks, err := s.Keys(ctx, ordinals); err == nil || !s.Order.Spread() {
+		return ks, err
 	}
 	u, err := s.Workload.List(ctx)
 	if err != nil {

@@ -23,7 +23,7 @@ type Config struct{ step.Common }
 var Step = step.New("release-lock", "release the lock if this run still holds it", release, step.IdleInDryRun("no lock was acquired"))
 
 func release(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
-	n, err := s.Store.Get(ctx)
+	n, err := s.Store.Recall(ctx)
 	if err != nil {
 		return step.Result{}, err
 	}

@@ -81,7 +81,7 @@ func (n *Nodes) Node(ctx context.Context, e chain.Endpoint) (chain.Node, error) 
 	if err != nil {
 		return node, err
 	}
-	return node, n.sameChain(e, node)
+	return node, n.trust(e, node)
 }
 
 // Set implements chain.Observer.
@@ -125,14 +125,22 @@ func (n *Nodes) verify(ctx context.Context, e chain.Endpoint, synced bool) error
 	if err != nil {
 		return err
 	}
-	if err := n.sameChain(e, node); err != nil {
+	if err := n.trust(e, node); err != nil {
 		return err
 	}
-	if node.CatchingUp || node.Height == 0 {
-		if synced {
-			return fault.New(fault.Transient, "%s is still catching up (height %d)", e, node.Height)
-		}
-		return nil // and no trust: it isn't fit for everything
+	if synced && catchesUp(node) {
+		return fault.New(fault.Transient, "%s is still catching up (height %d)", e, node.Height)
+	}
+	return nil
+}
+
+func catchesUp(node chain.Node) bool { return node.CatchingUp || node.Height == 0 }
+
+// trust checks the chain ID in a node's status, and remembers whether the node is fit for every query.
+func (n *Nodes) trust(e chain.Endpoint, node chain.Node) error {
+	if err := n.sameChain(e, node); err != nil || catchesUp(node) {
+		n.distrust(e)
+		return err
 	}
 	n.mu.Lock()
 	n.verified[e] = time.Now()

@@ -47,11 +47,16 @@ func (c *Client) Node(ctx context.Context, e chain.Endpoint) (chain.Node, error)
 	var (
 		peers    int
 		peersErr error
+		links    *chain.Links
 		done     = make(chan struct{})
 	)
 	go func() {
 		defer close(done)
 		peersErr = c.call(ctx, e, "net_info", nil, func(raw []byte) (err error) {
+			if list, err := parsePeers(raw); err == nil {
+				peers, links = len(list), &chain.Links{Peers: list}
+				return nil
+			}
 			peers, err = parseNetInfo(raw)
 			return err
 		})
@@ -61,7 +66,9 @@ func (c *Client) Node(ctx context.Context, e chain.Endpoint) (chain.Node, error)
 	if err == nil {
 		err = peersErr
 	}
-	n.Peers = peers
+	if n.Peers, n.Links = peers, links; links != nil {
+		links.ID = n.NodeID
+	}
 	return n, err
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -79,6 +81,11 @@ func (w sets) listIn(ctx context.Context, cluster string, u *Units, nodes roster
 		return unreadableError{err}
 	}
 	c := w.client.In(cluster)
+	// Pods of releases have no label in common.
+	pods := podList(func(see func(*corev1.Pod)) error { return eachPod(ctx, c, "", see) })
+	if c != w.client {
+		pods = pods.prefetch()
+	}
 	sets, err := listSets(ctx, c)
 	if err != nil {
 		return unreadableError{err}
@@ -86,7 +93,7 @@ func (w sets) listIn(ctx context.Context, cluster string, u *Units, nodes roster
 	if source := sets[template]; source != nil {
 		u.CopyImage = templateNode(source).Image
 	}
-	err = u.addSeparate(ctx, c, sets, nodes)
+	err = u.addSeparate(sets, pods, nodes)
 	u.locate(cluster)
 	return err
 }

@@ -49,6 +49,23 @@ func eachPod(ctx context.Context, c *kube.Clients, selector string, see func(*co
 	})
 }
 
+// podList calls see for each of some pods.
+type podList func(see func(*corev1.Pod)) error
+
+// prefetch starts the list now. That saves a round trip, but keeps all abridged pods in memory.
+func (list podList) prefetch() podList {
+	var pods []*corev1.Pod
+	done := make(chan error, 1)
+	go func() { done <- list(func(p *corev1.Pod) { pods = append(pods, p) }) }()
+	return func(see func(*corev1.Pod)) error {
+		err := <-done
+		for _, p := range pods {
+			see(p)
+		}
+		return err
+	}
+}
+
 // abridged returns a pod's Kubernetes node and grace period, and its containers: first that of the
 // chain node, and then only the names and images of those with other images.
 func abridged(p *corev1.Pod) corev1.PodSpec {

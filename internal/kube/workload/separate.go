@@ -1,7 +1,6 @@
 package workload
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
@@ -11,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -19,7 +17,7 @@ import (
 // StatefulSet of its own, shares one with other nodes of its validator, or is found by a selector.
 
 // addSeparate adds the units of such nodes. sets are the namespace's StatefulSets by name.
-func (u *Units) addSeparate(ctx context.Context, c *kube.Clients, sets map[string]*appsv1.StatefulSet, ordinals roster.Ordinals) error {
+func (u *Units) addSeparate(sets map[string]*appsv1.StatefulSet, pods podList, ordinals roster.Ordinals) error {
 	if err := u.Order.CheckFurther(); err != nil {
 		return err
 	}
@@ -43,8 +41,7 @@ func (u *Units) addSeparate(ctx context.Context, c *kube.Clients, sets map[strin
 	if err != nil {
 		return err
 	}
-	// Pods of releases have no label in common.
-	err = eachPod(ctx, c, "", func(p *corev1.Pod) {
+	err = pods(func(p *corev1.Pod) {
 		selected.see(p)
 		if owner := metav1.GetControllerOf(p); owner != nil {
 			for _, o := range nodes[owner.UID] {

@@ -271,3 +271,31 @@ func TestAWriterThatIsStoppedSaysSo(t *testing.T) {
 		require.NotContains(t, err.Error(), "%!")
 	}
 }
+
+func TestAStepThatRecallsTheCopiesLosesNoOtherWrite(t *testing.T) {
+	t.Parallel()
+	ss := newSites(t, "a", "b", "c")
+	run, _, _ := ss.store(t, "a")
+	step, _, _ := ss.store(t, "a")
+	step.Continue(run)
+	_, err := run.UpdateStatus(t.Context(), 1, height(10))
+	require.NoError(t, err)
+	ss.eventually(t, func(n *v1alpha1.ValidatorNetwork) bool { return n.Status.Height == 10 })
+
+	_, err = ss["c"].objects().Patch(t.Context(), "demo", types.MergePatchType, []byte(`{"spec":{"safety":{"signedBlocks":7}}}`), metav1.PatchOptions{})
+	require.NoError(t, err)
+	_, err = step.UpdateStatus(t.Context(), 1, height(11))
+	require.NoError(t, err)
+	require.EqualValues(t, 7, ss["c"].get(t).Spec.Safety.SignedBlocks, "an edit in one other member")
+
+	newer, nets, _ := ss.store(t, "b")
+	nets["a"].Set(refuse)
+	_, err = newer.UpdateStatus(t.Context(), 2, height(20))
+	require.NoError(t, err)
+	_, err = step.UpdateStatus(t.Context(), 1, height(12))
+	require.Equal(t, fault.LockLost, fault.CodeOf(err), "a newer run that has not reached this cluster: %v", err)
+	n, err := step.Recall(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 20, n.Status.Height)
+	require.EqualValues(t, 7, n.Spec.Safety.SignedBlocks)
+}

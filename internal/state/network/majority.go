@@ -21,6 +21,7 @@ import (
 
 // readMembers completes a read that began with this process's own copy.
 func (s *Store) readMembers(ctx context.Context, own replica, members map[string]*kube.Clients) (*record, error) {
+	s.forget()
 	names := append(slices.Collect(maps.Keys(members)), s.cluster)
 	var generation int64
 	if own.network != nil {
@@ -52,7 +53,11 @@ func (s *Store) readMembers(ctx context.Context, own replica, members map[string
 	if !found {
 		return nil, explain(own.err, "get", s.clients.Namespace, s.name)
 	}
-	return r, r.merge(s.upgrades)
+	if err := r.merge(s.upgrades); err != nil {
+		return nil, err
+	}
+	s.remember(r)
+	return r, nil
 }
 
 // ask reads the network from the named clusters that were not asked yet.

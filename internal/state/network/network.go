@@ -54,10 +54,12 @@ type Store struct {
 	members func() (map[string]*kube.Clients, error)
 	log     *slog.Logger
 
-	named    atomic.Bool // cluster is confirmed to be the name of the clients' cluster
-	laggards laggard.Set
-	outdated sync.Map // by cluster, the resource version that Sync last found outdated
-	failing  sync.Map // the clusters whose failure has been logged
+	named     atomic.Bool // cluster is confirmed to be the name of the clients' cluster
+	last      *atomic.Pointer[memory]
+	continues bool // see Continue
+	laggards  laggard.Set
+	outdated  sync.Map // by cluster, the resource version that Sync last found outdated
+	failing   sync.Map // the clusters whose failure has been logged
 }
 
 // Laggards returns the member clusters that the store does not wait for, to be shared with the lock.
@@ -70,7 +72,7 @@ func (s *Store) Laggards() *laggard.Set {
 
 // Open returns the store of the named network, without looking whether it exists.
 func Open(c *kube.Clients, name string) *Store {
-	return &Store{clients: c, name: name, now: time.Now, upgrades: Upgrades, log: slog.New(slog.DiscardHandler)}
+	return &Store{clients: c, name: name, now: time.Now, upgrades: Upgrades, log: slog.New(slog.DiscardHandler), last: new(atomic.Pointer[memory])}
 }
 
 // Across lets the store keep a network with spec.clusters in all of them.
@@ -226,8 +228,10 @@ func (s *Store) Token(ctx context.Context) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return max(n.Status.Token, n.Spec.Token), nil
+	return highestToken(n), nil
 }
+
+func highestToken(n *v1alpha1.ValidatorNetwork) int64 { return max(n.Status.Token, n.Spec.Token) }
 
 // UpdateStatus changes the status as the run with the given token. mutate may
 // be called several times, each time on a fresh copy; it returns false when
@@ -311,13 +315,22 @@ func Unsettled(n *v1alpha1.ValidatorNetwork, f Facts) bool {
 	return settle(n, f) || adoptMembers(n)
 }
 
-func (s *Store) update(ctx context.Context, token int64, e extent, mutate func(*v1alpha1.ValidatorNetwork) bool) (out *v1alpha1.ValidatorNetwork, err error) {
+func (s *Store) update(ctx context.Context, token int64, e extent, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
+	if e == statusOnly {
+		if n, err := s.updateRecalled(ctx, token, mutate); n != nil || err != nil && !apierrors.IsConflict(err) {
+			return n, err
+		}
+	}
+	return s.readAndUpdate(ctx, token, e, mutate)
+}
+
+func (s *Store) readAndUpdate(ctx context.Context, token int64, e extent, mutate func(*v1alpha1.ValidatorNetwork) bool) (out *v1alpha1.ValidatorNetwork, err error) {
 	err = s.retryConflicts(ctx, func(ctx context.Context) error {
 		r, err := s.read(ctx)
 		if err != nil {
 			return err
 		}
-		if t := max(r.network.Status.Token, r.network.Spec.Token); t > token {
+		if t := highestToken(r.network); t > token {
 			return fault.New(fault.LockLost, "update network %s: a newer run with token %d has written it; this run has token %d", s.name, t, token)
 		}
 		changed := r.network.DeepCopy()

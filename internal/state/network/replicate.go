@@ -82,6 +82,7 @@ func (s *Store) replicate(ctx context.Context, r *record, want document) (*v1alp
 	if err := ctx.Err(); err != nil {
 		return nil, fault.New(fault.Transient, "write network %s: %w", s.name, err)
 	}
+	s.forget()
 	want = r.withoutManifestWanted(want)
 	stamp, err := json.Marshal(r.nextStamp(want))
 	if err != nil {
@@ -147,8 +148,11 @@ func (s *Store) conclude(ctx context.Context, r *record, acks []replica) (*v1alp
 	}
 	need := kube.Majority(len(r.replicas))
 	if len(done.replicas) >= need {
-		err := done.merge(s.upgrades)
-		return done.network, err
+		if err := done.merge(s.upgrades); err != nil {
+			return nil, err
+		}
+		s.remember(done)
+		return done.network, nil
 	}
 	if conflict != nil {
 		return nil, conflict

@@ -142,13 +142,7 @@ func (g *Gate) Pause(ctx context.Context) (*workload.Units, error) {
 	if err != nil {
 		return nil, err
 	}
-	var open roster.Ordinals
-	for _, o := range u.AskedNodes() {
-		unit := u.Each[o]
-		if (g.s.WantedNodes().Has(o) || network.Entry(g.s.Network, o) != nil) && !unit.Paused || unit.Override == workload.OverrideRestart || unit.Unpinnable {
-			open = append(open, o)
-		}
-	}
+	open := g.unpaused(u)
 	if len(open) == 0 {
 		return u, nil
 	}
@@ -156,6 +150,18 @@ func (g *Gate) Pause(ctx context.Context) (*workload.Units, error) {
 		return nil, err
 	}
 	return g.Units(ctx)
+}
+
+// unpaused returns the nodes whose StatefulSets Pause has to change.
+func (g *Gate) unpaused(u *workload.Units) (open roster.Ordinals) {
+	wanted := g.s.WantedNodes()
+	for _, o := range u.AskedNodes() {
+		unit := u.Each[o]
+		if (wanted.Has(o) || network.Entry(g.s.Network, o) != nil) && !unit.Paused || unit.Override == workload.OverrideRestart || unit.Unpinnable {
+			open = append(open, o)
+		}
+	}
+	return open
 }
 
 // Settle leaves each StatefulSet with the strategy under which a lost pod keeps its revision.
@@ -179,7 +185,11 @@ func (g *Gate) recreateBefore(ctx context.Context, ordinals roster.Ordinals, dea
 	if err != nil {
 		return err
 	}
-	var pods []workload.Replacement
+	return g.Delete(ctx, g.replacements(u, ordinals, deadline))
+}
+
+// replacements returns the pods that the validators' transitions have yet to replace.
+func (g *Gate) replacements(u *workload.Units, ordinals roster.Ordinals, deadline time.Time) (pods []workload.Replacement) {
 	for _, o := range ordinals {
 		t, unit := g.Pending(o), u.Each[o]
 		if !Untouched(unit, t) {
@@ -191,7 +201,7 @@ func (g *Gate) recreateBefore(ctx context.Context, ordinals roster.Ordinals, dea
 		}
 		pods = append(pods, workload.Replacement{Pod: unit.Pod, Revision: revision, GraceSeconds: g.graceSeconds(unit.Pod, t), Deadline: deadline})
 	}
-	return g.Delete(ctx, pods)
+	return pods
 }
 
 // Untouched reports whether the pod that a transition replaces has not been deleted.

@@ -41,13 +41,11 @@ func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v censu
 	case fresh || control.Disabled("keep-revision") && unit.Old:
 		t.ToRevision = unit.Template
 	}
-	if err := RefuseNoReturn(ctx, s, c.Units, v.Ordinal, t.ToRevision); err != nil {
-		return nil, err
-	}
-	if err := plan.RefuseRevision(s.Network, c.Units, v.Ordinal, t.ToRevision, planned); err != nil {
-		return nil, err
-	}
-	return t, IntendKey(ctx, s, c, v, t)
+	return t, s.Overlap(
+		func() error { return RefuseNoReturn(ctx, s, c.Units, v.Ordinal, t.ToRevision) },
+		func() error { return plan.RefuseRevision(s.Network, c.Units, v.Ordinal, t.ToRevision, planned) },
+		func() error { return IntendKey(ctx, s, c, v, t) },
+	)
 }
 
 // IntendKey notes the key that the new pod gets from its Secret. The Secret of a validator in

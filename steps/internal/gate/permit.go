@@ -28,10 +28,33 @@ var spareLimit = step.Limit{Blocks: 10, Floor: time.Minute}
 func (g *Gate) Decide(ctx context.Context, subjects ...int) (*census.Census, error) {
 	c, err := g.Census(ctx, subjects...)
 	if err == nil {
-		g.s.ReadMesh(ctx, c)
-		g.links.noteSigning(c)
+		g.readConnections(ctx, c)
 	}
 	return c, err
+}
+
+// DecideAfterProof is Decide right after a proof, whose last census it may use.
+func (g *Gate) DecideAfterProof(ctx context.Context) (*census.Census, error) {
+	if !g.mayReuseLast() {
+		return g.Decide(ctx)
+	}
+	g.readConnections(ctx, g.Last)
+	return g.Last, nil
+}
+
+func (g *Gate) readConnections(ctx context.Context, c *census.Census) {
+	g.s.ReadMesh(ctx, c)
+	g.links.noteSigning(c)
+}
+
+// mayReuseLast reports whether the latest census replaces new requests between clusters. Within one
+// cluster, a request is too quick for that to matter.
+func (g *Gate) mayReuseLast() bool {
+	if !g.s.Order.Spread() || !g.Last.Fresh() {
+		return false
+	}
+	u := g.Last.Units
+	return len(u.Unknown()) == 0 && !u.Unobserved() && len(g.unpaused(u)) == 0
 }
 
 // deadline returns when facts from a time become too old for a deletion; zero for never.

@@ -80,7 +80,11 @@ func (g *Gate) Reconnect(ctx context.Context, u *workload.Units, restarted roste
 	r.active = false
 	pods := u.Pods()
 	maps.DeleteFunc(pods, func(_ int, p *corev1.Pod) bool { return p.DeletionTimestamp != nil })
-	m := g.s.Mesh(ctx, slices.Sorted(maps.Keys(pods)))
+	var samePoll *census.Census
+	if g.Last != nil && g.Last.Units == u {
+		samePoll = g.Last
+	}
+	m := g.s.Mesh(ctx, samePoll, slices.Sorted(maps.Keys(pods)))
 	groups := slices.DeleteFunc(g.cutOff(m, halted), func(group roster.Ordinals) bool { return !halted && slices.ContainsFunc(group, g.signsNow) })
 	r.noteCutOff(u, slices.Concat(groups...))
 	if len(groups) == 0 || control.Disabled("reconnect") {

@@ -70,7 +70,12 @@ func (g *Gate) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transiti
 		return nil, nil, err
 	}
 	g.s.Log.Info("restarting "+g.Names(ordinals), "revision", batch[ordinals[0]].ToRevision)
-	if err = g.recreateBefore(ctx, ordinals, deadline); g.wasLate(err) {
+	if g.mayReuseLast() { // the deletion reads the StatefulSet again, and applies only to the pod's UID
+		err = g.Delete(ctx, g.replacements(g.Last.Units, ordinals, deadline))
+	} else {
+		err = g.recreateBefore(ctx, ordinals, deadline)
+	}
+	if g.wasLate(err) {
 		skipped, err = g.DropUntouched(ctx, ordinals)
 	}
 	return ordinals.Without(skipped), skipped, err

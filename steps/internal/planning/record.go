@@ -44,12 +44,14 @@ func Accept(ctx context.Context, s *step.Session, p *plan.Plan) (step.Result, er
 	if err != nil {
 		return step.Result{}, err
 	}
+	var checks []func() error
 	for _, change := range p.Changes {
 		if pod := u.Each[change.Ordinal].Pod; pod != nil && !p.KeepsPods() {
-			if err := s.Workload.MayRestart(ctx, pod); err != nil {
-				return step.Result{}, err
-			}
+			checks = append(checks, func() error { return s.Workload.MayRestart(ctx, pod) })
 		}
+	}
+	if err := s.Overlap(checks...); err != nil {
+		return step.Result{}, err
 	}
 	if err := Record(ctx, s, p); err != nil {
 		return step.Result{}, err

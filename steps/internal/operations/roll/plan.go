@@ -38,10 +38,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 	if continued && reverted != nil {
 		return step.Result{}, reverted
 	}
-	if _, err := gate.New(s, opts.Patience).Units(ctx); err != nil {
-		return step.Result{}, err
-	}
-	c, err := planning.Census(ctx, s)
+	c, err := observedCensus(ctx, s, opts)
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -72,7 +69,19 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 		return step.Result{}, err
 	}
 	p.Predict(c.Placement())
+	s.NoteHeight(c.Height, c.Taken)
 	return planning.Accept(ctx, s, p)
+}
+
+// observedCensus returns a census in which the revisions are those of the StatefulSets' current specs.
+func observedCensus(ctx context.Context, s *step.Session, opts planning.Options) (*census.Census, error) {
+	if c, err := planning.Census(ctx, s); err != nil || !c.Units.Unobserved() {
+		return c, err
+	}
+	if _, err := gate.New(s, opts.Patience).Units(ctx); err != nil {
+		return nil, err
+	}
+	return planning.Census(ctx, s)
 }
 
 // refuseRetry checks the plan that an earlier pod of this run has recorded, if there is one.
@@ -107,12 +116,19 @@ func admitRestarts(ctx context.Context, s *step.Session, c *census.Census, left 
 	if fault.Is(err, fault.Refused) && len(halt.Pods) > 0 && planned.Height == halt.Height {
 		err = nil // that upgrade needs this roll first
 	}
+	if err != nil {
+		return err
+	}
+	var checks []func() error
 	for _, o := range left {
-		if v := c.Get(o); err == nil && v != nil {
-			_, err = gate.PlanRestart(ctx, s, c, *v, fresh, planned)
+		if v := c.Get(o); v != nil {
+			checks = append(checks, func() error {
+				_, err := gate.PlanRestart(ctx, s, c, *v, fresh, planned)
+				return err
+			})
 		}
 	}
-	return err
+	return s.Overlap(checks...)
 }
 
 // rolling decides which validators this run restarts.

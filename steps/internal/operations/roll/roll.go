@@ -123,6 +123,9 @@ const proofLife = 5 * time.Second
 // done. members is true when they are in the consensus set.
 func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, members bool, err error) {
 	t := &turn{roller: r, afterProof: len(r.times) > 0 && time.Since(r.gate.Last.Taken) < proofLife}
+	if r.gate.Last == nil {
+		t.first = r.s.PassedHeight(time.Now())
+	}
 	err = r.s.WaitBlocks(ctx, "the next restart", r.limits.Settle, time.Second, t.poll)
 	if fault.Is(err, fault.TimedOut) && t.refusal != nil {
 		return nil, false, t.refusal
@@ -136,7 +139,7 @@ func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, 
 // turn is one wait for the next batch.
 type turn struct {
 	*roller
-	first   int64 // the height at the first poll
+	first   int64 // the height of the plan, or at the first poll
 	refusal error // why the last poll has chosen no batch; it may pass
 	batch   map[int]*v1alpha1.Transition
 	members bool // the batch is in the consensus set
@@ -145,8 +148,15 @@ type turn struct {
 	afterProof bool
 }
 
+func (t *turn) census(ctx context.Context) (*census.Census, error) {
+	if t.afterProof && t.first == 0 {
+		return t.gate.DecideAfterProof(ctx)
+	}
+	return t.gate.Decide(ctx)
+}
+
 func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting string, err error) {
-	c, err := t.gate.Decide(ctx)
+	c, err := t.census(ctx)
 	if err != nil {
 		return false, "", err
 	}
