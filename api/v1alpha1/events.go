@@ -43,7 +43,7 @@ const (
 	EventPreviousDataKept    = "PreviousDataKept"    // The data that a resync has replaced is still on the volume.
 	EventRecoveryIncomplete  = "RecoveryIncomplete"  // The chain resumed before a recovery had restarted every validator.
 	EventDrifted             = "Drifted"             // Reconcile has found drift.
-	EventOverridden          = "Overridden"          // A manifest specifies a count other than the desired count.
+	EventOverridden          = "Overridden"          // A manifest specifies a count other than the desired count, or one of two conflicting edits in member clusters was discarded.
 	EventChainUnreachable    = "ChainUnreachable"    // No node responds or is synced, or the nodes disagree.
 	EventNoController        = "NoController"        // No Argo controller has picked up a repair.
 	EventLockExpired         = "LockExpired"         // Reconcile has fenced a run that stopped renewing the lock.

@@ -166,6 +166,22 @@ func RefuseRelay(c *census.Census, v census.Validator) error {
 	return refuseDisconnect(c, v)
 }
 
+// RefuseHubs refuses a change that must reach all of some nodes, if the quorum is connected only through one
+// of them. RefuseIndispensable covers the validators whose own power the quorum needs.
+func RefuseHubs(c *census.Census, nodes roster.Ordinals) error {
+	if !staysConnected(c) {
+		return nil
+	}
+	for _, o := range nodes.Without(ordinalsOf(Indispensable(c, nodes))) {
+		if v := c.Get(o); v != nil && !staysConnected(c, *v) {
+			if err := refuseDisconnect(c, *v); errors.As(err, new(*DependentsError)) {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // RefuseCutOff refuses to stop pods permanently if a signing validator reaches the others only through
 // them. Unlike after a restart, that validator would stay cut off until it is jailed.
 func RefuseCutOff(c *census.Census, leaving roster.Ordinals) error {

@@ -50,13 +50,24 @@ func MissingPods(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted roster.
 // while its key or its data is being replaced, and while it needs the binary from before an upgrade.
 func Recovered(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted roster.Ordinals) (all roster.Ordinals) {
 	for _, o := range u.AskedNodes().And(MissingPods(n, u, wanted)) {
-		e, t := network.Entry(n, o), network.Transition(n, o)
-		busy := t != nil && slices.Contains([]v1alpha1.TransitionKind{v1alpha1.TransitionRotate, v1alpha1.TransitionHandover, v1alpha1.TransitionResync}, t.Kind)
-		if e != nil && (u.Set != nil || wanted.Has(int(e.Ordinal)) || InSet(*e)) && !busy && PodPredates(n, u.Each[o]) == nil {
+		e := network.Entry(n, o)
+		if e != nil && (u.Set != nil || wanted.Has(int(e.Ordinal)) || InSet(*e)) && !keepsPod(e, network.Transition(n, o), u.Each[o]) && PodPredates(n, u.Each[o]) == nil {
 			all = append(all, o)
 		}
 	}
 	return all
+}
+
+// keepsPod reports whether a recovery must not supersede a transition. A rotation whose new key is on the
+// chain and in the pod only lacks its proof, which the recovery provides.
+func keepsPod(e *v1alpha1.RosterEntry, t *v1alpha1.Transition, unit workload.Unit) bool {
+	switch {
+	case t == nil:
+		return false
+	case t.Kind == v1alpha1.TransitionRotate:
+		return e.Address != t.ToKey || e.RemoteSigner != t.RemoteSigner || unit.Pod == nil || string(unit.Pod.UID) == t.Pod
+	}
+	return t.Kind == v1alpha1.TransitionHandover || t.Kind == v1alpha1.TransitionResync
 }
 
 // RefuseRecovery returns why the validators must not get their pod template with an image.

@@ -27,7 +27,7 @@ func (w *world) injectNodeFault(a history.Action, v *validator) {
 		if p := v.cluster.Pod(v.pod); p != nil && p.Spec.NodeName != "" {
 			w.cordonedAt, w.cordonedUntil = time.Now(), time.Now().Add(length)
 			v.cluster.Cordon(p.Spec.NodeName, length)
-			w.extendFaults(length)
+			w.extendFaults(length + comeback + w.startTime()) // a pending pod starts only then
 		}
 		return
 	}

@@ -38,4 +38,9 @@ var _ = addScenarios(map[string]history.History{
 	"new-validator-that-diverges":           history.Worlds(4737),
 	"reapplied-template-before-the-image":   history.Worlds(4532),
 	"new-validator-without-peers":           history.Pauses(68),
+	"recovery-after-a-rotation":             history.Worlds(3325),
+	"standby-of-a-silent-validator":         history.Worlds(3887),
+	"halt-height-with-a-hub":                history.Worlds(4257),
+	"pod-behind-a-stalled-handover":         history.Worlds(4591),
+	"copy-that-missed-the-release":          history.Clusters(2394),
 })

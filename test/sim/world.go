@@ -203,7 +203,7 @@ func (w *world) do(f func()) {
 func (w *world) install() {
 	var genesis []chainmodel.Validator
 	w.createClusters()
-	w.user = newUser(w.genesis(), w.maxValidators())
+	w.user = newUser(w.managed(), w.maxValidators())
 	for i := range w.maxValidators() {
 		v := &validator{index: i, name: validatorName(i), pod: w.podName(i), operator: chainmodel.Operator(operatorKey(i))}
 		v.cluster = w.clusters[w.ClusterOf(i)]

@@ -131,8 +131,12 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 				Hint("do not start the new signer; stop the process that signs, then run: kubectl rollcall %s", command)
 		}
 		height = c.Height
-		if left := plan.Silence - q.blocks(); left > 0 && !control.Disabled("handover-silence") {
-			return false, fmt.Sprintf("the key of %s to be silent for %d blocks (%d so far)%s", title, plan.Silence, q.blocks(), c.Takes(left)), nil
+		silent := q.blocks()
+		if t.Pod != "" { // a standby may take over only once the pod is gone, even if that pod did not sign
+			silent = min(silent, int(max(0, c.Height-t.Height)))
+		}
+		if left := plan.Silence - silent; left > 0 && !control.Disabled("handover-silence") {
+			return false, fmt.Sprintf("the key of %s to be silent for %d blocks (%d so far)%s", title, plan.Silence, silent, c.Takes(left)), nil
 		}
 		if q.lagging() {
 			return false, "a witness to report a block from after the previous signer stopped", nil

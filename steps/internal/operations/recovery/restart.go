@@ -194,7 +194,7 @@ func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) erro
 	case len(left) == 0:
 		return cause
 	// Nodes may execute the block at which they failed, and still lack a quorum for the next.
-	case len(proven) > 0 || height > 0 && !errors.Is(cause, gate.ErrInconclusive) && r.passed(ctx, batch, height):
+	case slices.ContainsFunc(proven, r.inSet) || height > 0 && !errors.Is(cause, gate.ErrInconclusive) && r.passed(ctx, batch, height):
 		// What is left is an ordinary restart, which plan.Unblocked reopens only for a node that works.
 		if err := r.Edit(ctx, left, func(t *v1alpha1.Transition) {
 			t.Kind, t.FromRevision, t.Image = v1alpha1.TransitionRestart, t.ToRevision, ""
@@ -212,6 +212,12 @@ func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) erro
 		stalled = stalled.Hint("the recovery has deployed a changed pod template; if that is the cause, fix or revert it and run the command again; otherwise %s", stalled.Advice)
 	}
 	return r.Stall(ctx, left, stalled)
+}
+
+// inSet reports whether the proof of a validator needs new blocks. That of a key which has moved away does not.
+func (r *recovery) inSet(ordinal int) bool {
+	e := network.Entry(r.s.Network, ordinal)
+	return e != nil && plan.InSet(*e)
 }
 
 // abortProof returns the rule that ends the proof of a recovery whose pods keep failing. That the

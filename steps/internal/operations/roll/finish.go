@@ -6,6 +6,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -34,4 +35,16 @@ func FinishRestart(ctx context.Context, _ *step.Session, g *gate.Gate, batch ros
 // FinishRollback continues the rollbacks of an earlier run.
 func FinishRollback(ctx context.Context, _ *step.Session, g *gate.Gate, batch roster.Ordinals, _ *workload.Units) error {
 	return g.RollBack(ctx, batch, errors.New("an earlier run found that the new pod did not sign"))
+}
+
+// startHeldBack creates the pods of plan.HeldBack in a run of reconcile, before a stalled transition ends that run.
+func startHeldBack(ctx context.Context, s *step.Session) error {
+	if !s.Common.Resume || s.Held == nil || s.Order.Named() {
+		return nil
+	}
+	u, err := s.Workload.List(ctx)
+	if err != nil || len(plan.HeldBack(s.Network, u)) == 0 {
+		return err
+	}
+	return workload.StartHeldBack(ctx, s.Clients, u, s.Change())
 }

@@ -26,6 +26,9 @@ type Request struct {
 
 // Plan plans the restart of validators.
 func Plan(ctx context.Context, s *step.Session, opts planning.Options, request Request) (step.Result, error) {
+	if err := startHeldBack(ctx, s); err != nil {
+		return step.Result{}, err
+	}
 	reverted, err := planning.FinishPending(ctx, s, opts)
 	if err != nil {
 		return step.Result{}, err
