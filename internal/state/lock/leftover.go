@@ -8,7 +8,7 @@ import (
 
 // leftover reports whether a member still records a holding that a majority has ended, as after an outage
 // of that member. Tokens never decrease, so the holding cannot regain a majority. ending is how it ended,
-// if a member has recorded that. The holder's own release needs no majority: one record of it is enough.
+// if a member has recorded that. The holder's own release needs only one record, unless a majority still shows the holding.
 func (l *Lock) leftover(v view, views []view) (ending string, is bool) {
 	inForce := func(v view) bool {
 		return v.err == nil && v.lock != nil && v.lock.Spec.Generation == l.generation && v.lock.Spec.FoundingGeneration == 0 && slices.Contains(l.members, v.m)
@@ -17,20 +17,23 @@ func (l *Lock) leftover(v view, views []view) (ending string, is bool) {
 		return "", false
 	}
 	run, token, past := v.lock.Spec.Holder.Run.UID, v.lock.Spec.Token, 0
+	holding, released := 0, false
 	for _, other := range views {
-		if !inForce(other) || other.lock.Spec.Token < token || heldBy(other.lock, run, token) {
+		if !inForce(other) || other.lock.Spec.Token < token {
+			continue
+		}
+		if heldBy(other.lock, run, token) {
+			holding++
 			continue
 		}
 		past++
 		for _, p := range other.lock.Status.Previous {
 			if p.Token == token && p.Run.UID == run {
-				if ending = p.Ending; precedesRelease(v.lock, p) {
-					return ending, true
-				}
+				ending, released = p.Ending, released || precedesRelease(v.lock, p)
 			}
 		}
 	}
-	return ending, past >= l.quorum()
+	return ending, past >= l.quorum() || released && holding < l.quorum()
 }
 
 // precedesRelease reports whether a copy was last written before its holder began to release the lock. After
