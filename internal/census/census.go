@@ -239,9 +239,6 @@ type Options struct {
 // Take takes a census. In a large network the nodes of most validators that are in
 // consensus aren't asked about themselves; those of all others are.
 func (t *Taker) Take(ctx context.Context, o Options) (*Census, error) {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	t.prefetchCommits(ctx, o.Subjects)
 	units, err := t.Workload.List(ctx)
 	if err != nil {
 		return nil, err

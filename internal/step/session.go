@@ -154,9 +154,9 @@ func (s *Session) WorkOn(store *network.Store) {
 	}
 }
 
-// Read reads the network for a step that changes nothing.
+// Read reads the network as it is now, for a step that changes nothing.
 func (s *Session) Read(ctx context.Context) error {
-	n, err := s.Store.Recall(ctx)
+	n, err := s.Store.Get(ctx)
 	if err != nil {
 		return err
 	}

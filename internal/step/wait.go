@@ -40,25 +40,16 @@ func (s *Session) WaitOn(ctx context.Context, changes func(context.Context) <-ch
 		defer stop()
 		changed = changes(watching)
 	}
-	return s.wait(ctx, wait{what: what, limit: Limit{Floor: limit}, every: every, changed: changed}, cond)
+	return s.wait(ctx, wait{what, Limit{Floor: limit}, every, changed, nil}, cond)
 }
 
 // WaitBlocks is Wait for something that takes blocks: it asks cond with each of them, and
 // so often when none comes; of a slow chain less often.
 func (s *Session) WaitBlocks(ctx context.Context, what string, limit Limit, every time.Duration, cond func(context.Context, *Pulse) (done bool, waitingFor string, err error)) error {
-	return s.WaitBlocksOn(ctx, nil, what, limit, every, cond)
-}
-
-// WaitBlocksOn is WaitBlocks that also polls as soon as changes, which may be nil, reports something.
-func (s *Session) WaitBlocksOn(ctx context.Context, changes func(context.Context) <-chan struct{}, what string, limit Limit, every time.Duration, cond func(context.Context, *Pulse) (done bool, waitingFor string, err error)) error {
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	p := s.Pulse(watching)
-	w := wait{what: what, limit: limit, every: every, blocks: p.made, pulse: p}
-	if changes != nil {
-		w.changed = changes(watching)
-	}
-	return s.wait(ctx, w, func(ctx context.Context) (bool, string, error) { return cond(ctx, p) })
+	return s.wait(ctx, wait{what, limit, every, p.made, p}, func(ctx context.Context) (bool, string, error) { return cond(ctx, p) })
 }
 
 // wait describes one.
@@ -67,7 +58,6 @@ type wait struct {
 	limit   Limit
 	every   time.Duration
 	changed <-chan struct{}
-	blocks  <-chan struct{}
 	pulse   *Pulse // nil when the limit has no blocks
 }
 
@@ -101,7 +91,6 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			case <-w.changed:
-			case <-w.blocks:
 			case <-time.After(w.pause(waited())):
 			}
 		}

@@ -3,7 +3,6 @@ package network
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -32,22 +31,13 @@ func (s *Store) Continue(earlier *Store) {
 	}
 }
 
-// Recall is Get for the start of a step. It may miss a change of the last recallFor that has not reached
-// this process's own cluster; the next write finds it.
+// Recall is Get for a caller that writes the status next, and acts only on the result of that write.
+// It may miss a change that has not reached this process's own cluster.
 func (s *Store) Recall(ctx context.Context) (*v1alpha1.ValidatorNetwork, error) {
 	if r := s.recall(ctx); r != nil {
 		return r.network, nil
 	}
 	return s.Get(ctx)
-}
-
-// Prefetch starts the read for a write that may follow. Call wait before that write.
-func (s *Store) Prefetch(ctx context.Context) (wait func()) {
-	var reading sync.WaitGroup
-	if s.continues && s.last.Load() != nil {
-		reading.Go(func() { _, _ = s.read(ctx) }) // after a failure, the write reads again
-	}
-	return reading.Wait
 }
 
 // remember keeps the copies of a merged record if every member has one, and all of them agree.
@@ -79,7 +69,8 @@ func (s *Store) recall(ctx context.Context) *record {
 	return r
 }
 
-// updateRecalled changes the status of the remembered record. It returns nil and no error if a read is needed.
+// updateRecalled changes the status of the remembered record. It returns nil and no error if it has
+// sent nothing, because only a read shows that there is nothing to write.
 func (s *Store) updateRecalled(ctx context.Context, token int64, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
 	r := s.recall(ctx)
 	if r == nil || highestToken(r.network) > token {
@@ -87,7 +78,7 @@ func (s *Store) updateRecalled(ctx context.Context, token int64, mutate func(*v1
 	}
 	changed := r.network.DeepCopy()
 	if !mutate(changed) {
-		return r.network, nil
+		return nil, nil
 	}
 	written, err := s.write(ctx, r, changed, statusOnly)
 	if err != nil || s.last.Load() != nil {

@@ -26,10 +26,9 @@ import (
 // Proof follows restarted validators until their new pods sign.
 type Proof struct {
 	// Blocks is the number of consecutive signatures that prove a validator.
-	Blocks    int
-	trouble   *readiness.Watcher
-	ready     map[string]int64 // by pod UID: the height at which it was first seen ready
-	lastBlock bool             // the validator that was checked last lacks only one signature
+	Blocks  int
+	trouble *readiness.Watcher
+	ready   map[string]int64 // by pod UID: the height at which it was first seen ready
 }
 
 // NewProof returns a proof that has seen nothing yet.
@@ -75,7 +74,6 @@ func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height i
 		return ""
 	}
 	if k := c.SignedSince(v.Identity.Address, max(height, p.ready[string(pod.UID)])); k < p.Blocks && !control.Disabled("restart-proof") {
-		p.lastBlock = k == p.Blocks-1
 		return fmt.Sprintf("to sign %d blocks in a row (%d so far)%s", p.Blocks, k, c.Takes(p.Blocks-k))
 	}
 	return ""
@@ -170,12 +168,7 @@ type prover struct {
 func (g *Gate) Prove(ctx context.Context, ordinals roster.Ordinals, options ProofOptions) (proven, left roster.Ordinals, err error) {
 	p := &prover{Gate: g, Proof: NewProof(g.s, g.Patience), all: ordinals, left: ordinals, options: options, starts: g.NewStarts()}
 	limit := step.Limit{Blocks: int64(3 * p.Blocks), Floor: g.StartLimit()}
-	// Signatures count from the poll that finds a pod ready, and polls between clusters are far apart.
-	var changes func(context.Context) <-chan struct{}
-	if g.s.Order.Spread() {
-		changes = g.s.Workload.Changes
-	}
-	err = g.s.WaitBlocksOn(ctx, changes, "restarted validators to sign again", limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+	err = g.s.WaitBlocks(ctx, "restarted validators to sign again", limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		waiting, err := p.poll(ctx, pulse)
 		if p.failure != nil {
 			return true, waiting, nil //nolint:nilerr // a failure is final, and the wait would retry it
@@ -200,9 +193,6 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 		if p.failure = p.restartMore(ctx); p.failure != nil {
 			return "", p.failure
 		}
-	}
-	if p.lastBlock { // Complete writes next
-		defer p.s.Store.Prefetch(ctx)()
 	}
 	c, unheard := p.Census(ctx, p.left...)
 	var u *workload.Units
