@@ -148,10 +148,19 @@ func (w *world) checkForkImages(set *appsv1.StatefulSet) {
 	}
 	for ordinal := range int(*set.Spec.Replicas) {
 		// A node without a stake in a StatefulSet of its own gets no halt height, and the upgrade reports it.
-		if w.Each && w.chain.Validator(w.owner(roster.PodName(set.Name, ordinal)).operator).Power == 0 {
+		v := w.owner(roster.PodName(set.Name, ordinal))
+		if w.Each && w.chain.Validator(v.operator).Power == 0 {
 			continue
 		}
-		if t := w.setOwner(set.Name).cluster.NextTemplate(set, ordinal); t != nil && (!forked(&t.Spec) || w.haltHeightOf(&t.Spec) == w.chain.ForkHeight) {
+		t := w.setOwner(set.Name).cluster.NextTemplate(set, ordinal)
+		if t == nil {
+			continue
+		}
+		switch halts := w.haltHeightOf(&t.Spec) == w.chain.ForkHeight; {
+		// As in fits: a node whose height is unknown needs the old binary, and halts again once it has its key.
+		case halts && !forked(&t.Spec) && !w.sharesSet(v) && w.lacksKey(v) && v.disk.Executed < w.chain.ForkHeight:
+			w.exempt("next pod: a node that cannot start without its key keeps the halt height")
+		case halts || !forked(&t.Spec):
 			w.violate(Restartable, "pod %d of StatefulSet %s would come back with %s", ordinal, set.Name, describe(&t.Spec))
 		}
 	}
