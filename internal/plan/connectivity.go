@@ -87,7 +87,7 @@ func knownMesh(c *census.Census, stopped roster.Ordinals) mesh.Mesh {
 // nor responds counts as down, because a restart is its remedy.
 func unidentified(c *census.Census, v census.Validator, stopped roster.Ordinals) bool {
 	_, reported := c.Mesh[v.Ordinal]
-	signs := !powerless(c, v) && !v.Elsewhere() && c.Alive(v.Identity.Address)
+	signs := !powerless(c, v) && !v.Elsewhere() && (c.Alive(v.Identity.Address) || workload.Ready(v.Pod) && c.SignedLately(v.Identity.Address))
 	return !reported && c.MayRun(v) && (signs || stopped.Has(v.Ordinal) && v.Node != nil)
 }
 
@@ -108,9 +108,19 @@ func staysConnected(c *census.Census, batch ...census.Validator) bool {
 }
 
 // relaysNothing is staysConnected for validators that do not sign. Their restart may be what the
-// chain lacks, so it is also allowed if no quorum is connected with them either.
+// chain lacks, so it is also allowed if no quorum is connected with them either. On a chain that
+// runs, that only means that answers or votes are missing, so the restart must then separate no nodes.
 func relaysNothing(c *census.Census, batch ...census.Validator) bool {
-	return staysConnected(c, batch...) || !staysConnected(c)
+	return staysConnected(c, batch...) || !staysConnected(c) && (c.Halted() || !maySeparate(c, batch))
+}
+
+// maySeparate reports whether some nodes may reach each other only through a batch.
+func maySeparate(c *census.Census, batch []census.Validator) bool {
+	stopped := ordinalsOf(batch)
+	m := knownMesh(c, stopped)
+	before := slices.DeleteFunc(m.Groups(mesh.OutsideConnected), func(g mesh.Group) bool { return len(roster.Ordinals(g.Ordinals).Without(stopped)) == 0 })
+	return len(m.Groups(mesh.OutsideConnected, stopped...)) > len(before) ||
+		slices.ContainsFunc(batch, func(v census.Validator) bool { return unidentified(c, v, stopped) })
 }
 
 func ordinalsOf(batch []census.Validator) (ordinals roster.Ordinals) {

@@ -215,6 +215,9 @@ func (w *world) restoreKeys() (restored bool) {
 				w.edited()
 				w.putPrivateKey(v, staked.Key)
 				restored = true
+				if v.container != nil && !v.container.running() {
+					w.extendFaults(cluster.MaxBackoff + comeback + w.startTime()) // until the kubelet starts it again
+				}
 			}
 		}
 	})

@@ -43,4 +43,12 @@ var _ = addScenarios(map[string]history.History{
 	"halt-height-with-a-hub":                history.Worlds(4257),
 	"pod-behind-a-stalled-handover":         history.Worlds(4591),
 	"copy-that-missed-the-release":          history.Clusters(2394),
+	"hub-with-missed-votes":                 history.Worlds(5285),
+	"rollback-with-a-slow-stop":             history.Worlds(5042),
+	"holder-after-a-forced-unlock":          history.Worlds(5418),
+	"resync-jobs-after-a-forced-unlock":     history.Worlds(6333),
+	"repair-at-its-time-limit":              history.Worlds(6134),
+	"upgrade-with-a-slow-stop":              history.Worlds(5799),
+	"transition-of-an-earlier-upgrade":      history.Worlds(5206),
+	"halt-height-removal-after-a-timeout":   history.Worlds(5618),
 })

@@ -157,7 +157,7 @@ func (w *world) checkHalt() {
 		w.violate(NoHalt, "the validators are split between two binaries at height %d", w.chain.Height())
 	}
 	// A stranded node may be the only connection of others.
-	relays := (w.Topology == history.Star || w.Topology == history.Line) && slices.ContainsFunc(w.validators, func(v *validator) bool { return v.stranded })
+	relays := (w.Topology == history.Star || w.Topology == history.Line || len(w.allPods()) == 2) && slices.ContainsFunc(w.validators, func(v *validator) bool { return v.stranded })
 	keyless := !w.quorum(w.chain.Validators(), func(v *validator, _ string) bool { return !w.lacksKey(v) || v.elsewhere != nil })
 	upOrExcused := func(v *validator, key string) bool {
 		return v.stranded || w.available(v, key) || relays && v.container.running() && v.container.node.Failure == ""

@@ -42,12 +42,16 @@ func (f *finder) haltHeight() (pending, repairable bool) {
 	case h.Height == 0:
 		found, answer = "has a halt height without an entry in spec.upgrades", "repair: remove it, and restart one validator at a time"
 	}
+	failed := f.failed(h.Pods)
+	if h.Removes() { // the nodes would stop, so only a template that is known to fail ends the removal
+		failed = plan.FailedBefore(f.n, f.c.Units, h.Pods)
+	}
 	switch refusal := f.o.Upgrades.HaltRefusal; {
 	case h.Empty():
 		answer = "not repaired: " + late.Error()
 	case refusal != "" && h.Height > 0:
 		answer = "not repaired: " + refusal
-	case f.stalled && !h.Removes() || len(h.Templates) == 0 && f.failed(h.Pods):
+	case f.stalled && !h.Removes() || len(h.Templates) == 0 && failed:
 		answer = "not repaired: a restart has failed; fix its cause, then run kubectl rollcall roll"
 	default:
 		repairable = true

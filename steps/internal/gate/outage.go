@@ -61,7 +61,7 @@ func (g *Gate) JailIsNear(c *census.Census, v *census.Validator, t *v1alpha1.Tra
 	grace := int64(plan.Grace(g.s.Network, v.Pod, untilJail(c, t)) / c.Interval)
 	reserve := outage * 3 / 2
 	if Revertible(t) { // a rollback on a busy node takes several times as long
-		reserve = max(reserve, grace, min(4*outage, (t.JailHeight-t.Height)/2))
+		reserve = max(reserve, grace+outage, min(4*outage, (t.JailHeight-t.Height)/2))
 	}
 	return c.Height > max(t.Height+max(outage, grace), t.JailHeight-reserve) && !control.Disabled("jail-deadline")
 }

@@ -36,7 +36,9 @@ func abandoned(s *step.Session, n *v1alpha1.ValidatorNetwork, is lock.Standing) 
 		return !is.Alive || is.Info.Holder.Run.UID == s.Common.RunUID
 	}
 	op := n.Status.LastOperation
-	return is.Info.Held && (op == nil || op.Phase != v1alpha1.OperationRunning) && !control.Disabled("release-ended-run")
+	// After a forced unlock or a failed write, only the status names a holder.
+	named := is.Info.Held || n.Status.LockHolder != ""
+	return named && (op == nil || op.Phase != v1alpha1.OperationRunning) && !control.Disabled("release-ended-run")
 }
 
 // releaseAbandoned acquires and releases the lock, and returns its state afterwards. A holder that

@@ -147,6 +147,11 @@ func releaseDeadLock(ctx context.Context, s *step.Session, c Options, o *Outcome
 	if state, err = lockStanding(ctx, s, n); err != nil {
 		return state, err
 	}
+	if !state.Info.Held && n.Status.LockHolder != "" { // the run may have ended between the two reads
+		if n, err = s.Store.Get(ctx); err != nil {
+			return state, err
+		}
+	}
 	switch {
 	case abandoned(s, n, state):
 		if state.Busy() { // the holder may be alive, and the wait lasts a TTL

@@ -38,7 +38,8 @@ func repair(ctx context.Context, s *step.Session, c Settings, operate Operate, o
 		c.ReadyTimeout = cmp.Or(c.ReadyTimeout, upgrade.MigrationLimit)
 		limit = max(limit, upgrade.Near+c.ReadyTimeout)
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fault.New(fault.TimedOut, "the repair has reached its time limit of %s: %w", limit, context.DeadlineExceeded).
+		Hint("if it only needs longer, raise ROLLCALL_REPAIR_TIMEOUT; otherwise find the cause with: kubectl rollcall doctor"))
 	defer cancel()
 	user := cmp.Or(s.Common.User, "reconcile")
 	reason := "drift: " + o.Report.Reason()

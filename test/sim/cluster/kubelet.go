@@ -17,7 +17,8 @@ const (
 	stopDelay    = 400 * time.Millisecond // from a deletion to the end of the process
 	removalDelay = 700 * time.Millisecond // from the end of the process to the removal of the pod
 	firstBackoff = 10 * time.Second
-	maxBackoff   = 5 * time.Minute
+	// MaxBackoff is the longest pause before the restart of a container.
+	MaxBackoff = 5 * time.Minute
 	// probeFailures is the failureThreshold of the readiness probe, which runs every second.
 	probeFailures = 6
 	// nodeGrace is the time after which the pods of a lost Kubernetes node are marked not ready.
@@ -266,7 +267,7 @@ func (k *kubelet) restart(w *podWorker, code int32) {
 		w.status.LastTerminationState = ended
 		k.start(w)
 	})
-	w.backoff = min(max(2*w.backoff, firstBackoff), maxBackoff)
+	w.backoff = min(max(2*w.backoff, firstBackoff), MaxBackoff)
 }
 
 // LoseNode powers a Kubernetes node off for some time. The status of its pods is stale meanwhile,

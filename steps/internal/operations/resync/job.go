@@ -238,6 +238,9 @@ func (r *jobReplacer) withdraw(ctx context.Context) error {
 func (r *jobReplacer) deleteJobs(ctx context.Context, stages ...nodeapi.Conclusion) error {
 	ns, request := r.s.Clients.Namespace, r.job()
 	for _, request.Conclude = range stages {
+		if err := r.s.Held.Check(ctx); err != nil { // another run may have taken over these Jobs
+			return err
+		}
 		name := restorejob.Name(request)
 		err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
 		if err != nil && !apierrors.IsNotFound(err) {

@@ -181,6 +181,11 @@ func (d *deployment) begin(ctx context.Context, next action) error {
 		if d.record.Name != "" {
 			network.SetUpgradeRecord(n, d.record)
 		}
+		for _, o := range transitions(n) {
+			if network.Transition(n, o).Height < d.record.Height { // this upgrade supersedes it, and no run would end it
+				network.SetTransition(n, o, nil)
+			}
+		}
 		for _, o := range halted {
 			// A key transition or a resync outlives the upgrade; a restart is superseded by it.
 			t := network.Transition(n, o)
@@ -243,7 +248,10 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 		return nil
 	}
 	d.s.Log.Info(fmt.Sprintf("replacing %s at height %d", plan.Count(len(pods), "pod"), d.record.Height))
-	return d.gate.Delete(ctx, pods)
+	began := time.Now()
+	err = d.gate.Delete(ctx, pods)
+	d.deadline = d.deadline.Add(time.Since(began)) // a slow stop must not use up the time for the start
+	return err
 }
 
 func nothingStaged(u *workload.Units, ordinal int) error {
