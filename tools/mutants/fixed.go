@@ -23,7 +23,7 @@ type fixed struct {
 }
 
 var fixedMutants = []fixed{
-	{"short-silence", `left := (plan\.Silence) - q\.blocks\(\)`, "int", "2"},
+	{"short-silence", `left := (plan\.Silence) - silent`, "int", "2"},
 	{"proof-without-signatures", `case (in && c\.Streak\(a\) < n):`, "bool", "false"},
 	{"unstake-all", `May: (c\.Power\.UnstakeBatch\(.*, budget\))`, "int", "len(leaving)"},
 	{"unpinned-migration", `err := (\S+\.Pin\(ctx, migrating, .*\));`, "error", "nil"},

@@ -46,7 +46,7 @@ func settled(n int) *scene {
 		},
 		o: drift.Options{Budget: 4},
 	}
-	s.c.Units = workload.UnitsOf(roster.OrderOf(s.n), &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &replicas}})
+	s.c.Units = workload.UnitsOf(roster.OrderOf(s.n), &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &replicas, PodManagementPolicy: appsv1.ParallelPodManagement}})
 	for h := range int64(census.Window) {
 		s.c.Commits = append(s.c.Commits, chain.Commit{Height: 90 + h, Votes: map[string]chain.Vote{}})
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -52,4 +53,17 @@ func TestAFailedRevisionOutlivesOtherOperations(t *testing.T) {
 	r := drift.Find(s.n, s.c, s.o)
 	require.Nil(t, r.Repair)
 	require.Contains(t, r.Blocked, "a roll of this template failed")
+}
+
+func TestAPodThatAStalledTransitionHoldsBackIsCreated(t *testing.T) {
+	s := settled(5)
+	s.c.Units.Set.Spec.PodManagementPolicy = appsv1.OrderedReadyPodManagement
+	s.c.Get(2).Pod.Status.Conditions, s.c.Get(4).Pod = nil, nil
+	for _, v := range s.c.Validators {
+		s.c.Units.Each[v.Ordinal] = workload.Unit{Asked: true, Pod: v.Pod}
+	}
+	require.Nil(t, drift.Find(s.n, s.c, s.o).Repair, "the lower pod may become ready by itself")
+
+	network.SetTransition(s.n, 2, &v1alpha1.Transition{Kind: v1alpha1.TransitionHandover, Stalled: "stop the other signer"})
+	require.Equal(t, &drift.Repair{Operation: "roll", Wanted: 5, Resume: true}, drift.Find(s.n, s.c, s.o).Repair)
 }
