@@ -490,6 +490,7 @@ func TestTheLockOfARunInALostClusterIsTakenOverAndStaysFreeWhenTheClusterReturns
 func TestACopyThatMissedTheReleaseDoesNotDelayTheNextRun(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
+	f.eventually(t, isFree, f.names()...)
 	first, net := f.run(t, "first")
 	h := first.acquire(t)
 	net.set(away, "c")
@@ -504,6 +505,7 @@ func TestACopyThatMissedTheReleaseDoesNotDelayTheNextRun(t *testing.T) {
 func TestAHoldingThatContinuesAfterAFailedReleaseIsNotTakenOver(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
+	f.eventually(t, isFree, f.names()...)
 	first, net := f.run(t, "first")
 	h := first.acquire(t)
 	net.set(away, "b", "c")
