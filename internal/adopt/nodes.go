@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -84,17 +84,7 @@ func (a *adoption) candidates() (all []*node) {
 
 // forEach calls do for every node, concurrently, and returns the errors in the same order.
 func forEach(nodes []*node, do func(*node) error) []error {
-	var all sync.WaitGroup
-	errs, slots := make([]error, len(nodes)), make(chan struct{}, parallel)
-	for i, v := range nodes {
-		slots <- struct{}{}
-		all.Go(func() {
-			defer func() { <-slots }()
-			errs[i] = do(v)
-		})
-	}
-	all.Wait()
-	return errs
+	return concurrent.Map(nodes, parallel, do)
 }
 
 // rpcPort returns the port on which a pod probably serves CometBFT's RPC; 0 if nothing suggests one.

@@ -2,7 +2,8 @@ package step
 
 import (
 	"cmp"
-	"sync"
+
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 )
 
 // maxOverlap bounds the checks in flight.
@@ -19,15 +20,5 @@ func (s *Session) Overlap(checks ...func() error) error {
 		}
 		return nil
 	}
-	var all sync.WaitGroup
-	errs, slots := make([]error, len(checks)), make(chan struct{}, maxOverlap)
-	for i, check := range checks {
-		slots <- struct{}{}
-		all.Go(func() {
-			defer func() { <-slots }()
-			errs[i] = check()
-		})
-	}
-	all.Wait()
-	return cmp.Or(errs...)
+	return cmp.Or(concurrent.Map(checks, maxOverlap, func(check func() error) error { return check() })...)
 }

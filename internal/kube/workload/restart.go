@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/sethvargo/go-retry"
@@ -15,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -61,17 +61,9 @@ const concurrentSets = 32
 // the controller, and a pod may take its whole grace period to stop.
 func (w sets) forEach(names []string, do func(*statefulSet) error) error {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	var all sync.WaitGroup
-	errs, slots := make([]error, len(names)), make(chan struct{}, concurrentSets)
-	for i, name := range names {
-		slots <- struct{}{}
-		all.Go(func() {
-			defer func() { <-slots }()
-			errs[i] = do(&statefulSet{w.client.In(w.order.ClusterOfSet(name)), name})
-		})
-	}
-	all.Wait()
-	return errors.Join(errs...)
+	return errors.Join(concurrent.Map(names, concurrentSets, func(name string) error {
+		return do(&statefulSet{w.client.In(w.order.ClusterOfSet(name)), name})
+	})...)
 }
 
 func (w sets) namesOf(ordinals roster.Ordinals) (names []string) {

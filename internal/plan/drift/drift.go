@@ -83,6 +83,8 @@ type finder struct {
 	Report
 	order  roster.Order
 	wanted roster.Ordinals // the validators that Target comes to
+	// heldBack are the members whose lost pods only a run creates.
+	heldBack roster.Ordinals
 	// up and down are the ordinals that a scale-up or a scale-down changes.
 	up, down map[int]bool
 	// needed is true when an operation is to run even if no validator changes.
@@ -99,6 +101,7 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 	f := &finder{n: n, c: c, o: o, order: c.Units.Order, up: map[int]bool{}, down: map[int]bool{}}
 	f.Height, f.Interval, f.Power = c.Height, c.Interval, c.Power
 	f.Faults = c.Faults(int(n.Spec.Safety.SignedBlocks))
+	f.heldBack = plan.HeldBack(n, c.Units)
 	f.target()
 	f.chain()
 	f.clusters()

@@ -48,7 +48,7 @@ func (f *finder) accepted() (next *Repair) {
 	if u.Due && !unset || u.Actionable {
 		return f.resume(operation.Upgrade)
 	}
-	if f.c != nil && (f.strategies() || len(plan.HeldBack(f.n, f.c.Units)) > 0) && mayRoll {
+	if f.c != nil && (f.strategies() || len(f.heldBack) > 0) && mayRoll {
 		next = f.resume(operation.Roll)
 	}
 	return next

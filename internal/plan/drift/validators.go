@@ -6,7 +6,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -105,7 +104,7 @@ func (f *finder) pod(v *census.Validator, name string) bool {
 	switch reason, problem := census.PodProblem(v.Pod, f.c.Taken); {
 	case reason == census.ReasonPodMissing && f.c.Units.Each[v.Ordinal].Lacks != "":
 		f.add(PodMissing, name, "has no pod: "+f.c.Units.Each[v.Ordinal].Lacks, "not repaired: another tool manages its workload")
-	case reason == census.ReasonPodMissing && plan.HeldBack(f.n, f.c.Units).Has(v.Ordinal):
+	case reason == census.ReasonPodMissing && f.heldBack.Has(v.Ordinal):
 		f.add(PodMissing, name, "has no pod, because its StatefulSet waits for a lower pod to be ready", "repair: create the pod")
 	case reason == census.ReasonPodMissing:
 		f.add(PodMissing, name, "has no pod", "none: Kubernetes recreates the pod")
