@@ -208,7 +208,7 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 		d.Message = fmt.Sprintf("this network's nodes show no fault, but have only %d of %d voting power", ours, total)
 	default:
 		d.Cause, d.Message = CauseUnknown, "the nodes with more than two thirds of the voting power show no fault"
-		d.Remedy, d.Command = "read the nodes' logs, then restart the nodes together", "recover"
+		d.Remedy, d.Command = "read the nodes' logs, revert a pod template that has not produced a block yet, then restart the nodes together", "recover"
 	}
 	return d
 }

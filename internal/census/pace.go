@@ -2,7 +2,10 @@ package census
 
 import (
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
 // tellFrom is from when on a wait is worth an estimate.
@@ -32,4 +35,13 @@ func Blocks(n int, interval time.Duration) string {
 		return fmt.Sprintf("%d %s, about %.0f min", n, word, took.Minutes())
 	}
 	return fmt.Sprintf("%d %s, about %.1f h", n, word, took.Hours())
+}
+
+// Lasts is how long some blocks take at least. The median ignores a short pause, which Interval includes.
+func (c *Census) Lasts(blocks int64) time.Duration {
+	interval := c.Interval
+	if gaps := slices.Sorted(slices.Values(chain.Gaps(c.Commits))); len(gaps) > 0 && gaps[len(gaps)/2] > 0 {
+		interval = min(interval, gaps[len(gaps)/2])
+	}
+	return time.Duration(blocks) * interval
 }

@@ -192,7 +192,7 @@ func RefuseHubs(c *census.Census, nodes roster.Ordinals) error {
 	return nil
 }
 
-// RefuseCutOff refuses to stop pods permanently if a signing validator reaches the others only through
+// RefuseCutOff refuses to stop nodes indefinitely if a signing validator reaches the others only through
 // them. Unlike after a restart, that validator would stay cut off until it is jailed.
 func RefuseCutOff(c *census.Census, leaving roster.Ordinals) error {
 	if c.Mesh == nil || control.Disabled("removal-connectivity") {

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -9,11 +11,12 @@ import (
 )
 
 // RefuseCopy returns why a validator's own StatefulSet must not be started or copied from
-// spec.workload.template now: its image is staged for an upgrade, so the node could not start.
+// spec.workload.template now: its image is staged for an upgrade, or its pod template has failed.
 func RefuseCopy(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster.Ordinals) error {
 	if u.CopyImage == "" || control.Disabled("staged-copy") {
 		return nil
 	}
+	source := slices.DeleteFunc(u.Asked(), func(o int) bool { return u.Order.StatefulSet(o) != n.Spec.Workload.Template })
 	running := map[string]bool{}
 	for _, pod := range u.Pods() {
 		running[workload.NodeContainer(pod).Image] = true
@@ -21,7 +24,10 @@ func RefuseCopy(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster
 	for _, o := range ordinals {
 		set, image := u.Order.StatefulSet(o), u.Each[o].Image
 		if image == "" {
-			set, image = n.Spec.Workload.Template, u.CopyImage
+			if set, image = n.Spec.Workload.Template, u.CopyImage; FailedBefore(n, u, source) {
+				return fault.New(fault.Refused, "%s cannot be started: a validator did not sign with the pod template that it would get from StatefulSet %s", u.Order.Title(o), set).
+					Hint("fix or revert that pod template, then run the command again")
+			}
 		}
 		for _, entry := range FutureUpgrades(n) {
 			if !u.Each[o].Asked && !running[image] && (entry.Image == "" || entry.Image == image) {

@@ -85,7 +85,7 @@ func changeTo(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordi
 	wrong := func(height int64) bool {
 		return height != h.Height && !slices.ContainsFunc(n.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool { return height > 0 && (u.Height == height || u.Height == height+1) })
 	}
-	for _, o := range Covered(c, wanted) {
+	for _, o := range Covered(n, c, wanted) {
 		unit := c.Units.Each[o]
 		if unit.Image != "" && wrong(unit.HaltHeight) {
 			h.Templates = append(h.Templates, o)

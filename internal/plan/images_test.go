@@ -82,6 +82,8 @@ func TestOnlyAMovedValidatorThatMissedAnUpgradeIsToBeRemoved(t *testing.T) {
 	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "second", PreviousImages: []string{"v1"}}}
 	u := &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{0: unitWith("v1", "a"), 1: unitWith("v1", "a")}}
 	require.ErrorContains(t, plan.RefuseRevision(n, u, 0, "a", chain.Upgrade{}), "kubectl rollcall upgrade")
+	require.ErrorContains(t, plan.RefuseRevision(n, u, 1, "a", chain.Upgrade{}), "restore the temporary key", "its key is yet to arrive")
+	n.Status.Roster[1].RemoteSigner = true
 	require.ErrorContains(t, plan.RefuseRevision(n, u, 1, "a", chain.Upgrade{}), "kubectl rollcall remove validator-1")
 }
 

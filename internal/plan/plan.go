@@ -181,6 +181,21 @@ func Replacing(c *census.Census, wanted roster.Ordinals) bool {
 	return slices.ContainsFunc(c.Validators, former) && slices.ContainsFunc(Joining(c, wanted), unstaked) && !control.Disabled("replacement-first")
 }
 
+// RefuseUnreplaced refuses a removal that would also unstake a validator whose replacement has no stake yet.
+// named are the validators that the removal is for.
+func RefuseUnreplaced(op string, c *census.Census, wanted roster.Ordinals, named []string) error {
+	if operation.Of(op).Stakes || len(named) == 0 || !Replacing(c, wanted) {
+		return nil
+	}
+	for _, v := range Leaving(c, wanted) {
+		if name := c.Units.Order.Name(v.Ordinal); v.Member != nil && !slices.Contains(named, name) {
+			return fault.New(fault.Refused, "this removal would also unstake %s, whose replacement has no stake yet", name).
+				Hint("to accept that, name %[1]s too; otherwise finish the replacement first: kubectl rollcall replace %[1]s", name)
+		}
+	}
+	return nil
+}
+
 // Direction checks that a scale-up or a scale-down moves towards wanted. A scale-up stops no pod,
 // so it may stake a replacement although surplus pods are running.
 func Direction(op string, c *census.Census, wanted roster.Ordinals) error {

@@ -65,7 +65,7 @@ func keepsPod(e *v1alpha1.RosterEntry, t *v1alpha1.Transition, unit workload.Uni
 	case t == nil:
 		return false
 	case t.Kind == v1alpha1.TransitionRotate:
-		return e.Address != t.ToKey || e.RemoteSigner != t.RemoteSigner || unit.Pod == nil || string(unit.Pod.UID) == t.Pod
+		return !KeyChanged(e, t) || unit.Pod == nil || string(unit.Pod.UID) == t.Pod
 	}
 	return t.Kind == v1alpha1.TransitionHandover || t.Kind == v1alpha1.TransitionResync
 }

@@ -67,20 +67,14 @@ func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 	}
 	if !u.CanCreate(revision) {
 		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s: StatefulSet %s would create the pod from another pod template", title, revision, units.Order.StatefulSet(ordinal)).
-			Hint("deploy the pod template first: kubectl rollcall roll %s", units.Order.Name(ordinal))
+			Hint("revert the pod template, or deploy it first: kubectl rollcall roll %s", units.Order.Name(ordinal))
 	}
 	if control.Disabled("upgrade-revisions") {
 		return nil
 	}
 	if r := PodPredates(n, u); r != nil {
-		hint := "check its node's log; if the node cannot reach that height, run kubectl rollcall resync " + units.Order.Name(ordinal) + ", and otherwise: kubectl rollcall upgrade"
-		if slices.ContainsFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool {
-			return int(e.Ordinal) == ordinal && chain.Status(e.State) == chain.Moved
-		}) {
-			hint = "its key has moved, so its node may never reach that height; run: kubectl rollcall remove " + units.Order.Name(ordinal)
-		}
 		return fault.New(fault.Refused, "%s still runs the binary from before upgrade %q, and gets the new one when its node halts at height %d", title, r.Name, r.Height).
-			Hint("%s", hint)
+			Hint("%s", UpgradeRemedy(n, units.Order, ordinal))
 	}
 	if revision == u.Revision {
 		return nil
@@ -97,4 +91,15 @@ func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 		}
 	}
 	return nil
+}
+
+// UpgradeRemedy is the hint for a validator that an upgrade has left behind.
+func UpgradeRemedy(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinal int) string {
+	switch e := network.Entry(n, ordinal); {
+	case e == nil || chain.Status(e.State) != chain.Moved:
+		return "check its node's log; if the node cannot reach that height, run kubectl rollcall resync " + order.Name(ordinal) + ", and otherwise: kubectl rollcall upgrade"
+	case e.RemoteSigner:
+		return "its key has moved, so its node may never reach that height; run: kubectl rollcall remove " + order.Name(ordinal)
+	}
+	return "its handover can continue only after the upgrade, so restore the temporary key in its Secret, and run: kubectl rollcall upgrade"
 }

@@ -70,11 +70,12 @@ func (r Rolling) Rest(c *census.Census) Rolling {
 
 // Covered returns the validators that a new template must reach: the desired ones, and every
 // other pod of a shared StatefulSet or with a stake. Kubernetes advances a StatefulSet's current
-// revision only when all of its pods are updated.
-func Covered(c *census.Census, wanted roster.Ordinals) roster.Ordinals {
+// revision only when all of its pods are updated. An idle pod that an upgrade has left behind is no
+// such pod: no roll may restart it, so it would block every roll.
+func Covered(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals) roster.Ordinals {
 	var others roster.Ordinals
 	for _, v := range c.Validators {
-		if c.Units.Each[v.Ordinal].Asked && (c.Units.Set != nil || v.Staked()) && !control.Disabled("roll-idle-pods") {
+		if unit := c.Units.Each[v.Ordinal]; unit.Asked && (c.Units.Set != nil && PodPredates(n, unit) == nil || v.Staked()) && !control.Disabled("roll-idle-pods") {
 			others = append(others, v.Ordinal)
 		}
 	}
@@ -83,10 +84,10 @@ func Covered(c *census.Census, wanted roster.Ordinals) roster.Ordinals {
 
 // StartRoll decides which validators are restarted: the named ones; else those that lack the
 // template; else all desired ones. before is what an unfinished roll has recorded.
-func StartRoll(c *census.Census, wanted, named roster.Ordinals, before *Rolling) Rolling {
+func StartRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted, named roster.Ordinals, before *Rolling) Rolling {
 	r := Rolling{Ordinals: named}
 	var old roster.Ordinals
-	for _, o := range Covered(c, wanted) {
+	for _, o := range Covered(n, c, wanted) {
 		if c.Units.Each[o].Old {
 			old = append(old, o)
 		}

@@ -62,7 +62,7 @@ func TestWhoIsRestarted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := plan.StartRoll(c.facts.Census, roster.Ordinals{0, 1, 2, 3}, c.named, c.before)
+			r := plan.StartRoll(network(), c.facts.Census, roster.Ordinals{0, 1, 2, 3}, c.named, c.before)
 			require.Equal(t, c.left, r.Left(c.facts.Census))
 			require.Equal(t, c.fresh, r.Fresh)
 		})
@@ -137,7 +137,7 @@ func TestTheNextRestart(t *testing.T) {
 func TestThePlanOfARollBeginsWithOneAlone(t *testing.T) {
 	t.Parallel()
 	c := running(7).born(1, 2, 3, 4, 5, 6, 7).serving().Census
-	p, err := plan.MakeRoll(network(budget(0)), c, plan.StartRoll(c, roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, nil, nil), 2)
+	p, err := plan.MakeRoll(network(budget(0)), c, plan.StartRoll(network(), c, roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, nil, nil), 2)
 	require.NoError(t, err)
 	var batches []string
 	for _, b := range p.Batches {
@@ -150,11 +150,11 @@ func TestOnAHaltedChainOnlyPodsThatAreNotReadyAreRestarted(t *testing.T) {
 	t.Parallel()
 	f, all := running(4).born(-1, -2, -3, -4).serving(), roster.Ordinals{0, 1, 2, 3}
 	f.Progress = census.Stopped
-	_, err := plan.MakeRoll(network(), f.Census, plan.StartRoll(f.Census, all, nil, nil), 1)
+	_, err := plan.MakeRoll(network(), f.Census, plan.StartRoll(network(), f.Census, all, nil, nil), 1)
 	require.True(t, fault.Is(err, fault.Refused), "%v", err)
 
 	f.Get(1).Pod.Status.Conditions, f.Get(3).Pod.Status.Conditions = nil, nil
-	p, err := plan.MakeRoll(network(), f.Census, plan.StartRoll(f.Census, all, nil, nil), 1)
+	p, err := plan.MakeRoll(network(), f.Census, plan.StartRoll(network(), f.Census, all, nil, nil), 1)
 	require.NoError(t, err)
 	require.Len(t, p.Batches, 1)
 	require.Equal(t, []int{1, 3}, p.Batches[0].Ordinals)
@@ -163,9 +163,9 @@ func TestOnAHaltedChainOnlyPodsThatAreNotReadyAreRestarted(t *testing.T) {
 func TestWhichPodsATemplateMustReach(t *testing.T) {
 	t.Parallel()
 	f := running(2).add(2, chain.Jailed).add(3, chain.Unstaked).add(4, chain.Bonded).born(1, 1, 1, 1)
-	require.Equal(t, roster.Ordinals{0, 1, 2, 3}, plan.Covered(f.Census, first(t, 2)), "every pod of a shared StatefulSet")
+	require.Equal(t, roster.Ordinals{0, 1, 2, 3}, plan.Covered(network(), f.Census, first(t, 2)), "every pod of a shared StatefulSet")
 	f.Units.Set = nil
-	require.Equal(t, roster.Ordinals{0, 1, 2}, plan.Covered(f.Census, first(t, 2)), "otherwise those with a stake")
+	require.Equal(t, roster.Ordinals{0, 1, 2}, plan.Covered(network(), f.Census, first(t, 2)), "otherwise those with a stake")
 }
 
 func TestARollShowsThePowerThatSignsDuringEachBatch(t *testing.T) {

@@ -22,7 +22,7 @@ func TestForHowLongAValidatorIsSilentWithANewKey(t *testing.T) {
 		"while people swap its signer": {true, 40},
 	} {
 		f := running(4).serving()
-		r := plan.StartRoll(f.Census, first(t, 4), roster.Ordinals{1}, nil)
+		r := plan.StartRoll(network(), f.Census, first(t, 4), roster.Ordinals{1}, nil)
 		p, err := plan.MakeRotation(n, f.Census, r, "NEW", c.remote, c.needs)
 		require.NoError(t, err, name)
 		require.Equal(t, "new key", p.Changes[0].Transaction)

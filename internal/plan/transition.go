@@ -58,12 +58,14 @@ func Unpinned(n *v1alpha1.ValidatorNetwork, u *workload.Units) (ordinals roster.
 	})
 }
 
-// Obsolete reports whether a transition is the stalled restart of a validator that a user has removed
+// Obsolete reports whether a transition is the stalled restart or key change of a validator that a user has removed
 // since. A shared StatefulSet keeps its pod, but nothing depends on that pod.
 func Obsolete(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 	v, order := c.Get(ordinal), c.Units.Order
-	restarts := t.Kind == v1alpha1.TransitionRestart || t.Kind == v1alpha1.TransitionRollback || t.Kind == v1alpha1.TransitionUpgrade
-	return restarts && t.Stalled != "" && v != nil && v.Member == nil && !v.Staked() && slices.Contains(order.RetiredNames(), order.Name(order.ValidatorOf(ordinal)))
+	// Other transitions still have a key to silence, or a request to withdraw.
+	released := t.Kind == v1alpha1.TransitionHandover && t.ToCluster == "" && t.MinSigningHeight > 0
+	restarts := slices.Contains([]v1alpha1.TransitionKind{v1alpha1.TransitionRestart, v1alpha1.TransitionRollback, v1alpha1.TransitionUpgrade, v1alpha1.TransitionRotate}, t.Kind)
+	return (restarts || released) && t.Stalled != "" && v != nil && v.Member == nil && !v.Staked() && slices.Contains(order.RetiredNames(), order.Name(order.ValidatorOf(ordinal)))
 }
 
 // Unblocked reports whether a stalled transition can continue, because its validator works again
@@ -92,4 +94,11 @@ func Unblocked(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 	}
 	synced, _ := c.Synced(v)
 	return synced
+}
+
+// KeyChanged reports whether the roster has the key and the signer that a rotation, or a handover to a
+// remote signer, was to bring. The transition then lacks only a node that signs.
+func KeyChanged(e *v1alpha1.RosterEntry, t *v1alpha1.Transition) bool {
+	released := t.Kind == v1alpha1.TransitionHandover && t.Side == "" && t.ToCluster == "" && t.MinSigningHeight > 0
+	return (released || t.Kind == v1alpha1.TransitionRotate) && e.Address == t.ToKey && e.RemoteSigner == t.RemoteSigner
 }

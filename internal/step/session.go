@@ -192,11 +192,17 @@ func (s *Session) Use(n *v1alpha1.ValidatorNetwork) error {
 }
 
 // speakers are validators whose nodes the adapter asks about the chain: a handful is enough
-// for failover, since the facts name their own. Best are those that were seen to sign.
+// for failover, since the facts name their own. Best are those that were seen to sign. After a
+// halt none was, and the lowest ordinals may have been removed.
 func speakers(n *v1alpha1.ValidatorNetwork, wanted int) (some []int) {
 	const enough = 8
 	for _, e := range n.Status.Roster {
 		if e.Signing {
+			some = append(some, int(e.Ordinal))
+		}
+	}
+	for _, e := range n.Status.Roster {
+		if !e.Signing && e.Power > 0 && chain.Status(e.State) != chain.Moved {
 			some = append(some, int(e.Ordinal))
 		}
 	}

@@ -7,9 +7,11 @@
 //
 // A scale-up never unstakes. If an interrupted operation has left a surplus validator staked, the
 // step fails a scale-up that a user started, because the network does not have the requested count.
+// The same applies to a scale-down that leaves a desired validator without a stake.
 package savestate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -36,7 +38,7 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	if err != nil {
 		return step.Result{}, err
 	}
-	if err := refuseSurplus(s, c); err != nil {
+	if err := cmp.Or(refuseSurplus(s, c), refuseShortfall(s, c)); err != nil {
 		return step.Result{}, err
 	}
 	var msg string
@@ -71,4 +73,22 @@ func refuseSurplus(s *step.Session, c *census.Census) error {
 	}
 	return fault.New(fault.Refused, "the %d desired validators are in consensus, but a scale-up does not unstake the surplus: %s", len(s.Wanted), fault.Several(names)).
 		Hint("wait for reconcile to unstake the surplus, or run: kubectl rollcall remove %s", strings.Join(names, " "))
+}
+
+// refuseShortfall returns an error if a user's scale-down leaves fewer validators staked than it was asked for.
+func refuseShortfall(s *step.Session, c *census.Census) error {
+	if op := operation.Of(s.Common.Operation); !op.ScalesDown() || op.Retires || s.Common.Repair {
+		return nil
+	}
+	var names []string
+	for _, v := range plan.Joining(c, s.Wanted) {
+		if !v.Staked() && !v.Record.Stakeless {
+			names = append(names, s.Order.Name(v.Ordinal))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return fault.New(fault.Refused, "the surplus validators are removed, but a scale-down does not stake the desired ones: %s", fault.Several(names)).
+		Hint("wait for reconcile to stake them, or run: kubectl rollcall scale %d", len(s.Wanted))
 }

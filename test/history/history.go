@@ -88,6 +88,7 @@ const (
 	Reinstate       Kind = "reinstate NAME"
 	Roll            Kind = "roll"
 	RollOne         Kind = "roll NAME"
+	RollOneKept     Kind = "roll NAME --no-rollback"
 	RollTemplate    Kind = "edit the template; roll"
 	RollCrashing    Kind = "set a template that crashes; roll"
 	RollSilent      Kind = "set a template that is ready and does not sign; roll"

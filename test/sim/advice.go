@@ -42,14 +42,18 @@ var (
 	largestPower     = regexp.MustCompile(`the largest power that may join now is ([1-9]\d*)`)
 	restoreKey       = regexp.MustCompile(`restore the (staked|private) key`)
 	waitForReconcile = regexp.MustCompile(`reconcile (continues|completes)`)
-	numbers          = regexp.MustCompile(`\d+`)
+	// numbers matches what varies between two messages with the same advice, and keeps the validators' names.
+	numbers = regexp.MustCompile(`(validator-\d+\b)|\d+`)
 
 	verbs = map[string]history.Kind{
 		"roll": history.Roll, "scale": history.Scale, "remove": history.Remove, "replace": history.Replace, "reinstate": history.Reinstate,
 		"upgrade": history.Upgrade, "rotate": history.Rotate, "handover": history.Handover, "unjail": history.Unjail, "resync": history.Resync,
 		"recover": history.Recover,
 	}
-	flagKinds = map[string]history.Kind{"--in": history.HandoverIn, "--out": history.HandoverOut, "--snapshot": history.ResyncArchive, "--image": history.RecoverImage}
+	flagKinds = map[string]history.Kind{
+		"--in": history.HandoverIn, "--out": history.HandoverOut, "--snapshot": history.ResyncArchive, "--image": history.RecoverImage,
+		"--no-rollback": history.RollOneKept,
+	}
 )
 
 // checkRefusal checks that a refusal advises something.
@@ -137,7 +141,7 @@ func (w *world) followAdvice() {
 		if message = w.diagnosed(message); !restoreKey.MatchString(message) {
 			other = message
 		}
-		gist := numbers.ReplaceAllString(message, "")
+		gist := numbers.ReplaceAllString(message, "$1")
 		attempt := len(slices.DeleteFunc(slices.Clone(seen), func(earlier string) bool { return earlier != gist }))
 		stuck := attempt >= max(1, len(commandLine.FindAllString(message, -1))) || len(seen) == maxAdvice
 		// Messages that name each other's commands also offer to undo the edit of a Secret.

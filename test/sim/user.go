@@ -325,7 +325,7 @@ func (w *world) command(a history.Action, v *validator) *job {
 
 func (w *world) rollCommand(j *job, a history.Action) {
 	j.common.Operation, w.mayRoll = operation.Roll, true
-	if a.Kind == history.RollNoRollback || a.Kind == history.RollMigrating {
+	if a.Kind == history.RollNoRollback || a.Kind == history.RollMigrating || a.Kind == history.RollOneKept {
 		j.variables["NoRollback"], w.noRollback = true, append(w.noRollback, w.template.edits)
 	}
 	if w.Large {

@@ -303,6 +303,7 @@ func (w *world) runSigners() {
 			if n.Disk.Diverged { // its operator follows the fork
 				n.Forked, n.Disk = w.chain.Forked(), &chainmodel.Disk{Stored: w.chain.Height(), Executed: w.chain.Height()}
 			}
+			n.Fixed = n.Fixed || w.chain.PanicHeight > 0 && n.Disk.Stored == w.chain.PanicHeight // its operator deploys the fix
 			n.Version, n.Failure, n.Exited = w.currentVersion(), "", false
 			w.chain.Start(n)
 		}

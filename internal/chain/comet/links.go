@@ -23,11 +23,8 @@ func (c *Client) Links(ctx context.Context, e chain.Endpoint) (chain.Links, erro
 }
 
 func parsePeers(raw []byte) (peers []chain.Peer, err error) {
-	count, err := parseNetInfo(raw)
-	if err != nil {
-		return nil, err
-	}
 	var r struct {
+		Count *natural `json:"n_peers"`
 		Peers []struct {
 			Node peer   `json:"node_info"`
 			IP   string `json:"remote_ip"`
@@ -42,5 +39,5 @@ func parsePeers(raw []byte) (peers []chain.Peer, err error) {
 		}
 	}
 	// A proxy that removes the list must not make the node seem to have no peers.
-	return peers, missing("peers", len(peers) == count)
+	return peers, missing("peers", r.Count != nil && len(peers) == int(*r.Count))
 }

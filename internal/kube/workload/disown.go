@@ -15,8 +15,8 @@ import (
 
 // disown removes Rollcall as a field manager of the update strategy and the pod template. A
 // server-side apply that changes them, such as Helm 4's, would otherwise fail with a conflict.
-func (w *statefulSet) disown(ctx context.Context, s *appsv1.StatefulSet) error {
-	return w.setManagers(ctx, s, func(s *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
+func (w *statefulSet) disown(ctx context.Context, s *appsv1.StatefulSet, c Change) error {
+	return w.setManagers(ctx, s, c, func(s *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
 		if onDelete(s) && s.Annotations[OverrideAnnotation] == "" && override(s) != "" {
 			return nil, false // only the ownership shows that this OnDelete is Rollcall's
 		}
@@ -25,11 +25,14 @@ func (w *statefulSet) disown(ctx context.Context, s *appsv1.StatefulSet) error {
 }
 
 // setManagers replaces metadata.managedFields with what edit returns, if edit reports a change.
-func (w *statefulSet) setManagers(ctx context.Context, s *appsv1.StatefulSet, edit func(*appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool)) error {
+func (w *statefulSet) setManagers(ctx context.Context, s *appsv1.StatefulSet, c Change, edit func(*appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool)) error {
 	for range conflictRetries {
 		fields, changed := edit(s)
 		if !changed {
 			return nil
+		}
+		if err := c.Check(ctx); err != nil {
+			return err
 		}
 		patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": s.ResourceVersion, "uid": string(s.UID), "managedFields": fields}})
 		if err != nil {

@@ -27,6 +27,8 @@ type Replacement struct {
 	Revision string
 	// GraceSeconds replaces the pod's own grace period if it is positive.
 	GraceSeconds int64
+	// Pin leaves the StatefulSet pinned if it needs OnDelete for the revision: see Workloads.Pin.
+	Pin bool
 	// Deadline is when the facts that permit the deletion are outdated; zero for never.
 	Deadline time.Time
 }
@@ -129,6 +131,8 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 	case paused(s) && revision == nextRevision(s, 0):
 		return w.replace(ctx, pods, more || override(s) == OverrideRestart, c)
 	case revision == s.Status.CurrentRevision && (!onDelete(s) || override(s) != ""):
+	case revision == s.Status.UpdateRevision && pods[0].Pin && !control.Disabled("pin-revision"):
+		needed = OverridePinned
 	case revision == s.Status.UpdateRevision:
 		needed = OverrideRestart
 	default:
@@ -139,30 +143,47 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 	if override(s) == OverridePinned {
 		after = OverridePinned
 	}
-	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreLimit)
-		defer cancel()
-		_, restored := w.setStrategy(ctx, after, c)
-		err = errors.Join(err, restored)
-	}()
-	// Under OnDelete, a template that was edited since the check above would reach every lost pod.
+	defer func() { err = errors.Join(err, w.restoreStrategy(ctx, after, c)) }()
+	if err := w.setStrategyUnlessEdited(ctx, s, needed, c); err != nil {
+		return err
+	}
+	if needed == OverridePinned {
+		after = needed
+	}
+	return w.replace(ctx, pods, true, c)
+}
+
+// restoreStrategy is setStrategy for a run that may be ending. An OnDelete that remained would give the
+// template to every lost pod, so it repeats a failed request.
+func (w *statefulSet) restoreStrategy(ctx context.Context, reason Override, c Change) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreLimit)
+	defer cancel()
+	return retry.Do(ctx, retry.WithMaxDuration(restoreLimit/2, retry.NewConstant(time.Second)), func(ctx context.Context) error {
+		_, err := w.setStrategy(ctx, reason, c)
+		if fault.Is(err, fault.Transient) && ctx.Err() == nil {
+			return retry.RetryableError(err)
+		}
+		return err
+	})
+}
+
+// setStrategyUnlessEdited is setStrategy for the pod template of checked. Under OnDelete, a template that
+// was edited since would reach every lost pod.
+func (w *statefulSet) setStrategyUnlessEdited(ctx context.Context, checked *appsv1.StatefulSet, reason Override, c Change) error {
 	edited := func(now *appsv1.StatefulSet) bool {
-		return needed != "" && !apiequality.Semantic.DeepEqual(now.Spec.Template, s.Spec.Template) && !control.Disabled("recheck-template")
+		return reason != "" && !apiequality.Semantic.DeepEqual(now.Spec.Template, checked.Spec.Template) && !control.Disabled("recheck-template")
 	}
 	now, err := w.update(ctx, c, func(now *appsv1.StatefulSet) (map[string]any, map[string]string) {
 		if edited(now) {
 			return nil, nil
 		}
-		return strategyFor(now, needed)
+		return strategyFor(now, reason)
 	})
-	if err != nil {
+	if err != nil || !edited(now) {
 		return err
 	}
-	if edited(now) {
-		return fault.New(fault.Refused, "the pod template of StatefulSet %s was changed during the restart, so no pod was deleted", w.name).
-			Hint("to deploy the changed template, run: kubectl rollcall roll")
-	}
-	return w.replace(ctx, pods, true, c)
+	return fault.New(fault.Refused, "the pod template of StatefulSet %s was changed during the restart, so no pod was deleted", w.name).
+		Hint("to deploy the changed template, run: kubectl rollcall roll")
 }
 
 // replace deletes pods and, with wait, returns only when their successors exist.

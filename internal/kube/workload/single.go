@@ -254,7 +254,7 @@ func (w *statefulSet) scale(ctx context.Context, c Change, to func(*appsv1.State
 	if err != nil || s == nil {
 		return false, err
 	}
-	w.leaveToManifests(ctx, s, c.Token)
+	w.leaveToManifests(ctx, s, c)
 	return changed, nil
 }
 
@@ -322,9 +322,9 @@ func (w *statefulSet) patch(ctx context.Context, kind types.PatchType, patch []b
 // the number: whoever applies a manifest without force would meet a conflict otherwise.
 // Without the policy that conflict is what saves the pods. A failure means no more than
 // the conflict.
-func (w *statefulSet) leaveToManifests(ctx context.Context, s *appsv1.StatefulSet, token int64) {
-	_ = w.setManagers(ctx, s, func(s *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
-		if s.Annotations[KeptAnnotation] != strconv.FormatInt(token, 10) {
+func (w *statefulSet) leaveToManifests(ctx context.Context, s *appsv1.StatefulSet, c Change) {
+	_ = w.setManagers(ctx, s, c, func(s *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
+		if s.Annotations[KeptAnnotation] != strconv.FormatInt(c.Token, 10) {
 			return nil, false
 		}
 		return fieldmanager.Without(s.ManagedFields, "spec", "replicas")

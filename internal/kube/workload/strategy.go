@@ -99,7 +99,7 @@ func (w *statefulSet) pause(ctx context.Context, c Change) error {
 	}
 	pinned := override(s) == OverridePinned
 	if pinned && !rolledOut(s) {
-		return w.disown(ctx, s)
+		return w.disown(ctx, s, c)
 	}
 	if s, err = w.setStrategy(ctx, "", c); err != nil {
 		return err
@@ -153,7 +153,7 @@ func (w *statefulSet) update(ctx context.Context, c Change, to func(*appsv1.Stat
 	if err != nil {
 		return nil, err
 	}
-	return s, w.disown(ctx, s)
+	return s, w.disown(ctx, s, c)
 }
 
 // controllerLimit is how long the StatefulSet controller may take to observe a change.

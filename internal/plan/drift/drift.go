@@ -240,6 +240,8 @@ func (f *finder) decide() {
 		f.Blocked = fmt.Sprintf("the chain halted when the surplus pods were last stopped: find the cause, then run kubectl rollcall scale %d", f.Target)
 	case f.needsUser(r) != "":
 		f.Blocked = f.needsUser(r)
+	case f.onlyNeedsBlocks(r):
+		f.Blocked = "no transaction is sent to a halted chain: find the cause with kubectl rollcall doctor"
 	case r.Changes > f.o.Budget:
 		f.Blocked = fmt.Sprintf("%d validators would change, which exceeds the budget of %d: run %s to %d manually", r.Changes, f.o.Budget, r.Operation, r.Wanted)
 	default:
@@ -252,7 +254,7 @@ func (f *finder) decide() {
 func (f *finder) template() {
 	lack, pods := map[string]int{}, 0 // by StatefulSet
 	var waiting roster.Ordinals
-	for _, o := range plan.Covered(f.c, f.wanted) {
+	for _, o := range plan.Covered(f.n, f.c, f.wanted) {
 		// A pod from before an upgrade is reported with that upgrade.
 		if unit := f.c.Units.Each[o]; unit.Old && unit.Paused && plan.PodPredates(f.n, unit) == nil {
 			lack[f.order.StatefulSet(o)]++

@@ -155,7 +155,7 @@ func (s *scene) rolls() *scene {
 // failed lets the last run be a roll to the present templates that failed.
 func (s *scene) failed(reason string) *scene {
 	s.ended("roll", len(s.c.Validators), v1alpha1.OperationFailed)
-	r := plan.StartRoll(s.c, roster.Ordinals{0, 1, 2, 3, 4}, nil, nil)
+	r := plan.StartRoll(s.n, s.c, roster.Ordinals{0, 1, 2, 3, 4}, nil, nil)
 	s.n.Status.LastOperation.Plan = fmt.Sprintf(`{"rolling":{"ordinals":[0,1,2,3,4],"fresh":true,"template":%q}}`, r.Template)
 	s.n.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionStalled, Status: metav1.ConditionTrue, Reason: reason}}
 	return s

@@ -5,6 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 const (
@@ -58,4 +59,10 @@ func (f *finder) haltHeight() (pending, repairable bool) {
 	}
 	f.add(HaltHeightPending, f.n.Kind+" "+f.n.Name, found, answer)
 	return true, repairable
+}
+
+// onlyNeedsBlocks reports whether a change of the members would hold the lock in vain, which the remedy
+// of a halt needs. It is of use if it starts missing pods, or takes over from a run that has died.
+func (f *finder) onlyNeedsBlocks(r *Repair) bool {
+	return f.halted() && r.Changes > 0 && !network.Died(f.n.Status.LastOperation) && len(plan.MissingPods(f.n, f.c.Units, f.wanted)) == 0
 }

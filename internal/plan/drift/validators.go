@@ -2,6 +2,7 @@ package drift
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -83,6 +84,10 @@ func (f *finder) jailed(v *census.Validator, name string) {
 	switch {
 	case !f.n.Spec.Safety.Unjail:
 		f.add(Jailed, name, found, "not repaired: fix the cause, then run kubectl rollcall unjail "+name+", or set spec.safety.unjail")
+		f.stops = append(f.stops, name+" is jailed")
+		// Each jailing slashes the stake again.
+	case slices.Contains(f.n.Status.FailedRevisions, f.c.Units.Each[v.Ordinal].Revision):
+		f.add(Jailed, name, found, "not repaired: its pod has a template that has failed; fix that template, or run kubectl rollcall unjail "+name)
 		f.stops = append(f.stops, name+" is jailed")
 	case v.Record.JailedUntil.After(f.c.BlockTime):
 		f.add(Jailed, name, found, "repair: unjail when the jail period ends")

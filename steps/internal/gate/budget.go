@@ -7,10 +7,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// JailBudget is MayMiss for the decision to silence a validator. If the validator signs and the
+// JailBudget is MayMiss for the decision to silence a validator. If the validator signs or is about to, and the
 // nodes do not answer, it returns a fault.Transient. The result is negative for a chain that does
 // not jail or rejects the query, and for a validator that is silent already.
 func JailBudget(ctx context.Context, s *step.Session, c *census.Census, v *census.Validator) (int64, error) {
@@ -19,10 +20,11 @@ func JailBudget(ctx context.Context, s *step.Session, c *census.Census, v *censu
 		return -1, nil
 	}
 	blocks, err := a.MayMiss(ctx, v.Identity)
+	atRisk := c.SignedLately(v.Identity.Address) || v.Pod != nil && Returning(c, v.Pod, plan.RestartTime(s.Network))
 	switch unanswered := chain.Elsewhere(err) || fault.Is(err, fault.TimedOut); {
 	case err == nil:
 		return blocks, nil
-	case unanswered && c.SignedLately(v.Identity.Address) && !control.Disabled("unknown-jail-budget"):
+	case unanswered && atRisk && !control.Disabled("unknown-jail-budget"):
 		return -1, fault.New(fault.Transient, "the number of blocks that %s may miss is unknown", c.Title(v.Ordinal)).Because("%w", err).
 			Hint("check the nodes with kubectl rollcall doctor, and run again")
 	}

@@ -199,7 +199,9 @@ func (g *Gate) replacements(u *workload.Units, ordinals roster.Ordinals, deadlin
 		if t.Kind != v1alpha1.TransitionRestart && !unit.CanCreate(revision) {
 			revision = unit.Next // the pod is of no use as it is
 		}
-		pods = append(pods, workload.Replacement{Pod: unit.Pod, Revision: revision, GraceSeconds: g.graceSeconds(unit.Pod, t), Deadline: deadline})
+		// The previous binary must not open data that the new one may have migrated.
+		migrates := t.Kind == v1alpha1.TransitionRestart && t.NoRollback && t.FromRevision != t.ToRevision
+		pods = append(pods, workload.Replacement{Pod: unit.Pod, Revision: revision, Pin: migrates, GraceSeconds: g.graceSeconds(unit.Pod, t), Deadline: deadline})
 	}
 	return pods
 }

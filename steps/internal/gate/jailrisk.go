@@ -34,7 +34,7 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 	if err != nil {
 		return err
 	}
-	budget := time.Duration(blocks) * c.Interval
+	budget := c.Lasts(blocks)
 	grace := plan.Grace(g.s.Network, v.Pod, budget)
 	outage := max(g.restartTime(), grace)
 	if blocks < 0 || !signs && !starting && budget < 2*outage {
@@ -44,14 +44,19 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 	if Revertible(t) {
 		need, what = 2*outage, "a restart and its rollback take"
 	}
-	// A pod that has just been recreated would sign again in time, if no trial came in between.
-	returning := starting && Revertible(t) && c.Taken.Sub(v.Pod.CreationTimestamp.Time) < g.restartTime()
+	returning := Revertible(t) && Returning(c, v.Pod, g.restartTime())
 	if (signs || returning) && budget < need && !control.Disabled("restart-jail-risk") {
-		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Interval), what, need.Round(time.Second)).
+		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Lasts(1)), what, need.Round(time.Second)).
 			Hint("%s", g.jailRiskHint(budget, grace, outage))
 	}
 	t.JailHeight = c.Height + blocks
 	return refuseBlindTrial(c, v.Ordinal, t, blocks)
+}
+
+// Returning reports whether a validator's pod has just been recreated or restarted, and shows no fault.
+// It would sign again in time if nothing came in between.
+func Returning(c *census.Census, p *corev1.Pod, restartTime time.Duration) bool {
+	return isStarting(p, restartTime) && min(c.Taken.Sub(p.CreationTimestamp.Time), c.Taken.Sub(workload.Started(p))) < restartTime
 }
 
 func (g *Gate) jailRiskHint(budget, grace, outage time.Duration) string {
@@ -69,12 +74,13 @@ func (g *Gate) jailRiskHint(budget, grace, outage time.Duration) string {
 }
 
 // setLateDeadline gives a jail deadline to the trial of a validator that was silent before it, once its
-// node has synced. The earlier cause has then passed, and a rollback could still save the validator.
+// node has synced or crashes. The trial then needs no more time, and a rollback could still save the validator.
 func (g *Gate) setLateDeadline(ctx context.Context, c *census.Census, v *census.Validator, t *v1alpha1.Transition) error {
 	if t.JailHeight > 0 || t.Pause || !RestartsOnly(t) || !Revertible(t) || control.Disabled("late-deadline") {
 		return nil
 	}
-	if synced, _ := c.Synced(v); !synced || c.Interval <= 0 || c.Halted() || c.Streak(v.Identity.Address) > 0 {
+	crashes := v != nil && v.Pod != nil && string(v.Pod.UID) != t.Pod && workload.CrashLooping(v.Pod)
+	if synced, _ := c.Synced(v); !synced && !crashes || c.Interval <= 0 || c.Halted() || c.Streak(v.Identity.Address) > 0 {
 		return nil
 	}
 	blocks := MayMiss(ctx, g.s, v)

@@ -82,9 +82,10 @@ func (g *Gate) Recreate(ctx context.Context, ordinals roster.Ordinals) error {
 }
 
 // RecreateWithoutQuorum is Recreate for pods that the caller has just proven not to contribute to
-// blocks. After a delay it deletes no pod, and returns workload.ErrLate.
-func (g *Gate) RecreateWithoutQuorum(ctx context.Context, ordinals roster.Ordinals) error {
-	return g.recreateBefore(ctx, ordinals, g.deadline(time.Now()))
+// blocks. u is the result of Pause from before that proof, so that no wait separates it from the deletion.
+// After a delay it deletes no pod, and returns workload.ErrLate.
+func (g *Gate) RecreateWithoutQuorum(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) error {
+	return g.Delete(ctx, g.replacements(u, ordinals, g.deadline(time.Now())))
 }
 
 // SkipCheck reports whether the chain loses nothing with a pod, so that no census is needed.

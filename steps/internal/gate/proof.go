@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
@@ -27,13 +28,14 @@ import (
 type Proof struct {
 	// Blocks is the number of consecutive signatures that prove a validator.
 	Blocks  int
+	session *step.Session
 	trouble *readiness.Watcher
 	ready   map[string]int64 // by pod UID: the height at which it was first seen ready
 }
 
 // NewProof returns a proof that has seen nothing yet.
 func NewProof(s *step.Session, p readiness.Patience) *Proof {
-	return &Proof{Blocks: min(int(s.Network.Spec.Safety.SignedBlocks), census.Window), trouble: readiness.NewWatcher(s, p), ready: map[string]int64{}}
+	return &Proof{Blocks: min(int(s.Network.Spec.Safety.SignedBlocks), census.Window), session: s, trouble: readiness.NewWatcher(s, p), ready: map[string]int64{}}
 }
 
 // Watch checks the validators' pods, and returns an error for one that cannot start by itself.
@@ -52,7 +54,7 @@ func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height i
 	switch {
 	case pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == replaced:
 		return "to get a new pod"
-	case v == nil || v.Elsewhere(): // it may have no key, and never become ready
+	case v == nil || v.Elsewhere() && !p.arriving(ordinal): // it may have no key, and never become ready
 		return ""
 	case !workload.Ready(pod):
 		delete(p.ready, string(pod.UID))
@@ -77,6 +79,13 @@ func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height i
 		return fmt.Sprintf("to sign %d blocks in a row (%d so far)%s", p.Blocks, k, c.Takes(p.Blocks-k))
 	}
 	return ""
+}
+
+// arriving reports whether a validator of another network has a node with a temporary key here. That node
+// must work when the key arrives.
+func (p *Proof) arriving(ordinal int) bool {
+	e := network.Entry(p.session.Network, ordinal)
+	return e != nil && !e.RemoteSigner && p.session.Wanted.Has(ordinal)
 }
 
 // Remaining formats the blocks until the chain jails a validator; empty when that is unknown.
@@ -357,7 +366,7 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 				return err
 			}
 		}
-		if t.Kind == v1alpha1.TransitionRestart && ExitedFor(unit.Pod, plan.FutureUpgrades(p.s.Network)) {
+		if RestartsOnly(t) && ExitedFor(unit.Pod, plan.FutureUpgrades(p.s.Network)) {
 			p.failure = fault.New(fault.TimedOut, "%w: %s has halted for an upgrade", ErrInconclusive, u.Order.Title(o)).
 				Hint("reconcile deploys the upgrade, or run: kubectl rollcall upgrade")
 			return nil
@@ -396,7 +405,7 @@ func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
 	case !p.blind || trouble == "":
 		p.stuck = time.Time{}
 		if trouble == "" && !p.paused && (p.Inherited && pulse.HaltSuspected() && !p.links.active && len(p.halt.suspects()) == 0 || p.UpgradeWaits(ctx, pulse)) {
-			return fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive).Hint("see which validators are down: kubectl rollcall status")
+			return fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive).Hint("find the cause with: kubectl rollcall doctor")
 		}
 	case p.stuck.IsZero():
 		p.stuck = time.Now()

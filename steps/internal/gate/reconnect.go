@@ -216,6 +216,8 @@ func (g *Gate) refuseRedial(ctx context.Context, u *workload.Units, ordinal int)
 		return fault.New(fault.Refused, "its %s is unfinished", plan.Noun(t.Kind))
 	case !unit.CanCreate(unit.Revision) && !g.editedDuringUpgrade(u, ordinal) || plan.PodPredates(g.s.Network, unit) != nil:
 		return fault.New(fault.Refused, "its next pod would have another revision")
+	case unit.Override == workload.OverridePinned && unit.Old && unit.Revision == unit.Current && u.Shared(ordinal):
+		return fault.New(fault.Refused, "its StatefulSet would meanwhile give the previous revision to every lost pod")
 	}
 	if err := RefuseNoReturn(ctx, g.s, u, ordinal, unit.Revision); err != nil {
 		return err

@@ -10,13 +10,10 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
-	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // ErrRolledBack is in the error of a restart whose new pod template was rolled back.
@@ -62,11 +59,6 @@ type MoreRestarts func(context.Context) (map[int]*v1alpha1.Transition, error)
 func (g *Gate) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition) (deleted, skipped roster.Ordinals, err error) {
 	ordinals, deadline := roster.Ordinals(slices.Sorted(maps.Keys(batch))), g.deadline(g.Last.Taken)
 	if err := g.Begin(ctx, batch); err != nil {
-		return nil, nil, err
-	}
-	// The previous binary must not open data that the new one may have migrated.
-	migrating := slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !batch[o].NoRollback || batch[o].FromRevision == batch[o].ToRevision })
-	if err := g.s.Workload.Pin(ctx, migrating, g.s.Change()); err != nil {
 		return nil, nil, err
 	}
 	g.s.Log.Info("restarting "+g.Names(ordinals), "revision", batch[ordinals[0]].ToRevision)
@@ -168,7 +160,7 @@ func (g *Gate) revertOrStall(ctx context.Context, left roster.Ordinals, cause er
 		t := g.Pending(o)
 		if t.FromRevision != t.ToRevision && t.Kind == v1alpha1.TransitionRestart {
 			changed = append(changed, o)
-			if Revertible(t) && plan.Predates(g.s.Network, t.FromRevision, "") == nil && !control.Disabled("rollback") {
+			if g.mayRollBack(o, t) {
 				reverting = append(reverting, o)
 			}
 		}
@@ -258,94 +250,4 @@ func (g *Gate) NoteFailure(ctx context.Context, changed, reverting roster.Ordina
 			network.SetTransition(n, o, t)
 		}
 	})
-}
-
-// rollbackAttempts bounds how often a pod may come back with the wrong revision.
-const rollbackAttempts = 3
-
-// RollBack gives validators with a Rollback transition their previous revision, and returns the
-// error of the restart: cause, and whether the rollback worked.
-func (g *Gate) RollBack(ctx context.Context, ordinals roster.Ordinals, cause error) error {
-	all := g.Names(ordinals)
-	for _, o := range ordinals {
-		// Restoring that template would give the previous binary to every pod that is lost.
-		if u := plan.Predates(g.s.Network, g.Pending(o).ToRevision, ""); u != nil {
-			return g.Stall(ctx, ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q: %w", all, u.Name, cause).
-				Hint("restore the node's data from a snapshot above height %d, and delete its pod", u.Height))
-		}
-	}
-	g.s.Log.Warn("rolling back "+all, "error", step.Line(cause))
-	err := errWrongRevision
-	for attempt := 0; attempt < rollbackAttempts && errors.Is(err, errWrongRevision); attempt++ {
-		if err = g.Revert(ctx, ordinals); err == nil {
-			_, _, err = g.Prove(ctx, ordinals, ProofOptions{})
-		}
-	}
-	switch {
-	case err == nil:
-	case ctx.Err() != nil || errors.Is(err, ErrInconclusive) || fault.Is(err, fault.Transient) || fault.Is(err, fault.LockLost) || fault.Is(err, fault.Refused):
-		return err // the next run continues
-	default:
-		nodes, _ := g.s.Nodes(ctx, g.s.Wanted)
-		var height int64
-		for _, n := range nodes {
-			height = max(height, n.Height)
-		}
-		return g.Stall(ctx, ordinals, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w", all, Remaining(g.Pending(ordinals[0]), height), err, cause).
-			Hint("%s", g.remedy(ordinals, err, "the pod template")))
-	}
-	if err := g.Complete(ctx, ordinals, false); err != nil {
-		return err
-	}
-	if _, err := g.Pause(ctx); err != nil {
-		return err
-	}
-	if errors.Is(cause, errUnscheduled) {
-		g.s.Event(ctx, network.Warning, "Unscheduled", all+" keeps its previous revision: "+step.Line(cause))
-		return fault.New(fault.TimedOut, "%s %w before the pod template was tried: %w", all, ErrRolledBack, cause).
-			Hint("check that the pods can be scheduled, then run: kubectl rollcall roll")
-	}
-	g.s.Event(ctx, network.Warning, "PutBack", all+" was rolled back: "+step.Line(cause))
-	hint := "fix the pod template, then run: kubectl rollcall roll"
-	if errors.As(cause, new(outOfTimeError)) {
-		hint = "if the restart only needs longer, raise spec.safety.restartSeconds; otherwise " + hint
-	}
-	return fault.New(fault.TimedOut, "%s did not sign with the new pod template and %w: %w", all, ErrRolledBack, cause).Hint("%s", hint)
-}
-
-// Revert deletes the pods that lack the revision of their Rollback transition.
-func (g *Gate) Revert(ctx context.Context, ordinals roster.Ordinals) error {
-	for _, o := range ordinals {
-		u, err := g.Pause(ctx)
-		if err != nil {
-			return err
-		}
-		t, unit := g.Pending(o), u.Each[o]
-		if t.ToRevision, err = g.makeReachable(ctx, o, unit, t.ToRevision); err != nil {
-			return err
-		}
-		if unit.Pod != nil && unit.Revision != t.ToRevision {
-			t.Pod = string(unit.Pod.UID)
-		} else if Untouched(unit, t) {
-			t.Pod = "" // the first deletion never happened
-		}
-		if err := g.Begin(ctx, map[int]*v1alpha1.Transition{o: t}); err != nil {
-			return err
-		}
-	}
-	return g.Recreate(ctx, ordinals)
-}
-
-// makeReachable lets a validator's StatefulSet create pods of an earlier revision, and returns the
-// name that the revision has then. Kubernetes forgets the previous revision once every pod of the
-// StatefulSet is ready with the new one, and under OnDelete it only ever uses the template.
-func (g *Gate) makeReachable(ctx context.Context, ordinal int, unit workload.Unit, revision string) (string, error) {
-	if unit.Next == revision || unit.Current == revision && unit.Override == "" || control.Disabled("restore-template") {
-		return revision, nil
-	}
-	restored, err := g.s.Workload.RestoreTemplate(ctx, ordinal, revision, g.s.Change())
-	if err != nil {
-		return "", err
-	}
-	return restored, g.s.Workload.Pin(ctx, roster.Ordinals{ordinal}, g.s.Change())
 }

@@ -10,17 +10,21 @@ import (
 )
 
 // AwaitUser waits until a user's action has had an effect, and stalls the transition if it has
-// none in time. For an inherited transition it checks only once.
+// none in time, or an upgrade needs the lock. For an inherited transition it checks only once.
 func (g *Gate) AwaitUser(ctx context.Context, ordinal int, action string, acted func(context.Context) (bool, error)) error {
 	limit := step.Limit{Blocks: 1, Floor: g.Patience.ReadyTimeout}
 	if g.Inherited {
 		limit = step.Limit{}
 	}
-	err := g.s.WaitBlocks(ctx, "the new signer", limit, g.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
+	yields := false
+	err := g.s.WaitBlocks(ctx, "the new signer", limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		done, err := acted(ctx)
+		if yields = !done && g.UpgradeWaits(ctx, pulse); yields {
+			return true, "", nil
+		}
 		return done, action, err
 	})
-	if !fault.Is(err, fault.TimedOut) || ctx.Err() != nil {
+	if !yields && !fault.Is(err, fault.TimedOut) || ctx.Err() != nil {
 		return err
 	}
 	return g.Stall(ctx, roster.Ordinals{ordinal}, g.s.AskForSigners(fault.New(fault.TimedOut, "waiting for %s", action).

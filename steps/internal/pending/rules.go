@@ -22,6 +22,7 @@ type situation struct {
 	resumed  bool // the run only finishes earlier work
 	running  bool // a census shows that the chain is not halted
 	resynced bool // an earlier attempt of the run has replaced the chain data
+	rekeyed  bool // the transition has changed the key, and lacks only its proof
 	urgent   bool // the run removes a halt height, at which healthy nodes would stop
 }
 
@@ -36,6 +37,7 @@ func situationOf(s *step.Session, c *census.Census, ordinal int) situation {
 		resumed:    s.Common.Resume,
 		running:    producesBlocks(c),
 		resynced:   plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID),
+		rekeyed:    plan.KeyChanged(network.Entry(s.Network, ordinal), network.Transition(s.Network, ordinal)),
 		urgent:     s.Common.Resume && operation.Of(s.Common.Operation).SelectsPods && c != nil && plan.PendingHaltHeight(s.Network, c, s.Wanted).Removes(),
 	}
 }
@@ -83,7 +85,9 @@ var rules = map[operation.Name]rule{
 	},
 	operation.Resync: {
 		// Damaged data may be why the transition is pending.
-		takesOver: func(s situation) bool { return s.named && !gate.ChangesKey(s.Transition) && !s.resynced },
+		takesOver: func(s situation) bool {
+			return s.named && (!gate.ChangesKey(s.Transition) || s.rekeyed && s.stalled()) && !s.resynced
+		},
 		// One resync runs at a time. The gate checks that the chain can spare its validator.
 		blockedBy: func(s situation) bool { return s.named || s.Kind == v1alpha1.TransitionResync },
 	},

@@ -37,6 +37,8 @@ func (t *troubles) stuck(ordinal int, cause string) *StuckError {
 	switch {
 	case nodelog.Last(cause, nodelog.BinaryTooNew).Kind != nodelog.None:
 		remedy = "if its data predates an upgrade, run kubectl rollcall resync " + t.order.Name(ordinal) + "; otherwise " + remedy
+	case nodelog.Last(cause, nodelog.UpgradeNeeded).Kind != nodelog.None:
+		remedy = "its node has reached an upgrade, so run kubectl rollcall upgrade IMAGE"
 	case t.outdated.Has(ordinal): // a paused rollout recreates the pod with the revision that fails
 		remedy = "the pod lacks its current template; deploy it with kubectl rollcall roll " + t.order.Name(ordinal) + ", and run the command again"
 	}

@@ -47,6 +47,7 @@ func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, 
 	}
 	start := time.Now()
 	first := s.PassedHeight(start)
+	var lag commitLag
 	err = s.WaitBlocks(ctx, "the next batch", proven, poll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		c, err := s.Take(ctx, census.Options{Wanted: s.Wanted, Next: pulse.Idle()})
 		if err != nil {
@@ -70,6 +71,8 @@ func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, 
 				Hint("restore the pods that were stopped last; no transaction is sent to a halted chain; find the cause with: kubectl rollcall doctor")
 		case !moves:
 			return false, fmt.Sprintf("a block after height %d%s", c.Height, c.Takes(1)), nil
+		case p.Refusal == nil && !pulse.Idle() && lag.pending(c):
+			return false, "the commits to show whether " + c.Title(lag.ordinal) + " signs", nil
 		case p.Refusal == nil:
 			batch = p.Left[:p.May]
 			return true, "", nil

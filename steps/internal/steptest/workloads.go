@@ -80,6 +80,9 @@ func (w fakeWorkloads) Recreate(_ context.Context, pods []workload.Replacement, 
 			}
 		}
 		o, _ := w.order.Ordinal(r.Pod.Name)
+		if r.Pin {
+			f.Pinned = f.Pinned.And(roster.Ordinals{o})
+		}
 		v := f.Validators[o]
 		v.Pod, v.Revision, f.Deleted = f.newPod(o, time.Now()), r.Revision, append(f.Deleted, fmt.Sprint(o, " ", r.Revision))
 		if f.Recreated != nil {

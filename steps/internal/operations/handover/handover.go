@@ -101,7 +101,14 @@ func (m *mover) begin(ctx context.Context) error {
 		if err := plan.RefuseRestart(m.s.Network, c, m.Ordinal); err != nil {
 			return err
 		}
-		t.Height = c.Height
+		// The deadline shortens the pod's grace period, which would otherwise add to the silence.
+		blocks, err := gate.JailBudget(ctx, m.s, c, c.Get(m.Ordinal))
+		if err != nil {
+			return err
+		}
+		if t.Height = c.Height; blocks >= 0 {
+			t.JailHeight = c.Height + blocks
+		}
 	}
 	return m.Begin(ctx, map[int]*v1alpha1.Transition{m.Ordinal: t})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -101,7 +102,7 @@ func acceptHandover(ctx context.Context, s *step.Session, r Request, c *census.C
 	old := plan.Old{Remote: known == nil || known.RemoteSigner, Stopped: r.OldIsStopped, MayMiss: mayMiss}
 	p, err := plan.MakeHandover(s.Network, c, m, old)
 	if err == nil && !old.Remote && (pending == nil || pending.Kind != v1alpha1.TransitionHandover) {
-		err = upgrade.AdmitKeyRestart(ctx, s, c, o)
+		err = admitKeylessPod(ctx, s, c, o)
 	}
 	// A node whose remote signer is away hardly follows the chain, so it cannot observe its own key.
 	if err == nil && (!old.Remote || m.Floor == 0 && len(c.Others) > 0) {
@@ -124,6 +125,16 @@ func acceptHandover(ctx context.Context, s *step.Session, r Request, c *census.C
 	}
 	s.Event(ctx, network.Normal, "Planned", res.Message)
 	return res, nil
+}
+
+// admitKeylessPod checks the restart that takes a validator's key. Its node then relays nothing until a user
+// starts the new signer, which may be too late for a validator that depends on it.
+func admitKeylessPod(ctx context.Context, s *step.Session, c *census.Census, ordinal int) error {
+	if err := upgrade.AdmitKeyRestart(ctx, s, c, ordinal); err != nil || !plan.Voting(c, c.Get(ordinal)) {
+		return err
+	}
+	s.ReadMesh(ctx, c)
+	return plan.RefuseCutOff(c, roster.Ordinals{ordinal})
 }
 
 // votedLately reports whether a validator's key has voted within plan.Silence blocks. A vote counts

@@ -153,7 +153,7 @@ func admitStakedKey(ctx context.Context, s *step.Session, k keys.Validator, id c
 	// A release ends with a silence of its own, so a key that has voted more recently was not released.
 	if since := min(max(sinceFloor(c, m.Floor), plan.Silence), freshBlocks); !gate.Silent(ctx, s, c, id.Address, since) {
 		return m, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign", title, max(1, min(m.Floor, c.Height-plan.Silence))).
-			Hint("stop the process that signs, then get a new minimum signing height in the source network: kubectl rollcall handover NAME --out")
+			Hint("restore the temporary key in the Secret now, because a restart of the pod would load this key; stop the process that signs, then get a new minimum signing height in the source network: kubectl rollcall handover NAME --out")
 	}
 	s.ReadMesh(ctx, c)
 	return m, cmp.Or(err, plan.RefuseRelay(c, *v))

@@ -43,7 +43,7 @@ func (h *Handover) releaseKey(ctx context.Context, ordinal int, limit step.Limit
 	case err != nil:
 		return 0, err
 	}
-	t.MinSigningHeight = height
+	t.MinSigningHeight, t.JailHeight = height, 0 // from here on, the user decides the time
 	message := fmt.Sprintf("the previous signer of %s stopped below height %d: give the new signer the key and the signing state %s, and start it", title, height, signingState(height))
 	if t.Side == plan.Out {
 		t, message = nil, releasedMessage(title, height)
@@ -104,6 +104,9 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 			return true, "", nil
 		}
 		c, err := h.Census(ctx, ordinal)
+		if err == nil {
+			_, err = h.StartHeldBack(ctx, c.Units)
+		}
 		if err != nil {
 			return false, "", err
 		}
@@ -145,7 +148,7 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 	})
 	if yields {
 		return 0, fault.New(fault.TimedOut, "the chain halted during the handover of %s, and an upgrade is pending", h.s.Order.Title(ordinal)).
-			Hint("do not start the new signer yet; the upgrade continues the handover: kubectl rollcall upgrade")
+			Hint("do not start the new signer yet; the handover continues once the chain runs; find the command that resumes it with: kubectl rollcall doctor")
 	}
 	return height, err
 }

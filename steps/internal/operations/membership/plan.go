@@ -96,6 +96,9 @@ func admit(ctx context.Context, s *step.Session, c *census.Census, p *plan.Plan,
 			return err
 		}
 	}
+	if err := plan.RefuseUnreplaced(p.Operation, c, s.Wanted, s.Common.Names); err != nil {
+		return err
+	}
 	planning.ReadZones(ctx, s, c, 1)
 	change := plan.Membership{Network: s.Network, Census: c, Operation: p.Operation, Wanted: s.Wanted, Stake: power}
 	p.Predict(change.After())

@@ -82,15 +82,18 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, halted bo
 		if err := r.prepare(ctx, batch); err != nil {
 			return err
 		}
-		halted = !r.passed(ctx, batch, r.Pending(batch[0]).Height)
 	}
-	if !halted {
+	u, err := r.Pause(ctx)
+	if err != nil {
+		return err
+	}
+	if halted = halted && !r.passed(ctx, batch, r.Pending(batch[0]).Height); !halted {
 		if batch, err = r.spareRunning(ctx, batch); err != nil || len(batch) == 0 {
 			return err
 		}
 	}
 	r.s.Log.Info("restarting " + r.Names(batch))
-	if err := r.RecreateWithoutQuorum(ctx, batch); err != nil { // after a delay, the next attempt proves the halt again
+	if err := r.RecreateWithoutQuorum(ctx, u, batch); err != nil { // after a delay, the next attempt proves the halt again
 		return err
 	}
 	if halted { // last, so that they cannot resume the chain before the others are stopped
@@ -109,6 +112,10 @@ func (r *recovery) prepare(ctx context.Context, batch roster.Ordinals) error {
 		return err
 	}
 	t := r.Pending(batch[0])
+	// The template may have been edited since an earlier run made the plan.
+	if err := plan.RefuseRecovery(r.s.Network, u, batch, t.Image); err != nil && r.Inherited {
+		return r.Stall(ctx, batch, err)
+	}
 	if u, err = r.setImage(ctx, u, batch, t.Image); err != nil {
 		return err
 	}

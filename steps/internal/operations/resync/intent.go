@@ -24,8 +24,21 @@ import (
 // that the gate only has to follow it.
 func (rs *resyncer) continues(ordinal int, unit workload.Unit, r v1alpha1.ResyncRequest) bool {
 	t := rs.Pending(ordinal)
-	return t != nil && t.Kind == v1alpha1.TransitionResync && t.Stalled == "" && (!gate.Untouched(unit, t) || !unit.Asked) &&
+	return t != nil && t.Kind == v1alpha1.TransitionResync && t.Stalled == "" && hasBegun(unit, t) &&
 		t.Resync.From == r.From && (t.Resync.Snapshot == r.Snapshot || r.From != "") && t.Resync.SHA256 == r.SHA256 && t.Resync.KeepOld == r.KeepOld
+}
+
+// hasBegun reports whether a resync has stopped its validator. For its conclusion, the transition names a running pod again.
+func hasBegun(unit workload.Unit, t *v1alpha1.Transition) bool {
+	return !gate.Untouched(unit, t) || !unit.Asked || t.Resync.Replaced || t.Resync.Conclusion != ""
+}
+
+// jailBudget is gate.JailBudget, except on a halted chain, where no validator misses a block.
+func (rs *resyncer) jailBudget(ctx context.Context, c *census.Census, v *census.Validator) (int64, error) {
+	if c.Halted() {
+		return -1, nil
+	}
+	return gate.JailBudget(ctx, rs.s, c, v)
 }
 
 // planTransition returns the transition that replaces a validator's chain data. It refuses a resync whose
@@ -65,11 +78,17 @@ func (rs *resyncer) planTransition(ctx context.Context, c *census.Census, v cens
 }
 
 // planRevision keeps the pod's revision, unless its binary predates an upgrade and so cannot run on
-// the new data.
+// the new data, or the pod crashes and its StatefulSet can only create the template.
 func (rs *resyncer) planRevision(ctx context.Context, c *census.Census, v census.Validator) (*v1alpha1.Transition, error) {
 	unit := c.Units.Each[v.Ordinal]
 	if plan.PodPredates(rs.s.Network, unit) == nil {
-		return gate.PlanRestart(ctx, rs.s, c, v, false, chain.Upgrade{})
+		// No roll could deploy the template first: it would fail on the damaged data, and be rolled back.
+		fresh := unit.Next == unit.Template && !unit.CanCreate(unit.Revision) && unit.Pod != nil && workload.CrashLooping(unit.Pod)
+		t, err := gate.PlanRestart(ctx, rs.s, c, v, fresh, chain.Upgrade{})
+		if err == nil {
+			t.NoRollback = fresh
+		}
+		return t, err
 	}
 	if u := plan.Predates(rs.s.Network, unit.Template, unit.Image); u != nil {
 		return nil, fault.New(fault.Refused, "the pod template of %s predates upgrade %q, and cannot run on current chain data", c.Title(v.Ordinal), u.Name).
@@ -113,7 +132,10 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 			rs.s.CompareAppHashes(ctx, c)
 		}
 		v := c.Get(ordinal)
-		mayMiss := gate.MayMiss(ctx, rs.s, v)
+		mayMiss, err := rs.jailBudget(ctx, c, v)
+		if err != nil {
+			return false, "", err
+		}
 		silent := !c.Halted() && gate.Silent(ctx, rs.s, c, v.Identity.Address, plan.Silence)
 		var pauses bool
 		if pauses, refused = plan.ResyncPauses(c, *v, rs.refuseStop(c, v, mayMiss, silent), rs.s.MayPause()); refused != nil {
@@ -153,6 +175,11 @@ func (rs *resyncer) recordStart(ctx context.Context, ordinal int, t *v1alpha1.Tr
 func (rs *resyncer) refuseStop(c *census.Census, v *census.Validator, mayMiss int64, silent bool) error {
 	if err := plan.RefuseResync(rs.s.Network, c, v, mayMiss); err != nil || c.Halted() || control.Disabled("resync-quorum") {
 		return err
+	}
+	// A silent key gets no jail deadline, and its data may be deleted first.
+	if silent && v.Member != nil && gate.Returning(c, v.Pod, plan.RestartTime(rs.s.Network)) {
+		return fault.New(fault.Refused, "the pod of %s is still starting, and may sign again with its data", c.Title(v.Ordinal)).
+			Hint("if it does not sign within %s of its start, run the command again", plan.RestartTime(rs.s.Network))
 	}
 	votes := len(c.Commits) > 0 && c.Commits[len(c.Commits)-1].Voted(v.Identity.Address) && (workload.Ready(v.Pod) || c.Redundant(*v))
 	// A validator that has just come back gets a deadline only once it counts as signing.

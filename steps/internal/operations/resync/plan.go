@@ -46,7 +46,10 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 		return planning.Accept(ctx, s, plan.MakeResync(c, *v, r))
 	}
 	s.CompareAppHashes(ctx, c)
-	mayMiss := gate.MayMiss(ctx, s, v)
+	mayMiss, err := rs.jailBudget(ctx, c, v)
+	if err != nil {
+		return step.Result{}, err
+	}
 	if c.Signs(*v) {
 		r.MayMiss = max(0, mayMiss)
 	}

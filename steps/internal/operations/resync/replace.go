@@ -80,7 +80,9 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 	rs.s.Event(ctx, network.Warning, "ResyncRefused", title+" keeps its chain data: "+step.Line(cause))
 	var err error
 	if t := rs.Pending(ordinal); t.JailHeight > 0 || t.Pause { // it was signing
-		err = rs.proveAsRestart(ctx, ordinal, false)
+		if err = rs.awaitOwnRevision(ctx, ordinal); err == nil {
+			err = rs.proveAsRestart(ctx, ordinal, false)
+		}
 	} else {
 		err = rs.Drop(ctx, ordinal)
 	}
@@ -163,8 +165,7 @@ func (rs *resyncer) replacerOf(ordinal int) replacer {
 func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ordinals, u *workload.Units) error {
 	rs, ordinal := &resyncer{g, s}, batch[0]
 	unit, t := u.Each[ordinal], g.Pending(ordinal)
-	stopped := !gate.Untouched(unit, t) || !workload.Ready(unit.Pod) || !unit.Asked
-	if stopped || t.Resync.Replaced || t.Resync.Conclusion != "" {
+	if hasBegun(unit, t) || !workload.Ready(unit.Pod) {
 		return rs.replaceData(ctx, ordinal)
 	}
 	if err := rs.replacerOf(ordinal).withdraw(ctx); err != nil {

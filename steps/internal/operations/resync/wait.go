@@ -88,6 +88,9 @@ func (rs *resyncer) follow(ctx context.Context, ordinal int, what string, poll f
 		if err != nil {
 			return false, "", err
 		}
+		if _, err := rs.StartHeldBack(ctx, u); err != nil {
+			return false, "", err
+		}
 		c, _ := rs.Census(ctx, ordinal) // the replacement needs no chain
 		unit := u.Each[ordinal]
 		if p, err = poll(ctx, unit, c); err != nil {
@@ -130,7 +133,7 @@ func (rs *resyncer) interruption(ctx context.Context, c *census.Census, pulse *s
 	case lost != nil:
 		return fault.New(fault.TimedOut, "%w: %w", gate.ErrInconclusive, lost)
 	case rs.UpgradeWaits(ctx, pulse):
-		return fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", gate.ErrInconclusive)
+		return fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", gate.ErrInconclusive).Hint("find the cause with: kubectl rollcall doctor")
 	case p.abortable && c != nil && rs.returnIsDue(c, c.Get(ordinal), t) && !control.Disabled("resync-deadline"):
 		return p.giveUp(fault.New(fault.TimedOut, "the new data was not ready in time%s: %s", gate.Remaining(t, c.Height), p.waiting).
 			Hint("use a faster source or a newer snapshot, or replace the validator: kubectl rollcall replace %s", rs.s.Order.Name(ordinal)))
@@ -145,6 +148,15 @@ func (rs *resyncer) returnIsDue(c *census.Census, v *census.Validator, t *v1alph
 		return false
 	}
 	return rs.JailIsNear(c, v, t) || t.JailHeight-c.Height < min(4*rs.RestartBlocks(c), (t.JailHeight-t.Height)/2)
+}
+
+// awaitOwnRevision waits until a validator has a pod again, and replaces a pod that has strayed. A
+// StatefulSet that was scaled down for a Job creates its pod from the current template.
+func (rs *resyncer) awaitOwnRevision(ctx context.Context, ordinal int) error {
+	_, err := rs.follow(ctx, ordinal, rs.s.Order.Title(ordinal)+" to start", func(_ context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
+		return progress{done: unit.Pod != nil && !rs.Strayed(ordinal, unit), waiting: "its new pod"}, nil
+	})
+	return err
 }
 
 // awaitSync waits until a validator's node has caught up with its new data. amend adds what the

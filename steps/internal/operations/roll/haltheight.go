@@ -2,13 +2,18 @@ package roll
 
 import (
 	"context"
+	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // refuseTooSlow ends a roll whose restarts have turned out too slow to bring a halt height to every
@@ -34,4 +39,20 @@ func (r *roller) refuseTooSlow(ctx context.Context, c *census.Census) error {
 	}
 	return fault.New(fault.Refused, "halt height %d cannot reach %s in time: a restart takes %s", height, plan.Count(len(templates), "more validator"), census.Blocks(int(each), c.Interval)).
 		Hint("reconcile removes the setting; raise spec.safety.restartSeconds, and choose a later height in spec.upgrades: kubectl -n %s edit vnet %s", r.s.Network.Namespace, r.s.Network.Name)
+}
+
+// haltHeightPods returns the validators that a run restarts for a change of the halt height. A removal
+// leaves those that the gate refuses to the next run, which reports them: each node that keeps the setting stops.
+func haltHeightPods(ctx context.Context, s *step.Session, c *census.Census, halt plan.HaltHeightChange) roster.Ordinals {
+	if !halt.Removes() {
+		return halt.Pods
+	}
+	admitted := slices.DeleteFunc(slices.Clone(halt.Pods), func(o int) bool {
+		_, err := gate.PlanRestart(ctx, s, c, *c.Get(o), true, chain.Upgrade{})
+		return fault.Is(err, fault.Refused) || fault.Is(err, fault.Config)
+	})
+	if len(admitted) == 0 {
+		return halt.Pods
+	}
+	return admitted
 }

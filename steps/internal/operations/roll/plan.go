@@ -51,7 +51,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 	}
 	r := rolling(s, c, request, before)
 	if s.Common.Resume && len(halt.Pods) > 0 { // spec.upgrades is the request for this roll
-		r = plan.StartRoll(c, s.Wanted, halt.Pods, nil)
+		r = plan.StartRoll(s.Network, c, s.Wanted, haltHeightPods(ctx, s, c, halt), nil)
 		r.Run = s.Common.RunUID
 	}
 	r.AllowPause = s.MayPause()
@@ -153,7 +153,7 @@ func rolling(s *step.Session, c *census.Census, request Request, before plan.Pla
 			o, _ := s.Order.Ordinal(name) // Session.Choose has checked the name
 			named = named.And(roster.Ordinals{o})
 		}
-		r = plan.StartRoll(c, s.Wanted, named, b)
+		r = plan.StartRoll(s.Network, c, s.Wanted, named, b)
 		r.NoRollback = request.NoRollback
 	}
 	r.Run = s.Common.RunUID

@@ -270,7 +270,7 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 	for _, v := range chosen {
 		if r.times[v.Ordinal] >= attempts {
 			return nil, fault.New(fault.Refused, "%s was recreated without the current pod template %d times: another writer resets the StatefulSet's update strategy", c.Title(v.Ordinal), attempts).
-				Hint("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s", hazard.SelfHealAdvice)
+				Hint("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s; then run: kubectl rollcall roll", hazard.SelfHealAdvice)
 		}
 		t, err := gate.PlanRestart(ctx, r.s, c, v, r.Fresh && r.Ordinals.Has(v.Ordinal), chain.Upgrade{})
 		if err != nil {
@@ -288,7 +288,8 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 // refuseEnd returns why a roll that has restarted every validator is no success yet.
 func (r *roller) refuseEnd(c *census.Census) error {
 	if quiet := r.quiet(c); quiet != "" {
-		return fault.New(fault.TimedOut, "%s stopped signing after other validators were restarted", quiet).Hint("check its node's log for peer connections")
+		return fault.New(fault.TimedOut, "%s stopped signing after other validators were restarted", quiet).
+			Hint("check its node's log for peer connections; to restart it, run: kubectl rollcall roll NAME")
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 	if err != nil {
 		return step.Result{}, err
 	}
-	p, err := plan.MakeRotation(s.Network, c, plan.StartRoll(c, s.Wanted, roster.Ordinals{o}, nil).Plain(), key, ks[o].Remote, mayMiss)
+	p, err := plan.MakeRotation(s.Network, c, plan.StartRoll(s.Network, c, s.Wanted, roster.Ordinals{o}, nil).Plain(), key, ks[o].Remote, mayMiss)
 	if err != nil {
 		return step.Result{}, err
 	}

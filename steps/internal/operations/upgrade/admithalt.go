@@ -34,13 +34,13 @@ func AdmitHaltHeight(ctx context.Context, s *step.Session, c *census.Census) (pl
 		err = plan.RefuseIndispensable(c, h.Pods, withConsent(s.Network, h.Height))
 	}
 	// Once a node has the setting, only the roll can repair a connection in time.
-	if err == nil && h.Height > 0 && len(h.Pods) == len(plan.Covered(c, s.Wanted)) {
+	if err == nil && h.Height > 0 && len(h.Pods) == len(plan.Covered(s.Network, c, s.Wanted)) {
 		s.ReadMesh(ctx, c)
 		err = plan.RefuseHubs(c, h.Pods)
 	}
 	// The logs are large, and the height may be weeks away.
 	if err == nil && h.Height > 0 && (!h.Empty() || Away(h.Height, c.Height, c.Interval) <= Near) {
-		for _, o := range plan.Covered(c, s.Wanted) {
+		for _, o := range plan.Covered(s.Network, c, s.Wanted) {
 			if err = checkNode(ctx, s, c, o, h); err != nil {
 				break
 			}

@@ -9,11 +9,9 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -92,6 +90,7 @@ type deployment struct {
 	replaced map[int]int // how often, by validator
 	// following are the validators whose ready nodes follow a running chain above the height.
 	following roster.Ordinals
+	halted    roster.Ordinals // whose nodes this run has seen halt
 	unknown   roster.Ordinals // whose clusters did not respond to the last poll
 	released  roster.Ordinals // whose handovers this run has continued
 	pulled    *string         // the image that this run has pulled in advance; nil before
@@ -211,7 +210,9 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 		return fault.New(fault.TimedOut, "%w the pod template", errReverted)
 	}
 	first := !d.started
-	if first {
+	// A node that halts late needs as long to start as the others.
+	if first || slices.ContainsFunc(next.halted, func(o int) bool { return !d.halted.Has(o) }) {
+		d.halted = d.halted.And(next.halted)
 		d.deadline = time.Now().Add(d.gate.StartLimit())
 	}
 	if err := d.begin(ctx, next); err != nil {
@@ -333,75 +334,9 @@ func (d *deployment) unasked(ctx context.Context, u *workload.Units, ordinal int
 	case slices.Contains(d.s.Network.Status.FailedRevisions, template), d.trials[template] != "":
 		return true, nil
 	case !first:
-		return !d.record.Applied && slices.Contains(d.record.PreviousRevisions, template), nil
+		pinned := !d.record.Applied || plan.NextPredates(d.s.Network, u.Each[ordinal]) != nil // every lost pod then gets the template
+		return pinned && slices.Contains(d.record.PreviousRevisions, template), nil
 	}
 	unasked, err := UnaskedTemplates(ctx, d.s, u, roster.Ordinals{ordinal}, d.record.Image, true)
 	return len(unasked) > 0, err
-}
-
-// finish clears the proven transitions, and fails if a desired validator was left behind.
-func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
-	d.record.Applied = true
-	err := d.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
-		if d.record.Name != "" {
-			network.SetUpgradeRecord(n, d.record)
-		}
-		// A validator that a scale-down has removed since is no longer in the scope.
-		for _, o := range transitions(n).Without(last.unproven) {
-			network.CompleteTransition(n, o)
-		}
-		for _, o := range transitions(n) {
-			if c := d.gate.Last; c != nil && plan.Obsolete(c, o, network.Transition(n, o)) {
-				network.SetTransition(n, o, nil)
-			}
-		}
-	})
-	if err == nil {
-		err = d.gate.ReconnectOthers(ctx)
-	}
-	if err == nil {
-		_, err = d.gate.Pause(ctx)
-	}
-	if err != nil {
-		return outcome{}, err
-	}
-	out := outcome{Upgrade: d.upgrade(), Signing: last.signing, Replaced: len(d.replaced), Behind: last.unproven}
-	if len(last.missed) == 0 {
-		_ = d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "the node of %s has not synced with the new binary", d.gate.Names(last.unproven)).
-			Hint("fix the cause in its log, then run: kubectl rollcall upgrade"))
-		return out, nil
-	}
-	hint := "if that node cannot reach the height, run kubectl rollcall resync " + d.s.Order.Name(last.unproven[0]) + "; otherwise fix it, and once it halts there, reconcile upgrades it"
-	if d.unknown.Has(last.unproven[0]) {
-		hint = "when that cluster responds, reconcile upgrades its nodes"
-	}
-	return out, d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but the run timed out waiting for %s", d.record.Name, d.record.Height, fault.Several(last.missed)).
-		Hint("%s, or run: kubectl rollcall upgrade", hint))
-}
-
-func (d *deployment) stallable(ordinals roster.Ordinals) roster.Ordinals {
-	return slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !d.pending(o) || d.unknown.Has(o) })
-}
-
-// fail stalls the transitions of an upgrade that has timed out, so that reconcile does not hold
-// the lock for it again and again.
-func (d *deployment) fail(ctx context.Context, cause error) error {
-	if !fault.Is(cause, fault.TimedOut) || ctx.Err() != nil || !d.started {
-		return cause
-	}
-	// A later halt has another cause, and recover refuses an upgrade that is not applied.
-	if c := d.gate.Last; c != nil && c.Height > d.record.Height+census.Window && !d.record.Applied && d.record.Name != "" && len(c.Observers()) > 0 {
-		d.record.Applied = true
-		if err := d.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetUpgradeRecord(n, d.record) }); err != nil {
-			return err
-		}
-	}
-	hint := "nothing is rolled back, because the previous binary cannot continue; fix the cause and run kubectl rollcall upgrade, or, if the image is wrong: kubectl rollcall upgrade IMAGE"
-	switch {
-	case errors.Is(cause, errReverted):
-		hint = "suspend that tool, or " + hazard.SelfHealAdvice + "; then run: kubectl rollcall upgrade"
-	case d.doubleSignCheck:
-		hint = "set double_sign_check_height to 0 in the nodes' settings, then run: kubectl rollcall upgrade"
-	}
-	return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "after upgrade %q at height %d: %w", d.record.Name, d.record.Height, cause).Hint("%s", hint))
 }

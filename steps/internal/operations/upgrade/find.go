@@ -133,6 +133,15 @@ func registered(n *v1alpha1.ValidatorNetwork, image string) bool {
 	return slices.ContainsFunc(plan.FutureUpgrades(n), func(e v1alpha1.UpgradeSpec) bool { return e.Image == image })
 }
 
+// refuseLaterImage refuses to give an applied upgrade the image of a later one, which the chain does not plan yet.
+func refuseLaterImage(n *v1alpha1.ValidatorNetwork, name, image string) error {
+	if r := network.UpgradeRecord(n, name); r == nil || !r.Applied || image == "" || image == r.Image || !registered(n, image) {
+		return nil
+	}
+	return fault.New(fault.Config, "spec.upgrades has image %s for an upgrade that the chain does not plan yet, and upgrade %q is incomplete", image, name).
+		Hint("wait until the proposal has passed; to complete %q with its own image, run: kubectl rollcall upgrade", name)
+}
+
 // unfinished is the upgrade in the plan of a last run that did not succeed. Earlier releases
 // recorded an upgrade nowhere else.
 func unfinished(last *v1alpha1.Operation) (chain.Upgrade, error) {
@@ -165,6 +174,9 @@ func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 	}
 	image, err := imageFor(s, next, cmp.Or(t.Image, staged(s, next, f.Units)))
 	if err != nil {
+		return nil, err
+	}
+	if err := refuseLaterImage(s.Network, next.Name, image); err != nil {
 		return nil, err
 	}
 	scope := Scope(ctx, s, f.Units)

@@ -51,11 +51,19 @@ func RefuseNear(ctx context.Context, s *step.Session, c *census.Census) (chain.U
 			return u, err
 		}
 	}
-	if c.Halted() && c.Height < u.Height && hasBrokenNode(c) {
-		return u, nil
+	return u, refuseDue(c, u)
+}
+
+// refuseDue is the refusal for an upgrade that is near, unless a restart is what it needs.
+func refuseDue(c *census.Census, u chain.Upgrade) error {
+	due := fault.New(fault.Refused, "upgrade %q is due at height %d, and the chain is at height %d", u.Name, u.Height, c.Height)
+	switch {
+	case !c.Halted() || c.Height >= u.Height:
+		return due.Hint("run again after the upgrade; follow it with: kubectl rollcall upgrade")
+	case hasBrokenNode(c):
+		return nil
 	}
-	return u, fault.New(fault.Refused, "upgrade %q is due at height %d, and the chain is at height %d", u.Name, u.Height, c.Height).
-		Hint("run again after the upgrade; follow it with: kubectl rollcall upgrade")
+	return due.Hint("the chain has halted before the upgrade; find the cause with: kubectl rollcall doctor")
 }
 
 // hasBrokenNode reports whether a node needs a restart to reach an upgrade's height at all.

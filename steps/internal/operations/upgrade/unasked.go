@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -36,7 +37,11 @@ func UnaskedTemplates(ctx context.Context, s *step.Session, u *workload.Units, o
 		if err != nil {
 			return nil, err
 		}
-		if !written.Before(deployed) && (!halted || written.Before(since.Truncate(time.Second))) {
+		// A manifest from before an applied upgrade is an earlier revision, too, but that upgrade may have left it out.
+		outdated := slices.ContainsFunc(s.Network.Status.Upgrades, func(r v1alpha1.UpgradeStatus) bool {
+			return r.Applied && slices.Contains(r.PreviousRevisions, template)
+		})
+		if outdated || !written.Before(deployed) && (!halted || written.Before(since.Truncate(time.Second))) {
 			unasked[o] = running
 		}
 	}

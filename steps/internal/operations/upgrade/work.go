@@ -120,6 +120,7 @@ func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what s
 	t := network.Transition(n, o)
 	switch {
 	case t != nil && t.Kind == v1alpha1.TransitionUpgrade: // stalled
+	case unit.Pod != nil && unit.Pod.DeletionTimestamp != nil && plan.NextPredates(n, unit) == nil: // its successor gets the binary
 	case plan.PodPredates(n, unit) != nil && holdsSignersKey(ctx, f.s, o):
 		what = title + " is not restarted while its Secret holds the private key of its remote signer or of another network"
 	case plan.PodPredates(n, unit) != nil && f.halted(ctx, o, u):

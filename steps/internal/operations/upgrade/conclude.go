@@ -1,0 +1,104 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// finish clears the proven transitions, and fails if a desired validator was left behind.
+func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
+	d.record.Applied = true
+	err := d.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		if d.record.Name != "" {
+			network.SetUpgradeRecord(n, d.record)
+		}
+		// A validator that a scale-down has removed since is no longer in the scope.
+		for _, o := range transitions(n).Without(last.unproven) {
+			network.CompleteTransition(n, o)
+		}
+		for _, o := range transitions(n) {
+			if c := d.gate.Last; c != nil && plan.Obsolete(c, o, network.Transition(n, o)) {
+				network.SetTransition(n, o, nil)
+			}
+		}
+	})
+	if err == nil {
+		err = d.gate.ReconnectOthers(ctx)
+	}
+	if err == nil {
+		_, err = d.gate.Pause(ctx)
+	}
+	if err != nil {
+		return outcome{}, err
+	}
+	out := outcome{Upgrade: d.upgrade(), Signing: last.signing, Replaced: len(d.replaced), Behind: last.unproven}
+	if len(last.unproven) == 0 {
+		return out, nil
+	}
+	if len(last.missed) == 0 {
+		_ = d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "the node of %s has not synced with the new binary above height %d", d.gate.Names(last.unproven), d.record.Height).
+			Hint("%s", plan.UpgradeRemedy(d.s.Network, d.s.Order, last.unproven[0])))
+		return out, nil
+	}
+	hint := "if that node cannot reach the height, run kubectl rollcall resync " + d.s.Order.Name(last.unproven[0]) + "; otherwise fix it, and once it halts there, reconcile upgrades it, or run: kubectl rollcall upgrade"
+	switch t := d.gate.Pending(last.unproven[0]); {
+	case d.unknown.Has(last.unproven[0]):
+		hint = "when that cluster responds, reconcile upgrades its nodes, or run: kubectl rollcall upgrade"
+	case t != nil && t.Kind == v1alpha1.TransitionHandover && t.Stalled != "" && t.MinSigningHeight == 0:
+		hint = "its node has no signer until its handover continues: " + t.Stalled
+	}
+	return out, d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but the run timed out waiting for %s", d.record.Name, d.record.Height, fault.Several(last.missed)).
+		Hint("%s", hint))
+}
+
+func (d *deployment) stallable(ordinals roster.Ordinals) roster.Ordinals {
+	return slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !d.pending(o) || d.unknown.Has(o) })
+}
+
+// fail stalls the transitions of an upgrade that has timed out, so that reconcile does not hold
+// the lock for it again and again.
+func (d *deployment) fail(ctx context.Context, cause error) error {
+	if !fault.Is(cause, fault.TimedOut) || ctx.Err() != nil {
+		return cause
+	}
+	if !d.started {
+		return cmp.Or(d.closePrevious(ctx), cause)
+	}
+	// A later halt has another cause, and recover refuses an upgrade that is not applied.
+	if c := d.gate.Last; c != nil && c.Height > d.record.Height+census.Window && !d.record.Applied && d.record.Name != "" && len(c.Observers()) > 0 {
+		d.record.Applied = true
+		if err := d.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetUpgradeRecord(n, d.record) }); err != nil {
+			return err
+		}
+	}
+	hint := "nothing is rolled back, because the previous binary cannot continue; fix the cause and run kubectl rollcall upgrade, or, if the image is wrong: kubectl rollcall upgrade IMAGE"
+	switch {
+	case errors.Is(cause, errReverted):
+		hint = "suspend that tool, or " + hazard.SelfHealAdvice + "; then run: kubectl rollcall upgrade"
+	case d.doubleSignCheck:
+		hint = "set double_sign_check_height to 0 in the nodes' settings, then run: kubectl rollcall upgrade"
+	}
+	return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "after upgrade %q at height %d: %w", d.record.Name, d.record.Height, cause).Hint("%s", hint))
+}
+
+// closePrevious marks an interrupted earlier upgrade as applied if the chain has passed it. No run returns to
+// it while the next one is planned, and recover would refuse to end a halt between the two heights.
+func (d *deployment) closePrevious(ctx context.Context) error {
+	started := d.s.Network.Status.Upgrades
+	if len(started) == 0 || started[0].Applied || d.head <= started[0].Height+census.Window {
+		return nil
+	}
+	previous := *started[0].DeepCopy()
+	previous.Applied = true
+	return d.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetUpgradeRecord(n, previous) })
+}
