@@ -72,7 +72,7 @@ var scenarios = map[string]history.History{
 	"recheck-template":                     history.Generate(10085),
 	"stale-witness":                        history.Generate(12104),
 	"isolated-member":                      history.Generate(12868),
-	"recovering-deadline":                  scenario(history.Setup{}, action{Kind: history.Isolate, Validator: 3, N: 10}, on(history.RollCrashing, 0).during(0, 9*time.Second)),
+	"recovering-deadline":                  scenario(history.Setup{}, action{Kind: history.Isolate, Validator: 3, N: 20}, on(history.RollUnpullable, 0).during(0, 19*time.Second)),
 	"stalled-without-a-census":             history.Generate(13374),
 	"roll-after-a-stake":                   history.Generate(13896),
 	"stray-revision-interrupted":           history.Generate(13870),

@@ -94,7 +94,7 @@ func (g *Gate) bystanders(ctx context.Context, failed roster.Ordinals) (found ro
 	for _, o := range g.s.WantedNodes() {
 		unit := u.Each[o]
 		// A node outside the set has only synced with the revision, and would be staked or unjailed with it.
-		outside := untested && c.Get(o) != nil && c.Get(o).Member == nil && !c.Get(o).Elsewhere()
+		outside := untested && c.Get(o) != nil && c.Get(o).Member == nil && (!c.Get(o).Elsewhere() || Arriving(g.s, o))
 		if unit.Revision == trial.ToRevision && g.Pending(o) == nil && (!workload.Ready(unit.Pod) || neverSigned(c, o) || outside) {
 			found = append(found, o)
 		}

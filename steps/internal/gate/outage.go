@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
@@ -44,7 +45,8 @@ func (g *Gate) graceSeconds(p *corev1.Pod, t *v1alpha1.Transition) int64 {
 	if grace >= plan.OwnGrace(p) {
 		return 0
 	}
-	if t.Kind == v1alpha1.TransitionRollback { // its pod has failed, and the previous one needs the rest of the time
+	// The pod or its data has failed, and the way back needs the rest of the time.
+	if t.Kind == v1alpha1.TransitionRollback || t.Resync != nil && t.Resync.Conclusion == string(nodeapi.Revert) {
 		left := time.Duration(t.JailHeight-g.Last.Height) * g.Last.Interval
 		grace = min(grace, max(leastGrace, left-g.restartTime()))
 	}

@@ -174,6 +174,10 @@ func (g *Gate) NotServing(ordinal int) SkipCheck {
 		if !Untouched(u.Each[ordinal], t) || !workload.Ready(u.Each[ordinal].Pod) || t.Side == plan.In {
 			return true
 		}
-		return t.Kind == v1alpha1.TransitionRotate && !(t.RemoteSigner && network.Entry(g.s.Network, ordinal).RemoteSigner)
+		if t.Kind != v1alpha1.TransitionRotate || t.RemoteSigner && network.Entry(g.s.Network, ordinal).RemoteSigner {
+			return false
+		}
+		// A container that has restarted since the edit of the Secret signs with the new key already.
+		return g.NodesOf(ctx, nil, roster.Ordinals{ordinal})[ordinal].Address != t.ToKey
 	}
 }

@@ -54,7 +54,7 @@ func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height i
 	switch {
 	case pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == replaced:
 		return "to get a new pod"
-	case v == nil || v.Elsewhere() && !p.arriving(ordinal): // it may have no key, and never become ready
+	case v == nil || v.Elsewhere() && !Arriving(p.session, ordinal): // it may have no key, and never become ready
 		return ""
 	case !workload.Ready(pod):
 		delete(p.ready, string(pod.UID))
@@ -81,11 +81,11 @@ func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height i
 	return ""
 }
 
-// arriving reports whether a validator of another network has a node with a temporary key here. That node
+// Arriving reports whether a validator of another network has a node with a temporary key here. That node
 // must work when the key arrives.
-func (p *Proof) arriving(ordinal int) bool {
-	e := network.Entry(p.session.Network, ordinal)
-	return e != nil && !e.RemoteSigner && p.session.Wanted.Has(ordinal)
+func Arriving(s *step.Session, ordinal int) bool {
+	e := network.Entry(s.Network, ordinal)
+	return e != nil && chain.Status(e.State) == chain.Moved && !e.RemoteSigner && s.Wanted.Has(ordinal)
 }
 
 // Remaining formats the blocks until the chain jails a validator; empty when that is unknown.

@@ -23,8 +23,8 @@ var ErrStrayed = errors.New("the new pod has an unintended revision")
 // Strayed reports whether such a transition's pod got such a template, and may be rolled back.
 func (g *Gate) Strayed(ordinal int, unit workload.Unit) bool {
 	t := g.Pending(ordinal)
-	// An interrupted rollback may have restored the template already.
-	fromTemplate := !unit.Old || unit.Next == t.FromRevision
+	// An interrupted rollback may have restored the template already. Under the owner's OnDelete, every pod has had it.
+	fromTemplate := !unit.Old || unit.Next == t.FromRevision || unit.Current == ""
 	keepsRevision := (ChangesKey(t) || t.Kind == v1alpha1.TransitionResync) && t.FromRevision != ""
 	changed := unit.Pod != nil && unit.Revision != t.FromRevision && fromTemplate
 	mayRollBack := !t.NoRollback && plan.Predates(g.s.Network, t.FromRevision, "") == nil

@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
@@ -376,7 +377,7 @@ func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind ro
 // long, but a crash or a missing signer needs a user.
 func (w *waiter) mayBeMigrating(ordinal int) bool {
 	otherTransition := network.Transition(w.s.Network, ordinal) != nil && !w.pending(ordinal)
-	return w.proof.Trouble(ordinal) == "" && w.owed(ordinal) && !otherTransition
+	return w.proof.Trouble(ordinal) == "" && (w.owed(ordinal) || gate.Arriving(w.s, ordinal)) && !otherTransition
 }
 
 // owed reports whether the upgrade fails without a validator. One whose key has moved to another

@@ -305,7 +305,8 @@ func (d *deployment) setImage(ctx context.Context, u *workload.Units, ordinals r
 	seen, rest := map[string]bool{}, slices.Clone(ordinals)
 	for _, o := range ordinals {
 		template := u.Each[o].Template
-		running := cmp.Or(d.trials[template], plan.RunningRevision(d.s.Network, u, o, d.record.Image))
+		running := plan.RunningRevision(d.s.Network, u, o, d.record.Image)
+		running = cmp.Or(d.trials[template], d.trials[running], running)
 		if running == "" || seen[template] {
 			continue
 		}

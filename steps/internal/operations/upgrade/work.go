@@ -120,7 +120,7 @@ func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what s
 	t := network.Transition(n, o)
 	switch {
 	case t != nil && t.Kind == v1alpha1.TransitionUpgrade: // stalled
-	case unit.Pod != nil && unit.Pod.DeletionTimestamp != nil && plan.NextPredates(n, unit) == nil: // its successor gets the binary
+	case awaitsSuccessor(n, unit):
 	case plan.PodPredates(n, unit) != nil && holdsSignersKey(ctx, f.s, o):
 		what = title + " is not restarted while its Secret holds the private key of its remote signer or of another network"
 	case plan.PodPredates(n, unit) != nil && f.halted(ctx, o, u):
@@ -141,6 +141,11 @@ func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what s
 		what = fmt.Sprintf("%s keeps the previous binary until its node reaches height %d", title, record.Height)
 	}
 	return what, false
+}
+
+// awaitsSuccessor reports whether a pod is terminating, and its successor gets the new binary.
+func awaitsSuccessor(n *v1alpha1.ValidatorNetwork, unit workload.Unit) bool {
+	return unit.Pod != nil && unit.Pod.DeletionTimestamp != nil && plan.NextPredates(n, unit) == nil
 }
 
 // getsNoBlocks reports whether none of the network's nodes is known to follow a running chain.
