@@ -121,7 +121,16 @@ func (w *world) mustSucceed(a history.Action, situation string) {
 	}
 	w.do(w.withdrawCopies) // the refusal of any command names this edit
 	j := w.typeCommand(a, "")
-	if w.await("a command does not end", func() bool { return j.ended }); j.err != nil {
+	w.await("a command does not end", func() bool { return j.ended })
+	signed := false
+	if fault.Is(j.err, fault.SignatureRequired) && a.Kind != history.SubmitSigned {
+		w.do(func() { signed = w.sign() })
+	}
+	if signed {
+		w.mustSucceed(history.Action{Kind: history.SubmitSigned}, situation)
+		return
+	}
+	if j.err != nil {
 		w.violate(NoDeadEnd, "%s, but %s fails: %s", situation, j.name, step.Line(j.err))
 	}
 	w.settle()
@@ -282,13 +291,19 @@ func (w *world) repeatLastCommand(message string) {
 }
 
 func (w *world) lastCommand() (history.Action, bool) {
-	op := w.network().Status.LastOperation
+	op, stale := w.network().Status.LastOperation, false
 	for _, j := range slices.Backward(w.jobs) {
-		if op != nil && string(j.common.Operation) == op.Type && j.action.Kind != "" {
+		stale = stale || isStale(j)
+		if op != nil && string(j.common.Operation) == op.Type && j.action.Kind != "" && (!stale || j.file == nil) {
 			return history.Action{Kind: j.action.Kind, Validator: j.action.Validator, N: j.action.N, Other: j.action.Other, AllowPause: j.action.AllowPause}, true
 		}
 	}
 	return history.Action{}, false
+}
+
+// isStale reports whether a submission was refused because its operation must prepare the transaction again.
+func isStale(j *job) bool {
+	return j.file != nil && j.err != nil && strings.Contains(j.err.Error(), "is stale")
 }
 
 // needsRepair reports whether a validator is down for a cause that the simulated user cannot remove.

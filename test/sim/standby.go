@@ -14,6 +14,7 @@ const standbyLife = 45 * time.Second
 type standby struct {
 	takeover time.Duration // 0 if there is no standby
 	heldAt   time.Time     // when the pod has last held the key
+	key      string        // that the pod has held
 	node     *chainmodel.Node
 }
 
@@ -22,9 +23,9 @@ func (w *world) runStandby(v *validator) {
 	s, key := &v.standby, w.chain.Validator(v.operator).Key
 	_, private := keyIn(v.cluster.Secret(secretName(v.index)))
 	if private || v.container.running() && v.container.key == key {
-		s.heldAt = time.Now()
+		s.heldAt, s.key = time.Now(), key
 	}
-	if s.node != nil || s.heldAt.IsZero() || time.Since(s.heldAt) < s.takeover {
+	if s.node != nil || s.key != key || time.Since(s.heldAt) < s.takeover {
 		return
 	}
 	w.tracef("the standby of %s starts", v.name)
