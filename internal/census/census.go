@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -24,6 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/mesh"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -204,24 +204,22 @@ func (t *Taker) ClientsOf(ordinal int) *kube.Clients { return t.Clients.In(t.Ord
 // askEach asks about every ordinal, at most parallel at a time, and returns for each the answer
 // or the error.
 func askEach[T any](ordinals []int, ask func(ordinal int) (T, error)) (map[int]T, map[int]error) {
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	answers, errs, slots := map[int]T{}, map[int]error{}, make(chan struct{}, parallel)
-	for _, o := range ordinals {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			answer, err := ask(o)
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				errs[o] = err
-				return
-			}
-			answers[o] = answer
-		})
+	type reply struct {
+		answer T
+		err    error
 	}
-	wg.Wait()
+	replies := concurrent.Map(ordinals, parallel, func(o int) (r reply) {
+		r.answer, r.err = ask(o)
+		return r
+	})
+	answers, errs := map[int]T{}, map[int]error{}
+	for i, r := range replies {
+		if r.err != nil {
+			errs[ordinals[i]] = r.err
+		} else {
+			answers[ordinals[i]] = r.answer
+		}
+	}
 	return answers, errs
 }
 
