@@ -503,6 +503,13 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	FailedRevisions []string `json:"failedRevisions,omitempty"`
+	// SupersededRevisions are the StatefulSet revisions that a validator has left in a roll without rollback,
+	// newest first. They may not open migrated data, so an upgrade or a recovery prefers any other running revision.
+	// +kubebuilder:validation:MaxItems=32
+	// +kubebuilder:validation:items:MaxLength=253
+	// +listType=atomic
+	// +optional
+	SupersededRevisions []string `json:"supersededRevisions,omitempty"`
 	// Upgrades are the chain upgrades that Rollcall has started to deploy, newest first.
 	// +kubebuilder:validation:MaxItems=8
 	// +listType=atomic

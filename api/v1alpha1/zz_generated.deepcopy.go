@@ -646,6 +646,11 @@ func (in *ValidatorNetworkStatus) DeepCopyInto(out *ValidatorNetworkStatus) {
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
+	if in.SupersededRevisions != nil {
+		in, out := &in.SupersededRevisions, &out.SupersededRevisions
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.Upgrades != nil {
 		in, out := &in.Upgrades, &out.Upgrades
 		*out = make([]UpgradeStatus, len(*in))

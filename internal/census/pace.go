@@ -45,3 +45,6 @@ func (c *Census) Lasts(blocks int64) time.Duration {
 	}
 	return time.Duration(blocks) * interval
 }
+
+// BlocksIn is how many blocks pass in a time, at the pace of Lasts. Interval must be known.
+func (c *Census) BlocksIn(d time.Duration) int64 { return int64(d / c.Lasts(1)) }

@@ -131,6 +131,34 @@ func ordinalsOf(batch []census.Validator) (ordinals roster.Ordinals) {
 	return ordinals
 }
 
+// Dependents returns the signing validators that reach the quorum only through a node. They miss the same
+// blocks while it restarts.
+func Dependents(c *census.Census, v census.Validator) roster.Ordinals {
+	if c.Mesh == nil {
+		return nil
+	}
+	stopped := roster.Ordinals{v.Ordinal}
+	before, after := strongestGroup(c, mesh.OutsideConnected, nil), strongestGroup(c, mesh.OutsideConnected, stopped)
+	return slices.DeleteFunc(before.ordinals.Without(after.ordinals).Without(c.Units.Order.ValidatorsOf(stopped)), func(o int) bool {
+		other := c.Get(o)
+		return other == nil || other.Member == nil || other.Elsewhere() || !c.Alive(other.Identity.Address)
+	})
+}
+
+// leafFirst moves the first validator to the front that the chain can spare and that connects no other
+// nodes. A template that fails on a relay also silences the validators behind it.
+func leafFirst(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Validator) []census.Validator {
+	if c.Mesh == nil {
+		return signing
+	}
+	for i, v := range signing {
+		if one := signing[i : i+1]; !maySeparate(c, one) && mayStop(n, c, one) > 0 {
+			return slices.Concat([]census.Validator{v}, signing[:i], signing[i+1:])
+		}
+	}
+	return signing
+}
+
 // connectedPrefix returns the longest start of a batch that keeps a quorum connected.
 func connectedPrefix(c *census.Census, batch []census.Validator, allowed func(*census.Census, ...census.Validator) bool) []census.Validator {
 	for len(batch) > 0 && !allowed(c, batch...) {
@@ -233,7 +261,7 @@ func Redial(n *v1alpha1.ValidatorNetwork, c *census.Census, refusal error, tried
 	dependents := slices.Clone(cause.Dependents)
 	slices.SortStableFunc(dependents, func(a, b int) int { return cmp.Compare(tried[a], tried[b]) })
 	for _, o := range dependents {
-		if unit := c.Units.Each[o]; tried[o] < most && unit.CanCreate(unit.Revision) && RefuseRestart(n, c, o) == nil {
+		if unit := c.Units.Each[o]; tried[o] < most && unit.CanCreate(unit.Revision) && !c.Units.Unpins(o, unit.Revision) && RefuseRestart(n, c, o) == nil {
 			return c.Get(o)
 		}
 	}

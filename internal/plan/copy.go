@@ -11,7 +11,7 @@ import (
 )
 
 // RefuseCopy returns why a validator's own StatefulSet must not be started or copied from
-// spec.workload.template now: its image is staged for an upgrade, or its pod template has failed.
+// spec.workload.template now: its image is staged for an upgrade or predates one, or its pod template has failed.
 func RefuseCopy(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster.Ordinals) error {
 	if u.CopyImage == "" || control.Disabled("staged-copy") {
 		return nil
@@ -28,6 +28,10 @@ func RefuseCopy(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster
 				return fault.New(fault.Refused, "%s cannot be started: a validator did not sign with the pod template that it would get from StatefulSet %s", u.Order.Title(o), set).
 					Hint("fix or revert that pod template, then run the command again")
 			}
+			if r := Predates(n, "", image); r != nil && !u.Each[o].Asked {
+				return fault.New(fault.Refused, "%s cannot be started: image %s of StatefulSet %s predates upgrade %q", u.Order.Title(o), image, set, r.Name).
+					Hint("put the upgraded image into the manifest of that StatefulSet, apply it, and run the command again")
+			}
 		}
 		for _, entry := range FutureUpgrades(n) {
 			if !u.Each[o].Asked && !running[image] && (entry.Image == "" || entry.Image == image) {
@@ -37,4 +41,15 @@ func RefuseCopy(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster
 		}
 	}
 	return nil
+}
+
+// RefuseUntriedArrival refuses to copy a pending pod template for a validator that arrives with its stake.
+// Its first signature would be the template's trial, and a handover is never rolled back.
+func RefuseUntriedArrival(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int) error {
+	pending := func(o int) bool { return u.Order.StatefulSet(o) == n.Spec.Workload.Template && u.Each[o].Old }
+	if u.Each[ordinal].Image != "" || !slices.ContainsFunc(u.Asked(), pending) {
+		return nil
+	}
+	return fault.New(fault.Refused, "%s would get the pending pod template of StatefulSet %s, with which no validator has signed", u.Order.Title(ordinal), n.Spec.Workload.Template).
+		Hint("revert the pod template, or deploy it first: kubectl rollcall roll")
 }

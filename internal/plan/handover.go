@@ -97,7 +97,7 @@ func Voting(c *census.Census, v *census.Validator) bool {
 func handoverBlocks(n *v1alpha1.ValidatorNetwork, c *census.Census) int64 {
 	start := int64(max(signerStart, n.Spec.Safety.SignedBlocks))
 	if c.Interval > 0 {
-		start = max(start, int64(time.Duration(n.Spec.Safety.RestartSeconds)*time.Second/c.Interval))
+		start = max(start, c.BlocksIn(time.Duration(n.Spec.Safety.RestartSeconds)*time.Second))
 	}
 	return Silence + start
 }

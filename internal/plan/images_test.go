@@ -43,9 +43,9 @@ func TestAStagedImageIsNotCopied(t *testing.T) {
 func TestTheRevisionThatGetsAnUpgradesImage(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		pods, image string // a letter for each pod's revision; the template's is t
-		failed      []string
-		want        string
+		pods, image        string // a letter for each pod's revision; the template's is t
+		failed, superseded []string
+		want               string
 	}{
 		"every pod has the template":       {pods: "ttt", image: "v2"},
 		"an untried template":              {pods: "aaa", image: "v2", want: "a"},
@@ -55,9 +55,13 @@ func TestTheRevisionThatGetsAnUpgradesImage(t *testing.T) {
 		"most pods have a failed template": {pods: "att", image: "v2", failed: []string{"t"}, want: "a"},
 		"the template has the image":       {pods: "aaa", image: "v1"},
 		"a run without an image":           {pods: "aaa"},
+		"one pod has migrated":             {pods: "aat", image: "v2", superseded: []string{"a"}},
+		"a migration and a later edit":     {pods: "aab", image: "v2", superseded: []string{"a"}, want: "b"},
+		"a migration that has failed":      {pods: "aat", image: "v2", superseded: []string{"a"}, failed: []string{"t"}, want: "a"},
+		"no migrated pod is left":          {pods: "aaa", image: "v2", superseded: []string{"a"}, want: "a"},
 	} {
 		n, u := network(), &workload.Units{Set: &appsv1.StatefulSet{}, Each: map[int]workload.Unit{}}
-		n.Status.FailedRevisions = c.failed
+		n.Status.FailedRevisions, n.Status.SupersededRevisions = c.failed, c.superseded
 		for o, revision := range c.pods {
 			u.Each[o] = workload.Unit{Image: "v1", Revision: string(revision), Template: "t"}
 		}
@@ -92,4 +96,35 @@ func TestAMemberAboveTheReplicasHasNoPendingTemplate(t *testing.T) {
 	u := running(4).replicas(1).Units
 	u.Each = map[int]workload.Unit{0: {Asked: true, Image: "chain:v1", Revision: "v1", Template: "v1"}}
 	require.Empty(t, plan.RunningRevision(network(), u, 3, "chain:v2"))
+}
+
+func TestAnImageFromBeforeAnUpgradeIsNotCopied(t *testing.T) {
+	t.Parallel()
+	n := network()
+	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "second", Applied: true, PreviousImages: []string{"v1"}}}
+	u := &workload.Units{Order: roster.OrderOf(n), CopyImage: "v1", Each: map[int]workload.Unit{0: unitWith("v2", "a")}}
+	require.NoError(t, plan.RefuseCopy(n, u, roster.Ordinals{0}))
+	require.ErrorContains(t, plan.RefuseCopy(n, u, roster.Ordinals{0, 1}), `predates upgrade "second"`)
+}
+
+func TestNoRestartLiftsAPinThatAnotherPodNeeds(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		override        workload.Override
+		other, revision string
+		refused         bool
+	}{
+		"the other pod has migrated":       {workload.OverridePinned, "new", "old", true},
+		"the other pod is missing":         {workload.OverridePinned, "", "old", true},
+		"both pods have the old revision":  {workload.OverridePinned, "old", "old", false},
+		"the restart deploys the template": {workload.OverridePinned, "new", "new", false},
+		"no pin":                           {"", "new", "old", false},
+	} {
+		n := network()
+		u := &workload.Units{Order: roster.OrderOf(n), Set: &appsv1.StatefulSet{}, Each: map[int]workload.Unit{}}
+		for o, revision := range []string{"old", c.other} {
+			u.Each[o] = workload.Unit{Asked: true, Revision: revision, Current: "old", Template: "new", Override: c.override}
+		}
+		require.Equal(t, c.refused, plan.RefuseRevision(n, u, 0, c.revision, chain.Upgrade{}) != nil, name)
+	}
 }

@@ -30,15 +30,21 @@ func OwnGrace(p *corev1.Pod) time.Duration {
 	return time.Duration(*p.Spec.TerminationGracePeriodSeconds) * time.Second
 }
 
+// NeedsGrace reports whether a pod seems to need its whole grace period, and spec.safety.restartSeconds
+// does not state otherwise.
+func NeedsGrace(n *v1alpha1.ValidatorNetwork, p *corev1.Pod) bool {
+	hooks := workload.NodeContainer(p).Lifecycle
+	return (OwnGrace(p) > usualGrace || hooks != nil && hooks.PreStop != nil) && n.Spec.Safety.RestartSeconds == 0
+}
+
 // Grace is the grace period with which a pod is deleted if its validator is jailed after an outage of
-// untilJail. It is shortened so that the stop and a restart take half of that time, unless the pod
-// seems to need it and spec.safety.restartSeconds does not state otherwise.
+// untilJail. It is shortened so that the stop and a restart take half of that time, unless NeedsGrace.
 func Grace(n *v1alpha1.ValidatorNetwork, p *corev1.Pod, untilJail time.Duration) time.Duration {
-	own, hooks := OwnGrace(p), workload.NodeContainer(p).Lifecycle
-	switch needed := own > usualGrace || hooks != nil && hooks.PreStop != nil; {
+	own := OwnGrace(p)
+	switch {
 	case control.Disabled("restart-grace"):
 		return 0
-	case needed && n.Spec.Safety.RestartSeconds == 0:
+	case NeedsGrace(n, p):
 		return own
 	}
 	return min(own, max(RestartTime(n), untilJail/2-RestartTime(n)))

@@ -317,6 +317,9 @@ func Admit(n *v1alpha1.ValidatorNetwork, v census.Validator) (string, error) {
 	case chain.Tombstoned:
 		return "", refuseTombstoned(roster.OrderOf(n), v.Ordinal)
 	case chain.Jailed:
+		if !n.Spec.Safety.Unjail && v.Pod == nil { // the command unjail starts no pod
+			return "", fault.New(fault.Refused, "%s is jailed", title).Hint("to start its pod and unjail it, set spec.safety.unjail: true, and run the command again")
+		}
 		if !n.Spec.Safety.Unjail {
 			return "", fault.New(fault.Refused, "%s is jailed", title).
 				Hint("fix the cause, then run kubectl rollcall unjail %s, or set spec.safety.unjail: true", roster.OrderOf(n).Name(v.Ordinal))

@@ -53,7 +53,7 @@ func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Vali
 	}
 	need := int64(Silence + signerStart)
 	if c.Interval > 0 { // the shortest sync, and the restart that ends one which is too slow
-		need = max(need, int64(3*LeastOutage(n, v.Pod)/c.Interval))
+		need = max(need, c.BlocksIn(3*LeastOutage(n, v.Pod)))
 	}
 	return mayBeSilent(n, c, v, mayMiss, need, "a resync")
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -76,6 +77,11 @@ func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 		return fault.New(fault.Refused, "%s still runs the binary from before upgrade %q, and gets the new one when its node halts at height %d", title, r.Name, r.Height).
 			Hint("%s", UpgradeRemedy(n, units.Order, ordinal))
 	}
+	if units.Unpins(ordinal, revision) {
+		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s", title, revision).
+			Because("StatefulSet %s would meanwhile give that revision to every lost pod, including pods whose data a later binary may have migrated", units.Order.StatefulSet(ordinal)).
+			Hint("deploy the pod template first: kubectl rollcall roll %s", units.Order.Name(ordinal))
+	}
 	if revision == u.Revision {
 		return nil
 	}
@@ -87,7 +93,7 @@ func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 		staged := entry.Image == "" && entry.Name == planned.Name && !u.Switches
 		if staged || entry.Image == u.Image && entry.Image != workload.NodeContainer(u.Pod).Image {
 			return fault.New(fault.Refused, "the pod template of %s, with image %s, belongs to upgrade %q and cannot run before its height", title, u.Image, entry.Name).
-				Hint("wait for the upgrade; if it was cancelled, remove its entry from spec.upgrades: kubectl -n %s edit vnet %s", n.Namespace, n.Name)
+				Hint("wait for the upgrade; if it was cancelled, first restore the running image in the pod template, then remove its entry from spec.upgrades: kubectl -n %s edit vnet %s", n.Namespace, n.Name)
 		}
 	}
 	return nil
@@ -102,4 +108,18 @@ func UpgradeRemedy(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinal int
 		return "its key has moved, so its node may never reach that height; run: kubectl rollcall remove " + order.Name(ordinal)
 	}
 	return "its handover can continue only after the upgrade, so restore the temporary key in its Secret, and run: kubectl rollcall upgrade"
+}
+
+// RefuseFailedPod refuses to stake a validator whose pod has a template that has failed, unless a member signs with it.
+func RefuseFailedPod(n *v1alpha1.ValidatorNetwork, c *census.Census, v census.Validator) error {
+	revision := c.Units.Each[v.Ordinal].Revision
+	signsWithIt := func(other census.Validator) bool {
+		return other.Member != nil && c.Units.Each[other.Ordinal].Revision == revision && c.Alive(other.Identity.Address)
+	}
+	// Only a shared StatefulSet gives two validators one revision, and lets a roll prove it.
+	if v.Staked() || c.Units.Set == nil || !slices.Contains(n.Status.FailedRevisions, revision) || slices.ContainsFunc(c.Validators, signsWithIt) {
+		return nil
+	}
+	return fault.New(fault.Refused, "%s is not staked, because another validator did not sign with its pod template", c.Title(v.Ordinal)).
+		Hint("fix or revert the pod template, and deploy it before you repeat this command: kubectl rollcall roll")
 }

@@ -34,6 +34,8 @@ type Rolling struct {
 	Since time.Time `json:"since"`
 	// Run is the UID of the run that planned this.
 	Run string `json:"run,omitempty"`
+	// Resumptions counts the runs that have continued this roll.
+	Resumptions int `json:"resumptions,omitempty"`
 	// Upgrade is set when all are to go together, at the height of an upgrade.
 	Upgrade *Upgrading `json:"upgrade,omitempty"`
 }
@@ -152,7 +154,7 @@ func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ord
 	slices.SortStableFunc(signing, func(a, b census.Validator) int {
 		return cmp.Or(cmp.Compare(a.Power(), b.Power()), cmp.Compare(a.Ordinal, b.Ordinal))
 	})
-	batch, refusal = signingBatch(n, c, signing, atOnce)
+	batch, refusal = signingBatch(n, c, leafFirst(n, c, signing), atOnce)
 	return batch, "", refusal
 }
 

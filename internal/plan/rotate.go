@@ -18,15 +18,13 @@ const Outage = 15 * time.Second
 // before it is jailed; negative when nobody tells.
 func MakeRotation(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, key string, remote bool, mayMiss int64) (*Plan, error) {
 	v := c.Get(r.Ordinals[0])
-	// Once the chain has the key, only the restart is left, even if the validator was jailed since.
-	if v == nil || v.Member == nil && v.Record.Address != key {
-		return nil, fault.New(fault.Refused, "%s is not in consensus, so it has no active key to rotate", c.Title(r.Ordinals[0])).
-			Hint("a validator without a stake joins with the key in its Secret: kubectl rollcall scale")
+	if err := RefuseInactiveKey(c, r.Ordinals[0], key); err != nil {
+		return nil, err
 	}
 	if Voting(c, v) {
 		need := int64(n.Spec.Safety.SignedBlocks)
 		if c.Interval > 0 {
-			need += int64(LeastOutage(n, v.Pod) / c.Interval)
+			need += c.BlocksIn(LeastOutage(n, v.Pod))
 		}
 		if remote {
 			need += Silence
@@ -44,4 +42,18 @@ func MakeRotation(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, key
 		p.Changes[i].Transaction = "new key"
 	}
 	return p, nil
+}
+
+// RefuseInactiveKey refuses the rotation of a validator outside the consensus set. Once the chain has the
+// new key, only the restart is left, even if the validator was jailed since.
+func RefuseInactiveKey(c *census.Census, ordinal int, key string) error {
+	v, name := c.Get(ordinal), c.Units.Order.Name(ordinal)
+	if v != nil && (v.Member != nil || v.Record.Address == key) {
+		return nil
+	}
+	refusal := fault.New(fault.Refused, "%s is not in consensus, so it has no active key to rotate", c.Title(ordinal))
+	if v != nil && v.Staked() {
+		return refusal.Hint("restore the staked key, and rotate it after the validator has returned; if it is jailed, run: kubectl rollcall unjail %s", name)
+	}
+	return refusal.Hint("a validator without a stake joins with the key in its Secret: kubectl rollcall scale")
 }

@@ -25,6 +25,7 @@ func RunningRevision(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal in
 			pods[other.Revision]++
 		}
 	}
+	pods = withoutSuperseded(n, pods)
 	tried := pods[unit.Template]
 	if delete(pods, unit.Template); len(pods) == 0 {
 		return ""
@@ -34,6 +35,21 @@ func RunningRevision(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal in
 		return ""
 	}
 	return running
+}
+
+// withoutSuperseded reduces the pod counts of a StatefulSet whose roll without rollback is unfinished to
+// the revisions that can open the migrated data.
+func withoutSuperseded(n *v1alpha1.ValidatorNetwork, pods map[string]int) map[string]int {
+	rest := maps.Clone(pods)
+	maps.DeleteFunc(rest, func(revision string, _ int) bool { return slices.Contains(n.Status.SupersededRevisions, revision) })
+	if len(rest) == len(pods) {
+		return pods
+	}
+	maps.DeleteFunc(rest, func(revision string, _ int) bool { return slices.Contains(n.Status.FailedRevisions, revision) })
+	if len(rest) == 0 {
+		return pods
+	}
+	return rest
 }
 
 // Discarded describes the pending change that RunningRevision leaves out.

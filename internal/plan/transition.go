@@ -83,7 +83,7 @@ func Unblocked(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 		return true
 	case t.Kind == v1alpha1.TransitionHandover && t.MinSigningHeight == 0:
 		return false // the key signs although it must not
-	case t.Kind == v1alpha1.TransitionRecover && !c.Halted() && c.Height > t.Height+1 && t.Height > 0:
+	case t.Kind == v1alpha1.TransitionRecover && !c.Halted() && c.Height > t.Height+1 && (t.Height > 0 || c.Taken.Sub(c.BlockTime) < lagBlocks*c.Interval):
 		return true // it has stalled for a halt that is over
 	case t.Kind == v1alpha1.TransitionRotate && c.Streak(t.ToKey) > 0:
 		return true

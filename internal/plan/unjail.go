@@ -55,8 +55,11 @@ func RefuseUnsynced(c *census.Census, v *census.Validator) error {
 	if !synced {
 		problem = "its node " + why
 	}
-	return fault.New(fault.Refused, "%s is not unjailed, because the chain would jail it again", c.Title(v.Ordinal)).Because("%s", problem).
-		Hint("wait until kubectl rollcall status shows the node as synced, and run the command again; if the node makes no progress, restart it: kubectl rollcall roll %s", c.Units.Order.Name(v.Ordinal))
+	refusal := fault.New(fault.Refused, "%s is not unjailed, because the chain would jail it again", c.Title(v.Ordinal)).Because("%s", problem)
+	if reason == census.ReasonPodCrashing { // no wait helps
+		return refusal.Hint("fix the pod and run kubectl rollcall roll %[1]s, or, if its log shows damaged chain data: kubectl rollcall resync %[1]s", c.Units.Order.Name(v.Ordinal))
+	}
+	return refusal.Hint("wait until kubectl rollcall status shows the node as synced, and run the command again; if the node makes no progress, restart it: kubectl rollcall roll %s", c.Units.Order.Name(v.Ordinal))
 }
 
 // Displacing returns the rule by which validators with the given total power may enter a full

@@ -30,7 +30,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -48,7 +50,11 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 	if err != nil {
 		return step.Result{}, err
 	}
-	ks, err := load(ctx, s, successors)
+	units, err := s.Workload.List(ctx)
+	if err != nil {
+		return step.Result{}, err
+	}
+	ks, err := load(ctx, s, units, successors)
 	if err == nil {
 		err = findOperators(ctx, s, ks)
 	}
@@ -79,7 +85,7 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 				network.TakeIn(n, o)
 				enrolled = true
 			}
-			return network.NoteSigners(n, remote(s, ks, successors)) || enrolled
+			return network.NoteSigners(n, remote(s, units, ks, successors)) || enrolled
 		})
 	}
 	if err != nil {
@@ -98,7 +104,7 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 // remote returns, for the validators whose roster entry follows their Secret, whether a remote
 // signer has the key. Only a handover changes that for a staked validator: its Secret may be
 // prepared while its pod still holds the private key.
-func remote(s *step.Session, ks map[int]keys.Validator, successors roster.Ordinals) map[int]bool {
+func remote(s *step.Session, units *workload.Units, ks map[int]keys.Validator, successors roster.Ordinals) map[int]bool {
 	all, first := map[int]bool{}, firstRun(s.Network)
 	for o, k := range ks {
 		e := network.Entry(s.Network, o)
@@ -108,6 +114,7 @@ func remote(s *step.Session, ks map[int]keys.Validator, successors roster.Ordina
 		case e == nil || e.Address == "" || successors.Has(o):
 			all[o] = k.Remote
 		case named:
+		case k.Remote && e.LeftHeight > 0 && workload.Ready(units.Each[o].Pod): // its pod still has the private key; a roll records the change
 		case first || !keeps(chain.Status(e.State)) || control.Disabled("only-handover-changes-signer"):
 			all[o] = k.Remote
 		}
@@ -155,7 +162,7 @@ func check(ctx context.Context, s *step.Session, ids map[int]chain.Identity) err
 }
 
 func result(ks map[int]keys.Validator) step.Result {
-	msg, signers := fmt.Sprintf("keys of %d validators are valid", len(ks)), 0
+	msg, signers := "keys of "+plan.Count(len(ks), "validator")+" are valid", 0
 	for _, k := range ks {
 		if k.Remote {
 			signers++
@@ -216,11 +223,7 @@ func arrives(s *step.Session, ordinal int) bool {
 
 // load reads the keys of every validator that runs, is a member or has a stake. A validator
 // that has left needs no Secret, nor does one whose key another network has.
-func load(ctx context.Context, s *step.Session, successors roster.Ordinals) (map[int]keys.Validator, error) {
-	units, err := s.Workload.List(ctx)
-	if err != nil {
-		return nil, err
-	}
+func load(ctx context.Context, s *step.Session, units *workload.Units, successors roster.Ordinals) (map[int]keys.Validator, error) {
 	concerned := s.Wanted
 	if units.Set != nil { // of other workloads some may be nodes for later
 		concerned = concerned.And(units.Asked())
@@ -263,10 +266,13 @@ func hasLeft(s *step.Session, order roster.Order, ordinal int) bool {
 	if e == nil || s.Wanted.Has(ordinal) || !order.IsIdle(ordinal) {
 		return false
 	}
+	op := operation.Of(s.Common.Operation)
+	if op.Restarts && !op.ChangesKey { // the gate reads the Secret of each pod that it restarts
+		return true
+	}
 	state := chain.Status(e.State)
 	// Runs that unstake also withdraw what remains of a tombstoned validator's stake.
-	unstakes := operation.Of(s.Common.Operation).Unstakes
-	return state == chain.Unstaked || state == chain.Unstaking || state == chain.Tombstoned && !unstakes
+	return state == chain.Unstaked || state == chain.Unstaking || state == chain.Tombstoned && !op.Unstakes
 }
 
 // changes reports whether this run is to have a validator take another key. Until that has

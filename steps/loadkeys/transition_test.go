@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -36,10 +37,10 @@ func TestOnlyAHandoverChangesTheSignerOfAStakedValidator(t *testing.T) {
 	for o := range 5 {
 		ks[o] = keys.Validator{Remote: true}
 	}
-	require.Equal(t, map[int]bool{2: true, 4: true}, remote(s, ks, nil))
+	require.Equal(t, map[int]bool{2: true, 4: true}, remote(s, &workload.Units{}, ks, nil))
 
 	s.Network.Status.History = nil
-	require.Equal(t, map[int]bool{0: true, 1: true, 2: true, 4: true}, remote(s, ks, nil), "the first run completes a roster that reconcile has written")
+	require.Equal(t, map[int]bool{0: true, 1: true, 2: true, 4: true}, remote(s, &workload.Units{}, ks, nil), "the first run completes a roster that reconcile has written")
 }
 
 func TestAnyRunAcceptsTheKeyOfAPendingTransition(t *testing.T) {

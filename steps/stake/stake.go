@@ -161,14 +161,9 @@ func (q *queue) pick(c *census.Census) (staking.Pick, error) {
 	var ready, behind, starting []census.Validator
 	var late []string
 	waits := slices.Concat(unproven(c), q.checkRule(c))
-	var joining []census.Validator
-	for _, v := range plan.Joining(c, q.wanted) {
-		if _, err := plan.Admit(q.network, v); err != nil {
-			return staking.Pick{}, err
-		}
-		if q.failed[v.Ordinal] == nil && !q.rule.barred.Has(v.Ordinal) {
-			joining = append(joining, v)
-		}
+	joining, err := q.admitted(c)
+	if err != nil {
+		return staking.Pick{}, err
 	}
 	for _, v := range staking.OneIfOffline(q.network, joining) {
 		switch ok, why := c.Synced(&v); {
@@ -218,6 +213,22 @@ func (q *queue) pick(c *census.Census) (staking.Pick, error) {
 		p.Refusal = plan.RefuseStake(c.Power, powers[0], left[0].Ordinal, c)
 	}
 	return p, nil
+}
+
+// admitted returns the validators that have yet to join, and may.
+func (q *queue) admitted(c *census.Census) (joining []census.Validator, _ error) {
+	for _, v := range plan.Joining(c, q.wanted) {
+		if _, err := plan.Admit(q.network, v); err != nil {
+			return nil, err
+		}
+		if err := plan.RefuseFailedPod(q.network, c, v); err != nil {
+			q.failed[v.Ordinal] = err
+		}
+		if q.failed[v.Ordinal] == nil && !q.rule.barred.Has(v.Ordinal) {
+			joining = append(joining, v)
+		}
+	}
+	return joining, nil
 }
 
 // unproven names validators whose change isn't effective, or that joined and

@@ -12,13 +12,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // look is a census of four validators that sign, and of new ones of which those
 // that synced says have caught up.
 func look(height int64, synced ...bool) *census.Census {
-	c := &census.Census{Height: height, Power: quorum.Power{Total: 400, Live: 400}}
+	c := &census.Census{Height: height, Power: quorum.Power{Total: 400, Live: 400}, Units: &workload.Units{}}
 	for o := range 4 + len(synced) {
 		v := census.Validator{Ordinal: o, Identity: chain.Identity{Address: fmt.Sprint(o)}, Pod: &corev1.Pod{}}
 		v.Node = &chain.Node{Address: v.Identity.Address, Height: height, Peers: 3}

@@ -140,7 +140,7 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 			Hint("deploy the pod template first: kubectl rollcall roll")
 	}
 	var after Override
-	if override(s) == OverridePinned {
+	if override(s) == OverridePinned && Replicas(s) > 1 { // an only pod keeps the revision that it has returned to
 		after = OverridePinned
 	}
 	defer func() { err = errors.Join(err, w.restoreStrategy(ctx, after, c)) }()

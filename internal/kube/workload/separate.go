@@ -111,3 +111,17 @@ func (u *Units) AskedNodes() roster.Ordinals {
 func (u *Units) NodesOf(validators roster.Ordinals) roster.Ordinals {
 	return u.Order.NodesOf(validators).Without(slices.DeleteFunc(u.Order.Further(), func(o int) bool { return u.Each[o].Asked }))
 }
+
+// Unpins reports whether a node gets a revision only if its StatefulSet meanwhile gives that revision
+// to every lost pod, although another pod has left it for good.
+func (u *Units) Unpins(ordinal int, revision string) bool {
+	if unit := u.Each[ordinal]; unit.Override != OverridePinned || revision == unit.Template || revision != unit.Current {
+		return false
+	}
+	for o, other := range u.Each {
+		if o != ordinal && other.Asked && other.Revision != revision && u.SameSet(o, ordinal) {
+			return true
+		}
+	}
+	return false
+}

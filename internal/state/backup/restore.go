@@ -18,7 +18,7 @@ import (
 // The CRD's limits.
 const (
 	maxHistory         = 20
-	maxFailedRevisions = 32
+	maxRevisions       = 32
 	maxUpgradeSpecs    = 64
 	maxUpgradeStatuses = 8
 )
@@ -72,7 +72,8 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 	// An upgrade or a failure that is missing in an old backup has happened nevertheless.
 	n.Spec.Upgrades = union(existing.Spec.Upgrades, n.Spec.Upgrades, maxUpgradeSpecs, func(u v1alpha1.UpgradeSpec) string { return u.Name })
 	status.Upgrades = union(status.Upgrades, n.Status.Upgrades, maxUpgradeStatuses, func(u v1alpha1.UpgradeStatus) string { return u.Name })
-	status.FailedRevisions = union(status.FailedRevisions, n.Status.FailedRevisions, maxFailedRevisions, func(name string) string { return name })
+	status.FailedRevisions = union(status.FailedRevisions, n.Status.FailedRevisions, maxRevisions, func(name string) string { return name })
+	status.SupersededRevisions = union(status.SupersededRevisions, n.Status.SupersededRevisions, maxRevisions, func(name string) string { return name })
 	n.Status = status
 	return n, nil
 }

@@ -88,20 +88,3 @@ func stalledTransitions(n *v1alpha1.ValidatorNetwork) string {
 	}
 	return clip(strings.Join(slices.Compact(all), "; "))
 }
-
-// maxFailedRevisions is the CRD's limit.
-const maxFailedRevisions = 32
-
-// NoteFailedRevisions records revisions with which a validator did not sign.
-func NoteFailedRevisions(n *v1alpha1.ValidatorNetwork, revisions ...string) {
-	for _, revision := range slices.Backward(revisions) {
-		ForgetFailedRevision(n, revision)
-		n.Status.FailedRevisions = slices.Insert(n.Status.FailedRevisions, 0, revision)
-	}
-	n.Status.FailedRevisions = n.Status.FailedRevisions[:min(len(n.Status.FailedRevisions), maxFailedRevisions)]
-}
-
-// ForgetFailedRevision removes a revision from the failed ones.
-func ForgetFailedRevision(n *v1alpha1.ValidatorNetwork, revision string) {
-	n.Status.FailedRevisions = slices.DeleteFunc(n.Status.FailedRevisions, func(r string) bool { return r == revision })
-}

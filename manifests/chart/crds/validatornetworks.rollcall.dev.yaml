@@ -1583,6 +1583,16 @@ spec:
                   are signing blocks.
                 format: int32
                 type: integer
+              supersededRevisions:
+                description: |-
+                  SupersededRevisions are the StatefulSet revisions that a validator has left in a roll without rollback,
+                  newest first. They may not open migrated data, so an upgrade or a recovery prefers any other running revision.
+                items:
+                  maxLength: 253
+                  type: string
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
               token:
                 description: Token is the fencing token of the last writer. Writes
                   with a lower token are rejected.

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -52,7 +53,7 @@ func (g *Gate) trial(batch roster.Ordinals) *v1alpha1.Transition {
 }
 
 // mayHaveHalted reports whether a trial may itself be why the chain is halted: it has reached
-// bystanders, or it includes several validators and no pod that is down explains the halt.
+// bystanders, or it includes several validators and the pods that are down do not explain the halt.
 func (g *Gate) mayHaveHalted(ctx context.Context, batch roster.Ordinals) (bool, error) {
 	if g.trial(batch) == nil {
 		return false, nil
@@ -62,7 +63,15 @@ func (g *Gate) mayHaveHalted(ctx context.Context, batch roster.Ordinals) (bool, 
 		return err == nil, err
 	}
 	u, err := g.Units(ctx)
-	return err == nil && len(batch) > 1 && !slices.ContainsFunc(g.s.Wanted, func(o int) bool { return !workload.Ready(u.Each[o].Pod) }), err
+	if err != nil || len(batch) == 1 {
+		return false, err
+	}
+	if d, err := g.s.Diagnose(ctx); err == nil && d.Cause == census.CauseMissedUpgrade {
+		return false, nil
+	}
+	started := g.NodesOf(ctx, nil, batch) // a pod need not become ready on a halted chain
+	down := slices.DeleteFunc(slices.Clone(g.s.Wanted), func(o int) bool { return workload.Ready(u.Each[o].Pod) || started[o].Height > 0 })
+	return !slices.ContainsFunc(down, batch.Has) && !plan.HoldAThird(g.s.Network, down, g.s.Wanted), nil
 }
 
 // joined reports whether a validator is on trial as a bystander, for which no pod was deleted.
@@ -95,7 +104,7 @@ func (g *Gate) bystanders(ctx context.Context, failed roster.Ordinals) (found ro
 		unit := u.Each[o]
 		// A node outside the set has only synced with the revision, and would be staked or unjailed with it.
 		outside := untested && c.Get(o) != nil && c.Get(o).Member == nil && (!c.Get(o).Elsewhere() || Arriving(g.s, o))
-		if unit.Revision == trial.ToRevision && g.Pending(o) == nil && (!workload.Ready(unit.Pod) || neverSigned(c, o) || outside) {
+		if unit.Revision == trial.ToRevision && g.Pending(o) == nil && (!workload.Ready(unit.Pod) || neverSigned(c, o) && !slices.Contains(g.signed, unit.Pod.UID) || outside) {
 			found = append(found, o)
 		}
 	}
@@ -122,4 +131,12 @@ func (g *Gate) adoptBystanders(ctx context.Context, failed roster.Ordinals) (ros
 		all[o] = joining(g.trial(failed))
 	}
 	return found, g.Begin(ctx, all)
+}
+
+// noteSigned remembers a pod that signatures have proven. The last commits lose that evidence while
+// the restart of its peer keeps it from voting.
+func (g *Gate) noteSigned(v *census.Validator) {
+	if v != nil && v.Member != nil && v.Pod != nil && !v.SharesSigner {
+		g.signed = append(g.signed, v.Pod.UID)
+	}
 }

@@ -12,6 +12,8 @@ import (
 	"context"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -39,6 +41,7 @@ type Gate struct {
 
 	permits     map[int]time.Time // by ordinal: the time of the facts that allow the deletion of its pod
 	links       reconnector
+	signed      []types.UID     // the pods that this run has proven by signatures
 	slowest     time.Duration   // the longest outage of a proven restart, if it exceeded the expected one
 	late        time.Duration   // how much longer than decisionLife the API server has needed
 	unscheduled roster.Ordinals // whose pods had no Kubernetes node at the last poll of a proof
@@ -196,7 +199,7 @@ func (g *Gate) replacements(u *workload.Units, ordinals roster.Ordinals, deadlin
 			continue
 		}
 		revision := t.ToRevision
-		if t.Kind != v1alpha1.TransitionRestart && !unit.CanCreate(revision) {
+		if t.Kind != v1alpha1.TransitionRestart && (!unit.CanCreate(revision) || u.Unpins(o, revision) && plan.PodPredates(g.s.Network, unit) != nil) {
 			revision = unit.Next // the pod is of no use as it is
 		}
 		// The previous binary must not open data that the new one may have migrated.

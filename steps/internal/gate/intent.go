@@ -69,17 +69,25 @@ func IntendKey(ctx context.Context, s *step.Session, c *census.Census, v census.
 		return err
 	case address != v.Identity.Address && v.Staked():
 		return fault.New(fault.Refused, "the Secret of %s holds consensus key %s, but the chain expects %s", c.Title(v.Ordinal), address, v.Identity.Address).
-			Hint("restore the key, or rotate it: kubectl rollcall rotate %s", name)
+			Hint("%s", restoreHint(c, "restore the key, or rotate it: kubectl rollcall rotate "+name))
 	case remote == e.RemoteSigner, !v.Staked(), remote && v.Member == nil:
 	case remote:
 		return fault.New(fault.Refused, "the Secret of %s holds only the public key, so its next pod would not sign", c.Title(v.Ordinal)).
-			Hint("restore the private key, or finish the move: kubectl rollcall handover %s", name)
+			Hint("%s", restoreHint(c, "restore the private key, or finish the move: kubectl rollcall handover "+name))
 	case !slices.Contains(s.Common.Names, name) || !Silent(ctx, s, c, address, plan.Silence):
 		return fault.New(fault.Refused, "the Secret of %s holds the private key of a remote signer, so its next pod could double-sign", c.Title(v.Ordinal)).
 			Hint("remove the private key; or stop the signer, wait for %d blocks without its signature, and run: kubectl rollcall roll %s", plan.Silence, name)
 	}
 	t.ToKey, t.RemoteSigner = address, remote
 	return nil
+}
+
+// restoreHint returns the hint for a prepared Secret. Neither a rotation nor a handover works without blocks.
+func restoreHint(c *census.Census, whileRunning string) string {
+	if c.Height == 0 || c.Halted() {
+		return "restore the staked key in that Secret, and run the command again"
+	}
+	return whileRunning
 }
 
 // IntendRecordedKey is IntendKey for a chain on which no census may be possible. The validator's

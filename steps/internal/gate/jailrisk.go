@@ -49,8 +49,27 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Lasts(1)), what, need.Round(time.Second)).
 			Hint("%s", g.jailRiskHint(budget, grace, outage))
 	}
+	if err := g.refuseDependentsRisk(ctx, c, v, need); err != nil {
+		return err
+	}
 	t.JailHeight = c.Height + blocks
 	return refuseBlindTrial(c, v.Ordinal, t, blocks)
+}
+
+// refuseDependentsRisk refuses an outage of a node that a validator behind it cannot afford.
+func (g *Gate) refuseDependentsRisk(ctx context.Context, c *census.Census, v census.Validator, outage time.Duration) error {
+	for _, o := range plan.Dependents(c, v) {
+		blocks, err := JailBudget(ctx, g.s, c, c.Get(o))
+		if err != nil {
+			return err
+		}
+		if blocks >= 0 && c.Lasts(blocks) < outage {
+			return fault.New(fault.Refused, "a restart of %s could get %s jailed", c.Title(v.Ordinal), c.Title(o)).
+				Because("%s has no other connection to the quorum, and may miss only %s", c.Title(o), census.Blocks(int(blocks), c.Lasts(1))).
+				Hint("run the command again after that validator has signed more blocks, or list more validators in its p2p.persistent_peers")
+		}
+	}
+	return nil
 }
 
 // Returning reports whether a validator's pod has just been recreated or restarted, and shows no fault.

@@ -30,7 +30,7 @@ func (g *Gate) noteOutage(c *census.Census, v *census.Validator, t *v1alpha1.Tra
 
 // untilJail is the outage after which the chain jails the validator of a transition.
 func untilJail(c *census.Census, t *v1alpha1.Transition) time.Duration {
-	return time.Duration(t.JailHeight-t.Height) * c.Interval
+	return c.Lasts(t.JailHeight - t.Height)
 }
 
 // leastGrace is the shortest grace period of a rollback.
@@ -41,14 +41,17 @@ func (g *Gate) graceSeconds(p *corev1.Pod, t *v1alpha1.Transition) int64 {
 	if t.JailHeight == 0 || g.Last == nil || g.Last.Interval <= 0 {
 		return 0
 	}
-	grace := plan.Grace(g.s.Network, p, untilJail(g.Last, t))
-	if grace >= plan.OwnGrace(p) {
+	if plan.NeedsGrace(g.s.Network, p) {
 		return 0
 	}
+	grace := plan.Grace(g.s.Network, p, untilJail(g.Last, t))
 	// The pod or its data has failed, and the way back needs the rest of the time.
 	if t.Kind == v1alpha1.TransitionRollback || t.Resync != nil && t.Resync.Conclusion == string(nodeapi.Revert) {
-		left := time.Duration(t.JailHeight-g.Last.Height) * g.Last.Interval
+		left := g.Last.Lasts(t.JailHeight - g.Last.Height)
 		grace = min(grace, max(leastGrace, left-g.restartTime()))
+	}
+	if grace >= plan.OwnGrace(p) {
+		return 0
 	}
 	return int64(grace / time.Second)
 }
@@ -60,7 +63,7 @@ func (g *Gate) JailIsNear(c *census.Census, v *census.Validator, t *v1alpha1.Tra
 		return false
 	}
 	outage := g.RestartBlocks(c)
-	grace := int64(plan.Grace(g.s.Network, v.Pod, untilJail(c, t)) / c.Interval)
+	grace := c.BlocksIn(plan.Grace(g.s.Network, v.Pod, untilJail(c, t)))
 	reserve := outage * 3 / 2
 	if Revertible(t) { // a rollback on a busy node takes several times as long
 		reserve = max(reserve, grace+outage, min(4*outage, (t.JailHeight-t.Height)/2))
@@ -74,5 +77,5 @@ const minOutageBlocks = 4
 
 // RestartBlocks is how many blocks a restart is expected to cost.
 func (g *Gate) RestartBlocks(c *census.Census) int64 {
-	return max(minOutageBlocks, int64(g.restartTime()/c.Interval))
+	return max(minOutageBlocks, c.BlocksIn(g.restartTime()))
 }

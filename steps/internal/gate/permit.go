@@ -178,6 +178,7 @@ func (g *Gate) NotServing(ordinal int) SkipCheck {
 			return false
 		}
 		// A container that has restarted since the edit of the Secret signs with the new key already.
-		return g.NodesOf(ctx, nil, roster.Ordinals{ordinal})[ordinal].Address != t.ToKey
+		node, responds := g.NodesOf(ctx, nil, roster.Ordinals{ordinal})[ordinal]
+		return responds && node.Address != t.ToKey
 	}
 }

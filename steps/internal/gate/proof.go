@@ -289,6 +289,7 @@ func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (waiting
 		}
 		if missing == "" {
 			p.noteOutage(c, v, t)
+			p.noteSigned(v)
 			p.left = p.left.Without(roster.Ordinals{o})
 			continue
 		}
@@ -342,12 +343,12 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 		return err
 	}
 	p.unscheduled = slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return !workload.Unscheduled(u.Each[o].Pod) })
+	if err := p.lostPods(u); err != nil {
+		p.failure = fault.New(fault.TimedOut, "%w: %w", ErrInconclusive, err)
+		return nil
+	}
 	for _, o := range p.left {
 		t, unit := p.Pending(o), u.Each[o]
-		if err := Unreachable(unit.Pod, p.s.Now()); err != nil {
-			p.failure = fault.New(fault.TimedOut, "%w: %w", ErrInconclusive, err)
-			return nil
-		}
 		if unit.Pod == nil || string(unit.Pod.UID) == t.Pod {
 			continue
 		}
@@ -366,9 +367,9 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 				return err
 			}
 		}
-		if RestartsOnly(t) && ExitedFor(unit.Pod, plan.FutureUpgrades(p.s.Network)) {
+		if RestartsOnly(t) && p.awaitsUpgrade(unit.Pod) {
 			p.failure = fault.New(fault.TimedOut, "%w: %s has halted for an upgrade", ErrInconclusive, u.Order.Title(o)).
-				Hint("reconcile deploys the upgrade, or run: kubectl rollcall upgrade")
+				Hint("%s", p.upgradeHint())
 			return nil
 		}
 		if p.keyless(ctx, o, unit.Pod) {
@@ -378,6 +379,21 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 	}
 	p.failure = p.Watch(ctx, u, p.left)
 	return nil
+}
+
+// lostPods returns the error of a pod on a lost Kubernetes node. A recovery first resumes the chain with
+// the other validators if they have a quorum, because their nodes may need to be reconnected.
+func (p *prover) lostPods(u *workload.Units) (first error) {
+	var lost roster.Ordinals
+	for _, o := range p.left {
+		if err := Unreachable(u.Each[o].Pod, p.s.Now()); err != nil {
+			lost, first = append(lost, o), cmp.Or(first, err)
+		}
+	}
+	if p.options.Abort != nil && len(lost) < len(p.left) && !plan.HoldAThird(p.s.Network, lost, p.all) {
+		return nil
+	}
+	return first
 }
 
 // keyless reports whether a restart's new pod lacks the private key that the restart intended.

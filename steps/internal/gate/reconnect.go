@@ -216,7 +216,7 @@ func (g *Gate) refuseRedial(ctx context.Context, u *workload.Units, ordinal int)
 		return fault.New(fault.Refused, "its %s is unfinished", plan.Noun(t.Kind))
 	case !unit.CanCreate(unit.Revision) && !g.editedDuringUpgrade(u, ordinal) || plan.PodPredates(g.s.Network, unit) != nil:
 		return fault.New(fault.Refused, "its next pod would have another revision")
-	case unit.Override == workload.OverridePinned && unit.Old && unit.Revision == unit.Current && u.Shared(ordinal):
+	case u.Unpins(ordinal, unit.Revision):
 		return fault.New(fault.Refused, "its StatefulSet would meanwhile give the previous revision to every lost pod")
 	}
 	if err := RefuseNoReturn(ctx, g.s, u, ordinal, unit.Revision); err != nil {
@@ -229,7 +229,7 @@ func (g *Gate) refuseRedial(ctx context.Context, u *workload.Units, ordinal int)
 // Its StatefulSet creates pods only from the template, so the edit keeps the node from returning as it is.
 func (g *Gate) editedDuringUpgrade(u *workload.Units, ordinal int) bool {
 	for _, other := range u.Each {
-		if other.Revision == u.Each[ordinal].Template {
+		if other.Pod != nil && other.Revision == u.Each[ordinal].Template && !workload.CrashLooping(other.Pod) {
 			return false
 		}
 	}
@@ -237,13 +237,13 @@ func (g *Gate) editedDuringUpgrade(u *workload.Units, ordinal int) bool {
 	return t != nil && t.Kind == v1alpha1.TransitionUpgrade
 }
 
-// revertEdit makes a validator's revision the template again.
-func (g *Gate) revertEdit(ctx context.Context, u *workload.Units, ordinal int) error {
+// RevertEdit makes the revision of an upgraded validator the template again.
+func (g *Gate) RevertEdit(ctx context.Context, u *workload.Units, ordinal int) error {
 	unit := u.Each[ordinal]
 	if _, err := g.s.Workload.RestoreTemplate(ctx, ordinal, unit.Revision, g.s.Change()); err != nil {
 		return err
 	}
-	g.s.Event(ctx, network.Warning, "TemplateReverted", fmt.Sprintf("the pending change of StatefulSet %s (revision %s) is reverted to reconnect %s; apply it again after the upgrade",
+	g.s.Event(ctx, network.Warning, "TemplateReverted", fmt.Sprintf("the pending change of StatefulSet %s (revision %s) is reverted, so that %s keeps its revision; apply it again after the upgrade",
 		u.Order.StatefulSet(ordinal), unit.Template, u.Order.Name(ordinal)))
 	return nil
 }
@@ -253,7 +253,7 @@ func (g *Gate) revertEdit(ctx context.Context, u *workload.Units, ordinal int) e
 func (g *Gate) redial(ctx context.Context, u *workload.Units, ordinal int) (deleted bool, _ error) {
 	unit, deadline, one := u.Each[ordinal], g.deadline(time.Now()), roster.Ordinals{ordinal}
 	if !unit.CanCreate(unit.Revision) {
-		if err := g.revertEdit(ctx, u, ordinal); err != nil {
+		if err := g.RevertEdit(ctx, u, ordinal); err != nil {
 			return false, err
 		}
 	}

@@ -212,13 +212,17 @@ func (g *Gate) Complete(ctx context.Context, ordinals roster.Ordinals, clean boo
 			case !clean:
 				network.NoteFailedRevisions(n, t.ToRevision)
 			case network.Entry(n, o).Power > 0:
-				network.ForgetFailedRevision(n, t.ToRevision)
+				network.NoteProvenRevision(n, t)
 			}
 			network.CompleteTransition(n, o)
 		}
 	})
 	if err == nil && clean {
-		g.s.Event(ctx, network.Normal, "Restarted", g.Names(ordinals)+" restarted and signing again")
+		result := " restarted and signing again"
+		if slices.ContainsFunc(ordinals, func(o int) bool { return g.Last != nil && g.Last.Get(o) != nil && g.Last.Get(o).Member == nil }) {
+			result = " restarted"
+		}
+		g.s.Event(ctx, network.Normal, "Restarted", g.Names(ordinals)+result)
 	}
 	return err
 }

@@ -28,6 +28,7 @@ const startExtensions = 5
 // Starts distinguishes new pods that are slow from those that fail.
 type Starts struct {
 	limit time.Duration
+	now   func() time.Time // by the cluster's clock
 	pods  map[types.UID]*start
 }
 
@@ -39,16 +40,18 @@ type start struct {
 
 // NewStarts returns a Starts that has seen no pod.
 func (g *Gate) NewStarts() *Starts {
-	return &Starts{limit: startExtensions * g.StartLimit(), pods: map[types.UID]*start{}}
+	return &Starts{limit: startExtensions * g.StartLimit(), now: g.s.Now, pods: map[types.UID]*start{}}
 }
 
 // Progress reports whether one of the validators' pods is starting: its process runs without a crash
 // and has not opened its RPC port yet, or its node has caught up further since the last call. nodes
-// has the responses of their nodes. A wait calls step.Pulse.Extend for as long as this is true.
+// has the responses of their nodes. A pod that stops within its grace period counts, too.
+// A wait calls step.Pulse.Extend for as long as this is true.
 func (s *Starts) Progress(u *workload.Units, nodes map[int]chain.Node, ordinals roster.Ordinals) (progress bool) {
 	for _, o := range ordinals {
 		pod := u.Each[o].Pod
 		if pod == nil || pod.DeletionTimestamp != nil {
+			progress = progress || pod != nil && s.now().Before(pod.DeletionTimestamp.Time)
 			continue
 		}
 		if s.pods[pod.UID] == nil {

@@ -57,8 +57,10 @@ func (g *Gate) RestoreRevision(ctx context.Context, ordinal int) error {
 	g.s.Event(ctx, network.Warning, "RevisionRestored", fmt.Sprintf("%s was rolled back: its new pod got a pod template that was edited during the %s; deploy that template with: kubectl rollcall roll",
 		g.s.Order.Name(ordinal), plan.Noun(g.Pending(ordinal).Kind)))
 	return g.Edit(ctx, roster.Ordinals{ordinal}, func(t *v1alpha1.Transition) {
-		// No deadline remains: nothing else could be tried.
-		t.ToRevision, t.NoRollback, t.JailHeight = revision, true, 0
+		t.ToRevision, t.NoRollback = revision, true
+		if t.Kind != v1alpha1.TransitionResync { // only a resync has another way back
+			t.JailHeight = 0
+		}
 		if unit.Pod != nil {
 			t.Pod = string(unit.Pod.UID)
 		}

@@ -19,7 +19,7 @@ func (g *Gate) AwaitUser(ctx context.Context, ordinal int, action string, acted 
 	yields := false
 	err := g.s.WaitBlocks(ctx, "the new signer", limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
 		done, err := acted(ctx)
-		if yields = !done && g.UpgradeWaits(ctx, pulse); yields {
+		if yields = !done && (err == nil || fault.Is(err, fault.Transient)) && g.UpgradeWaits(ctx, pulse); yields {
 			return true, "", nil
 		}
 		return done, action, err

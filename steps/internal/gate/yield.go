@@ -7,6 +7,8 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -16,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -65,6 +68,19 @@ func ExitedFor(pod *corev1.Pod, upgrades []v1alpha1.UpgradeSpec) bool {
 	})
 }
 
+// awaitsUpgrade reports whether a pod's node has exited for an upgrade that has not started, with or without
+// an entry in spec.upgrades. A node that replays old blocks exits for a past upgrade instead.
+func (g *Gate) awaitsUpgrade(pod *corev1.Pod) bool {
+	n := g.s.Network
+	upgrades := plan.FutureUpgrades(n)
+	if exit := workload.LastExit(pod); exit != nil {
+		if m := nodelog.Last(exit.Message, nodelog.UpgradeNeeded); m.Height > 0 && m.Height >= n.Status.Height && network.UpgradeRecord(n, m.Upgrade) == nil {
+			upgrades = append(upgrades, v1alpha1.UpgradeSpec{Name: m.Upgrade})
+		}
+	}
+	return ExitedFor(pod, upgrades)
+}
+
 // Overtaken returns an error if the external validators have applied an entry of spec.upgrades
 // during a validator's transition, and its node has stopped since. Only the upgrade can restart
 // that node, and it needs the lock.
@@ -88,4 +104,15 @@ func (g *Gate) Overtaken(ctx context.Context, c *census.Census, ordinal int) err
 		}
 	}
 	return nil
+}
+
+// upgradeHint is the next step for a node that has halted for an upgrade.
+func (g *Gate) upgradeHint() string {
+	if c := meta.FindStatusCondition(g.s.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared); c != nil && c.Status == metav1.ConditionTrue {
+		return c.Message
+	}
+	if len(plan.FutureUpgrades(g.s.Network)) == 0 {
+		return "run: kubectl rollcall upgrade IMAGE"
+	}
+	return "reconcile deploys the upgrade, or run: kubectl rollcall upgrade"
 }

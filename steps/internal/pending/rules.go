@@ -21,6 +21,7 @@ type situation struct {
 	remedy   bool // a validator that the run names has a transition of its own
 	resumed  bool // the run only finishes earlier work
 	running  bool // a census shows that the chain is not halted
+	stopped  bool // the transition has stalled, and only a scale-up gives the validator a pod again
 	resynced bool // an earlier attempt of the run has replaced the chain data
 	rekeyed  bool // the transition has changed the key, and lacks only its proof
 	urgent   bool // the run removes a halt height, at which healthy nodes would stop
@@ -36,10 +37,16 @@ func situationOf(s *step.Session, c *census.Census, ordinal int) situation {
 		remedy:     slices.ContainsFunc(network.InTransition(s.Network), func(o int) bool { return slices.Contains(s.Common.Names, s.Order.Name(o)) }),
 		resumed:    s.Common.Resume,
 		running:    producesBlocks(c),
+		stopped:    c != nil && !c.Units.Each[ordinal].Asked && awaitsPod(network.Transition(s.Network, ordinal)),
 		resynced:   plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID),
 		rekeyed:    plan.KeyChanged(network.Entry(s.Network, ordinal), network.Transition(s.Network, ordinal)),
 		urgent:     s.Common.Resume && operation.Of(s.Common.Operation).SelectsPods && c != nil && plan.PendingHaltHeight(s.Network, c, s.Wanted).Removes(),
 	}
+}
+
+// awaitsPod reports whether a stalled transition may get a new pod. A handover or a resync may have stopped it on purpose.
+func awaitsPod(t *v1alpha1.Transition) bool {
+	return t.Stalled != "" && (gate.RestartsOnly(t) || t.Kind == v1alpha1.TransitionRotate)
 }
 
 func producesBlocks(c *census.Census) bool { return c != nil && !c.Halted() }
@@ -126,5 +133,5 @@ func repeated(kind v1alpha1.TransitionKind) func(situation) bool {
 
 // blocksNewPods lets an operation pass on a halted chain, where it brings missing pods back.
 func blocksNewPods(s situation) bool {
-	return s.running && (s.stalled() || s.Kind != v1alpha1.TransitionRestart)
+	return s.running && !s.stopped && (s.stalled() || s.Kind != v1alpha1.TransitionRestart)
 }

@@ -45,6 +45,9 @@ func planArrival(ctx context.Context, s *step.Session, k keys.Validator, floor i
 		return step.Result{}, err
 	}
 	u, err := s.Workload.List(ctx)
+	if err == nil && floor == 0 {
+		err = plan.RefuseUntriedArrival(s.Network, u, k.Ordinal)
+	}
 	if err != nil {
 		return step.Result{}, err
 	}

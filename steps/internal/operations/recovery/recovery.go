@@ -60,7 +60,7 @@ func Verify(ctx context.Context, s *step.Session, image string) error {
 	if err != nil {
 		return err
 	}
-	for _, o := range plan.Recovered(s.Network, u, s.Wanted) {
+	for _, o := range recovered(ctx, s, u) {
 		switch unit := u.Each[o]; {
 		case !unit.Asked:
 			return fault.New(fault.Refused, "the chain has resumed before %s was started", u.Order.Title(o)).Hint("run: kubectl rollcall scale %d", len(s.Wanted))

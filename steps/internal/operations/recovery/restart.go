@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -22,7 +23,7 @@ import (
 // planTransitions returns the transitions that restart a chain which is halted at a height. It refuses a
 // recovery whose revision or keys are not the intended ones.
 func planTransitions(ctx context.Context, s *step.Session, u *workload.Units, height int64, image string) (map[int]*v1alpha1.Transition, error) {
-	ordinals := plan.Recovered(s.Network, u, s.Wanted)
+	ordinals := recovered(ctx, s, u)
 	if err := plan.RefuseRecovery(s.Network, u, ordinals, image); err != nil {
 		return nil, err
 	}
@@ -36,6 +37,18 @@ func planTransitions(ctx context.Context, s *step.Session, u *workload.Units, he
 		batch[o] = t
 	}
 	return batch, nil
+}
+
+// recovered is plan.Recovered without the leaving validators whose keys a user has already destroyed.
+// Their next pods could not start, and the chain may not need them.
+func recovered(ctx context.Context, s *step.Session, u *workload.Units) roster.Ordinals {
+	return slices.DeleteFunc(plan.Recovered(s.Network, u, s.Wanted), func(o int) bool {
+		if s.WantedNodes().Has(o) || !chain.Status(network.Entry(s.Network, o).State).Staked() {
+			return false
+		}
+		_, _, err := gate.SecretKey(ctx, s, o)
+		return fault.Is(err, fault.Config)
+	})
 }
 
 // begin records the transitions of a chain whose halt has just been proven, replaces their pods
@@ -57,6 +70,12 @@ func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ord
 	r := &recovery{g, s}
 	unfinished := func(o int) bool { return !u.Each[o].Asked || gate.Untouched(u.Each[o], r.Pending(o)) }
 	if r.prepared(batch) && !slices.ContainsFunc(batch, unfinished) {
+		// No node has reported the height of the halt. Without one, no later block would end the recovery.
+		if c := g.Last; c != nil && r.Pending(batch[0]).Height == 0 {
+			if err := r.Edit(ctx, batch, func(t *v1alpha1.Transition) { t.Height = c.Height }); err != nil {
+				return err
+			}
+		}
 		return r.proveOrStall(ctx, batch)
 	}
 	height, err := r.proveHalt(ctx)
@@ -201,7 +220,7 @@ func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) erro
 	case len(left) == 0:
 		return cause
 	// Nodes may execute the block at which they failed, and still lack a quorum for the next.
-	case slices.ContainsFunc(proven, r.inSet) || height > 0 && !errors.Is(cause, gate.ErrInconclusive) && r.passed(ctx, batch, height):
+	case slices.ContainsFunc(proven, r.inSet) || height > 0 && !errors.Is(cause, gate.ErrInconclusive) && r.passed(ctx, batch.And(r.s.Wanted), height):
 		// What is left is an ordinary restart, which plan.Unblocked reopens only for a node that works.
 		if err := r.Edit(ctx, left, func(t *v1alpha1.Transition) {
 			t.Kind, t.FromRevision, t.Image = v1alpha1.TransitionRestart, t.ToRevision, ""

@@ -13,7 +13,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // refuseTooSlow ends a roll whose restarts have turned out too slow to bring a halt height to every
@@ -48,7 +47,7 @@ func haltHeightPods(ctx context.Context, s *step.Session, c *census.Census, halt
 		return halt.Pods
 	}
 	admitted := slices.DeleteFunc(slices.Clone(halt.Pods), func(o int) bool {
-		_, err := gate.PlanRestart(ctx, s, c, *c.Get(o), true, chain.Upgrade{})
+		err := refuseRestart(ctx, s, c, o, true, chain.Upgrade{})
 		return fault.Is(err, fault.Refused) || fault.Is(err, fault.Config)
 	})
 	if len(admitted) == 0 {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -124,14 +125,17 @@ func admitRestarts(ctx context.Context, s *step.Session, c *census.Census, left 
 	}
 	var checks []func() error
 	for _, o := range left {
-		if v := c.Get(o); v != nil {
-			checks = append(checks, func() error {
-				_, err := gate.PlanRestart(ctx, s, c, *v, fresh, planned)
-				return err
-			})
-		}
+		checks = append(checks, func() error { return refuseRestart(ctx, s, c, o, fresh, planned) })
 	}
 	return s.Overlap(checks...)
+}
+
+// refuseRestart returns why the gate would refuse to restart a node.
+func refuseRestart(ctx context.Context, s *step.Session, c *census.Census, ordinal int, fresh bool, planned chain.Upgrade) (err error) {
+	if v := c.Get(ordinal); v != nil {
+		_, err = gate.PlanRestart(ctx, s, c, *v, fresh, planned)
+	}
+	return err
 }
 
 // rolling decides which validators this run restarts.
@@ -144,6 +148,9 @@ func rolling(s *step.Session, c *census.Census, request Request, before plan.Pla
 		// No user has asked for the template that is there now.
 	case b != nil && (resume || b.Run == s.Common.RunUID):
 		r = b.Rest(c) // another pod of this run may have restarted some already
+		if resume {
+			r.Resumptions++
+		}
 	default:
 		if resume {
 			names, request.NoRollback = before.Asked.Names, before.Asked.NoRollback

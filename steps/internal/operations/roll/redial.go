@@ -7,6 +7,9 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -29,4 +32,25 @@ func (r *roller) redial(ctx context.Context, batch map[int]*v1alpha1.Transition)
 		}
 	}
 	return err
+}
+
+// futileRolls is after how many failed or interrupted attempts reconcile leaves the redials to a user.
+const futileRolls = 3
+
+// maxRedials is how often this run may restart a dependent validator. Where the settings name no other
+// peer, each of reconcile's attempts would only cost that validator more blocks. The removal of a halt height is worth them.
+func (r *roller) maxRedials(c *census.Census) int {
+	failed := r.Resumptions
+	for i, op := range network.Operations(r.s.Network) {
+		if op.Type != operation.Roll || i > 2*futileRolls { // a run that only proves the last redial may follow each attempt
+			break
+		}
+		if op.Phase == v1alpha1.OperationFailed {
+			failed++
+		}
+	}
+	if r.s.Common.Repair && failed >= futileRolls && !plan.PendingHaltHeight(r.s.Network, c, r.s.Wanted).Removes() {
+		return 0
+	}
+	return gate.MaxRedials
 }

@@ -197,7 +197,7 @@ func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting 
 
 // admit makes the batch from the chosen validators, or from a node that must reconnect before them.
 func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, chosen []census.Validator) (done bool, waiting string, err error) {
-	dependent := plan.Redial(t.s.Network, c, t.refusal, t.redialed, gate.MaxRedials)
+	dependent := plan.Redial(t.s.Network, c, t.refusal, t.redialed, t.maxRedials(c))
 	switch t.redials = dependent != nil; {
 	case t.redials && gate.FreshAddresses(c.Units, t.s.Now(), dependent.Ordinal):
 		pulse.Extend()
@@ -287,7 +287,10 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 
 // refuseEnd returns why a roll that has restarted every validator is no success yet.
 func (r *roller) refuseEnd(c *census.Census) error {
-	if quiet := r.quiet(c); quiet != "" {
+	switch quiet := r.quiet(c); {
+	case quiet != "" && r.halted:
+		return fault.New(fault.TimedOut, "the chain is halted at height %d", c.Height).Hint("find the cause with: kubectl rollcall doctor")
+	case quiet != "":
 		return fault.New(fault.TimedOut, "%s stopped signing after other validators were restarted", quiet).
 			Hint("check its node's log for peer connections; to restart it, run: kubectl rollcall roll NAME")
 	}

@@ -46,6 +46,9 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 	if v != nil && v.Record.Address == key && runsWith(c, v, key) {
 		return planning.NothingToDo(ctx, s, c.Title(o)+" already uses the key in its Secret; put a new key in the Secret first")
 	}
+	if err := plan.RefuseInactiveKey(c, o, key); err != nil {
+		return step.Result{}, err
+	}
 	if err := upgrade.AdmitKeyRestart(ctx, s, c, o); err != nil {
 		return step.Result{}, err
 	}

@@ -54,7 +54,9 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience, last
 // intend returns the transition of the rotation: a new one, or the one that an earlier run left.
 func intend(ctx context.Context, s *step.Session, g *gate.Gate, ordinal int, key string) (*v1alpha1.Transition, error) {
 	if t := network.Transition(s.Network, ordinal); t != nil && t.Kind == v1alpha1.TransitionRotate && t.ToKey == key {
-		t.Stalled, t.JailHeight = "", 0
+		if t.Stalled != "" { // its deadline has passed
+			t.Stalled, t.JailHeight = "", 0
+		}
 		return t, nil
 	}
 	ks, err := s.Keys(ctx, []int{ordinal})

@@ -103,6 +103,10 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waitin
 	if !w.started {
 		return w.pollBeforeStart(ctx, f)
 	}
+	if later := f.Planned; w.haltedForNext(f) {
+		w.head, w.failure = later.Height, fault.New(fault.TimedOut, "the chain has halted again, for upgrade %q", later.Name)
+		return true, "", nil
+	}
 	behind := w.sortOut(ctx, f)
 	if len(w.next.halted)+len(w.next.early) > 0 || changed || w.next.returned || w.reverted(f.Units) {
 		return true, "", nil
@@ -114,6 +118,11 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waitin
 		}
 	}
 	return w.prove(ctx, f, behind)
+}
+
+// haltedForNext reports whether the chain has reached a later upgrade, which needs the lock.
+func (w *waiter) haltedForNext(f *Facts) bool {
+	return f.Planned.Height > w.record.Height+census.Window && (f.Head == 0 || f.Head >= f.Planned.Height)
 }
 
 // pollBeforeStart waits until nodes have halted, or the chain has applied the upgrade.
@@ -384,5 +393,8 @@ func (w *waiter) mayBeMigrating(ordinal int) bool {
 // network signs there.
 func (w *waiter) owed(ordinal int) bool {
 	e := network.Entry(w.s.Network, ordinal)
+	if e != nil && chain.Status(e.State) == chain.Bonded && w.replaced[ordinal] > 0 {
+		return true // even if its removal has begun
+	}
 	return w.s.WantedNodes().Has(ordinal) && (e == nil || chain.Status(e.State) != chain.Moved)
 }

@@ -71,15 +71,8 @@ func (d *deployment) fail(ctx context.Context, cause error) error {
 	if !fault.Is(cause, fault.TimedOut) || ctx.Err() != nil {
 		return cause
 	}
-	if !d.started {
-		return cmp.Or(d.closePrevious(ctx), cause)
-	}
-	// A later halt has another cause, and recover refuses an upgrade that is not applied.
-	if c := d.gate.Last; c != nil && c.Height > d.record.Height+census.Window && !d.record.Applied && d.record.Name != "" && len(c.Observers()) > 0 {
-		d.record.Applied = true
-		if err := d.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetUpgradeRecord(n, d.record) }); err != nil {
-			return err
-		}
+	if err := d.closePassed(ctx); err != nil || !d.started {
+		return cmp.Or(err, cause)
 	}
 	hint := "nothing is rolled back, because the previous binary cannot continue; fix the cause and run kubectl rollcall upgrade, or, if the image is wrong: kubectl rollcall upgrade IMAGE"
 	switch {
@@ -91,9 +84,12 @@ func (d *deployment) fail(ctx context.Context, cause error) error {
 	return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "after upgrade %q at height %d: %w", d.record.Name, d.record.Height, cause).Hint("%s", hint))
 }
 
-// closePrevious marks an interrupted earlier upgrade as applied if the chain has passed it. No run returns to
-// it while the next one is planned, and recover would refuse to end a halt between the two heights.
-func (d *deployment) closePrevious(ctx context.Context) error {
+// closePassed marks the newest started upgrade as applied if the chain has passed it. A later halt has
+// another cause, and recover refuses an upgrade that is not applied.
+func (d *deployment) closePassed(ctx context.Context) error {
+	if c := d.gate.Last; c != nil && len(c.Observers()) > 0 {
+		d.head = max(d.head, c.Height)
+	}
 	started := d.s.Network.Status.Upgrades
 	if len(started) == 0 || started[0].Applied || d.head <= started[0].Height+census.Window {
 		return nil

@@ -50,6 +50,12 @@ func deploy(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handov
 	} else {
 		d.trials = openTrials(s.Network, units)
 	}
+	// A user has repeated the command, and the gate reconnects no node whose transition has stalled.
+	if stalled := slices.DeleteFunc(d.stallable(d.scope), func(o int) bool { return g.Pending(o).Stalled == "" }); d.retry && len(stalled) > 0 {
+		if err := g.Edit(ctx, stalled, func(t *v1alpha1.Transition) { t.Stalled = "" }); err != nil {
+			return outcome{}, err
+		}
+	}
 	for {
 		next, err := d.await(ctx)
 		switch {
@@ -283,7 +289,30 @@ func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, ha
 	if err := d.clearHaltHeight(ctx, u, images); err != nil {
 		return err
 	}
+	if err := d.revertUntried(ctx, u, pins.Without(images), halted); err != nil {
+		return err
+	}
 	return d.s.Workload.Pin(ctx, pins, d.s.Change())
+}
+
+// revertUntried reverts the pending templates of StatefulSets that are pinned again after their pods
+// were upgraded. The pin would give such a template to every lost pod.
+func (d *deployment) revertUntried(ctx context.Context, u *workload.Units, pins, halted roster.Ordinals) error {
+	var reverted roster.Ordinals
+	for _, o := range pins {
+		unit := u.Each[o]
+		keeps := slices.ContainsFunc(u.AskedNodes(), func(other int) bool {
+			return u.SameSet(o, other) && (halted.Has(other) || reverted.Has(other) || u.Each[other].Revision == unit.Template)
+		})
+		if keeps || unit.Next == unit.Template || !d.following.Has(o) {
+			continue
+		}
+		if err := d.gate.RevertEdit(ctx, u, o); err != nil {
+			return err
+		}
+		reverted = append(reverted, o)
+	}
+	return nil
 }
 
 // awaitsHeight reports whether a validator's current or next pod still runs the previous binary.
@@ -294,7 +323,7 @@ func (d *deployment) awaitsHeight(ordinal int, unit workload.Unit) bool {
 // lacksImage reports whether a template must get the upgrade's image. After the upgrade is applied, a
 // later image stays, unless a user retries the upgrade for a halted node.
 func (d *deployment) lacksImage(unit workload.Unit, halted bool) bool {
-	outdated := !d.record.Applied || d.retry && halted || plan.Predates(d.s.Network, "", unit.Image) != nil
+	outdated := !d.record.Applied || d.retry && halted || plan.Predates(d.s.Network, unit.Template, unit.Image) != nil
 	return d.record.Image != "" && unit.Image != d.record.Image && outdated
 }
 

@@ -237,7 +237,7 @@ func lockSeconds(ctx context.Context, s *step.Session, c *census.Census, scope r
 	}
 	for _, o := range scope {
 		if blocks := gate.MayMiss(ctx, s, c.Get(o)); blocks >= 0 {
-			if ttl := plan.TTLBefore(s.Network, time.Duration(blocks)*c.Interval); ttl > 0 && (seconds == 0 || ttl < seconds) {
+			if ttl := plan.TTLBefore(s.Network, c.Lasts(blocks)); ttl > 0 && (seconds == 0 || ttl < seconds) {
 				seconds = ttl
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -20,7 +21,7 @@ import (
 func (w *waiter) whileHalted(ctx context.Context, f *Facts, subjects roster.Ordinals, reconnecting bool) (waiting string) {
 	starting, crashing, troubles := w.classifyPods(f, subjects)
 	waiting = cmp.Or(fault.Several(troubles), fmt.Sprintf("a block above height %d", w.record.Height))
-	if quorumCrashes := len(crashing) > 0 && 3*len(crashing) >= len(subjects); !quorumCrashes && (len(starting) > 0 || reconnecting) {
+	if !plan.HoldAThird(w.s.Network, crashing, subjects) && (len(starting) > 0 || reconnecting) {
 		if w.stuck = (time.Time{}); len(troubles) == 0 && len(starting) > 0 {
 			return fault.Several(f.Units.Order.Names(starting)) + " to start and to run the migrations"
 		}

@@ -95,7 +95,7 @@ func withdrawTrials(ctx context.Context, s *step.Session, g *gate.Gate, u *workl
 	trials := openTrials(s.Network, u)
 	for _, o := range network.InTransition(s.Network) {
 		t, unit := g.Pending(o), u.Each[o]
-		if trials[unit.Template] == "" || !workload.Ready(unit.Pod) && failsTrial(t, unit, upgrade) {
+		if trials[unit.Template] == "" || unit.Image == upgrade.Image || !workload.Ready(unit.Pod) && failsTrial(t, unit, upgrade) {
 			continue
 		}
 		if _, err := s.Workload.RestoreTemplate(ctx, o, t.FromRevision, s.Change()); err != nil {

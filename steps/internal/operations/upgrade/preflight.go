@@ -55,7 +55,7 @@ func checkSecret(ctx context.Context, s *step.Session, ordinal int) error {
 		return err
 	}
 	return fault.New(fault.Refused, "the Secret of %s differs from the key that it signs with, so it would not sign after the upgrade's restart", s.Order.Title(ordinal)).
-		Hint("restore the Secret, or first run kubectl rollcall handover or rotate for %s", s.Order.Name(ordinal))
+		Hint("restore the staked key in the Secret, or first run kubectl rollcall handover or rotate for %s", s.Order.Name(ordinal))
 }
 
 // holdsSignersKey reports whether a validator's new pod would be a second signer. Unknown counts as yes.

@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -49,24 +51,26 @@ func UnaskedTemplates(ctx context.Context, s *step.Session, u *workload.Units, o
 }
 
 // haltedAt estimates when the chain halted: at the last block that a node reports, or, if that is later,
-// when a third of the pods had failed. The nodes that still respond may then be the ones that lag.
+// when a third of the power had failed. The nodes that still respond may then be the ones that lag.
 func haltedAt(ctx context.Context, s *step.Session, u *workload.Units) (at time.Time) {
-	pods := u.Pods()
-	nodes, _ := s.Nodes(ctx, slices.Sorted(maps.Keys(pods)))
-	var failed []time.Time
-	for o, pod := range pods {
-		if n, responds := nodes[o]; responds && n.BlockTime.After(at) {
-			at = n.BlockTime
-		} else if !responds {
-			failed = append(failed, unreadySince(pod, s.Now()))
-		}
+	pods, now := u.Pods(), s.Now()
+	if len(pods) == 0 {
+		return now
 	}
-	slices.SortFunc(failed, time.Time.Compare)
-	switch third := (len(pods) + 2) / 3; {
-	case len(pods) == 0:
-		return s.Now()
-	case len(failed) >= third && failed[third-1].After(at):
-		return failed[third-1]
+	all := roster.Ordinals(slices.Sorted(maps.Keys(pods)))
+	nodes, _ := s.Nodes(ctx, all)
+	if len(nodes) > 0 {
+		// A block's time is that of the votes for its predecessor.
+		o := slices.MaxFunc(slices.Sorted(maps.Keys(nodes)), func(a, b int) int { return nodes[a].BlockTime.Compare(nodes[b].BlockTime) })
+		at = nodes[o].BlockTime.Add(chain.Interval(ctx, s.Adapter, census.Endpoint(s.Network, o), nodes[o].Height))
+	}
+	silent := all.Without(slices.Sorted(maps.Keys(nodes)))
+	slices.SortFunc(silent, func(a, b int) int { return unreadySince(pods[a], now).Compare(unreadySince(pods[b], now)) })
+	var failed roster.Ordinals
+	for _, o := range silent {
+		if failed = failed.And(roster.Ordinals{o}); plan.HoldAThird(s.Network, failed, all) {
+			return slices.MaxFunc([]time.Time{at, unreadySince(pods[o], now)}, time.Time.Compare)
+		}
 	}
 	return at
 }

@@ -34,12 +34,22 @@ func Run(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handovers
 	if err != nil {
 		return step.Result{}, err
 	}
-	msg := fmt.Sprintf("%d validators sign with the new binary; longest gap between blocks %s", out.Signing, g.Gap.Round(100*time.Millisecond))
+	msg := fmt.Sprintf("%s; longest gap between blocks %s", describeSigning(out.Signing), g.Gap.Round(100*time.Millisecond))
 	for _, o := range out.Behind {
 		msg += "; not upgraded yet: " + s.Order.Name(o)
 	}
 	s.Event(ctx, network.Normal, "Upgraded", fmt.Sprintf("upgrade %q at height %d: %s", out.Upgrade.Name, out.Upgrade.Height, msg))
 	return step.Result{Message: msg, Outputs: map[string]string{"restarted": strconv.Itoa(out.Replaced)}}, nil
+}
+
+func describeSigning(validators int) string {
+	switch validators {
+	case 0:
+		return "no member of the consensus set was restarted"
+	case 1:
+		return "1 validator signs with the new binary"
+	}
+	return fmt.Sprintf("%d validators sign with the new binary", validators)
 }
 
 // Finish proves the pods that an earlier run has given the new binary. Only an upgrade replaces the

@@ -64,7 +64,7 @@ func transitions(n *v1alpha1.ValidatorNetwork) roster.Ordinals {
 
 // fixable reports whether a unit's template has the new binary, or gets it with the record's image.
 func fixable(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus, u workload.Unit) bool {
-	return plan.Predates(n, u.Template, u.Image) == nil || record.Image != "" && plan.Predates(n, "", u.Image) != nil
+	return plan.Predates(n, u.Template, u.Image) == nil || record.Image != "" && u.Image != record.Image
 }
 
 // mayDowngrade reports whether a pod that got the new binary too early may get the previous revision
@@ -119,7 +119,7 @@ func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what s
 	unit, title := f.Units.Each[o], f.Units.Order.Title(o)
 	t := network.Transition(n, o)
 	switch {
-	case t != nil && t.Kind == v1alpha1.TransitionUpgrade: // stalled
+	case t != nil && t.Kind == v1alpha1.TransitionUpgrade && !wouldLoseBinary(n, record, unit): // stalled
 	case awaitsSuccessor(n, unit):
 	case plan.PodPredates(n, unit) != nil && holdsSignersKey(ctx, f.s, o):
 		what = title + " is not restarted while its Secret holds the private key of its remote signer or of another network"
@@ -141,6 +141,11 @@ func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what s
 		what = fmt.Sprintf("%s keeps the previous binary until its node reaches height %d", title, record.Height)
 	}
 	return what, false
+}
+
+// wouldLoseBinary reports whether an upgraded pod would come back with the previous binary, and a run can correct that.
+func wouldLoseBinary(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus, unit workload.Unit) bool {
+	return unit.Pod != nil && plan.PodPredates(n, unit) == nil && plan.NextPredates(n, unit) != nil && fixable(n, record, unit)
 }
 
 // awaitsSuccessor reports whether a pod is terminating, and its successor gets the new binary.

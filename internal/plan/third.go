@@ -1,0 +1,27 @@
+package plan
+
+import (
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// HoldAThird reports whether some of the nodes in all have a third of their recorded voting power. It
+// serves on a halted chain, where no census may be possible. Without recorded power, the nodes count equally.
+func HoldAThird(n *v1alpha1.ValidatorNetwork, some, all roster.Ordinals) bool {
+	order := roster.OrderOf(n)
+	sum := func(nodes roster.Ordinals) (power int64) {
+		for _, o := range order.ValidatorsOf(nodes) {
+			if e := network.Entry(n, o); e != nil && InSet(*e) {
+				power += e.Power
+			}
+		}
+		return power
+	}
+	rest := quorum.Power{Total: sum(all), Live: sum(all.Without(some))}
+	if rest.Total == 0 {
+		rest = quorum.Power{Total: int64(len(all)), Live: int64(len(all.Without(some)))}
+	}
+	return len(some) > 0 && !rest.OK()
+}
