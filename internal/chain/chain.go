@@ -191,6 +191,8 @@ type Origin struct {
 	// Check is asked right before a broadcast; an error stops the transaction.
 	// It proves that the lock is still ours.
 	Check func(context.Context) error
+	// Recheck, if set, is asked before a broadcast is repeated at a later height. An error postpones it by a block.
+	Recheck func(context.Context) error
 	// Record, if set, stores a transaction before its first broadcast; an error stops it.
 	Record func(context.Context, InFlight) error
 	// Settled, if set, is called when the recorded transaction needs no further watching. final is

@@ -51,7 +51,7 @@ func Deliver(ctx context.Context, nodes Nodes, d Delivery, o Origin) (Receipt, e
 	}
 	p := parcel{Delivery: d, origin: o}
 	err := await(ctx, nodes, func(w *watch) (bool, error) {
-		err := p.look(ctx, w)
+		err := p.look(ctx, w, o.Recheck)
 		return p.fate != nil, err
 	})
 	if o.Settled != nil && (p.found || !p.held) {
@@ -78,12 +78,13 @@ type parcel struct {
 	last    error // why a node didn't take it, or couldn't tell
 }
 
-// look finds the transaction, or offers it if it is time to.
-func (p *parcel) look(ctx context.Context, w *watch) error {
+// look finds the transaction, or offers it if it is time to. recheck, unless it is nil, must allow a repetition.
+func (p *parcel) look(ctx context.Context, w *watch, recheck func(context.Context) error) error {
 	if w.waits(ctx) { // for a transaction, so that it hasn't this one: whoever had it is gone
 		p.held, p.again = false, 0
 	}
 	var height int64
+	var repeat bool
 	err := w.ask(ctx, func(e Endpoint, n Node) (err error) {
 		height = n.Height
 		if p.offered {
@@ -93,9 +94,18 @@ func (p *parcel) look(ctx context.Context, w *watch) error {
 		if err != nil || p.fate != nil || height < p.again || height >= p.Until {
 			return err
 		}
+		if repeat = p.again > 0 && recheck != nil; repeat {
+			return nil
+		}
 		return p.offer(ctx, e, height)
 	})
 	switch {
+	case repeat:
+		refusal := recheck(ctx)
+		if refusal == nil {
+			return p.look(ctx, w, nil)
+		}
+		p.last, p.again = fmt.Errorf("it was not sent again: %w", refusal), height+1
 	case err != nil && !Elsewhere(err):
 		return err
 	case err != nil: // it isn't offered to the same nodes again before the next block

@@ -1,6 +1,8 @@
 package chain_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -38,4 +40,40 @@ func TestNodesThatTakeNoTransactionAreAskedOncePerBlock(t *testing.T) {
 		require.Equal(t, fault.TimedOut, fault.CodeOf(err))
 		require.ErrorContains(t, err, "the mempool is full")
 	})
+}
+
+func TestARepeatedBroadcastWaitsForItsRecheck(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		refusals int
+		offers   []int // seconds
+	}{
+		"it is allowed":    {0, []int{0, 3, 6}},
+		"a refusal passes": {2, []int{0, 5, 8}},
+		"it stays refused": {99, []int{0}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				began, refusal := time.Now(), fault.New(fault.Refused, "no margin")
+				var offers []int
+				_, err := chain.Deliver(t.Context(), &ledger{began: began}, chain.Delivery{
+					InFlight: chain.InFlight{Hash: "AB", Until: 19, Expires: true},
+					Offer: func(chain.Endpoint) (bool, error) {
+						offers = append(offers, int(time.Since(began).Seconds()))
+						return true, nil
+					},
+					Find: func(chain.Endpoint, int64) (*chain.Fate, error) { return nil, nil },
+				}, chain.Origin{Recheck: func(context.Context) error {
+					if c.refusals--; c.refusals >= 0 {
+						return refusal
+					}
+					return nil
+				}})
+				require.Equal(t, c.offers, offers)
+				require.Equal(t, fault.TimedOut, fault.CodeOf(err))
+				require.Equal(t, len(offers) == 1, errors.Is(err, refusal), "%v", err)
+			})
+		})
+	}
 }

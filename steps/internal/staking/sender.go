@@ -2,13 +2,16 @@ package staking
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -20,7 +23,10 @@ const gather = 50 * time.Millisecond
 // Sender records transactions in the roster before their broadcast. Its Transact may be called
 // concurrently for different validators.
 type Sender struct {
-	s *step.Session
+	s     *step.Session
+	batch roster.Ordinals
+	// census holds the last census of recheck, or nil. It is empty while one is taken.
+	census chan *census.Census
 
 	mu sync.Mutex
 	// next is the write that still accepts transactions, and last the newest one; nil for none.
@@ -36,14 +42,17 @@ type rosterWrite struct {
 	err  error
 }
 
-// NewSender returns a Sender for a run that holds the lock.
-func NewSender(s *step.Session) *Sender {
-	return &Sender{s: s, settled: map[int]*v1alpha1.InFlightTx{}}
+// NewSender returns the Sender of one batch, for a run that holds the lock.
+func NewSender(s *step.Session, batch ...int) *Sender {
+	x := &Sender{s: s, batch: slices.Sorted(slices.Values(batch)), census: make(chan *census.Census, 1), settled: map[int]*v1alpha1.InFlightTx{}}
+	x.census <- nil
+	return x
 }
 
 // origin returns the origin of a validator's transactions of one kind.
 func (x *Sender) origin(ordinal int, kind v1alpha1.TxKind) chain.Origin {
 	origin, earlier := x.s.Origin(ordinal), network.InFlight(x.s.Network, ordinal)
+	origin.Recheck = func(ctx context.Context) error { return x.recheck(ctx, kind) }
 	if control.Disabled("record-transactions") {
 		return origin
 	}

@@ -123,7 +123,7 @@ func SendBatch(ctx context.Context, s *step.Session, batch []census.Validator, m
 		return 0, nil, err
 	}
 	var wg sync.WaitGroup
-	x := NewSender(s)
+	x := NewSender(s, ordinals...)
 	receipts, errs := make([]chain.Receipt, len(batch)), make([]error, len(batch))
 	for i, v := range batch {
 		wg.Go(func() { receipts[i], errs[i] = sendOne(ctx, x, m, v, ks[v.Ordinal]) })

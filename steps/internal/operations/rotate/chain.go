@@ -135,7 +135,7 @@ func transact(ctx context.Context, s *step.Session, ordinal int) (chain.Receipt,
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	x := staking.NewSender(s)
+	x := staking.NewSender(s, ordinal)
 	r, err := x.Transact(ctx, k, v1alpha1.TxRotate, func(origin chain.Origin) (chain.Receipt, error) {
 		return rotator.Rotate(ctx, chain.UnstakeRequest{Keys: k, Origin: origin})
 	})

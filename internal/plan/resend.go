@@ -1,0 +1,40 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// RefuseResend returns why the transactions of a batch that have had no effect yet must not be sent again.
+// Validators may have failed since the batch was chosen. stake is the voting power of a new stake.
+func RefuseResend(n *v1alpha1.ValidatorNetwork, c *census.Census, kind v1alpha1.TxKind, batch roster.Ordinals, stake int64) error {
+	switch kind {
+	case v1alpha1.TxRotate:
+		return RefuseRestart(n, c, batch[0])
+	case v1alpha1.TxUnstake:
+		leaving := slices.DeleteFunc(slices.Clone(c.Validators), func(v census.Validator) bool { return !batch.Has(v.Ordinal) || v.Member == nil })
+		stay, budget := Remaining(c, leaving), Budget(n.Spec.Safety)
+		if k := c.Power.UnstakeBatch(Powers(c, leaving), stay, budget); k < len(leaving) {
+			return RefuseUnstake(c.Power, leaving[k], budget, stay, c)
+		}
+		return nil
+	}
+	after := c.Power
+	for _, v := range Settling(c) {
+		if v.Member == nil {
+			after.Total += cmp.Or(v.Record.Power, stake)
+		}
+	}
+	for _, v := range Joining(c, batch) {
+		power := JoinPower(v, stake)
+		if !after.MayStake(power) {
+			return RefuseStake(after, power, v.Ordinal, c)
+		}
+		after.Total += power
+	}
+	return nil
+}

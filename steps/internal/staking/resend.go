@@ -1,0 +1,38 @@
+package staking
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// recheck decides whether a transaction that is in no block yet may be sent again. If a node has dropped
+// it, that broadcast is the one that changes the set.
+func (x *Sender) recheck(ctx context.Context, kind v1alpha1.TxKind) error {
+	s := x.s
+	// The transactions of a batch become due together, and share one census.
+	c := <-x.census
+	var err error
+	if !c.Fresh() {
+		c, err = s.Take(ctx, census.Options{Wanted: s.Wanted})
+	}
+	x.census <- c
+	if err != nil || control.Disabled("resend-margin") {
+		return err
+	}
+	var stake int64
+	if operation.Of(s.Common.Operation).Stakes {
+		if stake, err = s.Adapter.Power(s.Network.Spec.Stake.Amount); err != nil {
+			return err
+		}
+	}
+	if err = plan.RefuseResend(s.Network, c, kind, x.batch, stake); err != nil {
+		s.Log.Info("the transaction is not sent again yet", "reason", step.Line(err))
+	}
+	return err
+}
