@@ -131,7 +131,10 @@ func (c *Census) Running() (n int) {
 		return c.Units.Order.Count(workload.Replicas(c.Units.Set))
 	}
 	for _, v := range c.Validators {
-		if (v.Member != nil || v.Staked() || v.Elsewhere()) && !c.Units.Order.IsRetired(v.Ordinal) {
+		order := c.Units.Order
+		// A validator of another network has no stake to withdraw, so a scale-down ends with its pod.
+		hosted := v.Elsewhere() && (c.Units.Each[v.Ordinal].Asked || !order.HasMembers() || order.Members().Has(v.Ordinal))
+		if (v.Member != nil || v.Staked() || hosted) && !order.IsRetired(v.Ordinal) {
 			n++
 		}
 	}

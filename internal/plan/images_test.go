@@ -45,6 +45,7 @@ func TestTheRevisionThatGetsAnUpgradesImage(t *testing.T) {
 	for name, c := range map[string]struct {
 		pods, image        string // a letter for each pod's revision; the template's is t
 		failed, superseded []string
+		jailed, onTrial    bool // the last validator
 		want               string
 	}{
 		"every pod has the template":       {pods: "ttt", image: "v2"},
@@ -58,12 +59,20 @@ func TestTheRevisionThatGetsAnUpgradesImage(t *testing.T) {
 		"one pod has migrated":             {pods: "aat", image: "v2", superseded: []string{"a"}},
 		"a migration and a later edit":     {pods: "aab", image: "v2", superseded: []string{"a"}, want: "b"},
 		"a migration that has failed":      {pods: "aat", image: "v2", superseded: []string{"a"}, failed: []string{"t"}, want: "a"},
+		"only a jailed validator has it":   {pods: "aat", image: "v2", superseded: []string{"a"}, jailed: true, want: "a"},
+		"its trial has no result":          {pods: "aat", image: "v2", superseded: []string{"a"}, onTrial: true, want: "a"},
 		"no migrated pod is left":          {pods: "aaa", image: "v2", superseded: []string{"a"}, want: "a"},
 	} {
 		n, u := network(), &workload.Units{Set: &appsv1.StatefulSet{}, Each: map[int]workload.Unit{}}
 		n.Status.FailedRevisions, n.Status.SupersededRevisions = c.failed, c.superseded
 		for o, revision := range c.pods {
 			u.Each[o] = workload.Unit{Image: "v1", Revision: string(revision), Template: "t"}
+			n.Status.Roster = append(n.Status.Roster, v1alpha1.RosterEntry{Ordinal: int32(o), Power: 1})
+		}
+		if last := &n.Status.Roster[len(c.pods)-1]; c.jailed {
+			last.Power = 0
+		} else if c.onTrial {
+			last.Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: "b", ToRevision: "t"}
 		}
 		require.Equal(t, c.want, plan.RunningRevision(n, u, 0, c.image), name)
 	}

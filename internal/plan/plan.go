@@ -182,13 +182,18 @@ func Replacing(c *census.Census, wanted roster.Ordinals) bool {
 }
 
 // RefuseUnreplaced refuses a removal that would also unstake a validator whose replacement has no stake yet.
-// named are the validators that the removal is for.
+// named are the validators that the removal is for; none for a scale-down.
 func RefuseUnreplaced(op string, c *census.Census, wanted roster.Ordinals, named []string) error {
-	if operation.Of(op).Stakes || len(named) == 0 || !Replacing(c, wanted) {
+	if operation.Of(op).Stakes || !Replacing(c, wanted) {
 		return nil
 	}
 	for _, v := range Leaving(c, wanted) {
-		if name := c.Units.Order.Name(v.Ordinal); v.Member != nil && !slices.Contains(named, name) {
+		name := c.Units.Order.Name(v.Ordinal)
+		if len(named) == 0 && c.Units.Order.IsRetired(v.Ordinal) {
+			return fault.New(fault.Refused, "this scale-down would unstake %s, whose replacement has no stake yet", name).
+				Hint("to accept that, run kubectl rollcall remove %[1]s; otherwise finish the replacement first: kubectl rollcall replace %[1]s", name)
+		}
+		if len(named) > 0 && v.Member != nil && !slices.Contains(named, name) {
 			return fault.New(fault.Refused, "this removal would also unstake %s, whose replacement has no stake yet", name).
 				Hint("to accept that, name %[1]s too; otherwise finish the replacement first: kubectl rollcall replace %[1]s", name)
 		}
@@ -231,6 +236,9 @@ func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted rost
 		joining := Joining(c, wanted)
 		for _, v := range joining {
 			tx, err := Admit(n, v)
+			if err != nil && operation.Of(op).OnlyStakes() && LacksPods(n, c, wanted) {
+				return p, nil // the step stake reports it, once the pods are back
+			}
 			if err != nil {
 				return nil, err
 			}

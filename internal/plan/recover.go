@@ -46,6 +46,12 @@ func MissingPods(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted roster.
 	return u.After(members.And(u.Asked())).Without(u.Asked())
 }
 
+// LacksPods reports whether the chain is halted while members have no pod. No other validator's state may
+// delay their start.
+func LacksPods(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals) bool {
+	return c.Halted() && len(MissingPods(n, c.Units, wanted)) > 0
+}
+
 // Recovered returns the validators that a recovery restarts or starts. A validator keeps its pod
 // while its key or its data is being replaced, and while it needs the binary from before an upgrade.
 func Recovered(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted roster.Ordinals) (all roster.Ordinals) {

@@ -3,9 +3,13 @@ package plan
 import (
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -36,6 +40,21 @@ func RefuseStakedOperators(c *census.Census, wanted roster.Ordinals) error {
 		if wanted.Has(v.Ordinal) && v.OperatorStakedElsewhere() {
 			return fault.New(fault.Refused, "the operator of %s, %s, already has a validator with another consensus key", c.Title(v.Ordinal), v.Identity.Operator).
 				Hint("put a new operator key into the Secret, or move that validator to this network: kubectl rollcall handover %s --in", c.Units.Order.Name(v.Ordinal))
+		}
+	}
+	return nil
+}
+
+// RefuseBesideJailed refuses a replacement while another validator is jailed with a pod that crashes. That
+// validator may need a replacement too, and each of two runs would be refused because of the other.
+func RefuseBesideJailed(n *v1alpha1.ValidatorNetwork, c *census.Census, op operation.Name, wanted roster.Ordinals, named []string) error {
+	if op != operation.Replace || n.Spec.Safety.Unjail {
+		return nil
+	}
+	for _, v := range Joining(c, wanted) {
+		if v.Record.Status == chain.Jailed && v.Pod != nil && workload.CrashLooping(v.Pod) {
+			return fault.New(fault.Refused, "%s is jailed, and its pod crashes", c.Title(v.Ordinal)).
+				Hint("fix the cause and run kubectl rollcall unjail %[1]s, or replace it too: kubectl rollcall replace %[2]s %[1]s", c.Units.Order.Name(v.Ordinal), strings.Join(named, " "))
 		}
 	}
 	return nil

@@ -9,13 +9,14 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // RunningRevision returns the revision to which an upgrade or a recovery adds its image, if that is
 // not the validator's pod template. Both restart all validators without a trial, so a pending change
 // is deployed only on request: by a run without an image, or by a template that has the image.
 func RunningRevision(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int, image string) string {
-	unit, pods := u.Each[ordinal], map[string]int{}
+	unit, pods, proven := u.Each[ordinal], map[string]int{}, map[string]bool{}
 	// A member above the replicas of a shared StatefulSet has no unit; the members with a pod decide.
 	if image == "" || unit.Template == "" || unit.Image == image || control.Disabled("upgrade-failed-template") {
 		return ""
@@ -23,9 +24,10 @@ func RunningRevision(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal in
 	for o, other := range u.Each {
 		if other.Revision != "" && u.SameSet(o, ordinal) {
 			pods[other.Revision]++
+			proven[other.Revision] = proven[other.Revision] || hasSigned(n, o, other.Revision)
 		}
 	}
-	pods = withoutSuperseded(n, pods)
+	pods = withoutSuperseded(n, pods, proven)
 	tried := pods[unit.Template]
 	if delete(pods, unit.Template); len(pods) == 0 {
 		return ""
@@ -38,18 +40,27 @@ func RunningRevision(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal in
 }
 
 // withoutSuperseded reduces the pod counts of a StatefulSet whose roll without rollback is unfinished to
-// the revisions that can open the migrated data.
-func withoutSuperseded(n *v1alpha1.ValidatorNetwork, pods map[string]int) map[string]int {
+// the proven revisions that can open the migrated data.
+func withoutSuperseded(n *v1alpha1.ValidatorNetwork, pods map[string]int, proven map[string]bool) map[string]int {
 	rest := maps.Clone(pods)
 	maps.DeleteFunc(rest, func(revision string, _ int) bool { return slices.Contains(n.Status.SupersededRevisions, revision) })
 	if len(rest) == len(pods) {
 		return pods
 	}
-	maps.DeleteFunc(rest, func(revision string, _ int) bool { return slices.Contains(n.Status.FailedRevisions, revision) })
+	maps.DeleteFunc(rest, func(revision string, _ int) bool {
+		return !proven[revision] || slices.Contains(n.Status.FailedRevisions, revision)
+	})
 	if len(rest) == 0 {
 		return pods
 	}
 	return rest
+}
+
+// hasSigned reports whether the revision of a validator's pod counts as proven: the validator has voting power,
+// and the revision is not on trial.
+func hasSigned(n *v1alpha1.ValidatorNetwork, ordinal int, revision string) bool {
+	e, t := network.Entry(n, ordinal), network.Transition(n, ordinal)
+	return e != nil && e.Power > 0 && (t == nil || t.Kind != v1alpha1.TransitionRestart || t.FromRevision == revision)
 }
 
 // Discarded describes the pending change that RunningRevision leaves out.

@@ -114,7 +114,7 @@ func (w *world) lacksKey(v *validator) bool {
 	return key.address != w.chain.Validator(v.operator).Key || !private && v.signerKey == ""
 }
 
-// mustSucceed types a command, and lets the network settle.
+// mustSucceed types a command, and lets the network settle. A resync may first demand the roll of a pending template.
 func (w *world) mustSucceed(a history.Action, situation string) {
 	if w.Violation != nil {
 		return
@@ -122,6 +122,11 @@ func (w *world) mustSucceed(a history.Action, situation string) {
 	w.do(w.withdrawCopies) // the refusal of any command names this edit
 	j := w.typeCommand(a, "")
 	w.await("a command does not end", func() bool { return j.ended })
+	if a.Kind == history.ResyncArchive && fault.Is(j.err, fault.Refused) && strings.Contains(step.Line(j.err), "deploy it first") && w.follow(step.Line(j.err), 0) {
+		w.settle()
+		j = w.typeCommand(a, "")
+		w.await("a command does not end", func() bool { return j.ended })
+	}
 	signed := false
 	if fault.Is(j.err, fault.SignatureRequired) && a.Kind != history.SubmitSigned {
 		w.do(func() { signed = w.sign() })
@@ -200,6 +205,7 @@ func (w *world) follow(message string, attempt int) bool {
 	edited := false
 	w.do(func() { edited = w.advisedEdit(message) })
 	a, known := w.advisedCommand(message, attempt)
+	defer func() { w.furtherNames = nil }()
 	switch {
 	case known:
 		w.typeCommand(a, message)
@@ -220,21 +226,26 @@ func (w *world) follow(message string, attempt int) bool {
 func (w *world) restoreKeys() (restored bool) {
 	w.do(func() {
 		for _, v := range w.validators {
-			staked := w.chain.Validator(v.operator)
-			// rollcall-node refuses a key that its volume has released, with a remedy that the simulated user does not know.
-			moving := v.signerKey != "" || v.elsewhere != nil || v.arriving || v.released != release{}
-			if staked.Power > 0 && w.lacksKey(v) && !moving {
-				w.tracef("> restore the staked key of %s", v.name)
-				w.edited()
-				w.putPrivateKey(v, staked.Key)
-				restored = true
-				if v.container != nil && !v.container.running() {
-					w.extendFaults(cluster.MaxBackoff + comeback + w.startTime()) // until the kubelet starts it again
-				}
-			}
+			restored = w.restoreKey(v) || restored
 		}
 	})
 	return restored
+}
+
+func (w *world) restoreKey(v *validator) (restored bool) {
+	staked := w.chain.Validator(v.operator)
+	// rollcall-node refuses a key that its volume has released, with a remedy that the simulated user does not know.
+	moving := v.signerKey != "" || v.elsewhere != nil || v.arriving || v.released != release{}
+	if staked.Power == 0 || !w.lacksKey(v) || moving {
+		return false
+	}
+	w.tracef("> restore the staked key of %s", v.name)
+	w.edited()
+	w.putPrivateKey(v, staked.Key)
+	if v.container != nil && !v.container.running() {
+		w.extendFaults(cluster.MaxBackoff + comeback + w.startTime()) // until the kubelet starts it again
+	}
+	return true
 }
 
 // giveUp judges a message that the user cannot follow, or has followed in vain.
@@ -266,6 +277,9 @@ func (w *world) advisedEdit(message string) bool {
 		w.edit(history.Action{Kind: history.PrepareHandover}, w.validators[a.Validator])
 	case strings.Contains(message, "its private consensus key is in cluster"):
 		w.withdrawCopies()
+	case strings.Contains(message, "give the node an empty one"):
+		a, _ := w.lastCommand()
+		w.prepareMoveBack(w.validators[a.Validator])
 	case strings.Contains(message, "restore the temporary key"):
 		w.withdrawUnacceptedKeys()
 	case strings.Contains(message, "correct the pod template") && w.hasMistake():
@@ -349,6 +363,9 @@ func (w *world) advisedCommand(message string, attempt int) (a history.Action, k
 		case strings.HasPrefix(word, "--"):
 			return a, false
 		default:
+			if named {
+				w.furtherNames = append(w.furtherNames, w.validators[a.Validator].name)
+			}
 			a.Validator, named = w.named(word).index, true
 		}
 	}

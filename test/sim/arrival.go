@@ -19,6 +19,15 @@ func (w *world) prepareArrival(v *validator) {
 	w.putTemporaryKey(v)
 }
 
+// prepareMoveBack gives a validator whose key has moved away a temporary key, an empty volume and a new pod.
+func (w *world) prepareMoveBack(v *validator) {
+	w.putTemporaryKey(v)
+	v.disk, v.diskKey, v.released, v.arriving = chainmodel.Disk{}, "", release{}, true
+	if p := v.cluster.Pod(v.pod); p != nil {
+		v.cluster.Evict(p)
+	}
+}
+
 func (w *world) putTemporaryKey(v *validator) {
 	w.replaceSecret(v, privateEntry, consensusKeys()[len(consensusKeys())-1].private)
 }

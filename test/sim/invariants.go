@@ -201,7 +201,7 @@ func count(records []chainmodel.Validator) (staked int) {
 func (w *world) unrolled(j *job, began time.Time) string {
 	for _, v := range w.validators {
 		p := v.cluster.Pod(v.pod)
-		if p == nil || p.DeletionTimestamp != nil || len(j.common.Names) > 0 && j.common.Names[0] != v.name {
+		if p == nil || p.DeletionTimestamp != nil || len(j.common.Names) > 0 && !slices.Contains(j.common.Names, v.name) {
 			continue
 		}
 		if w.Each && w.chain.Validator(v.operator).Power == 0 {

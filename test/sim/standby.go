@@ -25,7 +25,8 @@ func (w *world) runStandby(v *validator) {
 	if private || v.container.running() && v.container.key == key {
 		s.heldAt, s.key = time.Now(), key
 	}
-	if s.node != nil || s.key != key || time.Since(s.heldAt) < s.takeover {
+	// A forgotten copy lacks the binary that executes the block of an upgrade.
+	if s.node != nil || s.key != key || time.Since(s.heldAt) < s.takeover || w.haltIsPlanned() {
 		return
 	}
 	w.tracef("the standby of %s starts", v.name)

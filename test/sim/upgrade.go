@@ -3,9 +3,11 @@ package sim
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -76,6 +78,10 @@ func (w *world) editUpgrades(a history.Action) {
 		}
 		w.declare(a.Kind, v1alpha1.UpgradeSpec{Name: forkEntry, Image: imageOf(w.currentVersion()) + forkTag, HaltHeight: w.chain.ForkHeight})
 	case history.WithdrawUpgrades:
+		// The documented order. Without its entry, nothing distinguishes a staged image from any other.
+		if strings.Contains(w.template.image, forkTag) && !w.chain.Forked() && len(w.network().Status.Upgrades) == 0 {
+			w.setTemplate(template{image: w.currentImage(), behavior: w.template.behavior, edits: w.template.edits})
+		}
 		n := w.network()
 		w.setUpgrades(slices.DeleteFunc(slices.Clone(n.Spec.Upgrades), func(e v1alpha1.UpgradeSpec) bool {
 			return !slices.ContainsFunc(n.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool { return u.Name == e.Name })
@@ -121,6 +127,9 @@ func (w *world) upgradeCommand(j *job, a history.Action) {
 		j.variables["Image"], j.variables["HaltHeight"] = imageOf(w.currentVersion())+forkTag, int(w.chain.ForkHeight)
 	}
 	if w.following && w.chain.PanicHeight > 0 && w.chain.Height() >= w.chain.PanicHeight {
+		if a.Kind != history.UpgradeAtHeight && w.chain.Height() == w.chain.PanicHeight && w.chain.Plan().Height == 0 {
+			j.variables["Image"] = w.currentImage() // a vote for a later upgrade has not passed
+		}
 		j.variables["Image"] = fmt.Sprint(j.variables["Image"], fixedTag)
 	}
 }
@@ -164,4 +173,24 @@ func (w *world) checkForkImages(set *appsv1.StatefulSet) {
 			w.violate(Restartable, "pod %d of StatefulSet %s would come back with %s", ordinal, set.Name, describe(&t.Spec))
 		}
 	}
+}
+
+var wrongSecret = regexp.MustCompile(`the Secret of (validator-\d+) (differs|holds).*; restore the`)
+
+// reactionTime is how long the user takes to act on a warning.
+const reactionTime = 5 * time.Second
+
+// heedWarning restores the key of a node with a halt height if an event asks for that. The node needs a
+// restart with or without the upgrade, so only a timely warning prevents its jailing.
+func (w *world) heedWarning(note string) {
+	match := wrongSecret.FindStringSubmatch(note)
+	if match == nil || w.chain.ForkHeight == 0 {
+		return
+	}
+	v := w.named(match[1])
+	w.clock.After(reactionTime, func() {
+		if v.container != nil && v.container.node.HaltHeight > 0 {
+			w.restoreKey(v)
+		}
+	})
 }

@@ -64,6 +64,8 @@ type user struct {
 	following, advised bool
 	// lastTyped is the last command that the user has run on advice.
 	lastTyped *job
+	// furtherNames precede the validator of an advised command that names several.
+	furtherNames step.Names
 	// plannedVersion is the version of the binary for the last upgrade that the user has voted for.
 	plannedVersion int
 	// lastUpgrade is the command for the upgrade that the user has planned last.
@@ -224,6 +226,8 @@ func (w *world) editTemplate(behavior, tag string) {
 	image := strings.TrimSuffix(w.template.image, missingTag)
 	if w.currentImage() != oldImage {
 		image = w.currentImage()
+	} else if tag == missingTag { // a staged image with a typo would be no binary of that upgrade
+		image = oldImage
 	}
 	w.setTemplate(template{image: image + tag, behavior: behavior, edits: w.template.edits + 1})
 }
@@ -277,7 +281,7 @@ func (w *world) command(a history.Action, v *validator) *job {
 	c := &j.common
 	c.AllowPause = a.AllowPause
 	if strings.Contains(string(a.Kind), "NAME") {
-		c.Names = step.Names{v.name}
+		c.Names = append(slices.Clone(w.furtherNames), v.name)
 	}
 	switch a.Kind {
 	case history.Scale:
@@ -297,7 +301,9 @@ func (w *world) command(a history.Action, v *validator) *job {
 		w.RequestRemoval(v.name)
 	case history.Replace:
 		c.Operation = operation.Replace
-		w.RequestReplacement(v.name)
+		for _, name := range c.Names {
+			w.RequestReplacement(name)
+		}
 	case history.Reinstate:
 		c.Operation, j.work = operation.ScaleUp, reinstate
 		w.RequestReturn(v.name)
@@ -389,8 +395,9 @@ func reinstate(ctx context.Context, s *step.Session) error {
 	return runStep(run.Step)(ctx, s)
 }
 
-// readEvent notes the rollback of the current template.
+// readEvent notes the rollback of the current template, and heeds a warning before a halt height.
 func (w *world) readEvent(e *eventsv1.Event) {
+	w.heedWarning(e.Note)
 	w.rolledBack = w.rolledBack || e.Reason == "PutBack" && w.triedEdit == w.template.edits
 }
 

@@ -234,7 +234,7 @@ func (f *finder) decide() {
 	switch {
 	case f.n.Spec.Drift.Policy == v1alpha1.DriftReport:
 		f.Blocked = "the drift policy is report"
-	case operation.Of(r.Operation).OnlyStakes() && len(f.stops) > 0:
+	case f.stopped(r):
 		f.Blocked = strings.Join(f.stops, "; ")
 	case is > f.Target && network.PodsRestored(f.n, f.Target):
 		f.Blocked = fmt.Sprintf("the chain halted when the surplus pods were last stopped: find the cause, then run kubectl rollcall scale %d", f.Target)
@@ -247,6 +247,11 @@ func (f *finder) decide() {
 	default:
 		f.Repair = r
 	}
+}
+
+// stopped reports whether a scale-up is not worth a run. One that cannot succeed may still resume a halted chain.
+func (f *finder) stopped(r *Repair) bool {
+	return operation.Of(r.Operation).OnlyStakes() && len(f.stops) > 0 && !plan.LacksPods(f.n, f.c, f.wanted)
 }
 
 // template tells of templates that wait. It has them brought to the pods when there is nothing

@@ -7,6 +7,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -66,4 +67,14 @@ func TestAPodThatAStalledTransitionHoldsBackIsCreated(t *testing.T) {
 
 	network.SetTransition(s.n, 2, &v1alpha1.Transition{Kind: v1alpha1.TransitionHandover, Stalled: "stop the other signer"})
 	require.Equal(t, &drift.Repair{Operation: "roll", Wanted: 5, Resume: true}, drift.Find(s.n, s.c, s.o).Repair)
+}
+
+func TestAStalledTransitionOfAMemberStopsAScaleUp(t *testing.T) {
+	t.Parallel()
+	s := settled(5).out(4, chain.Unstaked)
+	require.NotNil(t, drift.Find(s.n, s.c, s.o).Repair)
+	network.SetTransition(s.n, 2, &v1alpha1.Transition{Kind: v1alpha1.TransitionHandover, Stalled: "stop the other signer"})
+	r := drift.Find(s.n, s.c, s.o)
+	require.Nil(t, r.Repair)
+	require.Contains(t, r.Blocked, "validator-2 has an unfinished handover")
 }

@@ -17,9 +17,9 @@ import (
 // A pod that is lost while a shared StatefulSet has OnDelete comes back with the template that
 // another validator is trying. Its validator is a bystander of that trial.
 
-// extendTrial gives a transition to the validators in the consensus set that have become bystanders
+// ExtendTrial gives a transition to the validators in the consensus set that have become bystanders
 // of a batch, so that they are proven or rolled back before their own deadline. It returns them.
-func (g *Gate) extendTrial(ctx context.Context, c *census.Census, batch roster.Ordinals) (roster.Ordinals, error) {
+func (g *Gate) ExtendTrial(ctx context.Context, c *census.Census, batch roster.Ordinals) (roster.Ordinals, error) {
 	trial := g.trial(batch)
 	if trial == nil || control.Disabled("extend-trial") {
 		return nil, nil
@@ -28,7 +28,9 @@ func (g *Gate) extendTrial(ctx context.Context, c *census.Census, batch roster.O
 	found := map[int]*v1alpha1.Transition{}
 	for _, o := range g.s.WantedNodes() {
 		unit := c.Units.Each[o]
-		if unit.Revision != trial.ToRevision || g.Pending(o) != nil || !neverSigned(c, o) || unit.Pod.CreationTimestamp.Time.Before(began) {
+		// The last commits still show the signatures of a pod's predecessor.
+		unproven := neverSigned(c, o) || c.Get(o) != nil && c.Get(o).Member != nil && unit.Pod != nil && workload.Started(unit.Pod).IsZero()
+		if unit.Revision != trial.ToRevision || g.Pending(o) != nil || !unproven || unit.Pod.CreationTimestamp.Time.Before(began) {
 			continue
 		}
 		found[o] = joining(trial)

@@ -191,6 +191,20 @@ func (g *Gate) recreateBefore(ctx context.Context, ordinals roster.Ordinals, dea
 	return g.Delete(ctx, g.replacements(u, ordinals, deadline))
 }
 
+// StopPromptly deletes a transition's pod if its own grace period is too long for the jail deadline. It
+// precedes a scale to zero, after which the StatefulSet controller would grant that whole period.
+func (g *Gate) StopPromptly(ctx context.Context, ordinal int, deadline time.Time) error {
+	u, err := g.Pause(ctx)
+	if err != nil {
+		return err
+	}
+	pods := g.replacements(u, roster.Ordinals{ordinal}, deadline)
+	if len(pods) == 0 || pods[0].GraceSeconds == 0 || pods[0].Revision != u.Each[ordinal].Next {
+		return nil
+	}
+	return g.Delete(ctx, pods)
+}
+
 // replacements returns the pods that the validators' transitions have yet to replace.
 func (g *Gate) replacements(u *workload.Units, ordinals roster.Ordinals, deadline time.Time) (pods []workload.Replacement) {
 	for _, o := range ordinals {

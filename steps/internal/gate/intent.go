@@ -44,6 +44,7 @@ func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v censu
 	return t, s.Overlap(
 		func() error { return RefuseNoReturn(ctx, s, c.Units, v.Ordinal, t.ToRevision) },
 		func() error { return plan.RefuseRevision(s.Network, c.Units, v.Ordinal, t.ToRevision, planned) },
+		func() error { return refuseOlderRevision(ctx, s, c.Units, v.Ordinal, t.ToRevision) },
 		func() error { return IntendKey(ctx, s, c, v, t) },
 	)
 }

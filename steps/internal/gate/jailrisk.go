@@ -26,7 +26,7 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 		return nil // the validator signs without this node
 	}
 	signs, starting := c.SignedLately(v.Identity.Address), isStarting(v.Pod, g.restartTime())
-	recovering := mayHaveRecovered(c, v) && Revertible(t) && !control.Disabled("recovering-deadline")
+	recovering := mayHaveRecovered(c, v) && Revertible(t) && !control.Disabled("late-deadline")
 	if !signs && !starting && !recovering {
 		return nil // the restart is its only chance, however long it takes
 	}
@@ -93,17 +93,17 @@ func (g *Gate) jailRiskHint(budget, grace, outage time.Duration) string {
 }
 
 // setLateDeadline gives a jail deadline to the trial of a validator that was silent before it, once its
-// node has synced or crashes. The trial then needs no more time, and a rollback could still save the validator.
+// node has synced or fails to start. The trial then needs no more time, and a rollback could still save the validator.
 func (g *Gate) setLateDeadline(ctx context.Context, c *census.Census, v *census.Validator, t *v1alpha1.Transition) error {
 	if t.JailHeight > 0 || t.Pause || !RestartsOnly(t) || !Revertible(t) || control.Disabled("late-deadline") {
 		return nil
 	}
-	crashes := v != nil && v.Pod != nil && string(v.Pod.UID) != t.Pod && workload.CrashLooping(v.Pod)
-	if synced, _ := c.Synced(v); !synced && !crashes || c.Interval <= 0 || c.Halted() || c.Streak(v.Identity.Address) > 0 {
+	fails := failsToStart(v, t)
+	if synced, _ := c.Synced(v); !synced && !fails || c.Interval <= 0 || c.Halted() || c.Streak(v.Identity.Address) > 0 {
 		return nil
 	}
 	blocks := MayMiss(ctx, g.s, v)
-	if blocks < 2*g.RestartBlocks(c) {
+	if blocks < g.RestartBlocks(c) || !fails && blocks < 2*g.RestartBlocks(c) {
 		return nil
 	}
 	return g.Edit(ctx, roster.Ordinals{v.Ordinal}, func(t *v1alpha1.Transition) { t.Height, t.JailHeight = c.Height, c.Height+blocks })

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
@@ -57,7 +58,7 @@ func (g *Gate) graceSeconds(p *corev1.Pod, t *v1alpha1.Transition) int64 {
 }
 
 // JailIsNear reports whether a validator has missed so many blocks that only the time for a
-// rollback is left. It always gets the time of one restart.
+// rollback is left. It gets the time of one restart, unless its new template keeps the pod from starting.
 func (g *Gate) JailIsNear(c *census.Census, v *census.Validator, t *v1alpha1.Transition) bool {
 	if t.JailHeight == 0 || t.Kind == v1alpha1.TransitionRollback || v == nil || c.Interval <= 0 || c.Streak(v.Identity.Address) > 0 {
 		return false
@@ -68,7 +69,23 @@ func (g *Gate) JailIsNear(c *census.Census, v *census.Validator, t *v1alpha1.Tra
 	if Revertible(t) { // a rollback on a busy node takes several times as long
 		reserve = max(reserve, grace+outage, min(4*outage, (t.JailHeight-t.Height)/2))
 	}
-	return c.Height > max(t.Height+max(outage, grace), t.JailHeight-reserve) && !control.Disabled("jail-deadline")
+	earliest := t.Height + max(outage, grace)
+	if Revertible(t) && failsToStart(v, t) {
+		earliest = t.Height
+	}
+	return c.Height > max(earliest, t.JailHeight-reserve) && !control.Disabled("jail-deadline")
+}
+
+// failsToStart reports whether a transition's new pod crashes, or has a fault that does not pass.
+func failsToStart(v *census.Validator, t *v1alpha1.Transition) bool {
+	if v == nil || v.Pod == nil || string(v.Pod.UID) == t.Pod {
+		return false
+	}
+	if exit := workload.LastExit(v.Pod); exit != nil && exit.ExitCode == ExitSettings {
+		return false // it starts again with the previous settings
+	}
+	d := workload.Diagnose(v.Pod)
+	return workload.CrashLooping(v.Pod) || d.Text != "" && d.Outlook == workload.Lasting
 }
 
 // minOutageBlocks is what a restart costs on a slow chain: a census lags the head, and a node

@@ -182,3 +182,11 @@ func (g *Gate) NotServing(ordinal int) SkipCheck {
 		return responds && node.Address != t.ToKey
 	}
 }
+
+// NotReady is a SkipCheck for the stop of whichever pod a validator has: there is none, or it is not ready.
+func (g *Gate) NotReady(ordinal int) SkipCheck {
+	return func(ctx context.Context) bool {
+		u, err := g.s.Workload.List(ctx)
+		return err == nil && !workload.Ready(u.Each[ordinal].Pod)
+	}
+}

@@ -119,6 +119,9 @@ func RejectedSettings(u *workload.Units, ordinal int) error {
 // ErrInconclusive is in the error of a proof that failed without evidence against the new pod.
 var ErrInconclusive = errors.New("the restart is not proven yet")
 
+// ErrLostNode is the ErrInconclusive of a proof that waits for a lost Kubernetes node.
+var ErrLostNode = fmt.Errorf("%w", ErrInconclusive)
+
 // errSyncing is in the error of a proof whose validators were jailed before their restart, and whose
 // new pods run. They lose nothing by waiting, and their previous revision did not keep them signing.
 var errSyncing = errors.New("its node has not synced yet")
@@ -271,7 +274,7 @@ func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.
 // checkSignatures removes the proven validators from those that are left, and returns what the others lack.
 func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (waiting string, err error) {
 	u := c.Units
-	joined, err := p.extendTrial(ctx, c, p.left)
+	joined, err := p.ExtendTrial(ctx, c, p.left)
 	if err != nil {
 		return "", err
 	}
@@ -344,7 +347,7 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 	}
 	p.unscheduled = slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return !workload.Unscheduled(u.Each[o].Pod) })
 	if err := p.lostPods(u); err != nil {
-		p.failure = fault.New(fault.TimedOut, "%w: %w", ErrInconclusive, err)
+		p.failure = fault.New(fault.TimedOut, "%w: %w", ErrLostNode, err)
 		return nil
 	}
 	for _, o := range p.left {
@@ -396,10 +399,10 @@ func (p *prover) lostPods(u *workload.Units) (first error) {
 	return first
 }
 
-// keyless reports whether a restart's new pod lacks the private key that the restart intended.
+// keyless reports whether the new pod of a restart or a rotation lacks the intended private key.
 func (p *prover) keyless(ctx context.Context, ordinal int, pod *corev1.Pod) bool {
 	t := p.Pending(ordinal)
-	if !RestartsOnly(t) || t.ToKey == "" || t.RemoteSigner || workload.Ready(pod) {
+	if !RestartsOnly(t) && t.Kind != v1alpha1.TransitionRotate || t.ToKey == "" || t.RemoteSigner || workload.Ready(pod) {
 		return false
 	}
 	// Without a key report the pod may have started before the edit, and a rollback would take its key.

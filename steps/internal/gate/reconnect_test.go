@@ -95,3 +95,35 @@ func TestANodeThatEveryPeerRejectsIsNotRestarted(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyARecentVoteOfItsProcessProvesAConnection(t *testing.T) {
+	t.Parallel()
+	steptest.Run(t, "one is silent", func(t *testing.T, f *steptest.Fake) {
+		f.Validators[1].Signs = func(height int64) bool { return height < steptest.Height-1 }
+		g := gateOn(t, f)
+		require.Equal(t, []bool{true, false, false}, []bool{g.signsNow(0), g.signsNow(1), g.signsNow(9)})
+		time.Sleep(decisionLife)
+		require.True(t, g.signsNow(0))
+		time.Sleep(time.Millisecond)
+		require.False(t, g.signsNow(0))
+	})
+}
+
+func TestAnUpgradeRevertsOnlyATemplateThatNoPodRuns(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		change func(*steptest.Validator)
+		want   bool
+	}{
+		"no pod has it":         {func(*steptest.Validator) {}, true},
+		"a pod runs it":         {func(v *steptest.Validator) { v.Revision = "edit" }, false},
+		"a pod crashes with it": {func(v *steptest.Validator) { v.Revision = "edit"; v.Crash() }, true},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			restarted(f, 0).Kind, f.Validators[0].Template = v1alpha1.TransitionUpgrade, "edit"
+			c.change(f.Validators[1])
+			g := gateOn(t, f)
+			require.Equal(t, c.want, g.editedDuringUpgrade(g.Last.Units, 0))
+		})
+	}
+}

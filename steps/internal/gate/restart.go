@@ -193,6 +193,9 @@ func (g *Gate) revertOrStall(ctx context.Context, left roster.Ordinals, cause er
 // unless the error has a remedy of its own.
 func (g *Gate) remedy(ordinals roster.Ordinals, err error, broken string) string {
 	names := strings.Join(g.s.Order.Names(ordinals), " ")
+	if errors.Is(err, errKeyless) && ChangesKey(g.Pending(ordinals[0])) {
+		return "restore the private key of the rotation in the Secret, and run: kubectl rollcall roll " + names
+	}
 	if errors.Is(err, errKeyless) {
 		return fmt.Sprintf("restore the private key and run kubectl rollcall roll %s, or move the key: kubectl rollcall handover %s", names, names)
 	}
@@ -211,7 +214,7 @@ func (g *Gate) Complete(ctx context.Context, ordinals roster.Ordinals, clean boo
 			case t == nil || t.Kind != v1alpha1.TransitionRestart || t.FromRevision == t.ToRevision:
 			case !clean:
 				network.NoteFailedRevisions(n, t.ToRevision)
-			case network.Entry(n, o).Power > 0:
+			case network.Entry(n, o).Power > 0 && !g.outsideSet(o): // the roster may predate a jailing
 				network.NoteProvenRevision(n, t)
 			}
 			network.CompleteTransition(n, o)
@@ -219,12 +222,17 @@ func (g *Gate) Complete(ctx context.Context, ordinals roster.Ordinals, clean boo
 	})
 	if err == nil && clean {
 		result := " restarted and signing again"
-		if slices.ContainsFunc(ordinals, func(o int) bool { return g.Last != nil && g.Last.Get(o) != nil && g.Last.Get(o).Member == nil }) {
+		if slices.ContainsFunc(ordinals, g.outsideSet) {
 			result = " restarted"
 		}
 		g.s.Event(ctx, network.Normal, "Restarted", g.Names(ordinals)+result)
 	}
 	return err
+}
+
+// outsideSet reports whether the latest census shows that a validator cannot sign, so that its proof is only a sync.
+func (g *Gate) outsideSet(ordinal int) bool {
+	return g.Last != nil && g.Last.Get(ordinal) != nil && g.Last.Get(ordinal).Member == nil
 }
 
 // NoteFailure records the failed revisions and, in the same write, the rollbacks.

@@ -1,12 +1,14 @@
 package gate
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -158,5 +160,70 @@ func TestWhichTransitionsCanBeRolledBack(t *testing.T) {
 		require.Equal(t, want, Revertible(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "b"}), kind)
 		require.False(t, Revertible(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "a"}), kind)
 		require.False(t, Revertible(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "b", NoRollback: true}), kind)
+	}
+}
+
+func TestAPauseIsTheRestartsOwnWhileTheOthersCouldResumeTheChain(t *testing.T) {
+	t.Parallel()
+	for name, down := range map[string]func(*steptest.Validator){
+		"no pod":      func(v *steptest.Validator) { v.Pod = nil },
+		"terminating": func(v *steptest.Validator) { v.Pod.DeletionTimestamp = &v.Pod.CreationTimestamp },
+		"crashing":    (*steptest.Validator).Crash,
+	} {
+		for others := range 3 {
+			steptest.Run(t, fmt.Sprint(name, " ", others), func(t *testing.T, f *steptest.Fake) {
+				restarted(f, 0).Pause = true
+				for _, v := range f.Validators[:1+others] {
+					down(v)
+				}
+				g := gateOn(t, f)
+				require.Equal(t, others < 2, g.ownsPause(g.Last.Units, roster.Ordinals{0}))
+			})
+		}
+	}
+}
+
+func TestWhichFailureOfARollbackIsRetried(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		err      error
+		attempts int
+	}{
+		"a failed request":     {fault.New(fault.Transient, "no response"), 1 + revertRetries},
+		"a lost cluster":       {fault.New(fault.Transient, "%w", workload.ErrUnknown), 1},
+		"a missing permission": {fault.New(fault.Config, "forbidden"), 1},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			restarted(f, 0).Kind, f.Validators[0].Revision = v1alpha1.TransitionRollback, "bad"
+			f.Validators[0].Unready()
+			attempts := 0
+			f.Deleting = func(workload.Replacement) error { attempts++; return c.err }
+			require.ErrorIs(t, gateOn(t, f).revertPromptly(t.Context(), roster.Ordinals{0}), c.err)
+			require.Equal(t, c.attempts, attempts)
+		})
+	}
+}
+
+func TestARotationWithoutItsPrivateKeyNamesTheSecret(t *testing.T) {
+	t.Parallel()
+	steptest.Run(t, "public key", func(t *testing.T, f *steptest.Fake) {
+		restarted(f, 0).Kind, f.Validators[0].Remote = v1alpha1.TransitionRotate, true
+		f.Validators[0].Unready()
+		g := gateOn(t, f)
+		require.ErrorIs(t, g.Conclude(t.Context(), roster.Ordinals{0}, nil), errKeyless)
+		require.Contains(t, g.Pending(0).Stalled, "restore the private key of the rotation")
+	})
+}
+
+func TestOnlyAMemberProvesAFailedTemplate(t *testing.T) {
+	t.Parallel()
+	for _, status := range []chain.Status{chain.Bonded, chain.Jailed} {
+		steptest.Run(t, string(status), func(t *testing.T, f *steptest.Fake) {
+			restarted(f, 0).ToRevision, f.Validators[0].Status = "bad", status
+			f.Network.Status.FailedRevisions = []string{"bad"}
+			g := gateOn(t, f)
+			require.NoError(t, g.Complete(t.Context(), roster.Ordinals{0}, true))
+			require.Equal(t, status == chain.Bonded, len(g.s.Network.Status.FailedRevisions) == 0)
+		})
 	}
 }

@@ -3,12 +3,14 @@ package gate
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/sethvargo/go-retry"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -37,14 +39,15 @@ func (g *Gate) RollBack(ctx context.Context, ordinals roster.Ordinals, cause err
 		// Restoring that template would give the previous binary to every pod that is lost.
 		if u := plan.Predates(g.s.Network, g.Pending(o).ToRevision, ""); u != nil {
 			return g.Stall(ctx, ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q: %w", all, u.Name, cause).
-				Hint("restore the node's data from a snapshot above height %d, and delete its pod", u.Height))
+				Hint("%s", g.overtakenRemedy(o, u.Height)))
 		}
 	}
 	g.s.Log.Warn("rolling back "+all, "error", step.Line(cause))
+	var proven roster.Ordinals
 	err := errWrongRevision
 	for attempt := 0; attempt < rollbackAttempts && errors.Is(err, errWrongRevision); attempt++ {
 		if err = g.revertPromptly(ctx, ordinals); err == nil {
-			_, _, err = g.Prove(ctx, ordinals, ProofOptions{})
+			proven, _, err = g.Prove(ctx, ordinals, ProofOptions{})
 		}
 	}
 	switch {
@@ -52,13 +55,7 @@ func (g *Gate) RollBack(ctx context.Context, ordinals roster.Ordinals, cause err
 	case ctx.Err() != nil || errors.Is(err, ErrInconclusive) || fault.Is(err, fault.Transient) || fault.Is(err, fault.LockLost) || fault.Is(err, fault.Refused):
 		return err // the next run continues
 	default:
-		nodes, _ := g.s.Nodes(ctx, g.s.Wanted)
-		var height int64
-		for _, n := range nodes {
-			height = max(height, n.Height)
-		}
-		return g.Stall(ctx, ordinals, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w", all, Remaining(g.Pending(ordinals[0]), height), err, cause).
-			Hint("%s", g.remedy(ordinals, err, "the pod template")))
+		return g.stallRollback(ctx, ordinals, proven, err, cause)
 	}
 	if err := g.Complete(ctx, ordinals, false); err != nil {
 		return err
@@ -77,6 +74,31 @@ func (g *Gate) RollBack(ctx context.Context, ordinals roster.Ordinals, cause err
 		hint = "if the restart only needs longer, raise spec.safety.restartSeconds; otherwise " + hint
 	}
 	return fault.New(fault.TimedOut, "%s did not sign with the new pod template and %w: %w", all, ErrRolledBack, cause).Hint("%s", hint)
+}
+
+// stallRollback completes the proven rollbacks of a batch, and stalls the others. cause has made them necessary.
+func (g *Gate) stallRollback(ctx context.Context, batch, proven roster.Ordinals, failure, cause error) error {
+	if left := batch.Without(proven); len(left) > 0 && len(proven) > 0 {
+		if err := g.Complete(ctx, proven, false); err != nil {
+			return err
+		}
+		batch = left
+	}
+	nodes, _ := g.s.Nodes(ctx, g.s.Wanted)
+	var height int64
+	for _, n := range nodes {
+		height = max(height, n.Height)
+	}
+	return g.Stall(ctx, batch, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w", g.Names(batch), Remaining(g.Pending(batch[0]), height), failure, cause).
+		Hint("%s", g.remedy(batch, failure, "the pod template")))
+}
+
+// overtakenRemedy is the hint for a rollback that the upgrade at a height has overtaken.
+func (g *Gate) overtakenRemedy(ordinal int, height int64) string {
+	if slices.Contains(census.Elsewhere(g.s.Network), ordinal) {
+		return plan.UpgradeRemedy(g.s.Network, g.s.Order, ordinal)
+	}
+	return fmt.Sprintf("its node needs data from above height %d: kubectl rollcall resync %s", height, g.s.Order.Name(ordinal))
 }
 
 // revertRetries is how often a rollback repeats a failed request, once a second.

@@ -36,11 +36,7 @@ func (g *Gate) Strayed(ordinal int, unit workload.Unit) bool {
 func (g *Gate) RestoreRevision(ctx context.Context, ordinal int) error {
 	var unit workload.Unit
 	var revision string
-	unready := func(ctx context.Context) bool {
-		u, err := g.s.Workload.List(ctx)
-		return err == nil && !workload.Ready(u.Each[ordinal].Pod)
-	}
-	err := g.WhileSpare(ctx, roster.Ordinals{ordinal}, func(int) SkipCheck { return unready }, func(deadline time.Time) error {
+	err := g.WhileSpare(ctx, roster.Ordinals{ordinal}, g.NotReady, func(deadline time.Time) error {
 		u, err := g.Pause(ctx)
 		if err != nil {
 			return err

@@ -42,17 +42,17 @@ func (g *Gate) UpgradeWaits(ctx context.Context, pulse *step.Pulse) bool {
 		// The roll that sets a halt height stops proposers, and a chain's timeout for one may look like a halt.
 		upgrades = slices.DeleteFunc(upgrades, func(u v1alpha1.UpgradeSpec) bool { return u.HaltHeight > g.Last.Height+1 })
 	}
-	return len(upgrades) > 0 && (pulse.HaltSuspected() || g.anyExitedFor(ctx, upgrades))
+	return len(upgrades) > 0 && pulse.HaltSuspected() || !observed && g.anyExitedFor(ctx, upgrades)
 }
 
-// anyExitedFor reports whether a node has exited at the height of one of the upgrades. Such nodes
-// cannot report that the chain is halted.
+// anyExitedFor reports whether a node has exited at the height of one of the upgrades, or of one that
+// has no entry yet. Such nodes cannot report that the chain is halted.
 func (g *Gate) anyExitedFor(ctx context.Context, upgrades []v1alpha1.UpgradeSpec) bool {
 	u, err := g.s.Workload.List(ctx)
 	if err != nil || control.Disabled("yield-to-exited-nodes") {
 		return false
 	}
-	return slices.ContainsFunc(slices.Collect(maps.Values(u.Pods())), func(pod *corev1.Pod) bool { return ExitedFor(pod, upgrades) })
+	return slices.ContainsFunc(slices.Collect(maps.Values(u.Pods())), func(pod *corev1.Pod) bool { return ExitedFor(pod, upgrades) || g.awaitsUpgrade(pod) })
 }
 
 // ExitedFor reports whether a pod's node has exited at the height of one of the upgrades. That is no

@@ -3,6 +3,7 @@ package handover
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -90,8 +91,12 @@ func planArrival(ctx context.Context, s *step.Session, k keys.Validator, floor i
 func admitTemporaryKey(ctx context.Context, s *step.Session, k keys.Validator, id chain.Identity) error {
 	title := s.Order.Title(k.Ordinal)
 	if k.Remote {
+		hint := "put a temporary key in the Secret until the source network has released the key"
+		if slices.Contains(census.Elsewhere(s.Network), k.Ordinal) { // rollcall-node refuses another key on a volume that has signed
+			hint += "; its volume belongs to the key that has moved, so then give the node an empty one: kubectl delete pvc/CLAIM pod/" + s.Order.Pod(k.Ordinal)
+		}
 		return fault.New(fault.Config, "%s holds only a public key: the node of %s cannot run without its signer", k.Source, title).
-			Hint("put a temporary key in the Secret until the source network has released the key")
+			Hint("%s", hint)
 	}
 	r, err := s.Adapter.Record(ctx, id)
 	if fault.Is(err, fault.Transient) {

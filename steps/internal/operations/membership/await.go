@@ -353,6 +353,9 @@ func rollBack(ctx context.Context, s *step.Session, ordinal int) error {
 	if err != nil {
 		return err
 	}
+	if c.Units.Each[ordinal].Old {
+		return nil // its remedy is a roll, which needs the pod
+	}
 	for _, v := range c.Validators {
 		if v.Ordinal >= ordinal && (v.Member != nil || v.Record.Status != chain.Unstaked || workload.Ready(v.Pod) || network.InFlight(s.Network, v.Ordinal) != nil) {
 			return nil // part of the network: leave it to its operator

@@ -50,6 +50,9 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 	if err := plan.RefuseStakedOperators(c, s.Wanted); err != nil {
 		return step.Result{}, err
 	}
+	if err := plan.RefuseBesideJailed(s.Network, c, s.Common.Operation, s.Wanted, s.Common.Names); err != nil {
+		return step.Result{}, err
+	}
 	if err := checkOperators(ctx, s, c); err != nil {
 		return step.Result{}, err
 	}

@@ -134,6 +134,13 @@ func mayStop(c *census.Census, pods roster.Ordinals) error {
 		if pods.Has(v.Ordinal) || !c.Units.Each[v.Ordinal].Asked {
 			continue
 		}
+		// A restart gives a node the key in its Secret, even if no handover has accepted that key.
+		if v.Elsewhere() && v.Node != nil && v.Node.Address != v.Identity.Address {
+			if _, member := c.Set.Find(v.Node.Address); member {
+				return fault.New(fault.Refused, "%s is not stopped, because its node runs with key %s of the consensus set", c.Title(v.Ordinal), v.Node.Address).
+					Hint("if the source network still signs, restore the temporary key in the Secret and delete the pod now; otherwise finish the move: kubectl rollcall handover %s --in --floor HEIGHT", c.Units.Order.Name(v.Ordinal))
+			}
+		}
 		switch s := v.Record.Status; {
 		case v.Member != nil:
 			in = append(in, fmt.Sprintf("%s (power %d)", c.Title(v.Ordinal), v.Member.Power))

@@ -17,7 +17,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
-	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
 // planTransitions returns the transitions that restart a chain which is halted at a height. It refuses a
@@ -58,6 +57,9 @@ func (r *recovery) begin(ctx context.Context, batch map[int]*v1alpha1.Transition
 	if height := batch[ordinals[0]].Height; r.passed(ctx, ordinals, height) {
 		return fault.New(fault.Refused, "%w any more: it has passed height %d", errNotHalted, height).
 			Hint("to restart the validators of a running chain, run: kubectl rollcall roll")
+	}
+	if err := r.withdrawTrials(ctx, ordinals, batch[ordinals[0]].Image); err != nil {
+		return err
 	}
 	if err := r.Begin(ctx, batch); err != nil {
 		return err
@@ -237,6 +239,10 @@ func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) erro
 	if t := r.Pending(left[0]); t.Image == "" && t.FromRevision != "" && t.FromRevision != t.ToRevision {
 		stalled = stalled.Hint("the recovery has deployed a changed pod template; if that is the cause, fix or revert it and run the command again; otherwise %s", stalled.Advice)
 	}
+	// The new pods start when their Kubernetes node returns, and reconcile may have to reconnect them then.
+	if errors.Is(cause, gate.ErrLostNode) {
+		return stalled
+	}
 	return r.Stall(ctx, left, stalled)
 }
 
@@ -263,35 +269,4 @@ func (r *recovery) abortProof() func(context.Context, gate.Poll) error {
 		}
 		return nil
 	}
-}
-
-// withStatefulSet returns the validators whose StatefulSets exist.
-func withStatefulSet(u *workload.Units, batch roster.Ordinals) roster.Ordinals {
-	return slices.DeleteFunc(slices.Clone(batch), func(o int) bool { return u.Set == nil && u.Each[o].Image == "" })
-}
-
-// setImage writes the image of a recovery, if it has one. Where a pending template is left out, it adds
-// the image to the running revision, and the units that it returns show that revision's settings.
-func (r *recovery) setImage(ctx context.Context, u *workload.Units, batch roster.Ordinals, image string) (*workload.Units, error) {
-	unasked, err := upgrade.UnaskedTemplates(ctx, r.s, u, batch, image, true)
-	if err != nil || image == "" {
-		return u, err
-	}
-	rest := withStatefulSet(u, batch)
-	for o, unit := range u.Each {
-		if unit.Image != "" && !unit.Asked {
-			rest = rest.And(roster.Ordinals{o}) // a later scale-up needs the image too
-		}
-	}
-	for _, o := range slices.Sorted(maps.Keys(unasked)) {
-		if err := r.s.Workload.RestoreWithImage(ctx, o, unasked[o], image, r.s.Change()); err != nil {
-			return nil, err
-		}
-		r.s.Event(ctx, network.Warning, "TemplateReverted", plan.Discarded(u, o, image))
-		rest = slices.DeleteFunc(rest, func(other int) bool { return u.SameSet(o, other) })
-	}
-	if err := r.s.Workload.SetImage(ctx, rest, image, r.s.Change()); err != nil || len(unasked) == 0 {
-		return u, err
-	}
-	return r.Units(ctx)
 }

@@ -131,7 +131,10 @@ func (r *jobReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 
 // stop removes the validator's pod once the chain can spare it.
 func (r *jobReplacer) stop(ctx context.Context) error {
-	err := r.WhileSpare(ctx, roster.Ordinals{r.ordinal}, r.NotServing, func(deadline time.Time) error {
+	err := r.WhileSpare(ctx, roster.Ordinals{r.ordinal}, r.NotReady, func(deadline time.Time) error {
+		if err := r.StopPromptly(ctx, r.ordinal, deadline); err != nil {
+			return err
+		}
 		if !deadline.IsZero() && time.Now().After(deadline) {
 			return workload.ErrLate
 		}

@@ -16,10 +16,17 @@ import (
 // pod that run has not deleted: the checks that the chain can spare the pod are out of date.
 func FinishRestart(ctx context.Context, _ *step.Session, g *gate.Gate, batch roster.Ordinals, u *workload.Units) error {
 	var started roster.Ordinals
+	// That run may have left OnDelete, under which a lost pod has got the template instead.
+	if g.Last != nil {
+		var err error
+		if started, err = g.ExtendTrial(ctx, g.Last, batch); err != nil {
+			return err
+		}
+	}
 	for _, o := range batch {
 		switch t := g.Pending(o); {
 		case !gate.Untouched(u.Each[o], t):
-			started = append(started, o)
+			started = started.And(roster.Ordinals{o})
 		case t.Kind == v1alpha1.TransitionRestart:
 			if err := g.Drop(ctx, o); err != nil {
 				return err

@@ -139,6 +139,7 @@ func (w *waiter) pollBeforeStart(ctx context.Context, f *Facts) (done bool, wait
 	case applied:
 		return true, "", nil
 	case len(w.next.halted)+len(w.next.early) == 0:
+		w.warnOfSecrets(ctx, f)
 		return false, w.beforeStart(ctx, f, behind), w.pullImage(ctx, f)
 	}
 	if w.first = cmp.Or(w.first, time.Now()); len(behind) > 0 && time.Since(w.first) <= together {
@@ -387,14 +388,4 @@ func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind ro
 func (w *waiter) mayBeMigrating(ordinal int) bool {
 	otherTransition := network.Transition(w.s.Network, ordinal) != nil && !w.pending(ordinal)
 	return w.proof.Trouble(ordinal) == "" && (w.owed(ordinal) || gate.Arriving(w.s, ordinal)) && !otherTransition
-}
-
-// owed reports whether the upgrade fails without a validator. One whose key has moved to another
-// network signs there.
-func (w *waiter) owed(ordinal int) bool {
-	e := network.Entry(w.s.Network, ordinal)
-	if e != nil && chain.Status(e.State) == chain.Bonded && w.replaced[ordinal] > 0 {
-		return true // even if its removal has begun
-	}
-	return w.s.WantedNodes().Has(ordinal) && (e == nil || chain.Status(e.State) != chain.Moved)
 }

@@ -8,8 +8,10 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -50,15 +52,25 @@ func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
 			Hint("%s", plan.UpgradeRemedy(d.s.Network, d.s.Order, last.unproven[0])))
 		return out, nil
 	}
-	hint := "if that node cannot reach the height, run kubectl rollcall resync " + d.s.Order.Name(last.unproven[0]) + "; otherwise fix it, and once it halts there, reconcile upgrades it, or run: kubectl rollcall upgrade"
-	switch t := d.gate.Pending(last.unproven[0]); {
-	case d.unknown.Has(last.unproven[0]):
+	return out, d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but the run timed out waiting for %s", d.record.Name, d.record.Height, fault.Several(last.missed)).
+		Hint("%s", d.stragglerHint(ctx, last)))
+}
+
+// stragglerHint is the remedy for the first desired validator that an applied upgrade has left behind.
+func (d *deployment) stragglerHint(ctx context.Context, last action) string {
+	first := last.unproven[max(0, slices.IndexFunc(last.unproven, d.owed))]
+	hint := "if that node cannot reach the height, run kubectl rollcall resync " + d.s.Order.Name(first) + "; otherwise fix it, and once it halts there, reconcile upgrades it, or run: kubectl rollcall upgrade"
+	switch t, pod := d.gate.Pending(first), last.units.Each[first].Pod; {
+	case d.unknown.Has(first):
 		hint = "when that cluster responds, reconcile upgrades its nodes, or run: kubectl rollcall upgrade"
 	case t != nil && t.Kind == v1alpha1.TransitionHandover && t.Stalled != "" && t.MinSigningHeight == 0:
 		hint = "its node has no signer until its handover continues: " + t.Stalled
+	case !d.pending(first) && workload.LastExit(pod) != nil && !workload.Ready(pod): // another upgrade would only wait again
+		hint = "its node fails below the height; fix the cause, and reconcile upgrades it, or replace its data: kubectl rollcall resync " + d.s.Order.Name(first)
+	default:
+		hint = cmp.Or(d.keyHint(ctx, last.unproven), hint)
 	}
-	return out, d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but the run timed out waiting for %s", d.record.Name, d.record.Height, fault.Several(last.missed)).
-		Hint("%s", hint))
+	return hint
 }
 
 func (d *deployment) stallable(ordinals roster.Ordinals) roster.Ordinals {
@@ -80,6 +92,8 @@ func (d *deployment) fail(ctx context.Context, cause error) error {
 		hint = "suspend that tool, or " + hazard.SelfHealAdvice + "; then run: kubectl rollcall upgrade"
 	case d.doubleSignCheck:
 		hint = "set double_sign_check_height to 0 in the nodes' settings, then run: kubectl rollcall upgrade"
+	default:
+		hint = cmp.Or(d.keyHint(ctx, d.scope), hint)
 	}
 	return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "after upgrade %q at height %d: %w", d.record.Name, d.record.Height, cause).Hint("%s", hint))
 }
@@ -91,10 +105,24 @@ func (d *deployment) closePassed(ctx context.Context) error {
 		d.head = max(d.head, c.Height)
 	}
 	started := d.s.Network.Status.Upgrades
-	if len(started) == 0 || started[0].Applied || d.head <= started[0].Height+census.Window {
+	margin := int64(census.Window)
+	if !d.started { // this run is for a later upgrade, and so is every repetition of the command
+		margin = 1
+	}
+	if len(started) == 0 || started[0].Applied || d.head <= started[0].Height+margin {
 		return nil
 	}
 	previous := *started[0].DeepCopy()
 	previous.Applied = true
 	return d.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetUpgradeRecord(n, previous) })
+}
+
+// owed reports whether the upgrade fails without a validator. One whose key has moved to another
+// network signs there.
+func (d *deployment) owed(ordinal int) bool {
+	e := network.Entry(d.s.Network, ordinal)
+	if e != nil && chain.Status(e.State) == chain.Bonded && d.replaced[ordinal] > 0 {
+		return true // even if its removal has begun
+	}
+	return d.s.WantedNodes().Has(ordinal) && (e == nil || chain.Status(e.State) != chain.Moved)
 }

@@ -35,20 +35,20 @@ type outcome struct {
 }
 
 // deploy waits under the lock until nodes halt for an upgrade, replaces their pods, and proves
-// that they sign above its height.
-func deploy(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handovers, u chain.Upgrade, stragglers step.Limit) (outcome, error) {
+// that they sign above its height. requested is true if a user has started the run for this upgrade.
+func deploy(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handovers, u chain.Upgrade, stragglers step.Limit, requested bool) (outcome, error) {
 	units, err := g.Units(ctx)
 	if err != nil {
 		return outcome{}, err
 	}
 	d := &deployment{
 		s: s, gate: g, handovers: handovers, stragglers: stragglers, proof: gate.NewProof(s, g.Patience), starts: g.NewStarts(), scope: Scope(ctx, s, units).And(units.Unknown()),
-		record: v1alpha1.UpgradeStatus{Name: u.Name, Height: u.Height}, replaced: map[int]int{}, retry: !s.Common.Resume, deadline: time.Now().Add(g.StartLimit()),
+		record: v1alpha1.UpgradeStatus{Name: u.Name, Height: u.Height}, replaced: map[int]int{}, retry: requested, deadline: time.Now().Add(g.StartLimit()),
 	}
 	if r := network.UpgradeRecord(s.Network, u.Name); r != nil {
-		d.record, d.started, d.late = *r.DeepCopy(), true, r.Applied && s.Common.Resume
+		d.record, d.started, d.late = *r.DeepCopy(), true, r.Applied && !requested
 	} else {
-		d.trials = openTrials(s.Network, units)
+		d.trials = OpenTrials(s.Network, units)
 	}
 	// A user has repeated the command, and the gate reconnects no node whose transition has stalled.
 	if stalled := slices.DeleteFunc(d.stallable(d.scope), func(o int) bool { return g.Pending(o).Stalled == "" }); d.retry && len(stalled) > 0 {
@@ -100,6 +100,8 @@ type deployment struct {
 	unknown   roster.Ordinals // whose clusters did not respond to the last poll
 	released  roster.Ordinals // whose handovers this run has continued
 	pulled    *string         // the image that this run has pulled in advance; nil before
+	warning   string          // the last one about a Secret
+	warnedAt  time.Time       // when that was last checked
 	// doubleSignCheck is true once a node has failed to start because it found its own signature.
 	doubleSignCheck bool
 }

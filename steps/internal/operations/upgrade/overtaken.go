@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -75,8 +76,8 @@ func failsTrial(t *v1alpha1.Transition, unit workload.Unit, upgrade v1alpha1.Upg
 	return onTrial && workload.Trouble(unit.Pod) != "" && !gate.ExitedFor(unit.Pod, []v1alpha1.UpgradeSpec{upgrade})
 }
 
-// openTrials maps each revision whose trial in a StatefulSet of one node has no result to the proven one.
-func openTrials(n *v1alpha1.ValidatorNetwork, u *workload.Units) map[string]string {
+// OpenTrials maps each revision whose trial in a StatefulSet of one node has no result to the proven one.
+func OpenTrials(n *v1alpha1.ValidatorNetwork, u *workload.Units) map[string]string {
 	trials := map[string]string{}
 	for _, o := range network.InTransition(n) {
 		if t := network.Transition(n, o); t.Kind == v1alpha1.TransitionRestart && t.Stalled == "" && gate.Revertible(t) && !u.Shared(o) {
@@ -92,7 +93,7 @@ func withdrawTrials(ctx context.Context, s *step.Session, g *gate.Gate, u *workl
 	if upgrade.Image == "" {
 		return nil
 	}
-	trials := openTrials(s.Network, u)
+	trials := OpenTrials(s.Network, u)
 	for _, o := range network.InTransition(s.Network) {
 		t, unit := g.Pending(o), u.Each[o]
 		if trials[unit.Template] == "" || unit.Image == upgrade.Image || !workload.Ready(unit.Pod) && failsTrial(t, unit, upgrade) {
@@ -113,4 +114,28 @@ func tolerate(ctx context.Context, s *step.Session, err error, work string) erro
 	}
 	s.Log.Warn(work+" is unfinished", "error", step.Line(err))
 	return nil
+}
+
+// finishPrevious upgrades the nodes that are still halted for the upgrade before next. No run can give them
+// that binary once next has started.
+func finishPrevious(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handovers, next chain.Upgrade) error {
+	n := s.Network
+	entry := network.UpgradeEntry(n, next.Name)
+	if len(n.Status.Upgrades) == 0 || network.UpgradeRecord(n, next.Name) != nil || entry == nil {
+		return nil
+	}
+	f, err := Observe(ctx, s)
+	if err != nil {
+		return err
+	}
+	record := n.Status.Upgrades[0]
+	previous := chain.Upgrade{Name: record.Name, Height: record.Height}
+	// A template with another image may be staged for next.
+	staged := func(o int) bool { return f.Units.Each[o].Image != record.Image }
+	waits := func(o int) bool { return plan.PodPredates(n, f.Units.Each[o]) != nil && f.halted(ctx, o, previous) }
+	if nodes := f.Units.AskedNodes(); f.Head == 0 || f.Head >= next.Height || slices.ContainsFunc(nodes, staged) || !slices.ContainsFunc(nodes, waits) {
+		return nil
+	}
+	_, err = deploy(ctx, s, g, handovers, previous, step.Limit{}, false)
+	return tolerate(ctx, s, err, Describe(previous.Name, previous.Height))
 }

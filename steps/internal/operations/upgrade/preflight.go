@@ -2,12 +2,16 @@ package upgrade
 
 import (
 	"context"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -38,7 +42,16 @@ func preflight(ctx context.Context, s *step.Session, u *workload.Units) error {
 // or a rotation.
 func checkSecret(ctx context.Context, s *step.Session, ordinal int) error {
 	e := network.Entry(s.Network, ordinal)
-	if e == nil || e.Transition != nil || chain.Status(e.State) != chain.Bonded {
+	if e != nil && e.Transition != nil {
+		return nil
+	}
+	return compareSecret(ctx, s, ordinal)
+}
+
+// compareSecret is checkSecret regardless of a pending transition.
+func compareSecret(ctx context.Context, s *step.Session, ordinal int) error {
+	e := network.Entry(s.Network, ordinal)
+	if e == nil || chain.Status(e.State) != chain.Bonded {
 		return nil
 	}
 	ks, err := s.Keys(ctx, []int{ordinal})
@@ -61,4 +74,42 @@ func checkSecret(ctx context.Context, s *step.Session, ordinal int) error {
 // holdsSignersKey reports whether a validator's new pod would be a second signer. Unknown counts as yes.
 func holdsSignersKey(ctx context.Context, s *step.Session, ordinal int) bool {
 	return gate.RefuseSecondSigner(ctx, s, ordinal) != nil
+}
+
+// warnEvery is how often a run that holds the lock checks the Secrets again.
+const warnEvery = 20 * time.Second
+
+// warnOfSecrets reports a validator that would not sign after its restart, while a user can still act.
+// Reconcile checks nothing as long as this run holds the lock.
+func (d *deployment) warnOfSecrets(ctx context.Context, f *Facts) {
+	if time.Since(d.warnedAt) < warnEvery || f.Head == 0 || f.Head+census.Window > d.record.Height {
+		return
+	}
+	previous := d.warning
+	d.warning, d.warnedAt = "", time.Now()
+	ctx, cancel := context.WithTimeout(ctx, warnEvery/4) // the nodes may halt meanwhile
+	defer cancel()
+	for _, o := range d.scope {
+		if !d.needs(o, f.Units.Each[o]) {
+			continue
+		}
+		if err := checkSecret(ctx, d.s, o); fault.Is(err, fault.Refused) {
+			d.warning = Describe(d.record.Name, d.record.Height) + ": " + step.Line(err)
+			break
+		}
+	}
+	if d.warning != "" && d.warning != previous {
+		d.s.Log.Warn(d.warning)
+		d.s.Event(ctx, network.Warning, v1alpha1.ConditionUpgradeUnprepared, d.warning)
+	}
+}
+
+// keyHint returns the remedy for upgraded validators if one of them lacks its key; otherwise it is empty.
+func (d *deployment) keyHint(ctx context.Context, ordinals roster.Ordinals) string {
+	for _, o := range d.stallable(ordinals) {
+		if fault.Is(compareSecret(ctx, d.s, o), fault.Refused) {
+			return "restore the staked key in the Secret of " + d.s.Order.Name(o) + ", then run: kubectl rollcall upgrade"
+		}
+	}
+	return ""
 }

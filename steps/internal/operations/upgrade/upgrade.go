@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -30,7 +31,10 @@ func Run(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handovers
 	if _, err := g.Pause(ctx); err != nil {
 		return step.Result{}, err
 	}
-	out, err := deploy(ctx, s, g, handovers, u, stragglers)
+	if err := finishPrevious(ctx, s, g, handovers, u); err != nil {
+		return step.Result{}, err
+	}
+	out, err := deploy(ctx, s, g, handovers, u, stragglers, !s.Common.Resume)
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -61,5 +65,13 @@ func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ord
 	if len(replaced) == 0 {
 		return nil
 	}
-	return g.Conclude(ctx, replaced, nil)
+	if err := g.Conclude(ctx, replaced, nil); err != nil || len(transitions(s.Network)) > 0 {
+		return err
+	}
+	// recover refuses an upgrade that is not applied, and upgrade replaces no pod without a transition.
+	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		if started := n.Status.Upgrades; len(started) > 0 && g.Last.Height > started[0].Height+1 {
+			started[0].Applied = true
+		}
+	})
 }

@@ -1,0 +1,40 @@
+package gate
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
+)
+
+func TestAPodThatCannotBeReplacedStaysInItsBackOff(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		deletion     error
+		stays, fails bool
+	}{
+		"it is replaced":   {},
+		"too late":         {deletion: workload.ErrLate, stays: true},
+		"refused":          {deletion: fault.New(fault.Refused, "another revision"), stays: true},
+		"forbidden":        {deletion: fault.New(fault.Config, "forbidden"), stays: true},
+		"the lock is lost": {deletion: fault.New(fault.LockLost, "taken"), fails: true},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			v := f.Validators[0]
+			v.Crash()
+			status := &v.Pod.Status.ContainerStatuses[0]
+			status.RestartCount = quickRestarts
+			status.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1, Message: "error with private validator socket client: can't get pubkey: send: endpoint connection timed out"}
+			f.Deleting = func(workload.Replacement) error { return c.deletion }
+			g := gateOn(t, f)
+			note, err := g.ResetBackOff(t.Context(), g.Last, 0)
+			require.Equal(t, c.fails, err != nil, "%v", err)
+			require.Equal(t, c.stays, note != "", note)
+			require.Equal(t, c.deletion == nil, len(f.Deleted) == 1)
+		})
+	}
+}

@@ -1,0 +1,42 @@
+package gate
+
+import (
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// refuseOlderRevision refuses another image in a pod template that is even older than the revisions which
+// the last upgrade has replaced. Its record lists only the images that were in use at its height.
+func refuseOlderRevision(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, revision string) error {
+	unit, upgrades := u.Each[ordinal], s.Network.Status.Upgrades
+	if len(upgrades) == 0 || !unit.Old || revision != unit.Template || unit.Image == workload.NodeContainer(unit.Pod).Image || unit.Image == upgrades[0].Image {
+		return nil
+	}
+	set := u.Order.StatefulSet(ordinal)
+	// The first one is a revision that has run. A later one may have been pending.
+	i := slices.IndexFunc(upgrades[0].PreviousRevisions, func(name string) bool { return name[:strings.LastIndex(name, "-")+1] == set+"-" })
+	if i < 0 {
+		return nil
+	}
+	replaced, errReplaced := workload.RevisionCreated(ctx, s.ClientsOf(ordinal), upgrades[0].PreviousRevisions[i])
+	written, errWritten := workload.RevisionCreated(ctx, s.ClientsOf(ordinal), revision)
+	switch err := cmp.Or(errReplaced, errWritten); {
+	case apierrors.IsNotFound(err): // Kubernetes prunes the oldest revisions first
+		return nil
+	case err != nil:
+		return err
+	case !written.Before(replaced):
+		return nil
+	}
+	return fault.New(fault.Refused, "the pod template of %s, with image %s, is older than the one that upgrade %q has replaced", u.Order.Title(ordinal), unit.Image, upgrades[0].Name).
+		Hint("put the upgraded image into the manifest of StatefulSet %s, apply it, and run the command again; if this image can run above height %d, add an annotation to the pod template", set, upgrades[0].Height)
+}

@@ -1,0 +1,25 @@
+package upgrade
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
+)
+
+func TestTheRemedyForAnUpgradedValidatorWithoutItsKey(t *testing.T) {
+	t.Parallel()
+	steptest.Run(t, "another key", func(t *testing.T, f *steptest.Fake) {
+		for o := range f.Validators {
+			network.SetTransition(f.Network, o, &v1alpha1.Transition{Kind: v1alpha1.TransitionUpgrade})
+		}
+		f.Validators[1].Key = steptest.SpareKey
+		d := &deployment{s: f.Session(t)}
+		require.Empty(t, d.keyHint(t.Context(), roster.Ordinals{0}))
+		require.Contains(t, d.keyHint(t.Context(), roster.Ordinals{0, 1}), "restore the staked key in the Secret of validator-1")
+	})
+}
