@@ -1,13 +1,12 @@
 package gate
 
 import (
-	"strings"
-
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
 	"cmp"
 	"context"
 	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
