@@ -112,7 +112,7 @@ func (p *Pulse) feel(ctx context.Context, a chain.Adapter) {
 			}
 			// Only a node's own word counts: another one may be just further ahead.
 			before, ok := last[e]
-			if ok && n.Height > before.Height {
+			if ok && before.Height > 0 && n.Height > before.Height {
 				p.note(before, n)
 			}
 			if n.Height >= before.Height {
@@ -133,10 +133,14 @@ func (p *Pulse) feel(ctx context.Context, a chain.Adapter) {
 	}
 }
 
+// credibleInterval is the longest block interval that one pair of blocks can show. Their times may span
+// a halt, or begin at the genesis or the Unix epoch, and polls would then pause for days.
+const credibleInterval = time.Minute
+
 // note takes the blocks that a node has made since it was asked before.
 func (p *Pulse) note(before told, n chain.Node) {
 	blocks := n.Height - before.Height
-	interval := n.BlockTime.Sub(before.BlockTime) / time.Duration(blocks)
+	interval := min(n.BlockTime.Sub(before.BlockTime)/time.Duration(blocks), max(credibleInterval, 2*p.Interval()))
 	p.passed.note(before.Height, before.at, interval)
 	p.mu.Lock()
 	// The nodes take turns, and each reports the blocks that the others have reported since.

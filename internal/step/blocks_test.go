@@ -62,3 +62,22 @@ func TestStepsOfOneProcessKnowThatTheChainMakesBlocks(t *testing.T) {
 	alone.Follow(t.Context()) // asks nobody
 	require.Zero(t, alone.passed.lately(time.Now()))
 }
+
+// The first block after the genesis or a halt seems to have taken very long, and so does the block
+// after one for which CometBFT has reported the Unix epoch.
+func TestOneLongGapBetweenBlockTimesDoesNotSuspendAWait(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	p := &Pulse{passed: &passed{}}
+	block := func(gap time.Duration) {
+		p.note(told{chain.Node{Height: 5, BlockTime: now.Add(-gap)}, now}, chain.Node{Height: 6, BlockTime: now})
+	}
+	block(now.Sub(time.Unix(0, 0)))
+	require.Less(t, wait{every: time.Second, pulse: p}.pause(0), 4*time.Second)
+	require.Zero(t, p.passed.lately(now.Add(2*time.Minute)), "the chain may have halted again")
+
+	for range 3 {
+		block(5 * time.Minute)
+	}
+	require.Equal(t, 5*time.Minute, p.Interval(), "a chain that is always slow")
+}
