@@ -1,6 +1,9 @@
 package chain
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // Peer is a node to which another node is connected.
 type Peer struct {
@@ -12,7 +15,19 @@ type Peer struct {
 type Links struct {
 	ID    string // of the node itself
 	Peers []Peer
+	// Head is the node's latest block; zero if it is unknown.
+	Head Head
 }
+
+// Head is how far a node has followed the chain.
+type Head struct {
+	Height     int64
+	Time       time.Time
+	CatchingUp bool
+}
+
+// Head returns the node's latest block.
+func (n Node) Head() Head { return Head{Height: n.Height, Time: n.BlockTime, CatchingUp: n.CatchingUp} }
 
 // Linked is an Observer whose nodes identify their peers. Other nodes report only Node.Peers.
 type Linked interface {

@@ -271,7 +271,7 @@ func Redial(n *v1alpha1.ValidatorNetwork, c *census.Census, refusal error, tried
 // CutOff returns the groups that cannot be contributing to blocks: they have no peer outside the
 // group, and too little power to decide alone. power has the validators' voting power by ordinal.
 func CutOff(order roster.Order, m mesh.Mesh, power map[int]int64, total int64) (groups []roster.Ordinals) {
-	for _, g := range m.Groups(mesh.OutsideConnected) {
+	for _, g := range m.OnceSynced().Groups(mesh.OutsideConnected) {
 		within := quorum.Power{Total: total}
 		for _, o := range order.ValidatorsOf(g.Ordinals) {
 			within.Live += power[o]

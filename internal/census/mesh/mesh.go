@@ -16,6 +16,8 @@ type Node struct {
 	chain.Links
 	// Unlisted is true if the node has peers and does not identify them.
 	Unlisted bool
+	// willSync is true if the node counts as a relay although it lags.
+	willSync bool
 }
 
 // Mesh has the nodes by ordinal. It lacks those that did not respond.
@@ -40,7 +42,7 @@ const (
 )
 
 // Groups divides the nodes into groups, as if those without were stopped. The groups are in the
-// order of their first ordinals.
+// order of their first ordinals. A node that lags is in no group.
 func (m Mesh) Groups(assume Assumption, without ...int) (groups []Group) {
 	ordinals, index := slices.Sorted(maps.Keys(m)), m.index()
 	sharing := map[string][]int{} // the nodes that list an outside node
@@ -60,8 +62,11 @@ func (m Mesh) Groups(assume Assumption, without ...int) (groups []Group) {
 			if seen[o] {
 				continue
 			}
-			seen[o], g.Ordinals = true, append(g.Ordinals, o)
-			queue = append(queue, m.neighbors(o, index)...)
+			neighbors := m.neighbors(o, index)
+			if seen[o] = true; m.lags(o, neighbors) {
+				continue
+			}
+			g.Ordinals, queue = append(g.Ordinals, o), append(queue, neighbors...)
 			for _, id := range m.outside(o, index, assume) {
 				g.Outside, queue = true, append(queue, sharing[id]...)
 				delete(sharing, id)

@@ -3,6 +3,7 @@ package mesh
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -50,4 +51,28 @@ func TestAConnectionThatOnlyOneEndListsIsStale(t *testing.T) {
 	require.Equal(t, []Stale{{Holder: 0, IP: "ip-c"}}, m.Stale(2))
 	require.Empty(t, m.Stale(0))
 	require.Empty(t, m.Stale(7), "a node that did not respond")
+}
+
+func TestANodeThatLagsConnectsNoOthers(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	for name, c := range map[string]struct {
+		relay              chain.Head
+		groups, onceSynced int
+	}{
+		"its consensus has failed":        {chain.Head{Height: 97, Time: now.Add(-11 * time.Second)}, 2, 2},
+		"it syncs":                        {chain.Head{CatchingUp: true}, 2, 1},
+		"an early answer on a fast chain": {chain.Head{Height: 60, Time: now.Add(-10 * time.Second)}, 1, 1},
+		"an early answer on a slow chain": {chain.Head{Height: 98, Time: now.Add(-time.Minute)}, 1, 1},
+		"its adapter reports no head":     {chain.Head{}, 1, 1},
+	} {
+		m := of("b", "a c", "b")
+		for o, head := range []chain.Head{{Height: 100, Time: now}, c.relay, {Height: 100, Time: now}} {
+			n := m[o]
+			n.Head = head
+			m[o] = n
+		}
+		require.Len(t, m.OnceSynced().Groups(Reported), c.onceSynced, name)
+		require.Len(t, m.Groups(Reported), c.groups, name)
+	}
 }

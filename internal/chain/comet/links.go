@@ -14,7 +14,7 @@ func (c *Client) Links(ctx context.Context, e chain.Endpoint) (chain.Links, erro
 	if err != nil {
 		return chain.Links{}, err
 	}
-	links := chain.Links{ID: node.NodeID}
+	links := chain.Links{ID: node.NodeID, Head: node.Head()}
 	err = c.call(ctx, e, "net_info", nil, func(raw []byte) (err error) {
 		links.Peers, err = parsePeers(raw)
 		return err

@@ -67,6 +67,7 @@ func (c *Client) Node(ctx context.Context, e chain.Endpoint) (chain.Node, error)
 		err = peersErr
 	}
 	if n.Peers, n.Links = peers, links; links != nil {
+		links.Head = n.Head()
 		links.ID = n.NodeID
 	}
 	return n, err

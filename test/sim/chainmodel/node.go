@@ -62,6 +62,7 @@ type Node struct {
 	loading bool  // until ListensAt
 	stuckAt int64 // the block for which it does not vote
 	cutOff  bool  // it has no path to the strongest group of validators
+	unheard bool  // no such path relays votes
 }
 
 // Start starts a node. A binary that cannot execute the node's next block exits at once.
@@ -102,7 +103,7 @@ func (c *Chain) Nodes() []*Node { return c.nodes }
 
 // Votes reports whether a running node votes for the next block if its key is in the set.
 func (c *Chain) Votes(n *Node, now time.Time) bool {
-	return n.Synced && !n.Mute && !n.stuck() && !n.Isolated && !n.cutOff && n.Failure == "" && !now.Before(n.VotesAt) && n.Disk.Executed == c.Height()
+	return n.Synced && !n.Mute && !n.stuck() && !n.Isolated && !n.unheard && n.Failure == "" && !now.Before(n.VotesAt) && n.Disk.Executed == c.Height()
 }
 
 func (n *Node) stuck() bool { return n.stuckAt > n.Disk.Executed }
@@ -126,6 +127,9 @@ func (c *Chain) Follow(now time.Time) {
 	}
 	c.partition()
 	for _, n := range c.nodes {
+		if !n.Synced && n.Failure == "" && !now.Before(n.SyncsAt) && n.Disk.Stored > n.Disk.Executed {
+			c.executeNext(n) // the handshake replays the last stored block, and needs no peer
+		}
 		decided := n.Synced && n.Disk.Signed == c.Height() // with more than two thirds of the power, it needs no peer
 		if n.Failure != "" || now.Before(n.SyncsAt) || n.cutOff || !decided && len(c.Peers(n)) == 0 && !c.onlyValidator(n) {
 			continue

@@ -9,7 +9,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// This file models the peer topology. Blocks and votes pass through any path of running nodes.
+// This file models the peer topology. A node whose consensus has failed stays connected and serves the
+// blocks that it has, but relays no votes.
 
 // Peers returns the nodes to which a node is connected.
 func (c *Chain) Peers(n *Node) []*Node {
@@ -25,10 +26,15 @@ func (c *Chain) Peers(n *Node) []*Node {
 func (n *Node) reachable() bool { return !n.Isolated && !n.loading }
 
 // Core returns the connected group of nodes with the most voting power, if one node stops. without may be nil.
-func (c *Chain) Core(without *Node) (core []*Node) {
-	set, seen, most := c.Set(c.Height()+1), map[*Node]bool{without: true}, int64(-1)
+func (c *Chain) Core(without *Node) []*Node {
+	return c.core(func(n *Node) bool { return n != without && n.Failure == "" })
+}
+
+// core is Core among some nodes.
+func (c *Chain) core(relays func(*Node) bool) (core []*Node) {
+	set, seen, most := c.Set(c.Height()+1), map[*Node]bool{}, int64(-1)
 	for _, first := range c.nodes {
-		if seen[first] || !first.reachable() {
+		if seen[first] || !first.reachable() || !relays(first) {
 			continue
 		}
 		seen[first] = true
@@ -37,7 +43,7 @@ func (c *Chain) Core(without *Node) (core []*Node) {
 			m, _ := set.Find(group[i].Key)
 			power += m.Power
 			for _, peer := range c.Peers(group[i]) {
-				if !seen[peer] {
+				if !seen[peer] && relays(peer) {
 					seen[peer], group = true, append(group, peer)
 				}
 			}
@@ -51,19 +57,19 @@ func (c *Chain) Core(without *Node) (core []*Node) {
 
 // partition marks the nodes outside the core.
 func (c *Chain) partition() {
-	core := c.nodes
+	blocks, votes := c.nodes, c.nodes
 	if c.Linked != nil {
-		core = c.Core(nil)
+		blocks, votes = c.core(func(n *Node) bool { return n.Failure == "" || n.Disk.Stored == c.Height() }), c.Core(nil)
 	}
 	for _, n := range c.nodes {
-		n.cutOff = !slices.Contains(core, n)
+		n.cutOff, n.unheard = !slices.Contains(blocks, n), !slices.Contains(votes, n)
 	}
 }
 
 // Links implements chain.Linked. A node's host is its ID, and nodes outside the cluster share one.
 func (a *Adapter) Links(ctx context.Context, e chain.Endpoint) (chain.Links, error) {
 	r, err := a.query(ctx, e, Query{Method: MethodPeers})
-	links := chain.Links{ID: cmp.Or(r.Host, strings.TrimPrefix(string(e), "http://"))}
+	links := chain.Links{ID: cmp.Or(r.Host, strings.TrimPrefix(string(e), "http://")), Head: r.Node.Head()}
 	for _, host := range r.Peers {
 		links.Peers = append(links.Peers, chain.Peer{ID: cmp.Or(host, "outside")})
 	}
