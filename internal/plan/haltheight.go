@@ -49,10 +49,13 @@ func (h HaltHeightChange) Removes() bool {
 	return h.Height == 0 && !h.Empty() && !control.Disabled("halt-height-removal")
 }
 
-// PendingHaltHeight compares the nodes' halt height with spec.upgrades. It is empty on a halted
-// chain, where no roll is possible. The setting of a started upgrade leaves with that upgrade.
+// PendingHaltHeight compares the nodes' halt height with spec.upgrades. On a halted chain it
+// has only the rest of a removal. The setting of a started upgrade leaves with that upgrade.
 func PendingHaltHeight(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals) HaltHeightChange {
 	height := NextHaltHeight(n, c.Height)
+	if stopped := haltedInVain(c); len(stopped) > 0 {
+		return HaltHeightChange{Abandoned: haltHeightOf(*c.Get(stopped[0])), Pods: stopped}
+	}
 	if c.Halted() {
 		return HaltHeightChange{Height: height}
 	}

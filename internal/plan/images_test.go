@@ -78,6 +78,24 @@ func TestTheRevisionThatGetsAnUpgradesImage(t *testing.T) {
 	}
 }
 
+func TestATrialStaysUnprovenWhenAnUpgradeOrARecoverySupersedesIt(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []v1alpha1.TransitionKind{v1alpha1.TransitionUpgrade, v1alpha1.TransitionRecover} {
+		n, u := network(), &workload.Units{Set: &appsv1.StatefulSet{}, Each: map[int]workload.Unit{}}
+		n.Status.SupersededRevisions = []string{"a"}
+		for o, revision := range []string{"a", "a", "t"} {
+			unit := unitWith("v1", revision)
+			unit.Template, unit.Pod.UID = "t", "pod"
+			u.Each[o] = unit
+			superseding := &v1alpha1.Transition{Kind: kind, FromRevision: "a", Pod: "pod"}
+			n.Status.Roster = append(n.Status.Roster, v1alpha1.RosterEntry{Ordinal: int32(o), Power: 1, Transition: superseding})
+		}
+		require.Equal(t, "a", plan.RunningRevision(n, u, 0, "v2"), kind)
+		n.Status.Roster[2].Transition.FromRevision = "t"
+		require.Empty(t, plan.RunningRevision(n, u, 0, "v2"), "%s: the template was proven before", kind)
+	}
+}
+
 func TestARecoveryDeploysNoImageFromBeforeAnUpgrade(t *testing.T) {
 	t.Parallel()
 	n := rostered(1)

@@ -221,11 +221,12 @@ func RefuseRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, ordinal int) 
 }
 
 // RestartsWhileHalted returns the validators that may be restarted on a halted chain: those whose
-// pods are not ready. They go together, since no block can prove one of them alone. A ready node
-// may be one that the chain needs to continue.
+// pods are not ready, or have an abandoned halt height. They go together, since no block can prove one
+// of them alone. Any other node may be one that the chain needs to continue.
 func RestartsWhileHalted(c *census.Census, left roster.Ordinals) (batch []census.Validator, refusal error) {
+	stopped := haltedInVain(c)
 	for _, v := range c.Nodes() {
-		if left.Has(v.Ordinal) && v.Pod != nil && !workload.Ready(v.Pod) {
+		if left.Has(v.Ordinal) && v.Pod != nil && (!workload.Ready(v.Pod) || stopped.Has(v.Ordinal)) {
 			batch = append(batch, v)
 		}
 	}

@@ -24,7 +24,7 @@ func RunningRevision(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal in
 	for o, other := range u.Each {
 		if other.Revision != "" && u.SameSet(o, ordinal) {
 			pods[other.Revision]++
-			proven[other.Revision] = proven[other.Revision] || hasSigned(n, o, other.Revision)
+			proven[other.Revision] = proven[other.Revision] || hasSigned(n, o, other)
 		}
 	}
 	pods = withoutSuperseded(n, pods, proven)
@@ -58,9 +58,19 @@ func withoutSuperseded(n *v1alpha1.ValidatorNetwork, pods map[string]int, proven
 
 // hasSigned reports whether the revision of a validator's pod counts as proven: the validator has voting power,
 // and the revision is not on trial.
-func hasSigned(n *v1alpha1.ValidatorNetwork, ordinal int, revision string) bool {
-	e, t := network.Entry(n, ordinal), network.Transition(n, ordinal)
-	return e != nil && e.Power > 0 && (t == nil || t.Kind != v1alpha1.TransitionRestart || t.FromRevision == revision)
+func hasSigned(n *v1alpha1.ValidatorNetwork, ordinal int, u workload.Unit) bool {
+	e := network.Entry(n, ordinal)
+	return e != nil && e.Power > 0 && !OnTrial(network.Transition(n, ordinal), u)
+}
+
+// OnTrial reports whether a pod has a revision that its restart has not proven. An upgrade or a recovery
+// may have superseded that restart. t may be nil.
+func OnTrial(t *v1alpha1.Transition, u workload.Unit) bool {
+	if t == nil || t.FromRevision == u.Revision {
+		return false
+	}
+	superseded := t.Kind == v1alpha1.TransitionUpgrade || t.Kind == v1alpha1.TransitionRecover
+	return t.Kind == v1alpha1.TransitionRestart || superseded && u.Pod != nil && string(u.Pod.UID) == t.Pod
 }
 
 // Discarded describes the pending change that RunningRevision leaves out.

@@ -168,4 +168,15 @@ var _ = addScenarios(map[string]history.History{
 	"unpullable-trial-of-a-silent-node":       history.Worlds(30186),
 	"missing-pod-beside-a-jailed-validator":   history.Worlds(29760),
 	"resync-after-a-pending-template":         history.Worlds(11990),
+	"late-halt-height-removal":                history.Worlds(5233),
+	"handover-before-an-abandoned-halt":       history.Worlds(5615),
+	"reverted-rollback":                       history.Worlds(8060),
+	"straggler-with-a-failed-template":        history.Worlds(11411),
+	"lagging-relay":                           history.Worlds(11826),
+	"restore-without-census":                  history.Worlds(11882),
+	"roll-while-a-node-returns":               history.Worlds(16551),
+	"straggler-at-the-next-upgrade":           history.Worlds(18555),
+	"stale-unstake":                           history.Worlds(27734),
+
+	"upgrade-during-a-resync-job": history.Worlds(18873),
 })

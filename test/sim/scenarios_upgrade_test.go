@@ -144,6 +144,20 @@ func TestUpgradeOutcomes(t *testing.T) {
 				on(history.UpgradeAtHeight, 0).after(7*time.Minute), on(history.WithdrawUpgrades, 0), on(history.Recover, 0)),
 			codes: []fault.Code{fault.Refused, fault.Refused, fault.OK}, shows: "did not halt at height", lacks: "created: chain:v1-fork",
 		},
+		"one validator lacks the halt height, and another fails": {
+			history: scenario(history.Setup{Resyncs: true, NodeReader: true, World: history.World{Window: 2000}}, nodeFault(cordonHalfway, 4, 300), fork, on(history.CorruptData, 0),
+				on(history.UpgradeAtHeight, 0).after(7*time.Minute), on(history.WithdrawUpgrades, 0), on(history.Recover, 0)),
+			codes: []fault.Code{fault.Refused, fault.Refused, fault.TimedOut}, shows: "validator-0; validator-4 .* did not halt at height", lacks: "created: chain:v1-fork",
+		},
+		"a halt height is withdrawn beside a node that fails": {
+			history: scenario(history.Setup{Resyncs: true, Watcher: true}, action{Kind: history.DeclareHaltHeight, N: 900},
+				on(history.CorruptData, 0).after(2*time.Minute), on(history.WithdrawUpgrades, 0).after(2*time.Minute)),
+			shows: `pod validator-4 is created: chain:v1, sign, edit 0\n(?s:.*)the rollback of validator-0 failed`,
+		},
+		"a cordon before the height": {
+			history: scenario(history.Setup{NodeReader: true}, nodeFault(history.Cordon, 2, 10), on(history.Upgrade, 0)),
+			codes:   []fault.Code{fault.OK}, shows: "UpgradeUnprepared.*the next pod of validator-2 could not be scheduled",
+		},
 		"late-halt":                 {codes: []fault.Code{fault.OK}},
 		"upgrade-untried-template":  {codes: []fault.Code{fault.OK}, shows: "TemplateReverted", lacks: "created: .*crash"},
 		"recovery-untried-template": {codes: []fault.Code{fault.OK}, shows: "TemplateReverted", lacks: "created: .*crash"},

@@ -21,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -73,6 +74,8 @@ type Options struct {
 	// Token is the highest one that the lock remembers.
 	Token    int64
 	Upgrades Upgrades
+	// Units are the workloads if no census could be taken; nil if they are unknown.
+	Units *workload.Units
 }
 
 // finder makes one report.
@@ -202,6 +205,9 @@ func Resume(n *v1alpha1.ValidatorNetwork, o Options) (r Report, ok bool) {
 		f.Repair = rest(op)
 	}
 	f.Repair = cmp.Or(f.accepted(), f.Repair)
+	if f.Repair == nil || !operation.Of(f.Repair.Operation).WaitsForHeight {
+		f.Repair = cmp.Or(f.scaledAway(), f.Repair)
+	}
 	f.upgradeDue()
 	return f.Report, f.Repair != nil
 }

@@ -6,7 +6,10 @@ import (
 	"strconv"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -137,4 +140,22 @@ func Settled(n *v1alpha1.ValidatorNetwork) int {
 		}
 	}
 	return 0
+}
+
+// scaledAway returns the repair of a StatefulSet whose remaining nodes are too few for a census, or nil.
+// A StatefulSet without replicas was stopped on purpose.
+func (f *finder) scaledAway() *Repair {
+	u := f.o.Units
+	if u == nil || u.Set == nil || len(u.Asked()) == 0 || f.n.Spec.Drift.Policy == v1alpha1.DriftReport || control.Disabled("restore-without-census") {
+		return nil
+	}
+	wanted, err := u.Order.First(f.Target)
+	missing := plan.MissingPods(f.n, u, wanted)
+	tooFew := len(u.Asked()) < int(f.n.Spec.Safety.MinValidators) || plan.HoldAThird(f.n, missing, wanted)
+	if err != nil || !tooFew || len(missing) == 0 || len(missing) > f.o.Budget || len(missing.Without(u.After(wanted))) > 0 {
+		return nil
+	}
+	by, _ := network.Scaler(u.Set)
+	f.add(OutOfBounds, "StatefulSet "+u.Set.Name, fmt.Sprintf("was scaled to %d by %s, and no remaining node follows the chain", len(u.Asked()), by), fmt.Sprintf("repair: scale to %d", f.Target))
+	return &Repair{Operation: operation.ScaleUp, Wanted: f.Target, Changes: len(missing)}
 }

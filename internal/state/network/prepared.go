@@ -42,8 +42,13 @@ func RefuseSubmission(n *v1alpha1.ValidatorNetwork, ordinal int) error {
 		return fault.New(fault.Config, "no transaction is prepared for %s", name).
 			Hint("set spec.keys.offline, and run the operation; it prepares the transaction and exits with code %d", fault.SignatureRequired)
 	}
-	stale := fault.New(fault.Refused, "the %s transaction of %s is stale", p.Kind, name).Hint("check the network with kubectl rollcall status, and run the operation that you need")
-	switch count := Target(n, Facts{}); {
+	count := Target(n, Facts{})
+	stale := fault.New(fault.Refused, "the %s transaction of %s is stale", p.Kind, name).
+		Hint("discard the file; to prepare the transactions that the desired state needs, run: kubectl rollcall scale %d", count)
+	if p.Kind != v1alpha1.TxStake && p.Kind != v1alpha1.TxUnstake {
+		stale = stale.Hint("discard the file; if the change is still needed, run: kubectl rollcall %s", operation.Of(p.Operation).CommandLine(SenderValues(p)))
+	}
+	switch {
 	case p.Hash != "":
 		return fault.New(fault.Refused, "the %s transaction of %s was already used", p.Kind, name).Because("it is in a block with hash %s", p.Hash).
 			Hint("if its run did not finish, run: kubectl rollcall %s", operation.Of(p.Operation).CommandLine(SenderValues(p)))

@@ -25,6 +25,16 @@ func Start(kind v1alpha1.TransitionKind, height int64, u workload.Unit) *v1alpha
 	return t
 }
 
+// Supersede is Start for an upgrade or a recovery, which replaces the pending transition, if any. Its
+// FromRevision stays the last proven revision, so that a template on trial does not pass for that.
+func Supersede(pending *v1alpha1.Transition, kind v1alpha1.TransitionKind, height int64, u workload.Unit) *v1alpha1.Transition {
+	t := Start(kind, height, u)
+	if t.ToRevision, t.NoRollback = "", true; plan.OnTrial(pending, u) {
+		t.FromRevision = pending.FromRevision
+	}
+	return t
+}
+
 // PlanRestart returns the transition that restarts a validator, with the pod template if fresh.
 // It refuses a restart whose revision or key is not the intended one, or whose pod could not return.
 func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, fresh bool, planned chain.Upgrade) (*v1alpha1.Transition, error) {

@@ -54,6 +54,9 @@ func (g *Gate) RollBack(ctx context.Context, ordinals roster.Ordinals, cause err
 	case err == nil:
 	case ctx.Err() != nil || errors.Is(err, ErrInconclusive) || fault.Is(err, fault.Transient) || fault.Is(err, fault.LockLost) || fault.Is(err, fault.Refused):
 		return err // the next run continues
+	case errors.Is(err, errWrongRevision) && g.mayStillSave(ordinals):
+		return fault.New(fault.TimedOut, "another writer keeps reverting the rollback of %s%s", all, Remaining(g.Pending(ordinals[0]), g.Last.Height)).
+			Hint("suspend the tool that manages StatefulSet %s, or revert the pod template in its manifest; reconcile continues the rollback, which you can follow with: kubectl rollcall status", g.s.Order.StatefulSet(ordinals[0]))
 	default:
 		return g.stallRollback(ctx, ordinals, proven, err, cause)
 	}
@@ -74,6 +77,14 @@ func (g *Gate) RollBack(ctx context.Context, ordinals roster.Ordinals, cause err
 		hint = "if the restart only needs longer, raise spec.safety.restartSeconds; otherwise " + hint
 	}
 	return fault.New(fault.TimedOut, "%s did not sign with the new pod template and %w: %w", all, ErrRolledBack, cause).Hint("%s", hint)
+}
+
+// mayStillSave reports whether a validator has the failed revision again, and is not jailed yet.
+func (g *Gate) mayStillSave(ordinals roster.Ordinals) bool {
+	return g.Last != nil && !g.Last.Halted() && slices.ContainsFunc(ordinals, func(o int) bool {
+		t := g.Pending(o)
+		return g.Last.Units.Each[o].Revision == t.FromRevision && g.Last.Height < t.JailHeight
+	})
 }
 
 // stallRollback completes the proven rollbacks of a batch, and stalls the others. cause has made them necessary.

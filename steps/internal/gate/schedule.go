@@ -36,11 +36,26 @@ func RefuseNoReturn(ctx context.Context, s *step.Session, u *workload.Units, ord
 	if err := Unreachable(unit.Pod, s.Now()); err != nil {
 		return fault.New(fault.Refused, "%w", err)
 	}
-	if unit.Pod == nil || unit.Pod.Spec.NodeName == "" || control.Disabled("restart-schedulable") {
-		return nil
+	why, err := Unschedulable(ctx, s, u, ordinal, revision)
+	if why == "" {
+		return err
 	}
-	autoscaler := s.Network != nil && s.Network.Annotations[schedule.AutoscalerAnnotation] == "true"
-	why, err := schedule.Obstacle(ctx, s.ClientsOf(ordinal), unit.Pod.Name, unit.Pod.Spec.NodeName, autoscaler, func() (*corev1.PodSpec, error) {
+	alternative := ""
+	if !hasAutoscaler(s) {
+		alternative = "; if an autoscaler creates the node, annotate the ValidatorNetwork with " + schedule.AutoscalerAnnotation + "=true"
+	}
+	return fault.New(fault.Refused, "%s is not restarted, because its pod could not be scheduled again", u.Order.Title(ordinal)).Because("%s", why).
+		Hint("make the node schedulable, for example with kubectl uncordon %s, then run the command again%s", unit.Pod.Spec.NodeName, alternative)
+}
+
+// Unschedulable returns why no Kubernetes node would accept a validator's next pod, of a revision; empty
+// if no obstacle is known.
+func Unschedulable(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, revision string) (string, error) {
+	unit := u.Each[ordinal]
+	if unit.Pod == nil || unit.Pod.Spec.NodeName == "" || control.Disabled("restart-schedulable") {
+		return "", nil
+	}
+	why, err := schedule.Obstacle(ctx, s.ClientsOf(ordinal), unit.Pod.Name, unit.Pod.Spec.NodeName, hasAutoscaler(s), func() (*corev1.PodSpec, error) {
 		if revision == unit.Revision {
 			return nil, nil
 		}
@@ -48,20 +63,16 @@ func RefuseNoReturn(ctx context.Context, s *step.Session, u *workload.Units, ord
 		return &t.Spec, err
 	})
 	if err != nil && !apierrors.IsForbidden(err) && !apierrors.IsNotFound(err) && !fault.Is(err, fault.Config) {
-		return fault.New(fault.Transient, "whether pod %s could be scheduled again is unknown: %w", unit.Pod.Name, err)
+		return "", fault.New(fault.Transient, "whether pod %s could be scheduled again is unknown: %w", unit.Pod.Name, err)
 	}
 	if err != nil { // the permission to read Nodes is optional
 		s.Log.Debug("whether the pod can be scheduled again is unknown", "pod", unit.Pod.Name, "error", err.Error())
 	}
-	if why == "" {
-		return nil
-	}
-	alternative := ""
-	if !autoscaler {
-		alternative = "; if an autoscaler creates the node, annotate the ValidatorNetwork with " + schedule.AutoscalerAnnotation + "=true"
-	}
-	return fault.New(fault.Refused, "%s is not restarted, because its pod could not be scheduled again", u.Order.Title(ordinal)).Because("%s", why).
-		Hint("make the node schedulable, for example with kubectl uncordon %s, then run the command again%s", unit.Pod.Spec.NodeName, alternative)
+	return why, nil
+}
+
+func hasAutoscaler(s *step.Session) bool {
+	return s.Network != nil && s.Network.Annotations[schedule.AutoscalerAnnotation] == "true"
 }
 
 // errUnscheduled is in the error of a restart whose new pod found no Kubernetes node, for a reason other

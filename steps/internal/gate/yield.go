@@ -81,6 +81,11 @@ func (g *Gate) awaitsUpgrade(pod *corev1.Pod) bool {
 	return ExitedFor(pod, upgrades)
 }
 
+// haltedLate reports whether a node has exited for an upgrade that has started without it.
+func (g *Gate) haltedLate(unit workload.Unit) bool {
+	return plan.PodPredates(g.s.Network, unit) != nil && ExitedFor(unit.Pod, g.s.Network.Spec.Upgrades)
+}
+
 // Overtaken returns an error if the external validators have applied an entry of spec.upgrades
 // during a validator's transition, and its node has stopped since. Only the upgrade can restart
 // that node, and it needs the lock.
@@ -107,11 +112,11 @@ func (g *Gate) Overtaken(ctx context.Context, c *census.Census, ordinal int) err
 }
 
 // upgradeHint is the next step for a node that has halted for an upgrade.
-func (g *Gate) upgradeHint() string {
+func (g *Gate) upgradeHint(unit workload.Unit) string {
 	if c := meta.FindStatusCondition(g.s.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared); c != nil && c.Status == metav1.ConditionTrue {
 		return c.Message
 	}
-	if len(plan.FutureUpgrades(g.s.Network)) == 0 {
+	if len(plan.FutureUpgrades(g.s.Network)) == 0 && !g.haltedLate(unit) {
 		return "run: kubectl rollcall upgrade IMAGE"
 	}
 	return "reconcile deploys the upgrade, or run: kubectl rollcall upgrade"

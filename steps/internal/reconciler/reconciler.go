@@ -200,8 +200,14 @@ func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, i
 	if err != nil {
 		s.Log.Warn("the state of upgrades is unknown", "error", step.Line(err))
 	}
+	options := drift.Options{Budget: c.Budget, Dead: is.Over, Token: is.Info.Token, Upgrades: upgrades}
+	if errors.Is(cause, census.ErrNoWitness) && fault.Is(cause, fault.Transient) {
+		if units, err := s.Workload.List(ctx); err == nil { // accepted work continues without them
+			options.Units = units
+		}
+	}
 	var resumes bool
-	if o.Report, resumes = drift.Resume(s.Network, drift.Options{Dead: is.Over, Token: is.Info.Token, Upgrades: upgrades}); !resumes {
+	if o.Report, resumes = drift.Resume(s.Network, options); !resumes {
 		return o, cause
 	}
 	s.Log.Warn("no census could be taken", "error", step.Line(cause))

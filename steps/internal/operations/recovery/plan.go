@@ -46,6 +46,9 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, image str
 		return step.Result{}, err
 	}
 	diagnosis, err := explainHalt(ctx, s, height)
+	if err == nil && s.Held != nil {
+		err = rec.CompleteMigrations(ctx)
+	}
 	if err != nil {
 		return step.Result{}, err
 	}

@@ -32,9 +32,7 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience) (ste
 	if p.Recovering == nil {
 		return step.Result{Message: "the plan has no validator to restart"}, r.Settle(ctx)
 	}
-	if err := r.CompleteMigrations(ctx); err != nil {
-		return step.Result{}, err
-	}
+
 	u, err := r.Units(ctx)
 	if err != nil {
 		return step.Result{}, err

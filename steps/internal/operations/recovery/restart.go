@@ -28,8 +28,8 @@ func planTransitions(ctx context.Context, s *step.Session, u *workload.Units, he
 	}
 	batch := map[int]*v1alpha1.Transition{}
 	for _, o := range ordinals {
-		t := gate.Start(v1alpha1.TransitionRecover, height, u.Each[o])
-		t.ToRevision, t.Image, t.NoRollback = "", image, true
+		t := gate.Supersede(network.Transition(s.Network, o), v1alpha1.TransitionRecover, height, u.Each[o])
+		t.Image = image
 		if err := gate.IntendRecordedKey(ctx, s, u, o, t); err != nil {
 			return nil, err
 		}

@@ -48,7 +48,8 @@ func haltHeightPods(ctx context.Context, s *step.Session, c *census.Census, halt
 	}
 	admitted := slices.DeleteFunc(slices.Clone(halt.Pods), func(o int) bool {
 		err := refuseRestart(ctx, s, c, o, true, chain.Upgrade{})
-		return fault.Is(err, fault.Refused) || fault.Is(err, fault.Config)
+		// The restart of a node that fails anyway would discredit the template for the others.
+		return fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) || plan.FailsOtherwise(c.Units.Each[o].Pod)
 	})
 	if len(admitted) == 0 {
 		return halt.Pods

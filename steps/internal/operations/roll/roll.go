@@ -183,10 +183,10 @@ func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting 
 		return t.refusal == nil, lineOf(t.refusal), nil
 	case t.templateChanged(c):
 		return false, "", t.refuseTemplate(ctx)
-	case t.halted && t.s.Common.Resume:
+	case t.halted && t.s.Common.Resume && !(c.Halted() && plan.PendingHaltHeight(t.s.Network, c, t.s.Wanted).Removes()):
 		return false, "", fault.New(fault.Refused, "the chain is halted at height %d, so the roll is not continued", c.Height).Hint("find the cause with: kubectl rollcall doctor")
 	case t.halted:
-		chosen, t.refusal = plan.RestartsWhileHalted(c, left)
+		chosen, t.refusal = t.chooseWhileHalted(c, left)
 	case !moves:
 		return false, fmt.Sprintf("a block after height %d", c.Height), nil
 	default:
@@ -262,6 +262,18 @@ func (r *roller) choose(ctx context.Context, c *census.Census, left roster.Ordin
 		return nil, fault.New(fault.Refused, "no validator was restarted: timed out waiting for %s", waitFor).Hint("find the cause with kubectl rollcall status; to restart the unavailable validator, run: kubectl rollcall roll NAME")
 	}
 	return batch, err
+}
+
+// chooseWhileHalted returns the next batch on a halted chain. A node that is just starting may end the
+// halt, and a new template then gets a trial with all checks.
+func (r *roller) chooseWhileHalted(c *census.Census, left roster.Ordinals) ([]census.Validator, error) {
+	batch, err := plan.RestartsWhileHalted(c, left)
+	failing := func(v census.Validator) bool { return !gate.Returning(c, v.Pod, plan.RestartTime(r.s.Network)) }
+	if err != nil || slices.ContainsFunc(batch, failing) {
+		return batch, err
+	}
+	return nil, fault.New(fault.Refused, "the chain is halted at height %d, and %s is still starting", c.Height, c.Title(batch[0].Ordinal)).
+		Hint("follow the start with kubectl rollcall status, then run the command again")
 }
 
 // transitions returns what the restart of each validator is to bring.

@@ -97,7 +97,8 @@ func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 }
 
 // RefuseSplit refuses to start an upgrade at a halt height if a third of the voting power executes
-// that block with the previous binary. Neither binary would then have a quorum.
+// that block with the previous binary. Neither binary would then have a quorum. Once any node has
+// done so, the nodes that keep failing count toward that third.
 func (f *Facts) RefuseSplit(ctx context.Context, u chain.Upgrade) error {
 	n := f.s.Network
 	entry := network.UpgradeEntry(n, u.Name)
@@ -123,6 +124,11 @@ func (f *Facts) RefuseSplit(ctx context.Context, u chain.Upgrade) error {
 	if len(passing) == 0 {
 		return nil
 	}
+	for _, e := range n.Status.Roster {
+		if o := int(e.Ordinal); e.Power > 0 && f.failsBelow(ctx, o, u) && !passing.Has(o) {
+			passing, power = passing.And(roster.Ordinals{o}), power+e.Power
+		}
+	}
 	total := own
 	if f.Head > 0 {
 		set, err := f.s.Adapter.Set(ctx, f.Witness, f.Head)
@@ -142,6 +148,11 @@ func (f *Facts) RefuseSplit(ctx context.Context, u chain.Upgrade) error {
 	return haltRefusal{fault.New(fault.Refused, "%s (power %d of %d) did not halt at height %d, so the new binary would have no quorum; no pod was replaced",
 		fault.Several(f.Units.Order.Names(passing)), power, total, entry.HaltHeight).
 		Hint("remove the entry %s with kubectl -n %s edit vnet %s; if the chain is halted, then run: kubectl rollcall recover", entry.Name, n.Namespace, n.Name)}
+}
+
+// failsBelow reports whether a validator's only node keeps failing before it has halted for an upgrade.
+func (f *Facts) failsBelow(ctx context.Context, ordinal int, u chain.Upgrade) bool {
+	return !f.s.Order.SharesSigner(ordinal) && plan.FailsOtherwise(f.Units.Each[ordinal].Pod) && !f.halted(ctx, ordinal, u)
 }
 
 // passes reports whether a node executes the block of an upgrade at a halt height with the previous binary.

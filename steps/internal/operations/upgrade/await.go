@@ -139,7 +139,7 @@ func (w *waiter) pollBeforeStart(ctx context.Context, f *Facts) (done bool, wait
 	case applied:
 		return true, "", nil
 	case len(w.next.halted)+len(w.next.early) == 0:
-		w.warnOfSecrets(ctx, f)
+		w.warnOfObstacles(ctx, f)
 		return false, w.beforeStart(ctx, f, behind), w.pullImage(ctx, f)
 	}
 	if w.first = cmp.Or(w.first, time.Now()); len(behind) > 0 && time.Since(w.first) <= together {
@@ -378,9 +378,16 @@ func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind ro
 	} else if w.rest.IsZero() {
 		w.rest, w.restAt = time.Now(), c.Height
 	}
-	overdue := !hopeful && time.Since(w.rest) >= w.stragglers.Floor && c.Height-w.restAt >= w.stragglers.Blocks
+	overdue := !hopeful && w.waitedEnough(c)
 	w.next.done = len(all) == 0 || overdue || w.late && len(all) == len(behind)
 	return w.next.done, fault.Several(all)
+}
+
+// waitedEnough reports whether the wait for stragglers ends. It does so at once if an interrupted resync
+// has stopped a validator, because only another run can start it before it is jailed.
+func (w *waiter) waitedEnough(c *census.Census) bool {
+	stopped := slices.ContainsFunc(network.InTransition(w.s.Network), func(o int) bool { return w.stoppedForResync(o, c.Units.Each[o]) })
+	return stopped || time.Since(w.rest) >= w.stragglers.Floor && c.Height-w.restAt >= w.stragglers.Blocks
 }
 
 // mayBeMigrating reports whether an unproven validator is worth the full wait. A migration may take

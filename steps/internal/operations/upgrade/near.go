@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -39,7 +40,7 @@ func RefuseNear(ctx context.Context, s *step.Session, c *census.Census) (chain.U
 	switch {
 	case errors.Is(err, chain.ErrNoUpgrades):
 		return u, nil
-	case err == nil && u.Height > 0 && plan.PendingHaltHeight(s.Network, c, s.Wanted).Abandoned == u.Height: // it will not take place
+	case err == nil && haltHeightOf(s, u.Name) > 0 && plan.PendingHaltHeight(s.Network, c, s.Wanted).Abandoned == haltHeightOf(s, u.Name): // it will not take place
 		return u, nil
 	case err == nil && sources[0].Witness > 0 && hasBrokenNode(c):
 		return u, nil
@@ -77,6 +78,15 @@ func AdmitKeyRestart(ctx context.Context, s *step.Session, c *census.Census, ord
 	planned, err := RefuseNear(ctx, s, c)
 	if err != nil {
 		return err
+	}
+	// That node would stop while this validator is down, and the removal needs the lock.
+	if h := plan.PendingHaltHeight(s.Network, c, s.Wanted); h.Removes() {
+		for _, o := range h.Pods.Without(roster.Ordinals{ordinal}) {
+			if height := workload.HaltHeight(workload.NodeContainer(c.Units.Each[o].Pod)); height > c.Height && Away(height, c.Height, c.Interval) <= Near {
+				return fault.New(fault.Refused, "%s would stop at halt height %d, at which no upgrade takes place", c.Title(o), height).
+					Hint("run the command again once reconcile has removed the setting, or remove it now: kubectl rollcall roll")
+			}
+		}
 	}
 	return gate.RefuseKeyRestart(ctx, s, c, ordinal, planned)
 }

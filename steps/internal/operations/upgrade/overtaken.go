@@ -28,7 +28,7 @@ type Handovers interface {
 	ResumeRelease(ctx context.Context, ordinal int) error
 }
 
-// successorLimit bounds how long a rollback may delay an upgrade.
+// successorLimit bounds how long the replacement of such a pod may delay an upgrade.
 const successorLimit = time.Minute
 
 // revertFailedTrials rolls back the restarts whose new pods cannot start, and waits until the next
@@ -62,12 +62,17 @@ func revertFailedTrials(ctx context.Context, s *step.Session, g *gate.Gate, upgr
 		err = g.Revert(ctx, failed)
 	}
 	if err == nil {
-		err = s.Wait(ctx, "pods with the previous revision", successorLimit, 500*time.Millisecond, func(ctx context.Context) (bool, string, error) {
-			u, err := s.Workload.List(ctx)
-			return err == nil && !slices.ContainsFunc(failed, func(o int) bool { return u.Each[o].Revision != g.Pending(o).ToRevision }), g.Names(failed), err
-		})
+		err = awaitRevisions(ctx, s, g, failed, func(o int) string { return g.Pending(o).ToRevision })
 	}
 	return tolerate(ctx, s, err, "the rollback of "+g.Names(failed))
+}
+
+// awaitRevisions waits until the nodes have pods of a revision, which an upgrade then makes unreachable.
+func awaitRevisions(ctx context.Context, s *step.Session, g *gate.Gate, nodes roster.Ordinals, revision func(ordinal int) string) error {
+	return s.Wait(ctx, "pods with the previous revision", successorLimit, 500*time.Millisecond, func(ctx context.Context) (bool, string, error) {
+		u, err := s.Workload.List(ctx)
+		return err == nil && !slices.ContainsFunc(nodes, func(o int) bool { return u.Each[o].Revision != revision(o) }), g.Names(nodes), err
+	})
 }
 
 // failsTrial reports whether a pod cannot start with its new template, for another cause than the upgrade.
@@ -121,7 +126,7 @@ func tolerate(ctx context.Context, s *step.Session, err error, work string) erro
 func finishPrevious(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handovers, next chain.Upgrade) error {
 	n := s.Network
 	entry := network.UpgradeEntry(n, next.Name)
-	if len(n.Status.Upgrades) == 0 || network.UpgradeRecord(n, next.Name) != nil || entry == nil {
+	if network.UpgradeRecord(n, next.Name) != nil || entry == nil {
 		return nil
 	}
 	f, err := Observe(ctx, s)
@@ -132,10 +137,27 @@ func finishPrevious(ctx context.Context, s *step.Session, g *gate.Gate, handover
 	previous := chain.Upgrade{Name: record.Name, Height: record.Height}
 	// A template with another image may be staged for next.
 	staged := func(o int) bool { return f.Units.Each[o].Image != record.Image }
-	waits := func(o int) bool { return plan.PodPredates(n, f.Units.Each[o]) != nil && f.halted(ctx, o, previous) }
-	if nodes := f.Units.AskedNodes(); f.Head == 0 || f.Head >= next.Height || slices.ContainsFunc(nodes, staged) || !slices.ContainsFunc(nodes, waits) {
-		return nil
+	late := slices.DeleteFunc(f.Units.AskedNodes(), func(o int) bool { return plan.PodPredates(n, f.Units.Each[o]) == nil || !f.halted(ctx, o, previous) })
+	switch {
+	case len(late) == 0 || slices.ContainsFunc(f.Units.AskedNodes(), staged):
+	case f.Head > 0 && f.Head < next.Height:
+		_, err = deploy(ctx, s, g, handovers, previous, step.Limit{}, false)
+	default:
+		err = replaceUnproven(ctx, s, g, f.Units, late)
 	}
-	_, err = deploy(ctx, s, g, handovers, previous, step.Limit{}, false)
 	return tolerate(ctx, s, err, Describe(previous.Name, previous.Height))
+}
+
+// replaceUnproven gives nodes the binary of the previous upgrade while the chain is halted for the next
+// one, so that no block can prove them. They then halt for that upgrade, whose run proves them.
+func replaceUnproven(ctx context.Context, s *step.Session, g *gate.Gate, u *workload.Units, late roster.Ordinals) error {
+	late = slices.DeleteFunc(late, func(o int) bool { return plan.NextPredates(s.Network, u.Each[o]) != nil || holdsSignersKey(ctx, s, o) })
+	var pods []workload.Replacement
+	for _, o := range late {
+		pods = append(pods, workload.Replacement{Pod: u.Each[o].Pod, Revision: u.Each[o].Next})
+	}
+	if err := g.Delete(ctx, pods); err != nil {
+		return err
+	}
+	return awaitRevisions(ctx, s, g, late, func(o int) string { return u.Each[o].Next })
 }

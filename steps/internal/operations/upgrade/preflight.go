@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -76,12 +77,12 @@ func holdsSignersKey(ctx context.Context, s *step.Session, ordinal int) bool {
 	return gate.RefuseSecondSigner(ctx, s, ordinal) != nil
 }
 
-// warnEvery is how often a run that holds the lock checks the Secrets again.
+// warnEvery is how often a run that holds the lock checks the Secrets and the Kubernetes nodes again.
 const warnEvery = 20 * time.Second
 
-// warnOfSecrets reports a validator that would not sign after its restart, while a user can still act.
+// warnOfObstacles reports a validator that would not sign after its restart, while a user can still act.
 // Reconcile checks nothing as long as this run holds the lock.
-func (d *deployment) warnOfSecrets(ctx context.Context, f *Facts) {
+func (d *deployment) warnOfObstacles(ctx context.Context, f *Facts) {
 	if time.Since(d.warnedAt) < warnEvery || f.Head == 0 || f.Head+census.Window > d.record.Height {
 		return
 	}
@@ -93,7 +94,7 @@ func (d *deployment) warnOfSecrets(ctx context.Context, f *Facts) {
 		if !d.needs(o, f.Units.Each[o]) {
 			continue
 		}
-		if err := checkSecret(ctx, d.s, o); fault.Is(err, fault.Refused) {
+		if err := cmp.Or(checkSecret(ctx, d.s, o), checkScheduling(ctx, d.s, f.Units, o)); fault.Is(err, fault.Refused) {
 			d.warning = Describe(d.record.Name, d.record.Height) + ": " + step.Line(err)
 			break
 		}
@@ -102,6 +103,16 @@ func (d *deployment) warnOfSecrets(ctx context.Context, f *Facts) {
 		d.s.Log.Warn(d.warning)
 		d.s.Event(ctx, network.Warning, v1alpha1.ConditionUpgradeUnprepared, d.warning)
 	}
+}
+
+// checkScheduling returns a fault.Refused if no Kubernetes node would accept a validator's next pod.
+func checkScheduling(ctx context.Context, s *step.Session, u *workload.Units, ordinal int) error {
+	why, err := gate.Unschedulable(ctx, s, u, ordinal, u.Each[ordinal].Revision)
+	if why == "" {
+		return err
+	}
+	return fault.New(fault.Refused, "the next pod of %s could not be scheduled", s.Order.Title(ordinal)).Because("%s", why).
+		Hint("make the node schedulable before the height, for example with kubectl uncordon %s", u.Each[ordinal].Pod.Spec.NodeName)
 }
 
 // keyHint returns the remedy for upgraded validators if one of them lacks its key; otherwise it is empty.

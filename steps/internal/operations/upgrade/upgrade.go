@@ -28,10 +28,11 @@ const MigrationLimit = time.Hour
 
 // Run deploys an upgrade. stragglers is how long to wait for nodes that are behind, once the others sign.
 func Run(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handovers, u chain.Upgrade, stragglers step.Limit) (step.Result, error) {
-	if _, err := g.Pause(ctx); err != nil {
-		return step.Result{}, err
+	units, err := g.Pause(ctx)
+	if err == nil && Incomplete(s.Network, units) {
+		err = finishPrevious(ctx, s, g, handovers, u)
 	}
-	if err := finishPrevious(ctx, s, g, handovers, u); err != nil {
+	if err != nil {
 		return step.Result{}, err
 	}
 	out, err := deploy(ctx, s, g, handovers, u, stragglers, !s.Common.Resume)

@@ -1,0 +1,328 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// This file has the wait for the proof of a batch.
+
+// ProofOptions adapt a proof to a batch that began on a halted chain.
+type ProofOptions struct {
+	// More adds restarts to the batch while the chain is halted.
+	More MoreRestarts
+	// Abort replaces the gate's rules for a halted chain. It is called on each poll, and its error
+	// ends the wait.
+	Abort func(context.Context, Poll) error
+}
+
+// Poll is what one poll of a proof has found about the validators that are not proven yet.
+type Poll struct {
+	Pulse    *step.Pulse
+	Trouble  string // why their pods do not run; empty if no cause is known
+	Starting bool   // at least one pod shows no trouble
+	Busy     bool   // a node makes progress, or is being reconnected
+	Blind    bool   // no running chain was seen
+}
+
+// prover is one wait for the proof of a batch.
+type prover struct {
+	*Gate
+	*Proof
+	all      roster.Ordinals // the batch, and its bystanders
+	left     roster.Ordinals // not proven yet
+	failure  error           // ends the wait
+	rejected error           // a node refused its changed settings
+	stuck    time.Time       // since when a pod fails while no block is produced
+	jailed   bool            // every validator that is left was jailed before its restart
+	blind    bool            // the last poll saw no running chain
+	busy     bool            // at the last poll, a node made progress or was being reconnected
+	paused   bool            // at the last poll, only the batch explained a chain without blocks
+	options  ProofOptions
+	starts   *Starts
+	halt     haltWatch
+}
+
+// Prove waits until the validators' new pods sign. It returns the validators that are proven, those
+// that are not, and why. Both may include bystanders. The error may also be that of a node which is
+// proven, but runs with its previous settings.
+func (g *Gate) Prove(ctx context.Context, ordinals roster.Ordinals, options ProofOptions) (proven, left roster.Ordinals, err error) {
+	p := &prover{Gate: g, Proof: NewProof(g.s, g.Patience), all: ordinals, left: ordinals, options: options, starts: g.NewStarts()}
+	limit := step.Limit{Blocks: int64(3 * p.Blocks), Floor: g.StartLimit()}
+	err = g.s.WaitBlocks(ctx, "restarted validators to sign again", limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+		waiting, err := p.poll(ctx, pulse)
+		if p.failure != nil {
+			return true, waiting, nil //nolint:nilerr // a failure is final, and the wait would retry it
+		}
+		return len(p.left) == 0, waiting, err
+	})
+	switch {
+	case p.failure != nil:
+		err = p.failure
+	case fault.Is(err, fault.TimedOut) && p.blind && !p.paused && p.troubles() == "":
+		err = p.halt.explain(fault.New(fault.TimedOut, "%w: %w", ErrInconclusive, err))
+	case fault.Is(err, fault.TimedOut) && p.jailed && p.troubles() == "":
+		err = fault.New(fault.TimedOut, "%w: %w", errSyncing, err)
+	case err == nil:
+		return p.all, nil, p.rejected
+	}
+	return p.all.Without(p.left), p.left, g.s.AskForSigners(err, p.left)
+}
+
+func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, err error) {
+	if p.options.More != nil && pulse.HaltSuspected() {
+		if p.failure = p.restartMore(ctx); p.failure != nil {
+			return "", p.failure
+		}
+	}
+	c, unheard := p.Census(ctx, p.left...)
+	var u *workload.Units
+	switch {
+	case unheard == nil:
+		u = c.Units
+	case !fault.Is(unheard, fault.Transient):
+		return "", unheard
+	default: // the pods may show why no node answers
+		if u, err = p.s.Workload.List(ctx); err != nil {
+			return "", err
+		}
+	}
+	p.blind, p.paused = unheard != nil || pulse.HaltSuspected(), p.ownsPause(u, p.left)
+	if err := p.checkPods(ctx, u); err != nil || p.failure != nil {
+		return "", err
+	}
+	note, err := p.followStarts(ctx, pulse, c, u)
+	if err != nil {
+		return "", err
+	}
+	if p.failure = cmp.Or(p.failure, p.whileHalted(ctx, pulse)); p.failure != nil || unheard != nil {
+		if t := cmp.Or(p.troubles(), note); t != "" {
+			return t, nil
+		}
+		return "", unheard
+	}
+	if waiting, err = p.checkSignatures(ctx, c); waiting != "" && note != "" {
+		waiting += "; " + note
+	}
+	return waiting, err
+}
+
+// followStarts extends the wait for nodes that are starting, restarts nodes that are cut off or stuck, and
+// diagnoses a halt. It returns what users should know about these. c is nil without a census.
+func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.Census, u *workload.Units) (note string, err error) {
+	started := slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return Untouched(u.Each[o], p.Pending(o)) })
+	nodes := p.NodesOf(ctx, c, started)
+	progress := p.starts.Progress(u, nodes, started) && !p.jailed
+	responding := len(nodes) == len(p.left)
+	p.links.active = false
+	if halted := pulse.HaltSuspected() || c == nil; halted || responding {
+		if note, err = p.Reconnect(ctx, u, p.left, halted); err != nil {
+			return "", err
+		}
+	}
+	if p.busy = progress || p.links.active; p.busy {
+		pulse.Extend()
+	}
+	diagnosis, idle := p.halt.follow(ctx, p.Gate, pulse.HaltSuspected(), !responding || p.busy)
+	stuck, err := p.restartStuck(ctx, u)
+	switch {
+	case err != nil:
+		return "", err
+	case stuck:
+		p.busy, p.halt.idle = true, time.Now()
+		pulse.Extend()
+	case p.options.Abort != nil:
+	case p.paused && idle > p.pausePatience():
+		p.failure = fault.New(fault.TimedOut, "the node of %s responds, but blocks did not resume within %s", p.Names(p.left), p.pausePatience())
+	case !p.paused && idle > haltPatience:
+		p.failure = p.halt.explain(fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive))
+	}
+	return cmp.Or(note, diagnosis), nil
+}
+
+// checkSignatures removes the proven validators from those that are left, and returns what the others lack.
+func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (waiting string, err error) {
+	u := c.Units
+	joined, err := p.ExtendTrial(ctx, c, p.left)
+	if err != nil {
+		return "", err
+	}
+	p.all, p.left = p.all.And(joined), p.left.And(joined)
+	var all []string
+	p.jailed = true
+	for _, o := range p.left {
+		t, v := p.Pending(o), c.Get(o)
+		missing := p.Missing(c, o, t.Pod, 0)
+		if unit := u.Each[o]; !unit.Asked && unit.Pod == nil && (v == nil || v.Member == nil || c.Redundant(*v)) {
+			missing = "" // removed meanwhile
+		}
+		if p.failure = p.verdict(c, v, t, missing); p.failure != nil {
+			return "", p.failure
+		}
+		if missing == "" {
+			p.noteOutage(c, v, t)
+			p.noteSigned(v)
+			p.left = p.left.Without(roster.Ordinals{o})
+			continue
+		}
+		if p.failure = p.Overtaken(ctx, c, o); p.failure != nil {
+			return "", p.failure
+		}
+		if err := p.setLateDeadline(ctx, c, v, t); err != nil {
+			return "", err
+		}
+		all = append(all, c.Title(o)+" "+missing)
+		p.jailed = p.jailed && t.JailHeight == 0 && v != nil && v.Record.Status == chain.Jailed
+	}
+	return fault.Several(all), nil
+}
+
+// restartMore adds the validators that the halted chain also needs restarted to the batch.
+func (p *prover) restartMore(ctx context.Context) error {
+	batch, err := p.options.More(ctx)
+	if err != nil || len(batch) == 0 {
+		return err
+	}
+	added, _, err := p.replacePods(ctx, batch)
+	p.all, p.left = p.all.And(added), p.left.And(added)
+	return err
+}
+
+// verdict returns why waiting longer for a validator would do harm or cannot help.
+func (g *Gate) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transition, missing string) error {
+	if v == nil {
+		return nil
+	}
+	title, replaced := c.Title(v.Ordinal), v.Pod != nil && string(v.Pod.UID) != t.Pod
+	switch {
+	case replaced && t.ToKey != "" && v.Node != nil && !v.Node.Runs(t.ToKey):
+		return fault.New(fault.TimedOut, "the new pod of %s runs with consensus key %s instead of %s%s", title, v.Node.Address, t.ToKey, Remaining(t, c.Height))
+	case t.Kind == v1alpha1.TransitionRestart && t.ToRevision != t.FromRevision && t.JailHeight > 0 && v.Record.Status == chain.Jailed:
+		return fault.New(fault.TimedOut, "the chain has jailed %s", title)
+	case missing != "" && v.Member != nil && g.JailIsNear(c, v, t):
+		late := fault.New(fault.TimedOut, "%s is not signing%s: waited for it %s", title, Remaining(t, c.Height), missing)
+		if v.Pod == nil || isStarting(v.Pod, g.restartTime()) {
+			return outOfTimeError{late}
+		}
+		return late
+	}
+	return nil
+}
+
+// checkPods verifies the new pods' revisions, and ends the wait for one that cannot start.
+func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
+	if _, err := p.StartHeldBack(ctx, u); err != nil {
+		return err
+	}
+	p.unscheduled = slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return !workload.Unscheduled(u.Each[o].Pod) })
+	if err := p.lostPods(u); err != nil {
+		p.failure = fault.New(fault.TimedOut, "%w: %w", ErrLostNode, err)
+		return nil
+	}
+	for _, o := range p.left {
+		t, unit := p.Pending(o), u.Each[o]
+		if unit.Pod == nil || string(unit.Pod.UID) == t.Pod {
+			continue
+		}
+		if err := RejectedSettings(u, o); err != nil && t.Kind == v1alpha1.TransitionRestart {
+			p.rejected = err
+		}
+		switch {
+		case unit.Revision == t.ToRevision:
+		case t.Kind == v1alpha1.TransitionRollback:
+			p.failure = errWrongRevision
+			return nil
+		default:
+			// Another writer has changed the template or the strategy. What runs is what must be
+			// proven or rolled back; a roll checks afterwards whether the pod has its template.
+			if err := p.Edit(ctx, roster.Ordinals{o}, func(t *v1alpha1.Transition) { t.ToRevision = unit.Revision }); err != nil {
+				return err
+			}
+		}
+		if RestartsOnly(t) && (p.awaitsUpgrade(unit.Pod) || p.haltedLate(unit)) {
+			p.failure = fault.New(fault.TimedOut, "%w: %s has halted for an upgrade", ErrInconclusive, u.Order.Title(o)).
+				Hint("%s", p.upgradeHint(unit))
+			return nil
+		}
+		if p.keyless(ctx, o, unit.Pod) {
+			p.failure = fault.New(fault.TimedOut, "the new pod of %s cannot sign: %w", u.Order.Title(o), errKeyless)
+			return nil
+		}
+	}
+	p.failure = p.Watch(ctx, u, p.left)
+	return nil
+}
+
+// lostPods returns the error of a pod on a lost Kubernetes node. A recovery first resumes the chain with
+// the other validators if they have a quorum, because their nodes may need to be reconnected.
+func (p *prover) lostPods(u *workload.Units) (first error) {
+	var lost roster.Ordinals
+	for _, o := range p.left {
+		if err := Unreachable(u.Each[o].Pod, p.s.Now()); err != nil {
+			lost, first = append(lost, o), cmp.Or(first, err)
+		}
+	}
+	if p.options.Abort != nil && len(lost) < len(p.left) && !plan.HoldAThird(p.s.Network, lost, p.all) {
+		return nil
+	}
+	return first
+}
+
+// keyless reports whether the new pod of a restart or a rotation lacks the intended private key.
+func (p *prover) keyless(ctx context.Context, ordinal int, pod *corev1.Pod) bool {
+	t := p.Pending(ordinal)
+	if !RestartsOnly(t) && t.Kind != v1alpha1.TransitionRotate || t.ToKey == "" || t.RemoteSigner || workload.Ready(pod) {
+		return false
+	}
+	// Without a key report the pod may have started before the edit, and a rollback would take its key.
+	if Revertible(t) && !reportsKey(pod) {
+		return false
+	}
+	_, remote, err := SecretKey(ctx, p.s, ordinal)
+	return err == nil && remote && KeyReport(ctx, p.s, pod) == NoKey
+}
+
+// whileHalted ends the wait on a chain that produces no blocks, where no height is a deadline.
+func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
+	trouble := p.troubles()
+	if p.options.Abort != nil {
+		starting := slices.ContainsFunc(p.left, func(o int) bool { return p.Trouble(o) == "" })
+		return p.options.Abort(ctx, Poll{Pulse: pulse, Trouble: trouble, Starting: starting, Busy: p.busy, Blind: p.blind})
+	}
+	switch {
+	case !p.blind || trouble == "":
+		p.stuck = time.Time{}
+		if trouble == "" && !p.paused && (p.Inherited && pulse.HaltSuspected() && !p.links.active && len(p.halt.suspects()) == 0 || p.UpgradeWaits(ctx, pulse)) {
+			return fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive).Hint("find the cause with: kubectl rollcall doctor")
+		}
+	case p.stuck.IsZero():
+		p.stuck = time.Now()
+	// A roll that began on a halted chain, or that pauses it, may have left no node that could report the halt.
+	case time.Since(p.stuck) > p.Patience.TroubleAfter && (pulse.HaltSuspected() || p.options.More != nil || p.paused || p.UpgradeWaits(ctx, pulse)):
+		return fault.New(fault.TimedOut, "%s", trouble)
+	}
+	return nil
+}
+
+func (p *prover) troubles() string {
+	var all []string
+	for _, o := range p.left {
+		if t := p.Trouble(o); t != "" {
+			all = append(all, t)
+		}
+	}
+	return fault.Several(all)
+}
