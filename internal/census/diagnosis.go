@@ -192,6 +192,10 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 	starting := findings[CauseStarting]
 	able.Live += starting.power // these nodes need no remedy
 	causes := []Cause{CauseMissedUpgrade, CauseHaltHeight, CauseAppHash, CauseDoubleSignCheck, CauseBinaryFails, CauseTooLittlePower, CauseNoPeers, CauseStuckRound}
+	// A restart ends the last two, and is no remedy while the other problems alone prevent a quorum.
+	if restarted := (quorum.Power{Total: total, Live: able.Live + findings[CauseNoPeers].power + findings[CauseStuckRound].power}); !restarted.OK() {
+		causes = causes[:len(causes)-2]
+	}
 	worst := slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(findings[a].power, findings[b].power) })
 	switch f := findings[worst]; {
 	case f.power > 0 && (!able.OK() || ours < total):

@@ -54,6 +54,12 @@ func TestTheCauseOfAHalt(t *testing.T) {
 		"another app hash":    {2, crashedWith("wrong Block.Header.AppHash"), 400, CauseAppHash, "on validator-0, validator-1 (power 200 of 400)"},
 		"missing pods":        {2, withoutPod, 400, CauseTooLittlePower, "on validator-0, validator-1 (power 200 of 400)"},
 		"no peers":            {4, func(r *nodeReport) { r.node.Peers = 0 }, 400, CauseNoPeers, "no peer"},
+		"no peers, and a crash that alone prevents a quorum": {4, func(r *nodeReport) {
+			if r.node.Peers = 0; r.name == "validator-0" {
+				r.power = 150
+				crashedWith("panic: nil map")(r)
+			}
+		}, 450, CauseBinaryFails, "on validator-0 (power 150 of 450)"},
 		"a stuck round":       {2, func(r *nodeReport) { r.inspection.Stuck = true }, 400, CauseStuckRound, "prevote step on validator-0, validator-1"},
 		"external validators": {0, nil, 1000, CauseTooLittlePower, "only 400 of 1000"},
 		"a harmless fault":    {1, withoutPod, 400, CauseUnknown, "show no fault"},

@@ -94,7 +94,7 @@ func (w *watch) halted(last error) error {
 		return fault.New(fault.TimedOut, "no node of chain %s responded for %s: %w", id, still, last)
 	}
 	return fault.New(fault.TimedOut, "chain %s produced no block after height %d for %s", id, w.Height(), still).
-		Hint("check that more than two thirds of the voting power is online: kubectl rollcall status")
+		Hint("find the cause with: kubectl rollcall doctor")
 }
 
 // AwaitBlock waits until the chain is blocks further, or done, if there is one, says so. If

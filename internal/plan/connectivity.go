@@ -226,11 +226,14 @@ func RefuseCutOff(c *census.Census, leaving roster.Ordinals) error {
 	if c.Mesh == nil || control.Disabled("removal-connectivity") {
 		return nil
 	}
-	before, after := strongestGroup(c, mesh.OutsideConnected, nil), strongestGroup(c, mesh.OutsideConnected, leaving)
+	before := strongestGroup(c, mesh.OutsideConnected, nil)
+	after, unreported := reachAfterRemoval(c, leaving)
 	var cut, unknown roster.Ordinals
 	for _, v := range c.Validators {
 		switch stays := !leaving.Has(v.Ordinal) && v.Pod != nil && v.Member != nil && !v.Elsewhere() && c.Alive(v.Identity.Address); {
 		case !stays || after.ordinals.Has(v.Ordinal):
+		case len(unreported) > 0:
+			unknown = unreported
 		case before.ordinals.Has(v.Ordinal):
 			cut = append(cut, v.Ordinal)
 		default:
@@ -248,6 +251,20 @@ func RefuseCutOff(c *census.Census, leaving roster.Ordinals) error {
 	names := c.Units.Order.Names(cut)
 	return fault.New(fault.Refused, "without %s, %s would have no connection to the other validators", fault.Several(c.Units.Order.Names(leaving)), fault.Several(names)).
 		Hint(dependentsHint, strings.Join(names, " "))
+}
+
+// reachAfterRemoval returns the strongest group without some nodes, and those of them whose ready pods have
+// not reported their peers. Any outside peer may be such a node, so none then counts.
+func reachAfterRemoval(c *census.Census, leaving roster.Ordinals) (after reach, unreported roster.Ordinals) {
+	unreported = slices.DeleteFunc(slices.Clone(leaving), func(o int) bool {
+		_, reported := c.Mesh[o]
+		return reported || !workload.Ready(c.Units.Each[o].Pod)
+	})
+	known := *c
+	if len(unreported) > 0 && !control.Disabled("unreported-relay") {
+		known.Mesh = c.Mesh.Identified()
+	}
+	return strongestGroup(&known, mesh.OutsideConnected, leaving), unreported
 }
 
 // Redial returns a validator whose restart may lift a refusal for lack of connections, because its

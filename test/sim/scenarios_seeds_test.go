@@ -168,6 +168,8 @@ var _ = addScenarios(map[string]history.History{
 	"unpullable-trial-of-a-silent-node":       history.Worlds(30186),
 	"missing-pod-beside-a-jailed-validator":   history.Worlds(29760),
 	"resync-after-a-pending-template":         history.Worlds(11990),
+	"unreported-relay":                        history.Worlds(1983),
+	"transaction-at-an-undeclared-upgrade":    history.Worlds(2279),
 	"late-halt-height-removal":                history.Worlds(5233),
 	"handover-before-an-abandoned-halt":       history.Worlds(5615),
 	"reverted-rollback":                       history.Worlds(8060),
