@@ -204,6 +204,8 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 			d.adviseCopy(reports, f.names)
 		case CauseBinaryFails:
 			d.adviseRepair(reports, f.names)
+		case CauseNoPeers:
+			d.adviseHub(findings[CauseBinaryFails].names)
 		}
 	case starting.power > 0 && (!(quorum.Power{Total: total, Live: able.Live - starting.power}).OK() || ours < total):
 		d.explain(CauseStarting, starting)

@@ -77,3 +77,10 @@ func (d *Diagnosis) adviseRepair(reports []nodeReport, failing []string) {
 	}
 	d.Remedy = fmt.Sprintf("if the log of %s shows damaged data, %s; otherwise %s", failing[0], repair, d.Remedy)
 }
+
+// adviseHub adds the remedy for nodes whose only peer fails. No restart connects them.
+func (d *Diagnosis) adviseHub(failing []string) {
+	if len(failing) > 0 {
+		d.Remedy = fmt.Sprintf("if their only peer is %s, fix that failing node first; otherwise %s", failing[0], d.Remedy)
+	}
+}

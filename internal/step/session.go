@@ -273,7 +273,8 @@ func (s *Session) hold(ctx context.Context) (_ context.Context, done func(error)
 	if err := s.Use(n); err != nil {
 		return ctx, done, err
 	}
-	ctx, stop := s.Held.Keep(ctx)
+	held, own := s.Held, ctx
+	ctx, stop := held.Keep(ctx)
 	ctx, stopYielding := s.yieldToUpgrade(ctx)
 	return ctx, func(err error) error {
 		// Why the context ended says more than that it ended.
@@ -282,7 +283,7 @@ func (s *Session) hold(ctx context.Context) (_ context.Context, done func(error)
 		}
 		stopYielding()
 		stop()
-		return err
+		return held.Attribute(own, err)
 	}, nil
 }
 

@@ -168,6 +168,8 @@ var _ = addScenarios(map[string]history.History{
 	"unpullable-trial-of-a-silent-node":       history.Worlds(30186),
 	"missing-pod-beside-a-jailed-validator":   history.Worlds(29760),
 	"resync-after-a-pending-template":         history.Worlds(11990),
+	"restart-of-a-starting-validator":         history.Worlds(3374),
+	"redials-behind-a-failed-hub":             history.Worlds(4691),
 	"unreported-relay":                        history.Worlds(1983),
 	"transaction-at-an-undeclared-upgrade":    history.Worlds(2279),
 	"late-halt-height-removal":                history.Worlds(5233),

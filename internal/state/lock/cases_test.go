@@ -159,6 +159,17 @@ func TestAHolderPausedBeyondItsTTLGoesOnWhenNobodyCame(t *testing.T) {
 	require.True(t, h.Deadline().After(time.Now()))
 }
 
+func TestATimeoutOfAFencedHolderIsTheLossOfItsLock(t *testing.T) {
+	t.Parallel()
+	s, timeout := newSite(t), fault.New(fault.Transient, "a request has timed out")
+	h := s.run(t, "first", short).acquire(t)
+	require.Same(t, timeout, h.Attribute(t.Context(), timeout))
+	_, err := s.run(t, "next").Acquire(t.Context(), 5*ttl)
+	require.NoError(t, err)
+	requireCode(t, fault.LockLost, h.Attribute(t.Context(), timeout), "next@host-of-next")
+	require.NoError(t, h.Attribute(t.Context(), nil))
+}
+
 func last(s []string) string { return s[len(s)-1] }
 
 // Renewals raced with 409.

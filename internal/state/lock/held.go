@@ -192,6 +192,18 @@ func (h *Held) Check(ctx context.Context) error {
 	}
 }
 
+// Attribute returns the loss of the lock in place of a transient error that comes after Deadline, unless the
+// holding is still valid. A request of a frozen process times out before Keep has found the loss.
+func (h *Held) Attribute(ctx context.Context, err error) error {
+	if _, released := h.ended(); released || !fault.Is(err, fault.Transient) || h.l.clock.Now().Before(h.Deadline()) {
+		return err
+	}
+	if lost := h.Check(ctx); fault.Is(lost, fault.LockLost) {
+		return lost
+	}
+	return err
+}
+
 // silenced is the loss of a lock that nobody is known to have taken.
 func (h *Held) silenced(err error) error {
 	return fault.New(fault.LockLost, "lock %s could not be verified or renewed for %s, so another run may hold it: %w", h.ID(), span(h.l.grace()), err).

@@ -44,7 +44,7 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 	if Revertible(t) {
 		need, what = 2*outage, "a restart and its rollback take"
 	}
-	returning := Revertible(t) && Returning(c, v.Pod, g.restartTime())
+	returning := Returning(c, v.Pod, g.restartTime())
 	if (signs || returning) && budget < need && !control.Disabled("restart-jail-risk") {
 		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Lasts(1)), what, need.Round(time.Second)).
 			Hint("%s", g.jailRiskHint(budget, grace, outage))

@@ -302,6 +302,19 @@ func (g *Gate) ReconnectOthers(ctx context.Context) error {
 	}
 }
 
+// stallCutOff stalls the inherited restarts of nodes that stay cut off after all redials, and returns the cause.
+// Each further run would restart them again, and keep the lock from the remedy.
+func (g *Gate) stallCutOff(ctx context.Context, left roster.Ordinals, cause error) error {
+	exhausted := len(g.links.since) > 0 && !g.links.active && slices.Contains(slices.Collect(maps.Values(g.links.redials)), MaxRedials)
+	if !g.Inherited || !exhausted {
+		return cause
+	}
+	return g.Stall(ctx, slices.DeleteFunc(left.And(g.links.pending), func(o int) bool {
+		t := g.Pending(o)
+		return t == nil || t.Kind != v1alpha1.TransitionRestart || t.FromRevision != t.ToRevision
+	}), cause)
+}
+
 // othersFellSilent reports whether a validator that signed before the restart is missing from the last commit.
 func (g *Gate) othersFellSilent() bool {
 	return g.Last != nil && slices.ContainsFunc(g.links.signing, func(o int) bool {

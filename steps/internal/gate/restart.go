@@ -112,8 +112,10 @@ func (g *Gate) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, more
 		return cause
 	}
 	if errors.Is(cause, ErrInconclusive) {
-		if suspect, err := g.mayHaveHalted(ctx, left); err != nil || !suspect {
-			return cmp.Or(err, cause)
+		if suspect, err := g.mayHaveHalted(ctx, left); err != nil {
+			return err
+		} else if !suspect {
+			return g.stallCutOff(ctx, left, cause)
 		}
 	}
 	if errors.Is(cause, errSyncing) {

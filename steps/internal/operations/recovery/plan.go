@@ -60,9 +60,6 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, image str
 		return step.Result{}, err
 	}
 	batch, err := planTransitions(ctx, s, u, height, image)
-	if missing := plan.MissingPods(s.Network, u, s.Wanted); err == nil && s.Held != nil && len(missing) > 0 {
-		err = s.Workload.MayRun(ctx, missing.And(u.Asked()))
-	}
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -80,6 +77,11 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, image str
 
 // admit refuses a recovery whose pods could not start, and returns the warnings of its plan.
 func admit(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string) (warnings []string, err error) {
+	if missing := plan.MissingPods(s.Network, u, s.Wanted); s.Held != nil && len(missing) > 0 {
+		if err := s.Workload.MayRun(ctx, missing.And(u.Asked())); err != nil {
+			return nil, err
+		}
+	}
 	unasked, err := upgrade.UnaskedTemplates(ctx, s, u, ordinals, image, true)
 	if err != nil {
 		return nil, err
