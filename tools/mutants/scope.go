@@ -21,7 +21,8 @@ var areas = []area{
 		"internal/chain/deliver.go", "internal/chain/inflight.go", "steps/internal/staking/inflight.go", "steps/internal/staking/sender.go",
 	}},
 	{"proofs", 40, []string{
-		"steps/verifyconsensus/verifyconsensus.go", "steps/internal/gate/proof.go", "steps/internal/operations/recovery/haltproof.go",
+		"steps/verifyconsensus/verifyconsensus.go", "steps/internal/gate/proof.go", "steps/internal/gate/prover.go",
+		"steps/internal/operations/recovery/haltproof.go",
 		"steps/internal/operations/handover/silence.go",
 	}},
 	{"gate", 45, []string{"steps/internal/gate/*.go"}},

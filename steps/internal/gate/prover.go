@@ -252,7 +252,7 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 				return err
 			}
 		}
-		if RestartsOnly(t) && (p.awaitsUpgrade(unit.Pod) || p.haltedLate(unit)) {
+		if RestartsOnly(t) && (p.awaitsUpgrade(unit.Pod) || p.straggles(unit)) {
 			p.failure = fault.New(fault.TimedOut, "%w: %s has halted for an upgrade", ErrInconclusive, u.Order.Title(o)).
 				Hint("%s", p.upgradeHint(unit))
 			return nil

@@ -81,8 +81,8 @@ func (g *Gate) awaitsUpgrade(pod *corev1.Pod) bool {
 	return ExitedFor(pod, upgrades)
 }
 
-// haltedLate reports whether a node has exited for an upgrade that has started without it.
-func (g *Gate) haltedLate(unit workload.Unit) bool {
+// straggles reports whether a node has exited for an upgrade that has started without it.
+func (g *Gate) straggles(unit workload.Unit) bool {
 	return plan.PodPredates(g.s.Network, unit) != nil && ExitedFor(unit.Pod, g.s.Network.Spec.Upgrades)
 }
 
@@ -116,7 +116,7 @@ func (g *Gate) upgradeHint(unit workload.Unit) string {
 	if c := meta.FindStatusCondition(g.s.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared); c != nil && c.Status == metav1.ConditionTrue {
 		return c.Message
 	}
-	if len(plan.FutureUpgrades(g.s.Network)) == 0 && !g.haltedLate(unit) {
+	if len(plan.FutureUpgrades(g.s.Network)) == 0 && !g.straggles(unit) {
 		return "run: kubectl rollcall upgrade IMAGE"
 	}
 	return "reconcile deploys the upgrade, or run: kubectl rollcall upgrade"

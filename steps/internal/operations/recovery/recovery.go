@@ -32,7 +32,6 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience) (ste
 	if p.Recovering == nil {
 		return step.Result{Message: "the plan has no validator to restart"}, r.Settle(ctx)
 	}
-
 	u, err := r.Units(ctx)
 	if err != nil {
 		return step.Result{}, err
