@@ -121,3 +121,13 @@ func TestTheExpectedOutageFitsTheCluster(t *testing.T) {
 		})
 	}
 }
+
+func TestAnUpgradeRemembersTheLastProvenRevision(t *testing.T) {
+	t.Parallel()
+	unit := workload.Unit{Revision: "untried", Pod: &corev1.Pod{}}
+	trial := &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: "proven", ToRevision: "untried"}
+	upgrade := Supersede(trial, v1alpha1.TransitionUpgrade, 10, unit)
+	require.Equal(t, "proven", upgrade.FromRevision)
+	require.Equal(t, upgrade, Supersede(upgrade, v1alpha1.TransitionUpgrade, 10, unit), "a resumed run")
+	require.Equal(t, "untried", Supersede(nil, v1alpha1.TransitionUpgrade, 10, unit).FromRevision)
+}

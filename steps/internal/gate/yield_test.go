@@ -5,9 +5,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
@@ -34,4 +37,17 @@ func TestWhichPauseYieldsToAHaltHeight(t *testing.T) {
 			require.Equal(t, c.want, g.UpgradeWaits(t.Context(), pulse))
 		})
 	}
+}
+
+func TestOnlyAPodFromBeforeAnUpgradeStraggles(t *testing.T) {
+	t.Parallel()
+	n := &v1alpha1.ValidatorNetwork{}
+	n.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "v2"}}
+	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2", PreviousRevisions: []string{"before"}}}
+	s := &step.Session{}
+	s.Network = n
+	g, exit := &Gate{s: s}, &corev1.ContainerStateTerminated{Message: `UPGRADE "v2" NEEDED at height: 50: `}
+	pod := &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: exit}}}}}
+	require.True(t, g.straggles(workload.Unit{Pod: pod, Revision: "before"}))
+	require.False(t, g.straggles(workload.Unit{Pod: pod, Revision: "wrong image"}), "a rollback is its remedy")
 }
