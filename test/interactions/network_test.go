@@ -227,6 +227,7 @@ func (n *network) logState(t *testing.T) {
 		{"get", "vnet", "-o", "jsonpath={.items[*].status}"},
 		{"events", "--for=vnet/" + n.namespace},
 		{"logs", "--prefix", "--tail=25", "-l", "rollcall.dev/operation in (reconcile,repair)", "--all-containers"},
+		{"logs", "--prefix", "--tail=5", "-l", "batch.kubernetes.io/job-name", "--all-containers"}, // includes the pods that a Job has retried
 		{"logs", "--prefix", "--tail=5", "-l", validatorSelector},
 	} {
 		out, err := tryExecute(t, "", "kubectl", append([]string{"-n", n.namespace}, args...)...)

@@ -166,7 +166,9 @@ func TestATimeoutOfAFencedHolderIsTheLossOfItsLock(t *testing.T) {
 	require.Same(t, timeout, h.Attribute(t.Context(), timeout))
 	_, err := s.run(t, "next").Acquire(t.Context(), 5*ttl)
 	require.NoError(t, err)
-	requireCode(t, fault.LockLost, h.Attribute(t.Context(), timeout), "next@host-of-next")
+	for _, code := range []fault.Code{fault.Transient, fault.TimedOut, fault.Unexpected} { // a Job retries each of these
+		requireCode(t, fault.LockLost, h.Attribute(t.Context(), fault.New(code, "too late")), "next@host-of-next")
+	}
 	require.NoError(t, h.Attribute(t.Context(), nil))
 }
 

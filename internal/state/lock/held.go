@@ -192,10 +192,10 @@ func (h *Held) Check(ctx context.Context) error {
 	}
 }
 
-// Attribute returns the loss of the lock in place of a transient error that comes after Deadline, unless the
-// holding is still valid. A request of a frozen process times out before Keep has found the loss.
+// Attribute returns the loss of the lock in place of any error that comes after Deadline, unless the
+// holding is still valid. The requests and waits of a frozen process time out before Keep has found the loss.
 func (h *Held) Attribute(ctx context.Context, err error) error {
-	if _, released := h.ended(); released || !fault.Is(err, fault.Transient) || h.l.clock.Now().Before(h.Deadline()) {
+	if _, released := h.ended(); released || err == nil || fault.Is(err, fault.LockLost) || h.l.clock.Now().Before(h.Deadline()) {
 		return err
 	}
 	if lost := h.Check(ctx); fault.Is(lost, fault.LockLost) {
