@@ -5,6 +5,7 @@ package interactions
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -35,20 +36,22 @@ func TestBenchClusters(t *testing.T) {
 		bench.Time, four/one, 1.25, "", fourDetail+" over "+oneDetail))
 }
 
-// timeRolls returns the mean seconds of several rolls. One roll varies by several seconds, because a
-// restarted node dials its peers after a random delay.
-func (s *clustersSite) timeRolls(t *testing.T, name string) (mean float64, detail string) {
+// timeRolls returns the median seconds of several rolls. One roll varies by several seconds, because a
+// restarted node dials its peers after a random delay, and a kubelet may retry a mount for much longer.
+func (s *clustersSite) timeRolls(t *testing.T, name string) (median float64, detail string) {
 	t.Helper()
 	const rounds = 3
+	var times []float64
 	var each []string
 	for round := range rounds {
 		name := fmt.Sprintf("%s-%d", name, round+1)
 		require.True(t, t.Run(name, func(t *testing.T) {
 			seconds := s.timeRoll(t, name)
-			mean, each = mean+seconds/rounds, append(each, fmt.Sprintf("%.1f", seconds))
+			times, each = append(times, seconds), append(each, fmt.Sprintf("%.1f", seconds))
 		}))
 	}
-	return mean, strings.Join(each, ", ") + " s"
+	slices.Sort(times)
+	return times[rounds/2], strings.Join(each, ", ") + " s"
 }
 
 // timeRoll returns the seconds of a roll of all validators, and writes the run's log to out/.
