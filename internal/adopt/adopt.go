@@ -93,7 +93,7 @@ func (v *node) added() bool { return v.role == Validator || v.role == Spare }
 
 // staked reports whether the node's key has a stake that it can sign with, now or after an unjail.
 func (v *node) staked() bool {
-	return slices.Contains([]chain.Status{chain.Bonded, chain.Waiting, chain.Jailed}, v.record.Status)
+	return v.record.Status.Eligible()
 }
 
 // adoption is the state of one call of Propose.

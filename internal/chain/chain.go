@@ -126,7 +126,10 @@ const (
 )
 
 // Staked reports whether a validator has a stake that it has not begun to withdraw.
-func (s Status) Staked() bool { return s == Bonded || s == Waiting || s == Jailed || s == Tombstoned }
+func (s Status) Staked() bool { return s.Eligible() || s == Tombstoned }
+
+// Eligible reports whether a validator is in the consensus set, or can return to it with its stake and its key.
+func (s Status) Eligible() bool { return s == Bonded || s == Waiting || s == Jailed }
 
 // Record is a validator's stake record.
 type Record struct {

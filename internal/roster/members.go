@@ -49,10 +49,7 @@ func entryName(n *v1alpha1.ValidatorNetwork, e v1alpha1.RosterEntry) string {
 	return cmp.Or(e.Name, PodName(n.Spec.Workload.StatefulSet, int(e.Ordinal)))
 }
 
-func hasStake(e v1alpha1.RosterEntry) bool {
-	s := chain.Status(e.State)
-	return s == chain.Bonded || s == chain.Waiting || s == chain.Jailed
-}
+func hasStake(e v1alpha1.RosterEntry) bool { return chain.Status(e.State).Eligible() }
 
 // preferred returns the validators that join before any other candidate: those that still have
 // a stake, then those that a user has cleared from spec.retired since the last accepted plan.

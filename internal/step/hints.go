@@ -3,6 +3,7 @@ package step
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -33,8 +34,11 @@ var (
 )
 
 // completeHint makes the commands in a hint work as they are printed. A roll needs this run's consent
-// again, and no user has typed the command of a repair.
+// again, and no user has typed the command of a repair, or of the operation behind tx submit.
 func (s *Session) completeHint(hint string) string {
+	if command := s.transactionCommand(); command != "" {
+		hint = strings.ReplaceAll(hint, "run the operation again", "run "+command)
+	}
 	switch {
 	case s.MayPause():
 		return rollCommand.ReplaceAllString(hint, "kubectl rollcall roll --allow-pause")
@@ -42,4 +46,28 @@ func (s *Session) completeHint(hint string) string {
 		return runAgain.ReplaceAllString(hint, fmt.Sprintf("run: kubectl rollcall scale %d$3", s.Common.Wanted))
 	}
 	return hint
+}
+
+// transactionCommand returns the command that prepares this run's transactions; empty if it is unknown.
+func (s *Session) transactionCommand() string {
+	switch op := operation.Of(s.Common.Operation); {
+	case op.Scales() && len(s.Wanted) > 0:
+		return fmt.Sprintf("kubectl rollcall scale %d", len(s.Wanted))
+	case op.RegistersKey && len(s.Common.Names) == 1:
+		return "kubectl rollcall rotate " + s.Common.Names[0]
+	case op.Unjails && len(s.Common.Names) == 1:
+		return "kubectl rollcall unjail " + s.Common.Names[0]
+	}
+	return ""
+}
+
+// withoutRepeatedHint removes earlier copies of the command at the end of a message. Each of several
+// nested errors may have added it.
+func withoutRepeatedHint(message string) string {
+	i := strings.LastIndex(message, "; ")
+	if i < 0 || !strings.Contains(message[i:], "kubectl ") {
+		return message
+	}
+	clauses, last := strings.Split(message[:i], "; "), message[i+len("; "):]
+	return strings.Join(append(slices.DeleteFunc(clauses, func(c string) bool { return c == last }), last), "; ")
 }

@@ -44,3 +44,12 @@ func TestARepairNeverHasTheConsentToAPause(t *testing.T) {
 	s.Common.Repair = true
 	require.False(t, s.MayPause())
 }
+
+func TestALineNamesItsCommandOnce(t *testing.T) {
+	t.Parallel()
+	inner := fault.New(fault.TimedOut, "no block").Hint("run: kubectl rollcall roll")
+	require.Equal(t, "unproven: no block; wait; run: kubectl rollcall roll",
+		step.Line(fault.New(fault.TimedOut, "unproven: %w", inner).Hint("wait; run: kubectl rollcall roll")))
+	other := fault.New(fault.TimedOut, "unproven: %w", inner).Hint("run: kubectl rollcall roll a")
+	require.Equal(t, other.Error(), step.Line(other))
+}

@@ -59,7 +59,7 @@ func (s *Session) hasStake(ctx context.Context, c *census.Census, ordinal int) (
 		return true, nil
 	}
 	r, err := s.Adapter.Record(ctx, id)
-	return !r.Foreign && (r.Status == chain.Bonded || r.Status == chain.Waiting || r.Status == chain.Jailed), err
+	return !r.Foreign && r.Status.Eligible(), err
 }
 
 // followsPlan reports whether the network's members are those that this run's plan accepted. A

@@ -135,7 +135,7 @@ func NewLogger(w io.Writer) *slog.Logger {
 }
 
 // Line flattens an error into one line.
-func Line(err error) string { return termination.OneLine(err.Error()) }
+func Line(err error) string { return termination.OneLine(withoutRepeatedHint(err.Error())) }
 
 // tableOutput is where text for users goes. In a pod that is the log's stream: the container runtime
 // reads the two streams independently, and a log line could split a table.

@@ -27,7 +27,7 @@ func refuseCopies(ctx context.Context, s *step.Session, ids map[int]chain.Identi
 	}
 	// The roster also knows the keys in clusters that cannot be read.
 	for _, e := range s.Network.Status.Roster {
-		if o := int(e.Ordinal); addresses[o] == "" && keeps(chain.Status(e.State)) && network.Move(s.Network, o) == nil {
+		if o := int(e.Ordinal); addresses[o] == "" && chain.Status(e.State).Eligible() && network.Move(s.Network, o) == nil {
 			addresses[o] = e.Address
 		}
 	}
@@ -37,7 +37,7 @@ func refuseCopies(ctx context.Context, s *step.Session, ids map[int]chain.Identi
 // refuseRecordedKeys refuses the key of a staked validator whose own Secret was not read, in the Secret of another one.
 func refuseRecordedKeys(s *step.Session, ids map[int]chain.Identity) error {
 	for _, e := range s.Network.Status.Roster {
-		if _, read := ids[int(e.Ordinal)]; read || !keeps(chain.Status(e.State)) {
+		if _, read := ids[int(e.Ordinal)]; read || !chain.Status(e.State).Eligible() {
 			continue
 		}
 		for o, id := range ids {

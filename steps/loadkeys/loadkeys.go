@@ -115,7 +115,7 @@ func remote(s *step.Session, units *workload.Units, ks map[int]keys.Validator, s
 			all[o] = k.Remote
 		case named:
 		case k.Remote && e.LeftHeight > 0 && workload.Ready(units.Each[o].Pod): // its pod still has the private key; a roll records the change
-		case first || !keeps(chain.Status(e.State)) || control.Disabled("only-handover-changes-signer"):
+		case first || !chain.Status(e.State).Eligible() || control.Disabled("only-handover-changes-signer"):
 			all[o] = k.Remote
 		}
 	}
@@ -296,7 +296,7 @@ func compare(ctx context.Context, s *step.Session, ids map[int]chain.Identity) (
 			}
 			continue
 		}
-		if !keeps(chain.Status(e.State)) {
+		if !chain.Status(e.State).Eligible() {
 			continue
 		}
 		is, err := isRotated(ctx, s, o, e, ids[o])
@@ -338,7 +338,7 @@ func isRotated(ctx context.Context, s *step.Session, ordinal int, e *v1alpha1.Ro
 	switch {
 	case err == nil && r.Height > 0 && s.Network.Status.Height > r.Height+census.RecordedLead:
 		return false, census.ResetError(s.Network, r.Height)
-	case err == nil && !keeps(r.Status):
+	case err == nil && !r.Status.Eligible():
 		return false, nil
 	case err == nil && e.Operator == id.Operator && r.Address == id.Address:
 		return true, nil
@@ -355,14 +355,4 @@ func isRotated(ctx context.Context, s *step.Session, ordinal int, e *v1alpha1.Ro
 		refusal.Err = fmt.Errorf("%w; failed to query the chain for a key rotation: %w", refusal.Err, err)
 	}
 	return false, refusal
-}
-
-// keeps reports whether a validator in that state must keep its key. A tombstoned one
-// can only come back with another.
-func keeps(s chain.Status) bool {
-	switch s {
-	case chain.Bonded, chain.Waiting, chain.Jailed:
-		return true
-	}
-	return false
 }

@@ -68,12 +68,12 @@ func record(ctx context.Context, s *step.Session, k keys.Validator) (chain.Recor
 func sends(s *step.Session, ordinal int, status chain.Status) bool {
 	named := slices.Contains(s.Common.Names, s.Order.Name(ordinal))
 	joins := s.Wanted.Has(ordinal) && (status == chain.Unstaked || status == chain.Unstaking || status == chain.Jailed && s.Network.Spec.Safety.Unjail)
-	leaves := !s.Wanted.Has(ordinal) && keeps(status)
+	leaves := !s.Wanted.Has(ordinal) && status.Eligible()
 	switch op := operation.Of(s.Common.Operation); {
 	case op.Stakes || op.Unstakes:
 		return op.Stakes && joins || op.Unstakes && leaves
 	case op.RegistersKey:
-		return named && keeps(status)
+		return named && status.Eligible()
 	case op.Unjails && !op.Restarts: // a restart is of use even without the transaction
 		return named && status == chain.Jailed
 	}

@@ -182,5 +182,10 @@ var _ = addScenarios(map[string]history.History{
 	"straggler-at-the-next-upgrade":           history.Worlds(18555),
 	"stale-unstake":                           history.Worlds(27734),
 
-	"upgrade-during-a-resync-job": history.Worlds(18873),
+	"upgrade-during-a-resync-job":    history.Worlds(18873),
+	"restart-in-a-stalled-upgrade":   history.Worlds(14935),
+	"stale-stake-of-a-replacement":   history.Worlds(17524),
+	"image-staged-during-a-copy":     history.Worlds(29580),
+	"halt-after-an-unproven-upgrade": history.Worlds(3937),
+	"rotate-with-a-public-key":       history.Worlds(10250),
 })

@@ -169,6 +169,9 @@ func ownedBy(s *appsv1.StatefulSet) string {
 }
 
 func (w *each) create(ctx context.Context, s *appsv1.StatefulSet, c Change) error {
+	if image := templateNode(s).Image; c.CopyImage != "" && image != c.CopyImage {
+		return fault.New(fault.Transient, "StatefulSet %s is not created, because the image of its template %s has just changed to %s", s.Name, w.template, image).Hint("run the command again")
+	}
 	s.Annotations = map[string]string{TokenAnnotation: strconv.FormatInt(c.Token, 10), OrderAnnotation: "1", NetworkAnnotation: c.Network}
 	if err := c.Check(ctx); err != nil {
 		return err

@@ -74,6 +74,8 @@ type Change struct {
 	Check func(context.Context) error
 	// Network is the name of the run's ValidatorNetwork; see NetworkAnnotation.
 	Network string
+	// CopyImage is the Units.CopyImage that the caller of Run has checked; empty to copy any image.
+	CopyImage string
 }
 
 // New returns the workloads of a network.

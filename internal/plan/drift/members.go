@@ -90,9 +90,7 @@ func (f *finder) unstaked(v *census.Validator, name string) {
 }
 
 func (f *finder) leaver(v *census.Validator, name string) {
-	switch v.Record.Status {
-	case chain.Bonded, chain.Waiting, chain.Jailed:
-	default:
+	if !v.Record.Status.Eligible() {
 		return
 	}
 	found := fmt.Sprintf("is %s on the chain, but the desired count is %d", strings.ToLower(string(v.Record.Status)), f.Target)

@@ -69,6 +69,8 @@ func (f *finder) transitions() (next *Repair) {
 				f.stops = append(f.stops, order.Name(o)+" "+found)
 			}
 			f.stalled = true
+		case t.Kind == v1alpha1.TransitionRestart && f.upgradeAwaitsUser():
+			f.add(TransitionPending, order.Name(o), found, "deferred until "+f.o.Upgrades.Started+" is applied")
 		default:
 			f.add(TransitionPending, order.Name(o), found, "repair: complete or roll back")
 			if next == nil && !control.Disabled("finish-transitions") {
@@ -113,4 +115,11 @@ func (f *finder) strategies() (correctable bool) {
 		reported = append(reported, set)
 	}
 	return correctable
+}
+
+// upgradeAwaitsUser reports whether the chain is halted in an upgrade that has stalled. No block can then
+// prove a restart. Each attempt would hide the upgrade's remedy, and keep the lock from it.
+func (f *finder) upgradeAwaitsUser() bool {
+	u, started := f.o.Upgrades, f.n.Status.Upgrades
+	return u.Remaining != "" && !u.Actionable && len(started) > 0 && !started[0].Applied && (f.c == nil || f.halted())
 }

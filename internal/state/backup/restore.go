@@ -147,7 +147,7 @@ func mergeRoster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1
 func Leaving(target *v1alpha1.ValidatorNetwork, order roster.Order) (names []string) {
 	wanted, _ := order.First(int(network.Target(target, network.Facts{}))) // with too few names, all are wanted
 	for _, e := range target.Status.Roster {
-		staked := slices.Contains([]chain.Status{chain.Bonded, chain.Waiting, chain.Jailed}, chain.Status(e.State))
+		staked := chain.Status(e.State).Eligible()
 		if staked && !wanted.Has(int(e.Ordinal)) {
 			names = append(names, order.Name(int(e.Ordinal)))
 		}

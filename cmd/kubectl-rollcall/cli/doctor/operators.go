@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
@@ -57,7 +56,7 @@ func (x *examination) operatorKey(ctx context.Context, k keys.Validator) error {
 		return err
 	}
 	for _, e := range x.n.Status.Roster {
-		staked := slices.Contains([]chain.Status{chain.Bonded, chain.Waiting, chain.Jailed}, chain.Status(e.State))
+		staked := chain.Status(e.State).Eligible()
 		// Voting power without a stake means that the stake was searched under the wrong operator.
 		if e.Address == id.Address && (staked && e.Operator != "" && e.Operator != id.Operator || e.Power > 0 && chain.Status(e.State) == chain.Unstaked) {
 			return fault.New(fault.Config, "the operator key of %s belongs to %s, which does not operate this validator", x.order.Name(k.Ordinal), id.Operator)

@@ -116,9 +116,7 @@ func MayArrive(s *step.Session, ordinal int, id chain.Identity, r chain.Record) 
 	if r.Stakeless && r.Status == chain.Unstaked { // no operator links the temporary key to the arriving key
 		return nil
 	}
-	switch r.Status {
-	case chain.Bonded, chain.Waiting, chain.Jailed:
-	default:
+	if !r.Status.Eligible() {
 		return fault.New(fault.Config, "the operator of %s, %s, has no stake that could move to this network", s.Order.Title(ordinal), id.Operator).
 			Hint("put the moving validator's operator key in the Secret; to add a new validator, use kubectl rollcall scale")
 	}

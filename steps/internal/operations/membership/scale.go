@@ -123,7 +123,9 @@ func runPods(ctx context.Context, s *step.Session, c *census.Census, pods roster
 			pods = slices.DeleteFunc(slices.Clone(pods), func(other int) bool { return other == o || other > o && c.Units.Set != nil })
 		}
 	}
-	changed, err = s.Workload.Run(ctx, pods, s.Change())
+	change := s.Change()
+	change.CopyImage = c.Units.CopyImage
+	changed, err = s.Workload.Run(ctx, pods, change)
 	return changed, cmp.Or(err, refusal)
 }
 

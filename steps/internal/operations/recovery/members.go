@@ -26,7 +26,9 @@ func (r *recovery) startMissing(ctx context.Context) (roster.Ordinals, error) {
 		return nil, err
 	}
 	r.s.Log.Info("starting " + r.Names(missing))
-	_, err = r.s.Workload.Run(ctx, missing.And(u.Asked()), r.s.Change())
+	change := r.s.Change()
+	change.CopyImage = u.CopyImage
+	_, err = r.s.Workload.Run(ctx, missing.And(u.Asked()), change)
 	return missing, err
 }
 

@@ -33,16 +33,25 @@ type jobReplacer struct {
 	ordinal int
 }
 
+// sharedSetRemedy is the alternative to a resync of a pod that cannot be stopped alone.
+func sharedSetRemedy(c *census.Census, v census.Validator) string {
+	switch order := c.Units.Order; {
+	case v.SharesSigner:
+		return "the signer has the signing state, so let the node sync on an empty volume while another node signs: kubectl delete pvc/CLAIM pod/" + order.Pod(v.Ordinal)
+	case c.Halted(): // a replacement needs blocks
+		return "restore the chain data from a backup of its volume, and keep the current priv_validator_state.json"
+	default:
+		return "start the nodes through rollcall-node, or replace the validator: kubectl rollcall replace " + order.Name(v.Ordinal)
+	}
+}
+
 // checkJobReplacer refuses a request that no Job can carry out, and returns the node's home directory.
 func (rs *resyncer) checkJobReplacer(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition, set *appsv1.StatefulSet, r v1alpha1.ResyncRequest) (home string, err error) {
 	title, unit := c.Title(v.Ordinal), c.Units.Each[v.Ordinal]
 	switch {
-	case c.Units.Shared(v.Ordinal) && v.SharesSigner:
-		return "", fault.New(fault.Refused, "%s does not run rollcall-node, and its pod cannot be stopped alone in StatefulSet %s", title, set.Name).
-			Hint("the signer has the signing state, so let the node sync on an empty volume while another node signs: kubectl delete pvc/CLAIM pod/%s", rs.s.Order.Pod(v.Ordinal))
 	case c.Units.Shared(v.Ordinal):
 		return "", fault.New(fault.Refused, "%s does not run rollcall-node, and its pod cannot be stopped alone in StatefulSet %s", title, set.Name).
-			Hint("start the nodes through rollcall-node, or replace the validator: kubectl rollcall replace %s", rs.s.Order.Name(v.Ordinal))
+			Hint("%s", sharedSetRemedy(c, v))
 	case r.Snapshot == "":
 		return "", fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync", title).Hint("specify an archive with --snapshot URL")
 	case t.ToRevision != unit.Template: // a StatefulSet without pods forgets their revision

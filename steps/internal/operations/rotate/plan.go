@@ -44,7 +44,7 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 	}
 	v := c.Get(o)
 	if v != nil && v.Record.Address == key && runsWith(c, v, key) {
-		return planning.NothingToDo(ctx, s, c.Title(o)+" already uses the key in its Secret; put a new key in the Secret first")
+		return nothingToRotate(ctx, s, c, *v)
 	}
 	if err := plan.RefuseInactiveKey(c, o, key); err != nil {
 		return step.Result{}, err
@@ -70,6 +70,15 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 		return step.Result{}, err
 	}
 	return planning.Accept(ctx, s, p)
+}
+
+// nothingToRotate ends a run whose validator has the address in its Secret. That is no success if the
+// Secret is prepared for another signer.
+func nothingToRotate(ctx context.Context, s *step.Session, c *census.Census, v census.Validator) (step.Result, error) {
+	if err := gate.IntendKey(ctx, s, c, v, &v1alpha1.Transition{}); err != nil {
+		return step.Result{}, err
+	}
+	return planning.NothingToDo(ctx, s, c.Title(v.Ordinal)+" already uses the key in its Secret; put a new key in the Secret first")
 }
 
 // runsWith reports whether a validator's node has a key. If the node has not responded, its votes show that.

@@ -92,10 +92,18 @@ func (d *deployment) fail(ctx context.Context, cause error) error {
 		hint = "suspend that tool, or " + hazard.SelfHealAdvice + "; then run: kubectl rollcall upgrade"
 	case d.doubleSignCheck:
 		hint = "set double_sign_check_height to 0 in the nodes' settings, then run: kubectl rollcall upgrade"
+	case d.haltedLater():
+		hint = cmp.Or(d.keyHint(ctx, d.scope), "the chain has passed the upgrade and halted later; find the cause with: kubectl rollcall doctor")
 	default:
 		hint = cmp.Or(d.keyHint(ctx, d.scope), hint)
 	}
 	return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "after upgrade %q at height %d: %w", d.record.Name, d.record.Height, cause).Hint("%s", hint))
+}
+
+// haltedLater reports whether the chain has halted well above the height, where another upgrade is no remedy.
+func (d *deployment) haltedLater() bool {
+	c := d.gate.Last
+	return c != nil && c.Halted() && d.head > d.record.Height+census.Window
 }
 
 // closePassed marks the newest started upgrade as applied if the chain has passed it. A later halt has

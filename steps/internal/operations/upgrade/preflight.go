@@ -43,16 +43,16 @@ func preflight(ctx context.Context, s *step.Session, u *workload.Units) error {
 // or a rotation.
 func checkSecret(ctx context.Context, s *step.Session, ordinal int) error {
 	e := network.Entry(s.Network, ordinal)
-	if e != nil && e.Transition != nil {
+	if e == nil || e.Transition != nil || chain.Status(e.State) != chain.Bonded {
 		return nil
 	}
 	return compareSecret(ctx, s, ordinal)
 }
 
-// compareSecret is checkSecret regardless of a pending transition.
+// compareSecret is checkSecret for any validator with a stake, regardless of a pending transition.
 func compareSecret(ctx context.Context, s *step.Session, ordinal int) error {
 	e := network.Entry(s.Network, ordinal)
-	if e == nil || chain.Status(e.State) != chain.Bonded {
+	if e == nil || !chain.Status(e.State).Eligible() {
 		return nil
 	}
 	ks, err := s.Keys(ctx, []int{ordinal})
