@@ -19,6 +19,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -109,9 +110,21 @@ func inTurn(ctx context.Context, s Step, log *slog.Logger) (res Result, err erro
 		t.end(errors.New(left))
 		return Result{Message: "skipped: " + left}, nil
 	}
-	res, err = s.Run(ctx, log)
+	res, err = runRecovering(ctx, s, log)
 	t.end(err)
 	return res, err
+}
+
+// runRecovering turns a panic into fault.Unexpected. Go would exit with 2, which tells Jobs and
+// workflows that nothing was changed, and that a retry cannot help.
+func runRecovering(ctx context.Context, s Step, log *slog.Logger) (res Result, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			log.Error("the step has panicked", "stack", string(debug.Stack()))
+			err = fault.New(fault.Unexpected, "internal error: %v", cause).Hint("run again to resume, and report the log as a bug")
+		}
+	}()
+	return s.Run(ctx, log)
 }
 
 // stopped reports whether a step failed because a signal ended its context: the
@@ -134,8 +147,13 @@ func NewLogger(w io.Writer) *slog.Logger {
 	return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: l}))
 }
 
-// Line flattens an error into one line.
-func Line(err error) string { return termination.OneLine(withoutRepeatedHint(err.Error())) }
+// Line flattens an error into one line; empty for nil.
+func Line(err error) string {
+	if err == nil {
+		return ""
+	}
+	return termination.OneLine(withoutRepeatedHint(err.Error()))
+}
 
 // tableOutput is where text for users goes. In a pod that is the log's stream: the container runtime
 // reads the two streams independently, and a log line could split a table.

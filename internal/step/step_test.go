@@ -164,3 +164,14 @@ func TestMainSaysThatASignalStoppedTheStep(t *testing.T) {
 	require.Equal(t, 75, code)
 	require.Equal(t, "stopped by a signal: patch network: context canceled; run again to resume", decode(t, raw).Message)
 }
+
+// panicking is a step with a bug.
+type panicking struct{ fixed }
+
+func (panicking) Run(context.Context, *slog.Logger) (step.Result, error) { panic("a bug") }
+
+func TestAPanicIsAnUnexpectedError(t *testing.T) {
+	code, raw, _ := ended(t, panicking{})
+	require.Equal(t, int(fault.Unexpected), code)
+	require.Contains(t, string(raw), "internal error: a bug")
+}

@@ -180,7 +180,7 @@ func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting 
 	switch {
 	case len(left) == 0:
 		t.batch, t.refusal = nil, t.refuseEnd(c)
-		return t.refusal == nil, lineOf(t.refusal), nil
+		return t.refusal == nil, step.Line(t.refusal), nil
 	case t.templateChanged(c):
 		return false, "", t.refuseTemplate(ctx)
 	case t.halted && t.s.Common.Resume && !(c.Halted() && plan.PendingHaltHeight(t.s.Network, c, t.s.Wanted).Removes()):
@@ -219,7 +219,7 @@ func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, c
 			t.refusal = t.gate.CheckJailRisk(ctx, c, v, t.batch[v.Ordinal])
 		}
 	}
-	return t.refusal == nil, lineOf(t.refusal), nil
+	return t.refusal == nil, step.Line(t.refusal), nil
 }
 
 // failedSince returns the transitions of the roll's other validators whose pods have become unready.
@@ -239,13 +239,6 @@ func (r *roller) failedSince(ctx context.Context) (map[int]*v1alpha1.Transition,
 		r.times[o]++
 	}
 	return batch, err
-}
-
-func lineOf(err error) string {
-	if err == nil {
-		return ""
-	}
-	return step.Line(err)
 }
 
 // choose returns the next batch on a running chain. The first member goes alone, as a trial.

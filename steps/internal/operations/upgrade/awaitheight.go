@@ -119,7 +119,7 @@ func readmit(ctx context.Context, s *step.Session, u plan.Upgrading, next Next) 
 		return err
 	case reason == ReasonHaltHeight:
 		return admitted
-	case reason != "":
+	case admitted != nil:
 		s.Log.Warn("the upgrade would fail at its height", "error", step.Line(admitted))
 	case unset:
 		return ErrHaltHeightUnset

@@ -1,0 +1,22 @@
+package upgrade
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
+)
+
+func TestTheWarningOfAVoteIsNoObstacleToAnUpgrade(t *testing.T) {
+	t.Parallel()
+	steptest.Run(t, "admitted", func(t *testing.T, f *steptest.Fake) {
+		network.SetUpgradeUnprepared(f.Network, v1alpha1.ReasonProposalInVoting, "the chain is voting")
+		network.SetUpgradeRecord(f.Network, v1alpha1.UpgradeStatus{Name: "v2"})
+		require.NoError(t, readmit(t.Context(), f.Session(t), plan.Upgrading{}, Next{Upgrade: chain.Upgrade{Name: "v2"}}))
+	})
+}
