@@ -335,8 +335,10 @@ func identify(a chain.Adapter, order roster.Order, ks map[int]keys.Validator) (m
 func isRotated(ctx context.Context, s *step.Session, ordinal int, e *v1alpha1.RosterEntry, id chain.Identity) (bool, error) {
 	known := chain.Identity{Operator: e.Operator, Address: e.Address}
 	r, err := s.Adapter.Record(ctx, known)
+	// A low node that has the roster's key may only be behind. The census compares all nodes.
+	unchanged := r.Status.Eligible() && r.Address == e.Address
 	switch {
-	case err == nil && r.Height > 0 && s.Network.Status.Height > r.Height+census.RecordedLead:
+	case err == nil && !unchanged && r.Height > 0 && s.Network.Status.Height > r.Height+census.RecordedLead:
 		return false, census.ResetError(s.Network, r.Height)
 	case err == nil && !r.Status.Eligible():
 		return false, nil

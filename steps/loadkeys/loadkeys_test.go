@@ -65,6 +65,7 @@ func TestAnotherConsensusKeyThanInTheRoster(t *testing.T) {
 		"another operator's record":             {chain: registry{record: staked("NEW")}, operator: "other", refusal: "restore the staked key"},
 		"nothing is staked any more":            {chain: registry{record: chain.Record{Status: chain.Unstaked, Height: 1000}}},
 		"the old one can never be used again":   {chain: registry{record: chain.Record{Status: chain.Tombstoned, Height: 1000}}},
+		"the node is behind":                    {chain: registry{record: chain.Record{Status: chain.Bonded, Address: "OLD", Height: 40}}, refusal: "restore the staked key"},
 		"nobody answers":                        {chain: registry{err: errors.New("no answer")}, refusal: "no answer; restore the staked key"},
 		"the chain began anew, with other keys": {chain: registry{record: chain.Record{Status: chain.Unstaked, Height: 40}}, refusal: "restarted with the same chain ID"},
 	} {

@@ -186,6 +186,10 @@ var _ = addScenarios(map[string]history.History{
 	"restart-in-a-stalled-upgrade":   history.Worlds(14935),
 	"stale-stake-of-a-replacement":   history.Worlds(17524),
 	"image-staged-during-a-copy":     history.Worlds(29580),
+	"ordered-restore-without-census": history.Worlds(32896),
+	"repeated-unjail":                history.Worlds(32368),
+	"changed-key-and-a-lagging-node": history.Worlds(31481),
+	"recovery-with-a-new-validator":  history.Worlds(33464),
 	"halt-after-an-unproven-upgrade": history.Worlds(3937),
 	"rotate-with-a-public-key":       history.Worlds(10250),
 })

@@ -54,10 +54,14 @@ func RestoreMembers(ctx context.Context, s *step.Session, p readiness.Patience) 
 		if err != nil {
 			return false, "", err
 		}
+		note, err := r.StartHeldBack(ctx, u)
+		if err != nil {
+			return false, "", err
+		}
 		if stuck = pods.Watch(ctx, u, started); stuck == nil {
 			_, err = r.Census(ctx)
 		}
-		return err == nil, "", err
+		return err == nil, note, err
 	})
 	return errors.Join(stuck, err)
 }

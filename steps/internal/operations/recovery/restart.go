@@ -260,7 +260,7 @@ func (r *recovery) abortProof() func(context.Context, gate.Poll) error {
 		switch {
 		case p.Pulse.Blocks() > 0 && r.UpgradeWaits(ctx, p.Pulse):
 			return fault.New(fault.TimedOut, "the chain has halted again, and an upgrade is pending")
-		case p.Trouble == "" || p.Busy || p.Starting && !p.Blind:
+		case p.Trouble == "" || p.Busy || !p.Blind && (p.Starting || r.awaitsRetry()):
 			stuck = time.Time{}
 		case stuck.IsZero():
 			stuck = time.Now()
@@ -269,4 +269,14 @@ func (r *recovery) abortProof() func(context.Context, gate.Poll) error {
 		}
 		return nil
 	}
+}
+
+// awaitsRetry reports whether every failing pod of the recovery has exited for a transient cause. rollcall-node
+// starts no new key while its peers are down, and the kubelet's back-off outlasts their start.
+func (r *recovery) awaitsRetry() bool {
+	return r.Last != nil && !slices.ContainsFunc(network.InTransition(r.s.Network), func(o int) bool {
+		pod := r.Last.Units.Each[o].Pod
+		exit := workload.LastExit(pod)
+		return !workload.Ready(pod) && (exit == nil || fault.Code(exit.ExitCode) != fault.Transient)
+	})
 }
