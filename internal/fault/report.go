@@ -14,7 +14,7 @@ type Report struct {
 }
 
 // Describe splits an error into a Report. No text of err.Error() is lost, except for hints that
-// are repeated. The most specific hint comes first.
+// are repeated, and a DefaultHint that a later hint replaces. The most specific hint comes first.
 func Describe(err error) Report {
 	summary, cause := split(err)
 	var next []string
@@ -24,12 +24,32 @@ func Describe(err error) Report {
 			continue // a wrapper has left it out
 		}
 		summary, cause = withoutLast(summary, cause, suffix)
-		if !slices.Contains(next, hint) {
+		if !redundant(hint, next) {
 			next = append(next, hint)
 		}
 	}
 	slices.Reverse(next)
 	return Report{Summary: strings.TrimSpace(summary), Cause: strings.TrimSpace(cause), Next: strings.Join(next, "\n")}
+}
+
+// DefaultHint is for code that knows no remedy. A caller's hint replaces it.
+const DefaultHint = "fix the cause, then run again to resume"
+
+// redundant reports whether a hint adds nothing to those that follow it.
+func redundant(hint string, later []string) bool {
+	return slices.Contains(later, hint) || hint == DefaultHint && len(later) > 0
+}
+
+// Message returns the text of an error without the clauses that its final command makes redundant. It works
+// on the text, which may quote the stored message of an earlier run.
+func Message(err error) string {
+	clauses := strings.Split(err.Error(), "; ")
+	last := clauses[len(clauses)-1]
+	if !strings.Contains(last, "kubectl ") {
+		return err.Error()
+	}
+	kept := slices.DeleteFunc(clauses[:len(clauses)-1], func(clause string) bool { return redundant(clause, []string{last}) })
+	return strings.Join(append(kept, last), "; ")
 }
 
 // Err turns a report back into an error, for example one that was read from a step's log.

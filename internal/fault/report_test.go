@@ -45,6 +45,18 @@ func TestDescribe(t *testing.T) {
 	}
 }
 
+func TestACallersHintReplacesTheDefault(t *testing.T) {
+	t.Parallel()
+	wait := fault.New(fault.TimedOut, "timed out").Hint(fault.DefaultHint)
+	require.Equal(t, fault.DefaultHint, fault.Describe(wait).Next)
+	require.Equal(t, wait.Error(), fault.Message(wait))
+
+	rollback := fault.New(fault.TimedOut, "rolled back: %w", wait).Hint("kubectl rollcall roll")
+	repeated := fault.New(fault.Refused, "unfinished: %w", rollback).Hint("kubectl rollcall roll")
+	require.Equal(t, "kubectl rollcall roll", fault.Describe(repeated).Next)
+	require.Equal(t, "unfinished: rolled back: timed out; kubectl rollcall roll", fault.Message(repeated))
+}
+
 func TestBecauseKeepsOneLineAndTheChain(t *testing.T) {
 	t.Parallel()
 	err := fault.New(fault.Refused, "stake: %w", io.ErrClosedPipe).Because("read: %w", io.EOF).Hint("retry")

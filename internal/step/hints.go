@@ -3,7 +3,6 @@ package step
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -59,15 +58,4 @@ func (s *Session) transactionCommand() string {
 		return "kubectl rollcall unjail " + s.Common.Names[0]
 	}
 	return ""
-}
-
-// withoutRepeatedHint removes earlier copies of the command at the end of a message. Each of several
-// nested errors may have added it.
-func withoutRepeatedHint(message string) string {
-	i := strings.LastIndex(message, "; ")
-	if i < 0 || !strings.Contains(message[i:], "kubectl ") {
-		return message
-	}
-	clauses, last := strings.Split(message[:i], "; "), message[i+len("; "):]
-	return strings.Join(append(slices.DeleteFunc(clauses, func(c string) bool { return c == last }), last), "; ")
 }

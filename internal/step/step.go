@@ -152,7 +152,7 @@ func Line(err error) string {
 	if err == nil {
 		return ""
 	}
-	return termination.OneLine(withoutRepeatedHint(err.Error()))
+	return termination.OneLine(fault.Message(err))
 }
 
 // tableOutput is where text for users goes. In a pod that is the log's stream: the container runtime

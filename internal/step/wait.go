@@ -142,7 +142,7 @@ func (w wait) timeout(waited time.Duration, last string, failed error) error {
 	if errors.Is(failed, workload.ErrUnknown) { // callers roll back or stall after a timeout, but this shows no failure
 		return failed
 	}
-	after, hint := w.limit.Floor, "fix the cause, then run again to resume"
+	after, hint := w.limit.Floor, fault.DefaultHint
 	if w.limit.Blocks > 0 {
 		after = waited.Round(time.Second)
 		switch {
