@@ -56,7 +56,7 @@ func PendingHaltHeight(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted ro
 	if stopped := haltedInVain(c); len(stopped) > 0 {
 		return HaltHeightChange{Abandoned: haltHeightOf(*c.Get(stopped[0])), Pods: stopped}
 	}
-	if c.Halted() {
+	if c.Halted() || c.Height == height { // a roll would only keep the lock from the upgrade
 		return HaltHeightChange{Height: height}
 	}
 	set, removal := changeTo(n, c, wanted, height), changeTo(n, c, wanted, 0)

@@ -123,3 +123,24 @@ func RefuseFailedPod(n *v1alpha1.ValidatorNetwork, c *census.Census, v census.Va
 	return fault.New(fault.Refused, "%s is not staked, because another validator did not sign with its pod template", c.Title(v.Ordinal)).
 		Hint("fix or revert the pod template, and deploy it before you repeat this command: kubectl rollcall roll")
 }
+
+// RollbackRevision returns the revision to which a validator returns if its next template fails. That is
+// its own, unless the pod crashes with a revision that no ready pod of its StatefulSet has: restoring that
+// template would replace the user's fix, and reach every lost pod.
+func RollbackRevision(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int) string {
+	unit := u.Each[ordinal]
+	if t := network.Transition(n, ordinal); !unit.Old || !workload.CrashLooping(unit.Pod) || t != nil && t.NoRollback {
+		return unit.Revision
+	}
+	var working []string
+	for o, other := range u.Each {
+		if u.SameSet(o, ordinal) && workload.Ready(other.Pod) {
+			working = append(working, other.Revision)
+		}
+	}
+	working = slices.Compact(slices.Sorted(slices.Values(working)))
+	if len(working) != 1 || slices.Contains(slices.Concat(n.Status.SupersededRevisions, n.Status.FailedRevisions), working[0]) {
+		return unit.Revision
+	}
+	return working[0]
+}

@@ -2,8 +2,10 @@ package plan
 
 import (
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
@@ -11,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // MakeUnjail plans the return of one member to the consensus set. The plan of a validator that is
@@ -84,4 +87,27 @@ func Displacing(c *census.Census, joining int64) chain.Displace {
 		}
 		return nil
 	}
+}
+
+// FailedJoins counts the runs since the last success that have waited in vain for the signatures of a validator's pod.
+func FailedJoins(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Validator) (failed int) {
+	for _, op := range network.Operations(n) {
+		if op.Phase == v1alpha1.OperationSucceeded || v.Pod == nil || op.FinishedAt.Before(&v.Pod.CreationTimestamp) {
+			break
+		}
+		if op.Step == "verify-consensus" && strings.Contains(op.Message, " "+c.Title(v.Ordinal)+" ") {
+			failed++
+		}
+	}
+	return failed
+}
+
+// RefuseUnfixed refuses to unjail a pod that did not sign after it had joined, while a changed template is
+// pending for it. That template is the likely fix, and another jailing would slash the stake again.
+func RefuseUnfixed(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Validator) error {
+	if !c.Units.Each[v.Ordinal].Old || FailedJoins(n, c, v) == 0 {
+		return nil
+	}
+	return fault.New(fault.Refused, "the pod of %s did not sign after it had joined, and lacks the current pod template", c.Title(v.Ordinal)).
+		Hint("revert the template, or deploy it first: kubectl rollcall roll %s", c.Units.Order.Name(v.Ordinal))
 }

@@ -192,4 +192,13 @@ var _ = addScenarios(map[string]history.History{
 	"recovery-with-a-new-validator":  history.Worlds(33464),
 	"halt-after-an-unproven-upgrade": history.Worlds(3937),
 	"rotate-with-a-public-key":       history.Worlds(10250),
+
+	"two-edits-during-a-resync-job":   history.Worlds(33221),
+	"scale-up-with-a-lingering-pod":   history.Worlds(33750),
+	"unjail-before-the-fix":           history.Worlds(28082),
+	"edit-after-a-pinned-rollout":     history.Worlds(16788),
+	"edit-before-an-overtaken-retry":  history.Worlds(11160),
+	"restart-of-a-diverged-node":      history.Worlds(32497),
+	"rollback-to-a-crashing-template": history.Worlds(32563),
+	"recovery-with-a-keyless-node":    history.Worlds(16860),
 })

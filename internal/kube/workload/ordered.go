@@ -43,6 +43,15 @@ func (u *Units) HeldBack() (held roster.Ordinals) {
 	return held
 }
 
+// Lingers reports whether the controller keeps a pod above the replicas, because a lower pod is not ready.
+func (u *Units) Lingers(ordinal int) bool {
+	unit := u.Each[ordinal]
+	if u.Set == nil || u.Set.Spec.PodManagementPolicy == appsv1.ParallelPodManagement || unit.Asked || unit.Pod == nil {
+		return false
+	}
+	return unit.Pod.DeletionTimestamp == nil && slices.ContainsFunc(u.Asked(), func(o int) bool { return !Ready(u.Each[o].Pod) })
+}
+
 // StartHeldBack creates the pods of u.HeldBack, with the revisions that the controller would use.
 func StartHeldBack(ctx context.Context, clients *kube.Clients, u *Units, c Change) error {
 	for _, o := range u.Order.Separate() { // the nodes of one validator may share a StatefulSet

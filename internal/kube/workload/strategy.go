@@ -28,6 +28,9 @@ const pausePartition = 1000
 // an Override.
 const OverrideAnnotation = "rollcall.dev/on-delete"
 
+// pinnedFromAnnotation holds the status.currentRevision that a pin keeps from running again.
+const pinnedFromAnnotation = "rollcall.dev/pinned-from"
+
 // Override is the reason why Rollcall has set OnDelete.
 type Override string
 
@@ -88,6 +91,17 @@ func rolledOut(s *appsv1.StatefulSet) bool {
 	return observed(s) && s.Status.Replicas == n && s.Status.UpdatedReplicas == n && s.Status.ReadyReplicas == n
 }
 
+// passedPin reports whether a pinned StatefulSet has been rolled out, although its template may have been
+// edited since. The pin would then only give that untried template to every lost pod.
+func passedPin(s *appsv1.StatefulSet) bool {
+	return pinIsStale(s) && observed(s) && s.Status.CurrentReplicas == s.Status.Replicas
+}
+
+func pinIsStale(s *appsv1.StatefulSet) bool {
+	from := s.Annotations[pinnedFromAnnotation]
+	return from != "" && from != s.Status.CurrentRevision
+}
+
 func observed(s *appsv1.StatefulSet) bool { return s.Status.ObservedGeneration >= s.Generation }
 
 // pause leaves the StatefulSet with a strategy that restarts no pod, and ends an override that
@@ -97,7 +111,7 @@ func (w *statefulSet) pause(ctx context.Context, c Change) error {
 	if err != nil {
 		return err
 	}
-	pinned := override(s) == OverridePinned
+	pinned := override(s) == OverridePinned && !passedPin(s)
 	if pinned && !rolledOut(s) {
 		return w.disown(ctx, s, c)
 	}
@@ -127,12 +141,18 @@ func (w *statefulSet) setStrategy(ctx context.Context, reason Override, c Change
 
 // strategyFor returns the spec fields and annotations that setStrategy writes; nil if there are none.
 func strategyFor(s *appsv1.StatefulSet, reason Override) (map[string]any, map[string]string) {
-	mark := map[string]string{OverrideAnnotation: string(reason)}
+	unmark := map[string]string{OverrideAnnotation: "", pinnedFromAnnotation: ""}
+	mark := map[string]string{OverrideAnnotation: string(reason), pinnedFromAnnotation: ""}
+	if reason == OverridePinned {
+		mark[pinnedFromAnnotation] = s.Status.CurrentRevision
+	}
 	own := override(s)
 	switch {
+	case own == OverridePinned && reason == own && pinIsStale(s) && s.Status.CurrentRevision != s.Status.UpdateRevision:
+		return map[string]any{}, mark
 	case onDelete(s) && own == "" && !control.Disabled("respect-on-delete"), own == reason && paused(s):
 		if own == "" && s.Annotations[OverrideAnnotation] != "" {
-			return map[string]any{}, map[string]string{OverrideAnnotation: ""}
+			return map[string]any{}, unmark
 		}
 		return nil, nil
 	case reason != "":

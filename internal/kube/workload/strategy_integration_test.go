@@ -116,6 +116,36 @@ func TestAPinLastsUntilEveryPodHasTheTemplate(t *testing.T) {
 	require.Equal(t, u.Template, u.Next)
 }
 
+func TestAPinEndsAlthoughTheTemplateWasEditedAfterItsRollout(t *testing.T) {
+	t.Parallel()
+	for name, pinAgain := range map[string]bool{"the edit is pending": false, "the edit is pinned too": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRollout(t)
+			require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+			r.template(t, "2")
+			require.NoError(t, r.w.Pin(t.Context(), both, r.c))
+			deployed := r.unit(t, 0).Template
+			require.NoError(t, r.recreate(t, 0, deployed))
+			require.NoError(t, r.recreate(t, 1, deployed))
+			require.Eventually(t, func() bool { return r.unit(t, 0).Unpinnable }, time.Minute, 50*time.Millisecond)
+			advanced := r.unit(t, 0).Current == deployed // older controllers leave it under OnDelete
+
+			r.template(t, "3")
+			if pinAgain {
+				require.NoError(t, r.w.Pin(t.Context(), both, r.c))
+			}
+			require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+			want := r.unit(t, 0).Template
+			if advanced && !pinAgain {
+				want = deployed
+			}
+			t.Logf("the controller has advanced the current revision: %t", advanced)
+			require.Equal(t, want, r.unit(t, 0).Next)
+		})
+	}
+}
+
 func TestAManifestAppliesWithoutConflictAfterwards(t *testing.T) {
 	t.Parallel()
 	r := newRollout(t)

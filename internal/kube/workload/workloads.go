@@ -148,7 +148,7 @@ func unitOf(o roster.Order, s *appsv1.StatefulSet, index int) Unit {
 		Unobserved: !observed(s), Paused: paused(s), Override: override(s), Switches: runsCosmovisor(o, node), HaltHeight: HaltHeight(node),
 		Images: Images(&s.Spec.Template.Spec),
 	}
-	u.Unpinnable = u.Override == OverridePinned && rolledOut(s)
+	u.Unpinnable = u.Override == OverridePinned && (rolledOut(s) || passedPin(s))
 	if !onDelete(s) || u.Override != "" {
 		u.Current = s.Status.CurrentRevision
 	}

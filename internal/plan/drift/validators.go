@@ -3,14 +3,12 @@ package drift
 import (
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
-	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // Halted is the difference of a chain that produces no blocks.
@@ -92,7 +90,7 @@ func (f *finder) jailed(v *census.Validator, name string) {
 	case slices.Contains(f.n.Status.FailedRevisions, f.c.Units.Each[v.Ordinal].Revision):
 		f.add(Jailed, name, found, "not repaired: its pod has a template that has failed; fix that template, or run kubectl rollcall unjail "+name)
 		f.stops = append(f.stops, name+" is jailed")
-	case f.joinsInVain(v):
+	case plan.FailedJoins(f.n, f.c, v) >= maxFailedJoins:
 		f.add(Jailed, name, found, "not repaired: it did not sign after it had joined; fix the cause, then run kubectl rollcall unjail "+name)
 		f.stops = append(f.stops, name+" is jailed")
 	case v.Record.JailedUntil.After(f.c.BlockTime):
@@ -106,20 +104,6 @@ func (f *finder) jailed(v *census.Validator, name string) {
 
 // maxFailedJoins is how often reconcile lets a validator join with one pod that then does not sign.
 const maxFailedJoins = 2
-
-// joinsInVain reports whether the runs since the last success have kept waiting for the signatures of a validator's pod.
-func (f *finder) joinsInVain(v *census.Validator) bool {
-	failed := 0
-	for _, op := range network.Operations(f.n) {
-		if op.Phase == v1alpha1.OperationSucceeded || v.Pod == nil || op.FinishedAt.Before(&v.Pod.CreationTimestamp) {
-			break
-		}
-		if op.Step == "verify-consensus" && strings.Contains(op.Message, f.c.Title(v.Ordinal)+" ") {
-			failed++
-		}
-	}
-	return failed >= maxFailedJoins
-}
 
 // pod compares a validator's pod, and reports whether that explains all the rest.
 func (f *finder) pod(v *census.Validator, name string) bool {

@@ -49,7 +49,7 @@ func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v censu
 	case unit.Pod == nil:
 		t.FromRevision, t.ToRevision = unit.Next, unit.Next
 	case fresh || control.Disabled("keep-revision") && unit.Old:
-		t.ToRevision = unit.Template
+		t.FromRevision, t.ToRevision = plan.RollbackRevision(s.Network, c.Units, v.Ordinal), unit.Template
 	}
 	return t, s.Overlap(
 		func() error { return RefuseNoReturn(ctx, s, c.Units, v.Ordinal, t.ToRevision) },

@@ -24,7 +24,8 @@ var ErrStrayed = errors.New("the new pod has an unintended revision")
 func (g *Gate) Strayed(ordinal int, unit workload.Unit) bool {
 	t := g.Pending(ordinal)
 	// An interrupted rollback may have restored the template already. Under the owner's OnDelete, every pod has had it.
-	fromTemplate := !unit.Old || unit.Next == t.FromRevision || unit.Current == ""
+	// A StatefulSet that was stopped for a resync Job has no other revision to give.
+	fromTemplate := !unit.Old || unit.Next == t.FromRevision || unit.Current == "" || t.Resync != nil && t.Resync.Home != ""
 	keepsRevision := (ChangesKey(t) || t.Kind == v1alpha1.TransitionResync) && t.FromRevision != ""
 	changed := unit.Pod != nil && unit.Revision != t.FromRevision && fromTemplate
 	mayRollBack := !t.NoRollback && plan.Predates(g.s.Network, t.FromRevision, "") == nil

@@ -212,7 +212,8 @@ func mayStart(ctx context.Context, s *step.Session, c *census.Census, pods roste
 		if v.Elsewhere() && network.Entry(s.Network, v.Ordinal).RemoteSigner {
 			continue // its pod gets no key, and another network signs with that one
 		}
-		if pods.Has(v.Ordinal) && !c.Units.Each[v.Ordinal].Asked {
+		// A pod that lingers stays as it is, so no process starts.
+		if pods.Has(v.Ordinal) && !c.Units.Each[v.Ordinal].Asked && !c.Units.Lingers(v.Ordinal) {
 			if v.Pod != nil {
 				return fmt.Sprintf("the old pod of %s to terminate, so that no second process starts with its key", c.Title(v.Ordinal)), nil
 			}
@@ -236,6 +237,12 @@ func mayStart(ctx context.Context, s *step.Session, c *census.Census, pods roste
 	if n := int64(len(commits)); n < min(plan.Silence, to) && !seen.halted {
 		return fmt.Sprintf("%d blocks to check for signatures: the nodes have %d, starting at height %d%s", plan.Silence, n, to-n+1, c.Takes(int(plan.Silence-n))), nil
 	}
+	return checkSilence(c, fresh, commits, seen)
+}
+
+// checkSilence is mayStart for the recent commits.
+func checkSilence(c *census.Census, fresh []census.Validator, commits []chain.Commit, seen sightings) (waiting string, err error) {
+	to := c.Commits[len(c.Commits)-1].Height
 	for _, v := range fresh {
 		title := c.Title(v.Ordinal)
 		for _, k := range slices.Backward(commits) {

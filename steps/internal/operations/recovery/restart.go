@@ -38,15 +38,22 @@ func planTransitions(ctx context.Context, s *step.Session, u *workload.Units, he
 	return batch, nil
 }
 
-// recovered is plan.Recovered without the leaving validators whose keys a user has already destroyed.
-// Their next pods could not start, and the chain may not need them.
+// recovered is plan.Recovered without the validators whose next pods could not start, and that the chain may
+// not need: a user has destroyed the keys of a leaving validator, or taken the private key from a jailed one.
 func recovered(ctx context.Context, s *step.Session, u *workload.Units) roster.Ordinals {
 	return slices.DeleteFunc(plan.Recovered(s.Network, u, s.Wanted), func(o int) bool {
-		if s.WantedNodes().Has(o) || !chain.Status(network.Entry(s.Network, o).State).Staked() {
+		e := network.Entry(s.Network, o)
+		leaving := !s.WantedNodes().Has(o) && chain.Status(e.State).Staked()
+		jailed := chain.Status(e.State) == chain.Jailed && !plan.InSet(*e) && !e.RemoteSigner
+		if !leaving && !jailed {
 			return false
 		}
-		_, _, err := gate.SecretKey(ctx, s, o)
-		return fault.Is(err, fault.Config)
+		_, remote, err := gate.SecretKey(ctx, s, o)
+		keyless := leaving && fault.Is(err, fault.Config) || jailed && err == nil && remote
+		if keyless {
+			s.Log.Warn(s.Order.Name(o) + " is not restarted, because its Secret has no private key")
+		}
+		return keyless
 	})
 }
 

@@ -3,12 +3,14 @@ package roll
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -64,6 +66,9 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 	if err := refuseRetry(s, c, before.Rolling); err != nil {
 		return step.Result{}, err
 	}
+	if err := refuseLaterTemplate(ctx, s, c, r, before.Rolling); err != nil {
+		return step.Result{}, err
+	}
 	if err := admitRestarts(ctx, s, c, left, r.Fresh, halt); err != nil {
 		return step.Result{}, err
 	}
@@ -95,8 +100,7 @@ func refuseRetry(s *step.Session, c *census.Census, earlier *plan.Rolling) error
 	}
 	templateChanged := earlier.Fresh && earlier.Template != c.Units.Templates(earlier.Ordinals)
 	if templateChanged && !s.Common.Resume && !control.Disabled("retry-keeps-template") {
-		return fault.New(fault.Refused, "the pod template was changed after this run was planned, so no further validator is restarted").
-			Hint("to deploy the changed template, run: kubectl rollcall roll")
+		return changedSincePlan()
 	}
 	// That pod may have been killed before it could report this.
 	for _, o := range earlier.Ordinals.Without(earlier.Left(c)) {
@@ -109,6 +113,37 @@ func refuseRetry(s *step.Session, c *census.Census, earlier *plan.Rolling) error
 		}
 	}
 	return nil
+}
+
+// refuseLaterTemplate checks the template of a retried run whose plan another run has replaced meanwhile.
+func refuseLaterTemplate(ctx context.Context, s *step.Session, c *census.Census, r plan.Rolling, earlier *plan.Rolling) error {
+	attempt := slices.IndexFunc(s.Network.Status.History, func(op v1alpha1.Operation) bool {
+		return op.Run.UID == s.Common.RunUID && op.StartedAt != nil
+	})
+	if attempt < 0 || !r.Fresh || s.Common.Repair || s.Network.Status.LastOperation.Retries == 0 || earlier != nil && earlier.Run == s.Common.RunUID {
+		return nil
+	}
+	checked := map[string]bool{}
+	for _, o := range r.Left(c) {
+		unit := c.Units.Each[o]
+		if !unit.Old || checked[unit.Template] {
+			continue
+		}
+		checked[unit.Template] = true
+		written, err := workload.RevisionCreated(ctx, s.ClientsOf(o), unit.Template)
+		if err != nil {
+			return err
+		}
+		if written.After(s.Network.Status.History[attempt].StartedAt.Time) {
+			return changedSincePlan()
+		}
+	}
+	return nil
+}
+
+func changedSincePlan() error {
+	return fault.New(fault.Refused, "the pod template was changed after this run was planned, so no further validator is restarted").
+		Hint("to deploy the changed template, run: kubectl rollcall roll")
 }
 
 // admitRestarts refuses a roll shortly before an upgrade, and a restart that the gate would refuse.

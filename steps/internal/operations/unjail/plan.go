@@ -1,6 +1,7 @@
 package unjail
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -30,7 +31,7 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 		if s.Held == nil || !workload.Ready(v.Pod) {
 			err = plan.RefuseUnsynced(c, v)
 		}
-		if err != nil {
+		if err := cmp.Or(err, plan.RefuseUnfixed(s.Network, c, v)); err != nil {
 			return step.Result{}, err
 		}
 	}
