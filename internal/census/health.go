@@ -228,3 +228,9 @@ func (c *Census) Faults(proof int) int {
 	}
 	return power.Faults(live)
 }
+
+// Voting reports whether a validator has blocks to lose: it signs, or has just come back or missed a vote.
+// A quorum counts only Alive members, but a rule that protects a validator must use this test.
+func (c *Census) Voting(v Validator) bool {
+	return c.Alive(v.Identity.Address) || c.SignedLately(v.Identity.Address) && workload.Ready(v.Pod)
+}

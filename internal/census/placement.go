@@ -29,7 +29,14 @@ func (c *Census) Locate(zones domains.Zones, v Validator) domains.Location {
 }
 
 // Placement returns the consensus set with the location of each of the network's members.
-func (c *Census) Placement() domains.Set {
+func (c *Census) Placement() domains.Set { return c.placement(c.Signs) }
+
+// UsualPlacement is Placement in which a member that has only missed some votes counts as signing.
+func (c *Census) UsualPlacement() domains.Set {
+	return c.placement(func(v Validator) bool { return !c.Halted() && c.Voting(v) })
+}
+
+func (c *Census) placement(signs func(Validator) bool) domains.Set {
 	set, zones := domains.Set{Power: c.Power}, c.Zones()
 	if c.Halted() {
 		set.Power.Live = 0
@@ -39,7 +46,10 @@ func (c *Census) Placement() domains.Set {
 			continue
 		}
 		node := c.Serving(v)
-		h := domains.Holder{Name: c.Units.Order.Name(v.Ordinal), Location: c.Locate(zones, node), Power: v.Power(), Signs: c.Signs(v)}
+		h := domains.Holder{Name: c.Units.Order.Name(v.Ordinal), Location: c.Locate(zones, node), Power: v.Power(), Signs: signs(v)}
+		if h.Signs && !c.Signs(v) {
+			set.Power.Live += h.Power
+		}
 		if h.Signs && !c.MayRun(node) { // the last commits predate the loss of its pod
 			h.Signs, set.Power.Live = false, set.Power.Live-h.Power
 		}

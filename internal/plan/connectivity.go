@@ -87,7 +87,7 @@ func knownMesh(c *census.Census, stopped roster.Ordinals) mesh.Mesh {
 // nor responds counts as down, because a restart is its remedy.
 func unidentified(c *census.Census, v census.Validator, stopped roster.Ordinals) bool {
 	_, reported := c.Mesh[v.Ordinal]
-	signs := !powerless(c, v) && !v.Elsewhere() && (c.Alive(v.Identity.Address) || workload.Ready(v.Pod) && c.SignedLately(v.Identity.Address))
+	signs := !powerless(c, v) && !v.Elsewhere() && c.Voting(v)
 	return !reported && c.MayRun(v) && (signs || stopped.Has(v.Ordinal) && v.Node != nil)
 }
 
@@ -141,7 +141,7 @@ func Dependents(c *census.Census, v census.Validator) roster.Ordinals {
 	before, after := strongestGroup(c, mesh.OutsideConnected, nil), strongestGroup(c, mesh.OutsideConnected, stopped)
 	return slices.DeleteFunc(before.ordinals.Without(after.ordinals).Without(c.Units.Order.ValidatorsOf(stopped)), func(o int) bool {
 		other := c.Get(o)
-		return other == nil || other.Member == nil || other.Elsewhere() || !c.Alive(other.Identity.Address)
+		return other == nil || other.Member == nil || other.Elsewhere() || !c.Voting(*other)
 	})
 }
 
@@ -167,6 +167,8 @@ func connectedPrefix(c *census.Census, batch []census.Validator, allowed func(*c
 	return batch
 }
 
+var errOnlyGateway = errors.New("it is the only connection to the external validators")
+
 // refuseDisconnect is the error for a validator without which no quorum is connected.
 func refuseDisconnect(c *census.Census, v census.Validator) error {
 	left := connectedWithout(c, roster.Ordinals{v.Ordinal})
@@ -187,7 +189,7 @@ func refuseDisconnect(c *census.Census, v census.Validator) error {
 			Hint(unknownPeersHint)
 	}
 	if len(dependents) == 0 {
-		return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected: it is the only connection to the external validators", c.Title(v.Ordinal), left.Live, left.Total).
+		return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected: %w", c.Title(v.Ordinal), left.Live, left.Total, errOnlyGateway).
 			Hint("list the external validators in p2p.persistent_peers of another node, then restart that node first: kubectl rollcall roll NAME")
 	}
 	names := c.Units.Order.Names(dependents)
@@ -212,7 +214,7 @@ func RefuseHubs(c *census.Census, nodes roster.Ordinals) error {
 	}
 	for _, o := range nodes.Without(ordinalsOf(Indispensable(c, nodes))) {
 		if v := c.Get(o); v != nil && !staysConnected(c, *v) {
-			if err := refuseDisconnect(c, *v); errors.As(err, new(*DependentsError)) {
+			if err := refuseDisconnect(c, *v); errors.As(err, new(*DependentsError)) || errors.Is(err, errOnlyGateway) {
 				return err
 			}
 		}
@@ -230,7 +232,7 @@ func RefuseCutOff(c *census.Census, leaving roster.Ordinals) error {
 	after, unreported := reachAfterRemoval(c, leaving)
 	var cut, unknown roster.Ordinals
 	for _, v := range c.Validators {
-		switch stays := !leaving.Has(v.Ordinal) && v.Pod != nil && v.Member != nil && !v.Elsewhere() && c.Alive(v.Identity.Address); {
+		switch stays := !leaving.Has(v.Ordinal) && v.Pod != nil && v.Member != nil && !v.Elsewhere() && c.Voting(v); {
 		case !stays || after.ordinals.Has(v.Ordinal):
 		case len(unreported) > 0:
 			unknown = unreported

@@ -3,6 +3,7 @@ package plan
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -88,6 +89,18 @@ func TestExternalValidatorsCountWhileANodeReachesTheOutside(t *testing.T) {
 	require.NoError(t, err)
 	_, err = signingBatch(n, c, c.Validators[:1], 1)
 	require.ErrorContains(t, err, "the only connection to the external validators")
+	require.ErrorIs(t, RefuseHubs(c, roster.Ordinals{0, 1, 2, 3}), errOnlyGateway)
+}
+
+func TestAMissedVoteDoesNotExposeADependent(t *testing.T) {
+	t.Parallel()
+	_, c := connected("1 2 3 4", "0 2 3", "0 1 3", "0 1 2", "0")
+	c.Commits[2].Votes = maps.Clone(c.Commits[2].Votes)
+	c.Commits[2].Votes["4"] = chain.Absent
+	c.Get(4).Pod = &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}}
+	require.False(t, c.Alive("4"))
+	require.Equal(t, roster.Ordinals{4}, Dependents(c, *c.Get(0)))
+	require.ErrorContains(t, RefuseCutOff(c, roster.Ordinals{0}), "validator-4 would have no connection")
 }
 
 func TestOnlyNodesThatCannotBeVotingAreCutOff(t *testing.T) {

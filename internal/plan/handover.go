@@ -9,7 +9,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -70,7 +69,7 @@ func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old 
 	}
 	after, signs := c.Power, m.Floor == 0 && c.Alive(v.Identity.Address)
 	// The last votes of a signer that a user has just stopped are no reason to refuse.
-	if signs || m.Floor == 0 && !old.Stopped && Voting(c, v) {
+	if signs || m.Floor == 0 && !old.Stopped && c.Voting(*v) {
 		if err := mayBeSilent(n, c, v, old.MayMiss, handoverBlocks(n, c), "a handover"); err != nil {
 			return nil, err
 		}
@@ -86,11 +85,6 @@ func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old 
 	p.change(c, *v, "new signer", v.Power())
 	p.batch(c, []census.Validator{*v}, c.Power, quorum.Power{Total: after.Total, Live: after.Live}, c.Power)
 	return p, nil
-}
-
-// Voting reports whether a stop costs a validator blocks: it signs, or has just come back or missed a vote.
-func Voting(c *census.Census, v *census.Validator) bool {
-	return c.Alive(v.Identity.Address) || c.SignedLately(v.Identity.Address) && workload.Ready(v.Pod)
 }
 
 // handoverBlocks is how many blocks a handover costs. A node loads its data only once it has its signer.

@@ -13,7 +13,7 @@ import (
 // new node shows only after the old node has stopped.
 func MakeMove(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old Old) (*Plan, error) {
 	v, after := c.Get(m.Ordinal), c.Power
-	if stops := c.Units.Order.Cluster(m.Ordinal) != m.To; stops && Voting(c, v) {
+	if stops := c.Units.Order.Cluster(m.Ordinal) != m.To; stops && c.Voting(*v) {
 		if err := mayBeSilent(n, c, v, old.MayMiss, handoverBlocks(n, c), "a move"); err != nil {
 			return nil, err
 		}
@@ -32,7 +32,7 @@ func RefusePlacement(n *v1alpha1.ValidatorNetwork, before, after *census.Census)
 	if n.Spec.Safety.Survive == "" {
 		return nil
 	}
-	return Membership{Network: n, Census: before}.refuse(after.Placement(), "choose another cluster")
+	return Membership{Network: n, Census: before}.refuse(after.UsualPlacement(), "choose another cluster")
 }
 
 // mayTakeKey reports whether a stalled move has got its key, and no process signs with that key.

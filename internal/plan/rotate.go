@@ -21,7 +21,7 @@ func MakeRotation(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, key
 	if err := RefuseInactiveKey(c, r.Ordinals[0], key); err != nil {
 		return nil, err
 	}
-	if Voting(c, v) {
+	if c.Voting(*v) {
 		need := int64(n.Spec.Safety.SignedBlocks)
 		if c.Interval > 0 {
 			need += c.BlocksIn(LeastOutage(n, v.Pod))

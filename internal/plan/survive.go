@@ -47,7 +47,7 @@ func (m Membership) returns(v census.Validator) bool {
 // After returns the consensus set once the joining validators sign and the leaving ones have left.
 func (m Membership) After() domains.Set {
 	c := m.Census
-	set, zones := c.Placement(), c.Zones()
+	set, zones := c.UsualPlacement(), c.Zones()
 	leaves := map[string]bool{}
 	for _, v := range Leaving(c, m.Wanted) {
 		leaves[c.Units.Order.Name(v.Ordinal)] = true
@@ -78,7 +78,7 @@ func (m Membership) Judged() bool {
 	failed := 0 // leaving validators, whose replacement is a repair
 	for _, v := range Leaving(c, m.Wanted) {
 		switch {
-		case c.MayRun(v) && c.Signs(v):
+		case c.MayRun(v) && v.Member != nil && c.Voting(v):
 			if len(members) == 0 || slices.Contains(members, c.Units.Order.Name(v.Ordinal)) {
 				return true
 			}
@@ -119,7 +119,7 @@ func (m Membership) RefuseStake() error {
 
 func (m Membership) refuse(set domains.Set, otherwise string) error {
 	kind := m.Network.Spec.Safety.Survive
-	before, after := m.Census.Placement().By(kind), set.By(kind)
+	before, after := m.Census.UsualPlacement().By(kind), set.By(kind)
 	if after.IfLost == domains.Continues {
 		return nil
 	}

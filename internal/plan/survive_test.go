@@ -32,6 +32,15 @@ func (f facts) placed(zones string) facts {
 	return f
 }
 
+// missedVotes lets a member miss the last two commits.
+func (f facts) missedVotes(o int) facts {
+	for _, k := range f.Commits[len(f.Commits)-2:] {
+		k.Votes[address(o)] = chain.Absent
+	}
+	f.Power.Live -= f.Get(o).Member.Power
+	return f
+}
+
 func survive(kind v1alpha1.DomainKind) func(*v1alpha1.SafetySpec) {
 	return func(s *v1alpha1.SafetySpec) { s.Survive = kind }
 }
@@ -73,6 +82,8 @@ func TestTheRuleToSurviveAZone(t *testing.T) {
 		"so is the replacement of a tombstoned validator":     {facts: running(3).add(3, chain.Tombstoned).add(4, chain.Unstaked).placed("abcda"), operation: replace, wanted: roster.Ordinals{0, 1, 2, 4}},
 		"which excuses no later scale-up":                     {facts: running(4).add(4, chain.Tombstoned).add(5, chain.Unstaked).placed("abcdea"), operation: up, wanted: roster.Ordinals{0, 1, 2, 3, 5}, plan: breaks, stake: breaks},
 		"a missing pod returns before a stake is refused":     {facts: running(5).spares(1).placed("abcd.a"), operation: up, wanted: first(t, 6), stake: "would further violate"},
+		"missed votes make no removal a repair":               {facts: running(7).ready().missedVotes(6).placed("abcdabc"), operation: down, wanted: first(t, 6), plan: breaks},
+		"missed votes do not break the rule beforehand":       {facts: running(4).spares(1).ready().missedVotes(0).placed("abcda"), operation: up, wanted: first(t, 5), plan: breaks, stake: breaks},
 		"unknown zones are not guessed":                       {facts: running(5).placed("abc?e"), operation: down, wanted: first(t, 4), plan: "the zone of validator-3 is unknown"},
 	} {
 		t.Run(name, func(t *testing.T) {

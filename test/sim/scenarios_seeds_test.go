@@ -201,4 +201,7 @@ var _ = addScenarios(map[string]history.History{
 	"restart-of-a-diverged-node":      history.Worlds(32497),
 	"rollback-to-a-crashing-template": history.Worlds(32563),
 	"recovery-with-a-keyless-node":    history.Worlds(16860),
+	"upgrade-before-a-rollback":       history.Worlds(34348),
+	"missed-votes-and-survive":        history.Worlds(35666),
+	"roll-after-the-only-peer":        history.Worlds(34709),
 })

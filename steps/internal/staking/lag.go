@@ -28,10 +28,10 @@ func (l *commitLag) pending(c *census.Census) bool {
 	return c.Height < l.since+lagBlocks
 }
 
-// changes reports whether a member counts as live although its node seems down, or has just returned.
+// changes reports whether a member counts as live although its node seems down, or has just returned or missed a vote.
 func changes(c *census.Census, v census.Validator) bool {
 	if !c.Alive(v.Identity.Address) {
-		return c.Streak(v.Identity.Address) > 0
+		return c.Streak(v.Identity.Address) > 0 || c.Voting(v)
 	}
 	return !workload.Ready(v.Pod) || v.NodeErr != nil || !c.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
 }

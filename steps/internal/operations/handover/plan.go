@@ -130,7 +130,7 @@ func acceptHandover(ctx context.Context, s *step.Session, r Request, c *census.C
 // admitKeylessPod checks the restart that takes a validator's key. Its node then relays nothing until a user
 // starts the new signer, which may be too late for a validator that depends on it.
 func admitKeylessPod(ctx context.Context, s *step.Session, c *census.Census, ordinal int) error {
-	if err := upgrade.AdmitKeyRestart(ctx, s, c, ordinal); err != nil || !plan.Voting(c, c.Get(ordinal)) {
+	if err := upgrade.AdmitKeyRestart(ctx, s, c, ordinal); err != nil || !c.Voting(*c.Get(ordinal)) {
 		return err
 	}
 	s.ReadMesh(ctx, c)

@@ -96,7 +96,7 @@ func admitMove(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 	}
 	unit, err := installedIn(ctx, s, ordinal, to)
 	// A validator that a move has silenced loses nothing, and the node that it has left cannot run without the key.
-	if returns := t.FromCluster == to; err == nil && !returns && (pending == nil || t.RemoteSigner || plan.Voting(c, v)) {
+	if returns := t.FromCluster == to; err == nil && !returns && (pending == nil || t.RemoteSigner || c.Voting(*v)) {
 		err = admitDestination(ctx, s, c, ordinal, t)
 	}
 	if t.RemoteSigner {

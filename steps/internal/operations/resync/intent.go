@@ -182,8 +182,8 @@ func (rs *resyncer) refuseStop(c *census.Census, v *census.Validator, mayMiss in
 			Hint("if it does not sign within %s of its start, run the command again", plan.RestartTime(rs.s.Network))
 	}
 	votes := len(c.Commits) > 0 && c.Commits[len(c.Commits)-1].Voted(v.Identity.Address) && (workload.Ready(v.Pod) || c.Redundant(*v))
-	// A validator that has just come back gets a deadline only once it counts as signing.
-	if returning := c.Streak(v.Identity.Address) > 0 && !c.Signs(*v); !silent && (!votes || returning) {
+	// A validator that has just come back, or has voted nil, gets a deadline only once it counts as signing.
+	if returning := c.SignedLately(v.Identity.Address) && !c.Signs(*v); !silent && (!votes || returning) {
 		return fault.New(fault.Refused, "the key of %s has voted within the last %d blocks, but does not sign from a ready pod", c.Title(v.Ordinal), plan.Silence).
 			Hint("if that continues, find and stop the other process that has the key")
 	}

@@ -197,6 +197,10 @@ func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting 
 
 // admit makes the batch from the chosen validators, or from a node that must reconnect before them.
 func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, chosen []census.Validator) (done bool, waiting string, err error) {
+	if v := t.mayResume(c, chosen); v != nil && !pulse.Idle() {
+		pulse.Extend()
+		return false, c.Title(v.Ordinal) + " to sign again after the previous restart", nil
+	}
 	dependent := plan.Redial(t.s.Network, c, t.refusal, t.redialed, t.maxRedials(c))
 	switch t.redials = dependent != nil; {
 	case t.redials && gate.FreshAddresses(c.Units, t.s.Now(), dependent.Ordinal):

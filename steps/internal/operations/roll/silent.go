@@ -55,3 +55,20 @@ func (r *roller) quiet(c *census.Census) string {
 	}
 	return ""
 }
+
+// resumeBlocks is how long a node may take to vote again after its only peer has returned.
+const resumeBlocks = 5
+
+// mayResume returns a chosen validator that may be silent only because the previous restart has cut it
+// off. The gate would restart it without a jail deadline, as if it had nothing to lose.
+func (t *turn) mayResume(c *census.Census, chosen []census.Validator) *census.Validator {
+	if !t.afterProof || t.halted || c.Height >= t.first+resumeBlocks {
+		return nil
+	}
+	for _, v := range chosen {
+		if v.Member != nil && v.Node != nil && v.Node.Peers > 0 && !c.SignedLately(v.Identity.Address) {
+			return &v
+		}
+	}
+	return nil
+}

@@ -74,7 +74,7 @@ func intend(ctx context.Context, s *step.Session, g *gate.Gate, ordinal int, key
 	if err != nil {
 		return nil, err
 	}
-	if blocks >= 0 && !t.RemoteSigner && plan.Voting(c, v) {
+	if blocks >= 0 && !t.RemoteSigner && c.Voting(*v) {
 		t.JailHeight = c.Height + blocks
 	}
 	return t, nil

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -57,10 +59,12 @@ type waiter struct {
 	heldBack  string          // why pods have to wait for the pods before them
 	stuck     time.Time       // since when the chain is halted although no node is starting
 	diagnosis string          // the last one of that halt
+
+	keyless map[types.UID]bool // by pod: see waitsForNoSigner
 }
 
 func (d *deployment) await(ctx context.Context) (action, error) {
-	w := &waiter{deployment: d}
+	w := &waiter{deployment: d, keyless: map[types.UID]bool{}}
 	what, limit := "upgraded validators to sign", step.Limit{Blocks: int64(3 * d.proof.Blocks), Floor: max(0, time.Until(d.deadline))}
 	if !d.started {
 		f, err := Observe(ctx, d.s)

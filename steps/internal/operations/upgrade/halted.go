@@ -7,19 +7,23 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // whileHalted returns what keeps the chain halted after the pods were replaced. It ends the wait for a
 // fault that needs a user, because the remedy needs the lock. A node that runs and does not respond
 // yet is starting: it executes the upgrade's block, with all migrations, before it opens its RPC port.
 func (w *waiter) whileHalted(ctx context.Context, f *Facts, subjects roster.Ordinals, reconnecting bool) (waiting string) {
-	starting, crashing, troubles := w.classifyPods(f, subjects)
+	starting, crashing, troubles := w.classifyPods(ctx, f, subjects)
 	waiting = cmp.Or(fault.Several(troubles), fmt.Sprintf("a block above height %d", w.record.Height))
 	if !plan.HoldAThird(w.s.Network, crashing, subjects) && (len(starting) > 0 || reconnecting) {
 		if w.stuck = (time.Time{}); len(troubles) == 0 && len(starting) > 0 {
@@ -47,8 +51,8 @@ func (w *waiter) whileHalted(ctx context.Context, f *Facts, subjects roster.Ordi
 	return waiting
 }
 
-// classifyPods returns the validators that are starting, those that crash, and the troubles of their pods.
-func (w *waiter) classifyPods(f *Facts, subjects roster.Ordinals) (starting, crashing roster.Ordinals, troubles []string) {
+// classifyPods returns the validators that are starting, those that crash or have no key, and the troubles of their pods.
+func (w *waiter) classifyPods(ctx context.Context, f *Facts, subjects roster.Ordinals) (starting, crashing roster.Ordinals, troubles []string) {
 	for _, o := range subjects {
 		pod := f.Units.Each[o].Pod
 		if pod == nil || pod.DeletionTimestamp != nil {
@@ -61,6 +65,8 @@ func (w *waiter) classifyPods(f *Facts, subjects roster.Ordinals) (starting, cra
 		case trouble != "" && workload.LastExit(pod) != nil:
 			crashing = append(crashing, o)
 			w.doubleSignCheck = w.doubleSignCheck || nodelog.DoubleSignPanic(trouble)
+		case !responds && trouble == "" && w.waitsForNoSigner(ctx, o, pod):
+			crashing, trouble = append(crashing, o), "the Secret of "+w.s.Order.Name(o)+" has no private key, so its node waits for a remote signer"
 		case !responds:
 			starting = append(starting, o)
 		}
@@ -69,4 +75,21 @@ func (w *waiter) classifyPods(f *Facts, subjects roster.Ordinals) (starting, cra
 		}
 	}
 	return starting, crashing, troubles
+}
+
+// waitsForNoSigner reports whether a pod has started with only a public key, although its validator has no
+// remote signer. Its node opens no RPC port, like a node that migrates. Each pod is checked once.
+func (w *waiter) waitsForNoSigner(ctx context.Context, ordinal int, pod *corev1.Pod) bool {
+	e, started := network.Entry(w.s.Network, ordinal), workload.Started(pod)
+	if e == nil || e.RemoteSigner || !w.pending(ordinal) || started.IsZero() || w.s.Now().Sub(started) < w.gate.Patience.TroubleAfter {
+		return false
+	}
+	keyless, checked := w.keyless[pod.UID]
+	if !checked {
+		_, remote, err := gate.SecretKey(ctx, w.s, ordinal)
+		if keyless = err == nil && remote && gate.KeyReport(ctx, w.s, pod) == gate.NoKey; !fault.Is(err, fault.Transient) {
+			w.keyless[pod.UID] = keyless
+		}
+	}
+	return keyless
 }

@@ -81,12 +81,17 @@ func failsTrial(t *v1alpha1.Transition, unit workload.Unit, upgrade v1alpha1.Upg
 	return onTrial && workload.Trouble(unit.Pod) != "" && !gate.ExitedFor(unit.Pod, []v1alpha1.UpgradeSpec{upgrade})
 }
 
-// OpenTrials maps each revision whose trial in a StatefulSet of one node has no result to the proven one.
+// OpenTrials maps each revision whose trial in a StatefulSet of one node has no result, or is not rolled
+// back yet, to the proven one.
 func OpenTrials(n *v1alpha1.ValidatorNetwork, u *workload.Units) map[string]string {
 	trials := map[string]string{}
 	for _, o := range network.InTransition(n) {
-		if t := network.Transition(n, o); t.Kind == v1alpha1.TransitionRestart && t.Stalled == "" && gate.Revertible(t) && !u.Shared(o) {
+		switch t := network.Transition(n, o); {
+		case t.Stalled != "" || u.Shared(o):
+		case t.Kind == v1alpha1.TransitionRestart && gate.Revertible(t):
 			trials[t.ToRevision] = t.FromRevision
+		case t.Kind == v1alpha1.TransitionRollback && u.Each[o].Revision == t.FromRevision:
+			trials[t.FromRevision] = t.ToRevision
 		}
 	}
 	return trials
@@ -104,7 +109,7 @@ func withdrawTrials(ctx context.Context, s *step.Session, g *gate.Gate, u *workl
 		if trials[unit.Template] == "" || unit.Image == upgrade.Image || !workload.Ready(unit.Pod) && failsTrial(t, unit, upgrade) {
 			continue
 		}
-		if _, err := s.Workload.RestoreTemplate(ctx, o, t.FromRevision, s.Change()); err != nil {
+		if _, err := s.Workload.RestoreTemplate(ctx, o, trials[unit.Template], s.Change()); err != nil {
 			return err
 		}
 		s.Event(ctx, network.Warning, "TemplateReverted", plan.Discarded(u, o, upgrade.Image))
