@@ -120,7 +120,10 @@ func maySeparate(c *census.Census, batch []census.Validator) bool {
 	m := knownMesh(c, stopped)
 	before := slices.DeleteFunc(m.Groups(mesh.OutsideConnected), func(g mesh.Group) bool { return len(roster.Ordinals(g.Ordinals).Without(stopped)) == 0 })
 	return len(m.Groups(mesh.OutsideConnected, stopped...)) > len(before) ||
-		slices.ContainsFunc(batch, func(v census.Validator) bool { return unidentified(c, v, stopped) })
+		slices.ContainsFunc(batch, func(v census.Validator) bool {
+			// A peer that knownMesh leaves out may be a validator without another connection.
+			return unidentified(c, v, stopped) || len(m[v.Ordinal].Peers) < len(c.Mesh[v.Ordinal].Peers)
+		})
 }
 
 func ordinalsOf(batch []census.Validator) (ordinals roster.Ordinals) {
@@ -209,14 +212,20 @@ func RefuseRelay(c *census.Census, v census.Validator) error {
 // RefuseHubs refuses a change that must reach all of some nodes, if the quorum is connected only through one
 // of them. RefuseIndispensable covers the validators whose own power the quorum needs.
 func RefuseHubs(c *census.Census, nodes roster.Ordinals) error {
-	if !staysConnected(c) {
-		return nil
-	}
 	for _, o := range nodes.Without(ordinalsOf(Indispensable(c, nodes))) {
-		if v := c.Get(o); v != nil && !staysConnected(c, *v) {
-			if err := refuseDisconnect(c, *v); errors.As(err, new(*DependentsError)) || errors.Is(err, errOnlyGateway) {
+		v := c.Get(o)
+		if v == nil || staysConnected(c, *v) {
+			continue
+		}
+		switch err := refuseDisconnect(c, *v); {
+		case errors.As(err, new(*DependentsError)):
+			if staysConnected(c) || maySeparate(c, []census.Validator{*v}) {
 				return err
 			}
+		case !errors.Is(err, errOnlyGateway): // unknown peers may hide a hub
+			return fault.New(fault.Transient, "%w", err)
+		case staysConnected(c) && c.Power.Less(quorum.Power{Live: v.Power()}).OK(): // otherwise votes are missing, not connections
+			return err
 		}
 	}
 	return nil

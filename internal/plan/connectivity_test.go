@@ -92,6 +92,28 @@ func TestExternalValidatorsCountWhileANodeReachesTheOutside(t *testing.T) {
 	require.ErrorIs(t, RefuseHubs(c, roster.Ordinals{0, 1, 2, 3}), errOnlyGateway)
 }
 
+func TestAHubThatDoesNotReportItsPeersPermitsNothing(t *testing.T) {
+	t.Parallel()
+	_, c := connected("-", "0", "0", "0")
+	c.Get(0).Pod = &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}}
+	require.ErrorContains(t, RefuseHubs(c, roster.Ordinals{0, 1, 2, 3}), "the peers of validator-0 are unknown")
+}
+
+func TestASilentNodeMayRelayForAnUnreportedPeer(t *testing.T) {
+	t.Parallel()
+	_, c := connected("1", "0 2", "1 3", "-", "3")
+	c.Get(3).Pod, c.Commits[0].Votes["2"] = &corev1.Pod{}, chain.Absent
+	require.ErrorContains(t, RefuseRelay(c, *c.Get(2)), "the peers of validator-3 are unknown")
+}
+
+func TestASilentValidatorMakesNoHub(t *testing.T) {
+	t.Parallel()
+	_, c := connected("1 2 3 4", "0 2 3 4", "0 1 3 4", "0 1 2 4", "-")
+	c.Validators, c.Others = c.Validators[:4], c.Set.Members[4:]
+	c.Commits[0].Votes["3"], c.Power.Live = chain.Absent, 400
+	require.NoError(t, RefuseHubs(c, roster.Ordinals{0, 1, 2, 3}))
+}
+
 func TestAMissedVoteDoesNotExposeADependent(t *testing.T) {
 	t.Parallel()
 	_, c := connected("1 2 3 4", "0 2 3", "0 1 3", "0 1 2", "0")

@@ -91,3 +91,11 @@ func TestAnUpgradeDoesNotTakeAMissingKeyForAMigration(t *testing.T) {
 	require.Nil(t, r.Violation)
 	require.Contains(t, strings.Join(r.Trace, "\n"), "the Secret of validator-1 has no private key")
 }
+
+func TestAnUpgradeEndsDespiteADivergedNode(t *testing.T) {
+	for _, delay := range []time.Duration{0, 4 * time.Second} { // the node exits, or keeps running
+		r := play(t, scenario(history.Setup{Resyncs: true}, on(history.Upgrade, 0), on(history.Diverge, 4).during(17, delay)), false)
+		require.Nil(t, r.Violation)
+		require.ErrorContains(t, r.Commands[0].Err, "if its app hash differs, replace its data: kubectl rollcall resync validator-4")
+	}
+}

@@ -204,4 +204,5 @@ var _ = addScenarios(map[string]history.History{
 	"upgrade-before-a-rollback":       history.Worlds(34348),
 	"missed-votes-and-survive":        history.Worlds(35666),
 	"roll-after-the-only-peer":        history.Worlds(34709),
+	"hub-behind-a-lost-leaf":          history.Worlds(33121),
 })

@@ -251,6 +251,9 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 			if err := p.Edit(ctx, roster.Ordinals{o}, func(t *v1alpha1.Transition) { t.ToRevision = unit.Revision }); err != nil {
 				return err
 			}
+			if p.failure = p.refuseEarlyImage(o, unit); p.failure != nil {
+				return nil
+			}
 		}
 		if RestartsOnly(t) && (p.awaitsUpgrade(unit.Pod) || p.straggles(unit)) {
 			p.failure = fault.New(fault.TimedOut, "%w: %s has halted for an upgrade", ErrInconclusive, u.Order.Title(o)).

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -86,7 +87,7 @@ func (g *Gate) Reconnect(ctx context.Context, u *workload.Units, restarted roste
 	}
 	m := g.s.Mesh(ctx, samePoll, slices.Sorted(maps.Keys(pods)))
 	groups := slices.DeleteFunc(g.cutOff(m, halted), func(group roster.Ordinals) bool { return !halted && slices.ContainsFunc(group, g.signsNow) })
-	r.noteCutOff(u, slices.Concat(groups...))
+	r.noteCutOff(u, m, slices.Concat(groups...))
 	if len(groups) == 0 || control.Disabled("reconnect") {
 		return "", nil
 	}
@@ -143,14 +144,17 @@ func (r *reconnector) dialing(u *workload.Units, m mesh.Mesh) func(ordinal int) 
 	}
 }
 
-// noteCutOff remembers since when the nodes have been cut off, and forgets all others.
-func (r *reconnector) noteCutOff(u *workload.Units, ordinals roster.Ordinals) {
+// noteCutOff remembers since when the nodes have been cut off. A failed query does not reset that time:
+// only a peer or a new process does.
+func (r *reconnector) noteCutOff(u *workload.Units, m mesh.Mesh, ordinals roster.Ordinals) {
 	before := r.since
 	r.since = map[types.UID]time.Time{}
-	for _, o := range ordinals {
-		uid := u.Each[o].Pod.UID
-		if r.since[uid] = before[uid]; before[uid].IsZero() {
-			r.since[uid] = time.Now()
+	for o, pod := range u.Pods() {
+		switch since, started := before[pod.UID], workload.Started(pod); {
+		case ordinals.Has(o):
+			r.since[pod.UID] = cmp.Or(since, time.Now())
+		case len(m[o].Peers) == 0 && !started.IsZero() && since.After(started):
+			r.since[pod.UID] = since
 		}
 	}
 }

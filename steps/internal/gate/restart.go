@@ -122,7 +122,7 @@ func (g *Gate) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, more
 	}
 	if errors.Is(cause, errSyncing) {
 		return g.Stall(ctx, left, fault.New(fault.TimedOut, "%s is jailed and keeps its new pod: %w", g.Names(left), cause).
-			Hint("reconcile completes the restart once the node is synced; follow it with: kubectl rollcall status"))
+			Hint("if the node makes no progress, check its log and its remote signer, if any; reconcile completes the restart once the node is synced; follow it with: kubectl rollcall status"))
 	}
 	switch restored, err := g.restoreStrayed(ctx, left); {
 	case err != nil:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -62,4 +63,18 @@ func (g *Gate) RestoreRevision(ctx context.Context, ordinal int) error {
 			t.Pod = string(unit.Pod.UID)
 		}
 	})
+}
+
+// refuseEarlyImage fails a restart whose pod got a template that was staged for a halt height meanwhile. That
+// binary may sign now, and compute another app hash at the height.
+func (g *Gate) refuseEarlyImage(ordinal int, unit workload.Unit) error {
+	if t := g.Pending(ordinal); !RestartsOnly(t) || !Revertible(t) {
+		return nil
+	}
+	for _, entry := range plan.FutureUpgrades(g.s.Network) {
+		if entry.HaltHeight > 0 && entry.Image == workload.NodeContainer(unit.Pod).Image {
+			return fault.New(fault.TimedOut, "the new pod of %s got image %s of upgrade %q before its height", g.s.Order.Title(ordinal), entry.Image, entry.Name)
+		}
+	}
+	return nil
 }

@@ -254,7 +254,7 @@ func (r *roller) choose(ctx context.Context, c *census.Census, left roster.Ordin
 	if atOnce > 1 && plan.NeedsZones(r.s.Network, atOnce) {
 		r.s.ReadZones(ctx, c)
 	}
-	batch, waitFor, err := r.Next(r.s.Network, c, left, atOnce)
+	batch, waitFor, err := r.Next(r.s.Network, c, r.trialFirst(c, left), atOnce)
 	if waitFor != "" {
 		return nil, fault.New(fault.Refused, "no validator was restarted: timed out waiting for %s", waitFor).Hint("find the cause with kubectl rollcall status; to restart the unavailable validator, run: kubectl rollcall roll NAME")
 	}

@@ -37,6 +37,7 @@ type action struct {
 	done     bool
 	signing  int
 	unproven roster.Ordinals // when done
+	stuck    roster.Ordinals // those among them whose upgraded nodes stay at the height
 	missed   []string        // what the desired validators among them lack
 }
 
@@ -375,7 +376,11 @@ func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind ro
 		if w.owed(o) {
 			w.next.missed = append(w.next.missed, all[len(all)-1])
 		}
-		hopeful = hopeful || w.mayBeMigrating(o)
+		if w.leftAtHeight(c, f, o) {
+			w.next.stuck = append(w.next.stuck, o)
+		} else if w.mayBeMigrating(o) {
+			hopeful = true
+		}
 	}
 	if hopeful {
 		w.rest = time.Time{}

@@ -65,6 +65,8 @@ func (d *deployment) stragglerHint(ctx context.Context, last action) string {
 		hint = "when that cluster responds, reconcile upgrades its nodes, or run: kubectl rollcall upgrade"
 	case t != nil && t.Kind == v1alpha1.TransitionHandover && t.Stalled != "" && t.MinSigningHeight == 0:
 		hint = "its node has no signer until its handover continues: " + t.Stalled
+	case last.stuck.Has(first):
+		hint = "its node has the new binary, but stays at the height; check its log, and if its app hash differs, replace its data: kubectl rollcall resync " + d.s.Order.Name(first)
 	case !d.pending(first) && workload.LastExit(pod) != nil && !workload.Ready(pod): // another upgrade would only wait again
 		hint = "its node fails below the height; fix the cause, and reconcile upgrades it, or replace its data: kubectl rollcall resync " + d.s.Order.Name(first)
 	default:

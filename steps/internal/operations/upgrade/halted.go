@@ -93,3 +93,13 @@ func (w *waiter) waitsForNoSigner(ctx context.Context, ordinal int, pod *corev1.
 	}
 	return keyless
 }
+
+// leftAtHeight reports whether an upgraded node has started and has peers, but stays at the height while the
+// chain continues, as it does with another app hash. Such a node may also exit.
+func (w *waiter) leftAtHeight(c *census.Census, f *Facts, ordinal int) bool {
+	node, responds := f.Nodes[ordinal]
+	if exit := workload.LastExit(f.Units.Each[ordinal].Pod); !responds && exit != nil {
+		return nodelog.WrongAppHash(exit.Message)
+	}
+	return responds && node.Peers > 0 && node.Height >= w.record.Height && node.Height <= w.record.Height+1 && c.Height > node.Height+census.Window
+}
