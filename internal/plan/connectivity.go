@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/mesh"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -118,12 +119,29 @@ func relaysNothing(c *census.Census, batch ...census.Validator) bool {
 func maySeparate(c *census.Census, batch []census.Validator) bool {
 	stopped := ordinalsOf(batch)
 	m := knownMesh(c, stopped)
-	before := slices.DeleteFunc(m.Groups(mesh.OutsideConnected), func(g mesh.Group) bool { return len(roster.Ordinals(g.Ordinals).Without(stopped)) == 0 })
-	return len(m.Groups(mesh.OutsideConnected, stopped...)) > len(before) ||
-		slices.ContainsFunc(batch, func(v census.Validator) bool {
-			// A peer that knownMesh leaves out may be a validator without another connection.
-			return unidentified(c, v, stopped) || len(m[v.Ordinal].Peers) < len(c.Mesh[v.Ordinal].Peers)
-		})
+	return splits(m, mesh.OutsideConnected, stopped) || slices.ContainsFunc(batch, func(v census.Validator) bool {
+		// A peer that knownMesh leaves out may be a validator, so other nodes must report a connection to it.
+		hidden := len(m[v.Ordinal].Peers) < len(c.Mesh[v.Ordinal].Peers)
+		return unidentified(c, v, stopped) || hidden && (splits(c.Mesh, mesh.Reported, stopped) || isOnlyPeer(c.Mesh, v.Ordinal, stopped))
+	})
+}
+
+// splits reports whether the other nodes form more groups once some nodes are stopped.
+func splits(m mesh.Mesh, assume mesh.Assumption, stopped roster.Ordinals) bool {
+	before := slices.DeleteFunc(m.Groups(assume), func(g mesh.Group) bool { return len(roster.Ordinals(g.Ordinals).Without(stopped)) == 0 })
+	return len(m.Groups(assume, stopped...)) > len(before)
+}
+
+// isOnlyPeer reports whether a node has a peer that is not in the mesh, and that only stopped nodes list.
+func isOnlyPeer(m mesh.Mesh, ordinal int, stopped roster.Ordinals) bool {
+	known := map[string]bool{}
+	for o, node := range m {
+		known[node.ID] = true
+		for _, p := range node.Peers {
+			known[p.ID] = known[p.ID] || !stopped.Has(o)
+		}
+	}
+	return slices.ContainsFunc(m[ordinal].Peers, func(p chain.Peer) bool { return !known[p.ID] })
 }
 
 func ordinalsOf(batch []census.Validator) (ordinals roster.Ordinals) {

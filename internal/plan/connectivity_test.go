@@ -101,9 +101,14 @@ func TestAHubThatDoesNotReportItsPeersPermitsNothing(t *testing.T) {
 
 func TestASilentNodeMayRelayForAnUnreportedPeer(t *testing.T) {
 	t.Parallel()
-	_, c := connected("1", "0 2", "1 3", "-", "3")
-	c.Get(3).Pod, c.Commits[0].Votes["2"] = &corev1.Pod{}, chain.Absent
-	require.ErrorContains(t, RefuseRelay(c, *c.Get(2)), "the peers of validator-3 are unknown")
+	refuse := func(peers ...string) error {
+		_, c := connected(peers...)
+		c.Get(3).Pod, c.Commits[0].Votes["2"] = &corev1.Pod{}, chain.Absent
+		return RefuseRelay(c, *c.Get(2))
+	}
+	require.ErrorContains(t, refuse("1", "0 2", "1 3", "-", "3"), "the peers of validator-3 are unknown")
+	require.ErrorContains(t, refuse("1", "0 2", "1 3", "-"), "the peers of validator-3 are unknown")
+	require.NoError(t, refuse("1 2 3", "0 2 3", "0 1 3", "-"), "other nodes reach that peer")
 }
 
 func TestASilentValidatorMakesNoHub(t *testing.T) {

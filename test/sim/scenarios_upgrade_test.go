@@ -152,7 +152,7 @@ func TestUpgradeOutcomes(t *testing.T) {
 		"a halt height is withdrawn beside a node that fails": {
 			history: scenario(history.Setup{Resyncs: true, Watcher: true}, action{Kind: history.DeclareHaltHeight, N: 900},
 				on(history.CorruptData, 0).after(2*time.Minute), on(history.WithdrawUpgrades, 0).after(2*time.Minute)),
-			shows: `pod validator-4 is created: chain:v1, sign, edit 0\n(?s:.*)the rollback of validator-0 failed`,
+			shows: `pod validator-4 is created: chain:v1, sign, edit 0\n(?s:.*)validator-0 did not sign after the restart`,
 		},
 		"a cordon before the height": {
 			history: scenario(history.Setup{NodeReader: true}, nodeFault(history.Cordon, 2, 10), on(history.Upgrade, 0)),
