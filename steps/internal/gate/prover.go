@@ -252,7 +252,7 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 				return err
 			}
 			if p.failure = p.refuseEarlyImage(o, unit); p.failure != nil {
-				return nil
+				return nil //nolint:nilerr // a failure is final, and the wait would retry it
 			}
 		}
 		if RestartsOnly(t) && (p.awaitsUpgrade(unit.Pod) || p.straggles(unit)) {

@@ -63,10 +63,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 		return step.Result{}, cmp.Or[error](reverted, fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
 			Hint("fix the pod template, then run: kubectl rollcall roll"))
 	}
-	if err := refuseRetry(s, c, before.Rolling); err != nil {
-		return step.Result{}, err
-	}
-	if err := refuseLaterTemplate(ctx, s, c, r, before.Rolling); err != nil {
+	if err := cmp.Or(refuseRetry(s, c, before.Rolling), refuseLaterTemplate(ctx, s, c, r, before.Rolling)); err != nil {
 		return step.Result{}, err
 	}
 	if err := admitRestarts(ctx, s, c, left, r.Fresh, halt); err != nil {
