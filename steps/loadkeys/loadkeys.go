@@ -27,7 +27,6 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -79,13 +78,14 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 		maps.DeleteFunc(ids, func(o int, id chain.Identity) bool {
 			return (changes(s, o) || inTransition(network.Entry(s.Network, o), id)) && !slices.Contains(rotated, o)
 		})
+		signers := remote(ctx, s, units, ks, successors)
 		_, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 			enrolled := network.Enroll(n, ids)
 			for _, o := range successors {
 				network.TakeIn(n, o)
 				enrolled = true
 			}
-			return network.NoteSigners(n, remote(s, units, ks, successors)) || enrolled
+			return network.NoteSigners(n, signers) || enrolled
 		})
 	}
 	if err != nil {
@@ -99,34 +99,6 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 		}
 	}
 	return result(ks), nil
-}
-
-// remote returns, for the validators whose roster entry follows their Secret, whether a remote
-// signer has the key. Only a handover changes that for a staked validator: its Secret may be
-// prepared while its pod still holds the private key.
-func remote(s *step.Session, units *workload.Units, ks map[int]keys.Validator, successors roster.Ordinals) map[int]bool {
-	all, first := map[int]bool{}, firstRun(s.Network)
-	for o, k := range ks {
-		e := network.Entry(s.Network, o)
-		named := operation.Of(s.Common.Operation).ChangesKey && slices.Contains(s.Common.Names, s.Order.Name(o))
-		switch {
-		case arrives(s, o) || movesKey(e): // the plan or the transition records it
-		case e == nil || e.Address == "" || successors.Has(o):
-			all[o] = k.Remote
-		case named:
-		case k.Remote && e.LeftHeight > 0 && workload.Ready(units.Each[o].Pod): // its pod still has the private key; a roll records the change
-		case first || !chain.Status(e.State).Eligible() || control.Disabled("only-handover-changes-signer"):
-			all[o] = k.Remote
-		}
-	}
-	return all
-}
-
-// firstRun reports whether no run has completed on the network. Its roster was then written by
-// reconcile, which does not record the signers.
-func firstRun(n *v1alpha1.ValidatorNetwork) bool {
-	return !roster.HasAcceptedPlan(n) &&
-		!slices.ContainsFunc(network.Operations(n), func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationSucceeded })
 }
 
 // movesKey reports whether a roster entry has a pending rotation or handover.

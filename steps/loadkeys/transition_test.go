@@ -37,10 +37,10 @@ func TestOnlyAHandoverChangesTheSignerOfAStakedValidator(t *testing.T) {
 	for o := range 5 {
 		ks[o] = keys.Validator{Remote: true}
 	}
-	require.Equal(t, map[int]bool{2: true, 4: true}, remote(s, &workload.Units{}, ks, nil))
+	require.Equal(t, map[int]bool{2: true, 4: true}, remote(t.Context(), s, &workload.Units{}, ks, nil))
 
 	s.Network.Status.History = nil
-	require.Equal(t, map[int]bool{0: true, 1: true, 2: true, 4: true}, remote(s, &workload.Units{}, ks, nil), "the first run completes a roster that reconcile has written")
+	require.Equal(t, map[int]bool{0: true, 1: true, 2: true, 4: true}, remote(t.Context(), s, &workload.Units{}, ks, nil), "the first run completes a roster that reconcile has written")
 }
 
 func TestAnyRunAcceptsTheKeyOfAPendingTransition(t *testing.T) {
