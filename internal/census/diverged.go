@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -14,6 +16,12 @@ import (
 
 // ReasonDiverged is the reason of a validator whose node has computed another app hash than the chain.
 const ReasonDiverged Reason = "Diverged"
+
+// ExitedDiverged reports whether a pod's node has last exited because of a wrong app hash.
+func ExitedDiverged(pod *corev1.Pod) bool {
+	exit := workload.LastExit(pod)
+	return exit != nil && nodelog.WrongAppHash(exit.Message)
+}
 
 // CompareAppHashes sets the Divergence of a census' validators. A node that follows the chain has
 // its app hash, so only the nodes that are behind, or those of a halted chain, are queried.
@@ -35,7 +43,7 @@ func (t *Taker) CompareAppHashes(ctx context.Context, c *Census) {
 	for _, node := range c.Nodes() {
 		v := c.Get(node.Ordinal)
 		v.Divergence = found[v.Ordinal]
-		if exit := workload.LastExit(v.Pod); v.NodeErr != nil && exit != nil && nodelog.WrongAppHash(exit.Message) {
+		if v.NodeErr != nil && ExitedDiverged(v.Pod) {
 			v.Divergence = "the node has exited because its app hash differs from the chain's"
 		}
 	}

@@ -113,3 +113,20 @@ func (h HaltHeightChange) RefuseLate(n *v1alpha1.ValidatorNetwork, c *census.Cen
 	return fault.New(fault.Refused, "halt height %d is too near to restart %s with the setting, which takes up to %s", h.Abandoned, Count(pods, "validator"), Count(int(restartBlocks(n, c, pods)), "block")).
 		Hint("choose a later height; if spec.upgrades has an entry for this height, remove it first: kubectl -n %s edit vnet %s", n.Namespace, n.Name)
 }
+
+// MissedHaltHeight returns an entry of spec.upgrades whose halt height the chain has passed without the
+// upgrade, or nil. A later upgrade or a pod with its image shows that only the record is missing.
+func MissedHaltHeight(n *v1alpha1.ValidatorNetwork, c *census.Census) *v1alpha1.UpgradeSpec {
+	var last v1alpha1.UpgradeSpec
+	for _, entry := range FutureUpgrades(n) {
+		if last.HaltHeight < entry.HaltHeight && entry.HaltHeight+1 < c.Height { // a node may halt one block late
+			last = entry
+		}
+	}
+	later := func(u v1alpha1.UpgradeStatus) bool { return u.Height >= last.HaltHeight }
+	deployed := func(v census.Validator) bool { return workload.NodeContainer(v.Pod).Image == last.Image }
+	if last.HaltHeight == 0 || slices.ContainsFunc(n.Status.Upgrades, later) || slices.ContainsFunc(c.Validators, deployed) {
+		return nil
+	}
+	return &last
+}

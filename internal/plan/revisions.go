@@ -93,7 +93,7 @@ func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 		staged := entry.Image == "" && entry.Name == planned.Name && !u.Switches
 		if staged || entry.Image == u.Image && entry.Image != workload.NodeContainer(u.Pod).Image {
 			return fault.New(fault.Refused, "the pod template of %s, with image %s, belongs to upgrade %q and cannot run before its height", title, u.Image, entry.Name).
-				Hint("wait for the upgrade; if it was cancelled, first restore the running image in the pod template, then remove its entry from spec.upgrades: kubectl -n %s edit vnet %s", n.Namespace, n.Name)
+				Hint("to restart before that height, restore the running image in the pod template; if the upgrade was cancelled, then also remove its entry from spec.upgrades: kubectl -n %s edit vnet %s", n.Namespace, n.Name)
 		}
 	}
 	return nil

@@ -95,7 +95,7 @@ func FailedJoins(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Valid
 		if op.Phase == v1alpha1.OperationSucceeded || v.Pod == nil || op.FinishedAt.Before(&v.Pod.CreationTimestamp) {
 			break
 		}
-		if op.Step == "verify-consensus" && strings.Contains(op.Message, " "+c.Title(v.Ordinal)+" ") {
+		if op.Step == "verify-consensus" && strings.Contains(" "+op.Message, " "+c.Title(v.Ordinal)+" ") {
 			failed++
 		}
 	}

@@ -1,10 +1,12 @@
 package plan_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -36,4 +38,12 @@ func TestAJailedValidatorNeedsASyncedNodeInASoundPod(t *testing.T) {
 	require.NoError(t, plan.RefuseUnsynced(f.serving().Census, v))
 	v.Node.CatchingUp = true
 	require.ErrorContains(t, plan.RefuseUnsynced(f.Census, v), "its node is catching up")
+}
+
+func TestAJailingDuringTheProofIsAFailedJoin(t *testing.T) {
+	f, n := running(4), &v1alpha1.ValidatorNetwork{}
+	for _, message := range []string{"%s has been Jailed for 3 blocks", "at height 9: %s to sign 3 blocks in a row", "at height 9: %s0 to sign"} {
+		n.Status.History = append(n.Status.History, v1alpha1.Operation{Phase: v1alpha1.OperationFailed, Step: "verify-consensus", Message: fmt.Sprintf(message, f.Title(1))})
+	}
+	require.Equal(t, 2, plan.FailedJoins(n, f.Census, f.Get(1)))
 }

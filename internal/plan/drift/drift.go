@@ -13,6 +13,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
@@ -74,6 +75,7 @@ type Options struct {
 	// Token is the highest one that the lock remembers.
 	Token    int64
 	Upgrades Upgrades
+	Now      time.Time
 	// Units are the workloads if no census could be taken; nil if they are unknown.
 	Units *workload.Units
 }
@@ -121,8 +123,7 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 	f.transactions()
 	accepted := f.accepted()
 	f.decide()
-	// Accepted work comes first. A halted chain may need its pods back before anything can be proven.
-	if accepted != nil && (f.Repair == nil || !c.Halted() || operation.Of(accepted.Operation).WaitsForHeight) {
+	if accepted != nil && f.precedes(accepted) {
 		f.Repair, f.Blocked = accepted, ""
 	}
 	// Last: a network with only these differences works as it should, and the first one is the reason.
@@ -133,7 +134,11 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 
 func (f *finder) upgradeDue() {
 	if u := f.o.Upgrades; u.Due {
-		f.add(UpgradePending, u.Planned, "is due soon, and no run is waiting for it", "repair: deploy the upgrade when the nodes halt")
+		answer := "repair: deploy the upgrade when the nodes halt"
+		if f.defersUpgrade() {
+			answer = retryNote
+		}
+		f.add(UpgradePending, u.Planned, "is due soon, and no run is waiting for it", answer)
 	}
 }
 
@@ -248,6 +253,8 @@ func (f *finder) decide() {
 		f.Blocked = f.needsUser(r)
 	case f.onlyNeedsBlocks(r):
 		f.Blocked = "no transaction is sent to a halted chain: find the cause with kubectl rollcall doctor"
+	case f.defersMembers(r):
+		f.Blocked = retryNote
 	case r.Changes > f.o.Budget:
 		f.Blocked = fmt.Sprintf("%d validators would change, which exceeds the budget of %d: run %s to %d manually", r.Changes, f.o.Budget, r.Operation, r.Wanted)
 	default:
@@ -303,6 +310,8 @@ func (f *finder) mayRoll(waiting roster.Ordinals) (answer string, rolls bool) {
 		return "not repaired: run kubectl rollcall roll, or set spec.drift.roll", false
 	case f.o.Upgrades.Planned != "":
 		return "deferred until after " + f.o.Upgrades.Planned, false
+	case slices.ContainsFunc(plan.Covered(f.n, f.c, f.wanted), func(o int) bool { return plan.PodPredates(f.n, f.c.Units.Each[o]) != nil }):
+		return "deferred until all nodes have the binary of the last upgrade", false // the roll would be refused
 	case f.awaitedCluster() != "":
 		return "deferred while " + f.awaitedCluster(), false
 	case f.halted() || f.stalled:
@@ -327,10 +336,9 @@ func (f *finder) failed(waiting roster.Ordinals) bool {
 		return true
 	}
 	// Earlier releases recorded a failed template only in the last operation.
-	op, stalled := f.n.Status.LastOperation, meta.FindStatusCondition(f.n.Status.Conditions, v1alpha1.ConditionStalled)
-	if op == nil || op.Type != operation.Roll || op.Phase != v1alpha1.OperationFailed || stalled == nil || stalled.Reason != fault.TimedOut.String() {
+	if !f.lastFailed(operation.Roll, fault.TimedOut) {
 		return false
 	}
-	p, err := plan.Recorded(op)
+	p, err := plan.Recorded(f.n.Status.LastOperation)
 	return err == nil && p.Rolling != nil && p.Rolling.Template == f.c.Units.Templates(p.Rolling.Ordinals)
 }

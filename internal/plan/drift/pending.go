@@ -14,9 +14,10 @@ import (
 
 // Upgrades is the state of the chain's upgrades.
 type Upgrades struct {
-	// Planned names the chain's next upgrade; empty if there is none. Due is true when a run must
-	// start for it now.
+	// Planned names the chain's next upgrade, at Height; empty if there is none. Due is true when a
+	// run must start for it now.
 	Planned string
+	Height  int64
 	Due     bool
 	// Started names an upgrade that is incomplete, and Remaining is what it lacks. Actionable is
 	// true when a run can do something about that.
@@ -40,12 +41,12 @@ func (f *finder) accepted() (next *Repair) {
 		}
 		f.add(UpgradeIncomplete, u.Started, "is incomplete: "+u.Remaining, answer)
 	}
-	unset, repairable := f.haltHeight()
+	urgent, repairable := f.haltHeight()
 	if repairable && mayRoll {
 		next = f.resume(operation.Roll)
 	}
 	// An upgrade would hold the lock that the roll needs.
-	if u.Due && !unset || u.Actionable {
+	if u.Due && !urgent && !f.defersUpgrade() || u.Actionable {
 		return f.resume(operation.Upgrade)
 	}
 	if f.c != nil && (f.strategies() || len(f.heldBack) > 0) && mayRoll {
@@ -68,6 +69,9 @@ func (f *finder) transitions() (next *Repair) {
 			if f.wanted.Has(order.ValidatorOf(o)) && !f.halted() {
 				f.stops = append(f.stops, order.Name(o)+" "+found)
 			}
+			f.stalled = true
+		case f.defersTransition(o, t):
+			f.add(TransitionPending, order.Name(o), found, retryNote)
 			f.stalled = true
 		case t.Kind == v1alpha1.TransitionRestart && f.upgradeAwaitsUser():
 			f.add(TransitionPending, order.Name(o), found, "deferred until "+f.o.Upgrades.Started+" is applied")

@@ -26,8 +26,9 @@ func (f *finder) diverged(v *census.Validator, name string) bool {
 	return v.Member != nil
 }
 
-// haltHeight reports nodes that lack the halt height of spec.upgrades, or keep a cancelled one.
-func (f *finder) haltHeight() (pending, repairable bool) {
+// haltHeight reports nodes that lack the halt height of spec.upgrades, or keep a cancelled one. That is
+// urgent unless the halt height follows the next upgrade.
+func (f *finder) haltHeight() (urgent, repairable bool) {
 	if f.c == nil {
 		return false, false
 	}
@@ -58,7 +59,7 @@ func (f *finder) haltHeight() (pending, repairable bool) {
 		repairable = true
 	}
 	f.add(HaltHeightPending, f.n.Kind+" "+f.n.Name, found, answer)
-	return true, repairable
+	return max(h.Height, h.Abandoned) <= f.o.Upgrades.Height, repairable
 }
 
 // onlyNeedsBlocks reports whether a change of the members would hold the lock in vain, which the remedy

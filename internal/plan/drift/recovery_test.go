@@ -40,3 +40,16 @@ func TestADeclaredHaltHeightIsRolledOutUnlessItIsTooNear(t *testing.T) {
 	require.Equal(t, operation.Roll, find(1000).Repair.Operation)
 	require.Nil(t, find(110).Repair)
 }
+
+func TestOnlyItsOwnHaltHeightDelaysAnUpgrade(t *testing.T) {
+	t.Parallel()
+	for height, want := range map[int64]string{200: operation.Upgrade, 1000: operation.Roll} {
+		s := settled(4)
+		s.c.Interval, s.n.Spec.Upgrades = time.Second, []v1alpha1.UpgradeSpec{plan.HaltUpgrade(1000, "chain:v3")}
+		s.o.Upgrades = drift.Upgrades{Planned: "next", Height: height, Due: true}
+		for o := range 4 {
+			s.c.Units.Each[o] = workload.Unit{Asked: true, Pod: s.c.Get(o).Pod, Image: "chain:v1"}
+		}
+		require.Equal(t, want, drift.Find(s.n, s.c, s.o).Repair.Operation, "upgrade at %d", height)
+	}
+}

@@ -43,6 +43,8 @@ func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v censu
 	switch {
 	case unit.Pod == nil && !unit.Asked && roster.IsFurther(v.Ordinal):
 		return nil, fault.New(fault.Refused, "%s has no pod to restart", c.Title(v.Ordinal)).Because("%s", unit.Lacks).Hint("start it with the tool that manages its workload")
+	case unit.Pod == nil && !unit.Asked && s.Order.IsRetired(v.Ordinal):
+		return nil, fault.New(fault.Refused, "%s is retired, and is not restarted", c.Title(v.Ordinal)).Hint("to bring it back, run: kubectl rollcall reinstate %s", s.Order.Name(v.Ordinal))
 	case unit.Pod == nil && !unit.Asked:
 		return nil, fault.New(fault.Refused, "%s has no pod to restart, because it has not been started", c.Title(v.Ordinal)).
 			Hint("finish the scale-up first: kubectl rollcall scale %d", len(s.Wanted))

@@ -55,3 +55,9 @@ func KeyReport(ctx context.Context, s *step.Session, p *corev1.Pod) KeyState {
 	}
 	return KeyUnknown
 }
+
+// LacksPrivateKey reports whether neither a validator's Secret nor its pod has a private consensus key.
+func LacksPrivateKey(ctx context.Context, s *step.Session, ordinal int, p *corev1.Pod) (bool, error) {
+	_, remote, err := SecretKey(ctx, s, ordinal)
+	return err == nil && remote && KeyReport(ctx, s, p) == NoKey, err
+}

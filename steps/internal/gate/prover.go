@@ -294,8 +294,8 @@ func (p *prover) keyless(ctx context.Context, ordinal int, pod *corev1.Pod) bool
 	if Revertible(t) && !reportsKey(pod) {
 		return false
 	}
-	_, remote, err := SecretKey(ctx, p.s, ordinal)
-	return err == nil && remote && KeyReport(ctx, p.s, pod) == NoKey
+	lacks, err := LacksPrivateKey(ctx, p.s, ordinal, pod)
+	return err == nil && lacks
 }
 
 // whileHalted ends the wait on a chain that produces no blocks, where no height is a deadline.

@@ -10,9 +10,8 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -206,10 +205,11 @@ func (g *Gate) remedy(ordinals roster.Ordinals, err error, broken string) string
 	if len(ordinals.Without(g.unscheduled)) == 0 {
 		return "make a Kubernetes node available for the pod, for example with kubectl uncordon; reconcile then completes the restart"
 	}
-	if g.Last != nil { // no restart undoes a wrong app hash
-		if exit := workload.LastExit(g.Last.Units.Each[ordinals[0]].Pod); exit != nil && nodelog.WrongAppHash(exit.Message) {
-			return "its app hash differs from the chain's; check its binary and settings, then replace its data: kubectl rollcall resync " + g.s.Order.Name(ordinals[0])
-		}
+	if g.Last != nil && census.ExitedDiverged(g.Last.Units.Each[ordinals[0]].Pod) { // no restart undoes that
+		return "its app hash differs from the chain's; check its binary and settings, then replace its data: kubectl rollcall resync " + g.s.Order.Name(ordinals[0])
+	}
+	if g.Last != nil && g.missedUpgrade(g.Last.Units.Each[ordinals[0]].Pod) {
+		return g.upgradeHint(g.Last.Units.Each[ordinals[0]])
 	}
 	return fmt.Sprintf("if the chain data is damaged, run kubectl rollcall resync %s; otherwise fix %s, then run: kubectl rollcall roll %s", g.s.Order.Name(ordinals[0]), broken, names)
 }

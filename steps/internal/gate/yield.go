@@ -81,6 +81,14 @@ func (g *Gate) awaitsUpgrade(pod *corev1.Pod) bool {
 	return ExitedFor(pod, upgrades)
 }
 
+// missedUpgrade reports whether a pod's node has exited for an upgrade that reconcile reports as unprepared.
+// External validators may have passed its height long ago.
+func (g *Gate) missedUpgrade(pod *corev1.Pod) bool {
+	exit := workload.LastExit(pod)
+	return exit != nil && nodelog.Last(exit.Message, nodelog.UpgradeNeeded).Height > 0 &&
+		meta.IsStatusConditionTrue(g.s.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
+}
+
 // straggles reports whether a node has exited for an upgrade that has started without it.
 func (g *Gate) straggles(unit workload.Unit) bool {
 	return plan.PodPredates(g.s.Network, unit) != nil && ExitedFor(unit.Pod, g.s.Network.Spec.Upgrades)

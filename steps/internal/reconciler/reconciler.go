@@ -123,7 +123,7 @@ func compare(ctx context.Context, s *step.Session, c Options) (o Outcome, err er
 	if after.Busy() || after.Info.Token != before.Info.Token || after.Info.Held != before.Info.Held {
 		return busy(after.Line()), nil
 	}
-	o.Report = drift.Find(s.Network, o.found, drift.Options{Budget: c.Budget, Dead: after.Over, Token: after.Info.Token, Upgrades: upgrades})
+	o.Report = drift.Find(s.Network, o.found, drift.Options{Budget: c.Budget, Dead: after.Over, Token: after.Info.Token, Upgrades: upgrades, Now: s.Now()})
 	record := func() error { return recordDrift(ctx, s, o.found, o.Report, after.Info.Token) }
 	if err := c.Recorded.unlessRepeated(s, partialView(o.found, o.Report), record); err != nil {
 		if fault.Is(err, fault.LockLost) {
@@ -200,7 +200,7 @@ func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, i
 	if err != nil {
 		s.Log.Warn("the state of upgrades is unknown", "error", step.Line(err))
 	}
-	options := drift.Options{Budget: c.Budget, Dead: is.Over, Token: is.Info.Token, Upgrades: upgrades}
+	options := drift.Options{Budget: c.Budget, Dead: is.Over, Token: is.Info.Token, Upgrades: upgrades, Now: s.Now()}
 	if errors.Is(cause, census.ErrNoWitness) && fault.Is(cause, fault.Transient) {
 		if units, err := s.Workload.List(ctx); err == nil { // accepted work continues without them
 			options.Units = units

@@ -82,12 +82,13 @@ func Warnings(r hazard.Report) (all []string) {
 // Unprepared returns the reason and the message of the condition UpgradeUnprepared for a result of
 // Admit. It returns the error if that leaves the answer unknown.
 func Unprepared(name string, height int64, admitted error) (reason, message string, err error) {
-	if !fault.Is(admitted, fault.Config) && !fault.Is(admitted, fault.Refused) {
-		return "", "", admitted
-	}
-	reason = ReasonPreflight
-	if errors.As(admitted, new(haltRefusal)) {
+	switch {
+	case errors.As(admitted, new(haltRefusal)):
 		reason = ReasonHaltHeight
+	case fault.Is(admitted, fault.Config), fault.Is(admitted, fault.Refused):
+		reason = ReasonPreflight
+	default:
+		return "", "", admitted
 	}
 	return reason, Describe(name, height) + ": " + step.Line(admitted), nil
 }

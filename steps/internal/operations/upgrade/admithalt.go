@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -34,9 +35,12 @@ func AdmitHaltHeight(ctx context.Context, s *step.Session, c *census.Census) (pl
 		err = plan.RefuseIndispensable(c, h.Pods, withConsent(s.Network, h.Height))
 	}
 	// Once a node has the setting, only the roll can repair a connection in time.
-	if err == nil && h.Height > 0 && len(h.Pods) == len(plan.Covered(s.Network, c, s.Wanted)) {
+	hasPod := func(o int) bool { return c.Units.Each[o].Pod != nil }
+	if err == nil && h.Height > 0 && len(h.Pods) > 0 && !slices.ContainsFunc(plan.Covered(s.Network, c, s.Wanted).Without(h.Pods), hasPod) {
 		s.ReadMesh(ctx, c)
-		err = plan.RefuseHubs(c, h.Pods)
+		if err := plan.RefuseHubs(c, h.Pods); err != nil { // peers may stay unknown, which must not stop reconcile
+			return h, haltRefusal{err}
+		}
 	}
 	// The logs are large, and the height may be weeks away.
 	if err == nil && h.Height > 0 && (!h.Empty() || Away(h.Height, c.Height, c.Interval) <= Near) {
@@ -70,13 +74,16 @@ func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 	}
 	const manually = "without an entry in spec.upgrades, set halt-height in the nodes' settings and run kubectl rollcall roll; at the halt, remove the setting and run: kubectl rollcall recover --image IMAGE"
 	log, _ := workload.LogHead(ctx, s.Clients, unit.Pod) // a log may be rotated; RefuseSplit checks the effect of the setting
+	isSet := workload.HaltHeight(workload.NodeContainer(unit.Pod)) == h.Height
 	switch prepared := nodeapi.ReadLog(log).Prepared; {
 	case !nodepod.Runs(workload.NodeContainer(unit.Pod)):
 		return fault.New(fault.Refused, "%s does not run rollcall-node, so Rollcall cannot set its halt height", title).Hint(manually)
-	case c.Halted() && workload.HaltHeight(workload.NodeContainer(unit.Pod)) != h.Height:
+	case c.Halted() && !isSet:
 		return fault.New(fault.Refused, "%s does not have halt height %d, and no restart can set it while the chain is halted", title, h.Height).
 			Hint("remove the entry from spec.upgrades with kubectl -n %s edit vnet %s, then run: kubectl rollcall recover", s.Network.Namespace, s.Network.Name)
-	case prepared != nil && (prepared.SnapshotInterval == nil || !h.Pods.Has(ordinal) && prepared.HaltHeight != h.Height):
+	case c.Height >= h.Height && !isSet:
+		return plan.HaltHeightChange{Abandoned: h.Height}.RefuseLate(s.Network, c)
+	case prepared != nil && (prepared.SnapshotInterval == nil || isSet && prepared.HaltHeight != h.Height):
 		return fault.New(fault.Refused, "the rollcall-node of %s is too old to set a halt height", title).
 			Hint("update the rollcall-node image in the pod template, then run: kubectl rollcall roll")
 	case v != nil && v.Node != nil && (strings.HasPrefix(v.Node.Version, "0.34.") || strings.HasPrefix(v.Node.Version, "0.37.")):

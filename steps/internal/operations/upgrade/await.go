@@ -20,7 +20,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
@@ -49,6 +48,7 @@ const together = 5 * time.Second
 type waiter struct {
 	*deployment
 	next     action
+	counted  action          // by the last poll that could count signatures
 	withheld roster.Ordinals // halted, but a restart could double-sign
 	failure  error           // ends the wait, although its code is one that a wait retries
 	stopped  bool            // the network's nodes get no blocks
@@ -81,6 +81,11 @@ func (d *deployment) await(ctx context.Context) (action, error) {
 		done, waiting, err := w.poll(ctx, pulse)
 		return done || w.failure != nil, joinNotes(waiting, w.heldBack), err
 	})
+	// Reconcile would find that the stalled transitions of the signing validators can continue, and wait again.
+	if c := d.gate.Last; fault.Is(err, fault.TimedOut) && ctx.Err() == nil && w.counted.signing > 0 && !c.Halted() {
+		w.counted.done = true
+		return w.counted, nil
+	}
 	return w.next, cmp.Or(w.failure, err)
 }
 
@@ -140,6 +145,7 @@ func (w *waiter) pollBeforeStart(ctx context.Context, f *Facts) (done bool, wait
 	switch {
 	// With the image in its template, a node below the height would not survive a restart.
 	case applied && f.Outside && len(w.next.halted)+len(w.next.passed) == 0 && !control.Disabled("upgrade-own-evidence"):
+		w.overtaken = behind
 		return false, fault.Several(w.describe(f, behind)) + "; the chain has applied the upgrade", nil
 	case applied:
 		return true, "", nil
@@ -322,86 +328,4 @@ func (w *waiter) reverted(u *workload.Units) bool {
 		coming := w.pending(o) && unit.Asked && (unit.Pod == nil || unit.Pod.DeletionTimestamp != nil)
 		return (coming || unit.Pod != nil && !w.needs(o, unit)) && fixable(w.s.Network, w.record, unit) && plan.NextPredates(w.s.Network, unit) != nil
 	})
-}
-
-// prove checks the signatures of the upgraded validators. Once the chain runs, validators that
-// are behind or crash are waited for only briefly.
-func (w *waiter) prove(ctx context.Context, f *Facts, behind roster.Ordinals) (done bool, waiting string, err error) {
-	upgraded := slices.DeleteFunc(w.scope.Without(behind), func(o int) bool { return !f.Units.Each[o].Asked })
-	subjects := slices.DeleteFunc(slices.Clone(upgraded), func(o int) bool { return w.late && !w.pending(o) && w.replaced[o] == 0 })
-	stuck := w.proof.Watch(ctx, f.Units, subjects)
-	c, err := w.gate.Census(ctx)
-	if err != nil && !fault.Is(err, fault.Transient) && stuck == nil {
-		return false, "", err
-	}
-	halted := err != nil || c.Height <= w.record.Height+1
-	note, err := w.gate.Reconnect(ctx, f.Units, transitions(w.s.Network), w.stopped && !f.Outside)
-	if err != nil {
-		return false, "", err
-	}
-	if halted {
-		waiting = w.whileHalted(ctx, f, subjects, w.gate.Reconnecting())
-		w.failure = cmp.Or(stuck, w.failure)
-		return false, joinNotes(waiting, note), nil
-	}
-	w.stuck = time.Time{}
-	w.next.release = slices.DeleteFunc(behind.Without(w.released), func(o int) bool { return !w.handovers.AwaitsRelease(o, f.Units.Each[o]) })
-	if len(w.next.release) > 0 {
-		return true, "", nil
-	}
-	done, waiting = w.countSignatures(c, f, subjects, behind)
-	return done, joinNotes(waiting, note), nil
-}
-
-// countSignatures is the part of the proof that needs a running chain.
-func (w *waiter) countSignatures(c *census.Census, f *Facts, subjects, behind roster.Ordinals) (done bool, waiting string) {
-	w.next.unproven, w.next.missed = behind, w.describe(f, slices.DeleteFunc(slices.Clone(behind), func(o int) bool { return w.late || !w.owed(o) }))
-	all, hopeful := w.describe(f, behind), false
-	for _, o := range subjects {
-		v := c.Get(o)
-		missing := w.proof.Missing(c, o, "", w.record.Height)
-		if v == nil || v.Member == nil {
-			w.unbonded = w.unbonded.And(roster.Ordinals{o})
-		}
-		if unit := c.Units.Each[o]; missing == "" && w.needs(o, unit) {
-			missing = "to get the new binary"
-		}
-		if missing == "" {
-			if v != nil && v.Member != nil && !roster.IsFurther(o) {
-				w.next.signing++
-			}
-			continue
-		}
-		all, w.next.unproven = append(all, c.Title(o)+" "+missing), w.next.unproven.And(roster.Ordinals{o})
-		if w.owed(o) {
-			w.next.missed = append(w.next.missed, all[len(all)-1])
-		}
-		if w.leftAtHeight(c, f, o) {
-			w.next.stuck = append(w.next.stuck, o)
-		} else if w.mayBeMigrating(o) {
-			hopeful = true
-		}
-	}
-	if hopeful {
-		w.rest = time.Time{}
-	} else if w.rest.IsZero() {
-		w.rest, w.restAt = time.Now(), c.Height
-	}
-	overdue := !hopeful && w.waitedEnough(c)
-	w.next.done = len(all) == 0 || overdue || w.late && len(all) == len(behind)
-	return w.next.done, fault.Several(all)
-}
-
-// waitedEnough reports whether the wait for stragglers ends. It does so at once if an interrupted resync
-// has stopped a validator, because only another run can start it before it is jailed.
-func (w *waiter) waitedEnough(c *census.Census) bool {
-	stopped := slices.ContainsFunc(network.InTransition(w.s.Network), func(o int) bool { return w.stoppedForResync(o, c.Units.Each[o]) })
-	return stopped || time.Since(w.rest) >= w.stragglers.Floor && c.Height-w.restAt >= w.stragglers.Blocks
-}
-
-// mayBeMigrating reports whether an unproven validator is worth the full wait. A migration may take
-// long, but a crash or a missing signer needs a user.
-func (w *waiter) mayBeMigrating(ordinal int) bool {
-	otherTransition := network.Transition(w.s.Network, ordinal) != nil && !w.pending(ordinal)
-	return w.proof.Trouble(ordinal) == "" && (w.owed(ordinal) || gate.Arriving(w.s, ordinal)) && !otherTransition
 }

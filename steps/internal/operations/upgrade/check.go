@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -57,14 +58,16 @@ func Check(ctx context.Context, s *step.Session, c *census.Census) (u drift.Upgr
 		u.Remaining, u.Actionable = f.Remaining(ctx, c)
 	}
 	if planned.Height > 0 {
-		u.Planned = Describe(planned.Name, planned.Height)
+		u.Planned, u.Height = Describe(planned.Name, planned.Height), planned.Height
 	}
 	reason, message, err := judge(ctx, s, c, planned, away, &u)
 	if err != nil {
 		return u, err
 	}
 	u.Hold = voting.hold()
-	reason, message = voting.announce(s, reason, message)
+	if reason, message = voting.announce(s, reason, message); reason == "" {
+		reason, message = checkMissed(s.Network, c, planned)
+	}
 	if control.Disabled("reconcile-upgrades") {
 		u.Due, u.Actionable = false, false
 	}
@@ -93,7 +96,7 @@ func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain
 		u.HaltRefusal = message
 	default:
 		_, admitted := AdmitHaltHeight(ctx, s, c)
-		if !fault.Is(admitted, fault.Refused) && !fault.Is(admitted, fault.Config) {
+		if !errors.As(admitted, new(haltRefusal)) {
 			return reason, message, admitted
 		}
 		u.HaltRefusal = step.Line(admitted)
@@ -103,6 +106,19 @@ func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain
 		return cmp.Or(reason, ReasonHaltHeight), cmp.Or(message, u.HaltRefusal), nil
 	}
 	return reason, message, nil
+}
+
+// checkMissed reports a halt height that has passed without its upgrade, unless another upgrade is planned.
+func checkMissed(n *v1alpha1.ValidatorNetwork, c *census.Census, planned chain.Upgrade) (reason, message string) {
+	if c == nil || planned.Height > 0 {
+		return "", ""
+	}
+	missed := plan.MissedHaltHeight(n, c)
+	if missed == nil {
+		return "", ""
+	}
+	return ReasonHaltHeight, fmt.Sprintf("the chain has continued without %s; remove its entry from spec.upgrades, or set a later height: kubectl -n %s edit vnet %s",
+		Describe(missed.Name, missed.HaltHeight), n.Namespace, n.Name)
 }
 
 // checkPlanned returns why a planned upgrade would not be carried out; no reason if it would.

@@ -59,6 +59,9 @@ func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
 // stragglerHint is the remedy for the first desired validator that an applied upgrade has left behind.
 func (d *deployment) stragglerHint(ctx context.Context, last action) string {
 	first := last.unproven[max(0, slices.IndexFunc(last.unproven, d.owed))]
+	if stalled := d.stallable(last.unproven); slices.ContainsFunc(stalled, d.owed) { // its transition would block the remedy of another
+		first = stalled[slices.IndexFunc(stalled, d.owed)]
+	}
 	hint := "if that node cannot reach the height, run kubectl rollcall resync " + d.s.Order.Name(first) + "; otherwise fix it, and once it halts there, reconcile upgrades it, or run: kubectl rollcall upgrade"
 	switch t, pod := d.gate.Pending(first), last.units.Each[first].Pod; {
 	case d.unknown.Has(first):
@@ -84,6 +87,10 @@ func (d *deployment) stallable(ordinals roster.Ordinals) roster.Ordinals {
 func (d *deployment) fail(ctx context.Context, cause error) error {
 	if !fault.Is(cause, fault.TimedOut) || ctx.Err() != nil {
 		return cause
+	}
+	if !d.started && len(d.overtaken) > 0 { // another run would only wait again
+		cause = fault.New(fault.TimedOut, "%w", cause).
+			Hint("check its node's log and peers; reconcile upgrades it once it halts; if it makes no progress, restart it: kubectl rollcall roll %s", d.s.Order.Name(d.overtaken[0]))
 	}
 	if err := d.closePassed(ctx); err != nil || !d.started {
 		return cmp.Or(err, cause)

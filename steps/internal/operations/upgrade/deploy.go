@@ -98,6 +98,7 @@ type deployment struct {
 	following roster.Ordinals
 	halted    roster.Ordinals // whose nodes this run has seen halt
 	unknown   roster.Ordinals // whose clusters did not respond to the last poll
+	overtaken roster.Ordinals // whose nodes are below the height, which the chain has passed without this network
 	released  roster.Ordinals // whose handovers this run has continued
 	pulled    *string         // the image that this run has pulled in advance; nil before
 	warning   string          // the last one about an obstacle

@@ -80,14 +80,17 @@ func (w *waiter) classifyPods(ctx context.Context, f *Facts, subjects roster.Ord
 // waitsForNoSigner reports whether a pod has started with only a public key, although its validator has no
 // remote signer. Its node opens no RPC port, like a node that migrates. Each pod is checked once.
 func (w *waiter) waitsForNoSigner(ctx context.Context, ordinal int, pod *corev1.Pod) bool {
+	if pod == nil || workload.Ready(pod) {
+		return false
+	}
 	e, started := network.Entry(w.s.Network, ordinal), workload.Started(pod)
 	if e == nil || e.RemoteSigner || !w.pending(ordinal) || started.IsZero() || w.s.Now().Sub(started) < w.gate.Patience.TroubleAfter {
 		return false
 	}
 	keyless, checked := w.keyless[pod.UID]
 	if !checked {
-		_, remote, err := gate.SecretKey(ctx, w.s, ordinal)
-		if keyless = err == nil && remote && gate.KeyReport(ctx, w.s, pod) == gate.NoKey; !fault.Is(err, fault.Transient) {
+		var err error
+		if keyless, err = gate.LacksPrivateKey(ctx, w.s, ordinal, pod); !fault.Is(err, fault.Transient) {
 			w.keyless[pod.UID] = keyless
 		}
 	}
@@ -98,8 +101,8 @@ func (w *waiter) waitsForNoSigner(ctx context.Context, ordinal int, pod *corev1.
 // chain continues, as it does with another app hash. Such a node may also exit.
 func (w *waiter) leftAtHeight(c *census.Census, f *Facts, ordinal int) bool {
 	node, responds := f.Nodes[ordinal]
-	if exit := workload.LastExit(f.Units.Each[ordinal].Pod); !responds && exit != nil {
-		return nodelog.WrongAppHash(exit.Message)
+	if !responds {
+		return census.ExitedDiverged(f.Units.Each[ordinal].Pod)
 	}
-	return responds && node.Peers > 0 && node.Height >= w.record.Height && node.Height <= w.record.Height+1 && c.Height > node.Height+census.Window
+	return node.Peers > 0 && node.Height >= w.record.Height && node.Height <= w.record.Height+1 && c.Height > node.Height+census.Window
 }

@@ -1,0 +1,79 @@
+package drift
+
+import (
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// This file keeps work that fails again and again from blocking its own remedy.
+
+// retryPause is how long the lock stays free for a user, and retryNote the answer meanwhile.
+const (
+	retryPause = 10 * time.Minute
+	retryNote  = "deferred for up to 10 minutes, because two runs have failed: find the cause with kubectl rollcall doctor"
+)
+
+// precedes reports whether accepted work comes before the repair of the members. A halted chain may need
+// its pods back before anything can be proven. Work that was refused takes turns with that repair, which
+// may restore the margin that it lacks.
+func (f *finder) precedes(accepted *Repair) bool {
+	return f.Repair == nil || operation.Of(accepted.Operation).WaitsForHeight || !f.halted() && !f.lastFailed(accepted.Operation, fault.Refused)
+}
+
+// lastFailed reports whether the last operation is of a type, and has failed with a code.
+func (f *finder) lastFailed(name string, code fault.Code) bool {
+	op, stalled := f.n.Status.LastOperation, meta.FindStatusCondition(f.n.Status.Conditions, v1alpha1.ConditionStalled)
+	return op != nil && op.Type == name && op.Phase == v1alpha1.OperationFailed && stalled != nil && stalled.Reason == code.String()
+}
+
+// keepsTimingOut reports whether the last two runs of an operation have failed, the last one recently
+// by a timeout, and no pod has become ready since.
+func (f *finder) keepsTimingOut(name string) bool {
+	ops := network.Operations(f.n)
+	if !f.lastFailed(name, fault.TimedOut) || ops[0].FinishedAt == nil || len(ops) < 2 || ops[1].Type != name || ops[1].Phase != v1alpha1.OperationFailed {
+		return false
+	}
+	ended := ops[0].FinishedAt.Time
+	recovered := func(v census.Validator) bool {
+		return workload.Ready(v.Pod) && workload.Readiness(v.Pod).LastTransitionTime.After(ended)
+	}
+	return f.o.Now.Sub(ended) < retryPause && (f.c == nil || !slices.ContainsFunc(f.c.Nodes(), recovered))
+}
+
+// defersMembers reports whether a repair of the members pauses. Missing pods are always started.
+func (f *finder) defersMembers(r *Repair) bool {
+	return f.keepsTimingOut(r.Operation) && int(f.n.Status.LastOperation.Validators) == r.Wanted && len(plan.MissingPods(f.n, f.c.Units, f.wanted)) == 0
+}
+
+// defersTransition reports whether a transition pauses. It does not while it may end a halt, or while
+// its validator may be missing blocks that a run could save.
+func (f *finder) defersTransition(ordinal int, t *v1alpha1.Transition) bool {
+	switch {
+	case t.Pause, t.Kind == v1alpha1.TransitionRollback, t.Kind == v1alpha1.TransitionRecover, !f.keepsTimingOut(plan.Finisher(t.Kind)):
+		return false
+	case f.c == nil: // the chain may continue without a sole validator, whose node a run can still bring back
+		return len(f.n.Status.Roster) > 1 || t.Kind == v1alpha1.TransitionHandover || t.Kind == v1alpha1.TransitionRotate
+	case f.c.Halted():
+		return true
+	}
+	v := f.c.Get(ordinal)
+	return v != nil && v.Pod != nil && string(v.Pod.UID) == t.Pod && plan.Available(f.c, *v)
+}
+
+// defersUpgrade reports whether the wait for an upgrade pauses, because the chain has halted below its height.
+func (f *finder) defersUpgrade() bool {
+	if started := f.n.Status.Upgrades; len(started) > 0 && !started[0].Applied { // a run must conclude that one
+		return false
+	}
+	return f.halted() && f.c.Height < f.o.Upgrades.Height && f.keepsTimingOut(operation.Upgrade)
+}

@@ -1,0 +1,97 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// prove checks the signatures of the upgraded validators. Once the chain runs, validators that
+// are behind or crash are waited for only briefly.
+func (w *waiter) prove(ctx context.Context, f *Facts, behind roster.Ordinals) (done bool, waiting string, err error) {
+	upgraded := slices.DeleteFunc(w.scope.Without(behind), func(o int) bool { return !f.Units.Each[o].Asked })
+	subjects := slices.DeleteFunc(slices.Clone(upgraded), func(o int) bool { return w.late && !w.pending(o) && w.replaced[o] == 0 })
+	stuck := w.proof.Watch(ctx, f.Units, subjects)
+	c, err := w.gate.Census(ctx)
+	if err != nil && !fault.Is(err, fault.Transient) && stuck == nil {
+		return false, "", err
+	}
+	halted := err != nil || c.Height <= w.record.Height+1
+	note, err := w.gate.Reconnect(ctx, f.Units, transitions(w.s.Network), w.stopped && !f.Outside)
+	if err != nil {
+		return false, "", err
+	}
+	if halted {
+		waiting = w.whileHalted(ctx, f, subjects, w.gate.Reconnecting())
+		w.failure = cmp.Or(stuck, w.failure)
+		return false, joinNotes(waiting, note), nil
+	}
+	w.stuck = time.Time{}
+	w.next.release = slices.DeleteFunc(behind.Without(w.released), func(o int) bool { return !w.handovers.AwaitsRelease(o, f.Units.Each[o]) })
+	if len(w.next.release) > 0 {
+		return true, "", nil
+	}
+	done, waiting = w.countSignatures(ctx, c, f, subjects, behind)
+	w.counted = w.next
+	return done, joinNotes(waiting, note), nil
+}
+
+// countSignatures is the part of the proof that needs a running chain.
+func (w *waiter) countSignatures(ctx context.Context, c *census.Census, f *Facts, subjects, behind roster.Ordinals) (done bool, waiting string) {
+	w.next.unproven, w.next.missed = behind, w.describe(f, slices.DeleteFunc(slices.Clone(behind), func(o int) bool { return w.late || !w.owed(o) }))
+	all, hopeful := w.describe(f, behind), false
+	for _, o := range subjects {
+		v := c.Get(o)
+		missing := w.proof.Missing(c, o, "", w.record.Height)
+		if v == nil || v.Member == nil {
+			w.unbonded = w.unbonded.And(roster.Ordinals{o})
+		}
+		if unit := c.Units.Each[o]; missing == "" && w.needs(o, unit) {
+			missing = "to get the new binary"
+		}
+		if missing == "" {
+			if v != nil && v.Member != nil && !roster.IsFurther(o) {
+				w.next.signing++
+			}
+			continue
+		}
+		all, w.next.unproven = append(all, c.Title(o)+" "+missing), w.next.unproven.And(roster.Ordinals{o})
+		if w.owed(o) {
+			w.next.missed = append(w.next.missed, all[len(all)-1])
+		}
+		if w.leftAtHeight(c, f, o) {
+			w.next.stuck = append(w.next.stuck, o)
+		} else if w.mayBeMigrating(o) && !w.waitsForNoSigner(ctx, o, f.Units.Each[o].Pod) {
+			hopeful = true
+		}
+	}
+	if hopeful {
+		w.rest = time.Time{}
+	} else if w.rest.IsZero() {
+		w.rest, w.restAt = time.Now(), c.Height
+	}
+	overdue := !hopeful && w.waitedEnough(c)
+	w.next.done = len(all) == 0 || overdue || w.late && len(all) == len(behind)
+	return w.next.done, fault.Several(all)
+}
+
+// waitedEnough reports whether the wait for stragglers ends. It does so at once if an interrupted resync
+// has stopped a validator, because only another run can start it before it is jailed.
+func (w *waiter) waitedEnough(c *census.Census) bool {
+	stopped := slices.ContainsFunc(network.InTransition(w.s.Network), func(o int) bool { return w.stoppedForResync(o, c.Units.Each[o]) })
+	return stopped || time.Since(w.rest) >= w.stragglers.Floor && c.Height-w.restAt >= w.stragglers.Blocks
+}
+
+// mayBeMigrating reports whether an unproven validator is worth the full wait. A migration may take
+// long, but a crash or a missing signer needs a user.
+func (w *waiter) mayBeMigrating(ordinal int) bool {
+	otherTransition := network.Transition(w.s.Network, ordinal) != nil && !w.pending(ordinal)
+	return w.proof.Trouble(ordinal) == "" && (w.owed(ordinal) || gate.Arriving(w.s, ordinal)) && !otherTransition
+}
