@@ -67,6 +67,10 @@ func refuseNewNode(ctx context.Context, s *step.Session, c *census.Census, ordin
 			Hint("delete its pod now, and remove any copy of the key from its volume")
 	}
 	v.Identity.Address = id.Address
+	if u := plan.PodPredates(s.Network, c.Units.Each[ordinal]); u != nil { // an upgrade changes only the nodes of the roster
+		return fault.New(fault.Refused, "the new node of %s has the binary from before upgrade %q", c.Title(ordinal), u.Name).
+			Hint("give its StatefulSet the upgraded pod template, delete its pod, and once it is synced, run: %s", moveCommand(s, ordinal, t.ToCluster))
+	}
 	if synced, why := c.Synced(&v); !synced || !workload.Ready(v.Pod) {
 		hint := "wait until it is synced and ready, then run: "
 		if t.RemoteSigner {

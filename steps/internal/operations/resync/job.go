@@ -23,6 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/restorejob"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -128,6 +129,9 @@ func (r *jobReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	if err := r.refuseOvertaken(ctx); err != nil {
+		return nil, err
+	}
 	if err := r.create(ctx, r.Pending(r.ordinal).Resync.Home, r.job()); err != nil {
 		return nil, intactError{err}
 	}
@@ -136,6 +140,20 @@ func (r *jobReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 		report.Revertible = !report.DataLost
 	}
 	return report, err
+}
+
+// refuseOvertaken ends a resync whose Job would start after an upgrade that the stopped node has missed.
+// The previous binary cannot open the new data, and the new binary cannot return to the previous data.
+func (r *jobReplacer) refuseOvertaken(ctx context.Context) error {
+	u, ns := plan.Predates(r.s.Network, r.Pending(r.ordinal).ToRevision, ""), r.s.Clients.Namespace
+	if u == nil {
+		return nil
+	}
+	if _, err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Get(ctx, r.name(), metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+		return kube.Explain(err, "get", "jobs.batch", ns, r.name())
+	}
+	return intactError{fault.New(fault.Refused, "upgrade %q has taken place since the node was stopped", u.Name).
+		Hint("use an archive from above height %d: kubectl rollcall resync %s --snapshot URL", u.Height, r.s.Order.Name(r.ordinal))}
 }
 
 // stop removes the validator's pod once the chain can spare it.

@@ -117,7 +117,8 @@ func refuseLaterTemplate(ctx context.Context, s *step.Session, c *census.Census,
 	attempt := slices.IndexFunc(s.Network.Status.History, func(op v1alpha1.Operation) bool {
 		return op.Run.UID == s.Common.RunUID && op.StartedAt != nil
 	})
-	if attempt < 0 || !r.Fresh || s.Common.Repair || s.Network.Status.LastOperation.Retries == 0 || earlier != nil && earlier.Run == s.Common.RunUID {
+	retried := attempt >= 0 && s.Network.Status.LastOperation != nil && s.Network.Status.LastOperation.Retries > 0
+	if !retried || !r.Fresh || s.Common.Repair || earlier != nil && earlier.Run == s.Common.RunUID {
 		return nil
 	}
 	checked := map[string]bool{}
