@@ -25,6 +25,7 @@ type Setup struct {
 	Watcher     bool // with the drain guard; otherwise reconcile runs only after the last action
 	OnDelete    bool // the owner's update strategy, in place of a partition
 	DriftRoll   bool // spec.drift.roll
+	DriftReport bool // spec.drift.policy is report, as after adopt
 	Unjail      bool // spec.safety.unjail
 	Immutable   bool // immutable Secrets, and two pods on each Kubernetes node
 	Unguarded   bool // the nodes do not run under rollcall-node, so nothing refuses a key in use
@@ -64,7 +65,7 @@ func (s *Setup) Options() []Option {
 		{"node-status", &s.NodeStatus}, {"node-reader", &s.NodeReader}, {"slow-stop", &s.SlowStop},
 		{"keyless", &s.Keyless}, {"offline", &s.Offline}, {"protected", &s.Protected}, {"resyncs", &s.Resyncs}, {"large", &s.Large},
 		{"internal-wal", &s.InternalWAL}, {"ordered-ready", &s.Ordered}, {"block-probe", &s.BlockProbe}, {"late-halt", &s.LateHalt}, {"late-tx", &s.LateTx}, {"lost-tx", &s.LostTx},
-		{"full-set", &s.FullSet}, {"survive", &s.Survive}, {"arriving", &s.Arriving}, {"silent-cuts", &s.SilentCuts},
+		{"full-set", &s.FullSet}, {"survive", &s.Survive}, {"arriving", &s.Arriving}, {"silent-cuts", &s.SilentCuts}, {"drift-report", &s.DriftReport},
 	}
 }
 

@@ -280,6 +280,7 @@ func (w *world) advisedEdit(message string) bool {
 	case strings.Contains(message, "give the node an empty one"):
 		a, _ := w.lastCommand()
 		w.prepareMoveBack(w.validators[a.Validator])
+	case w.connectSigner(message):
 	case strings.Contains(message, "restore the temporary key"):
 		w.withdrawUnacceptedKeys()
 	case strings.Contains(message, "correct the pod template") && w.hasMistake():
@@ -294,6 +295,18 @@ func (w *world) advisedEdit(message string) bool {
 	w.tracef("> the edit that Stalled advises")
 	w.edited()
 	return true
+}
+
+// connectSigner starts the signer that a message asks for, if its validator has no stake, and reports whether it did.
+func (w *world) connectSigner(message string) bool {
+	for _, v := range w.validators {
+		if strings.Contains(message, "the remote signer of "+v.name+" is connected") && v.signerKey == "" && w.chain.Validator(v.operator).Power == 0 {
+			key, _ := keyIn(v.cluster.Secret(secretName(v.index)))
+			v.signerKey = key.address
+			return true
+		}
+	}
+	return false
 }
 
 // repeatLastCommand runs the command of the last operation again, unless reconcile has started that.

@@ -119,7 +119,7 @@ func (w *world) startPod(j *job) {
 	j.process, w.abandoned = p, false
 	j.pods++
 	// Once another run has replaced its plan, the retry of a roll is planned like a new command.
-	if j.pods > 1 && j.common.Operation == operation.Roll && w.network().Status.LastOperation.Run.UID != j.name {
+	if op := w.network().Status.LastOperation; j.pods > 1 && j.common.Operation == operation.Roll && (op == nil || op.Run.UID != j.name) {
 		w.mayRoll = true
 	}
 	j.common.Pod = fmt.Sprintf("%s-%d", j.name, j.pods)

@@ -231,7 +231,7 @@ func (w *world) networkManifest(names []string) *unstructured.Unstructured {
 		"chain":      map[string]any{"chainID": chainID, "rpc": "http://{pod}"},
 		"stake":      map[string]any{"amount": fmt.Sprintf("%d000000stake", stakePower)},
 		"safety":     safety,
-		"drift":      map[string]any{"roll": w.DriftRoll},
+		"drift":      map[string]any{"roll": w.DriftRoll, "policy": w.driftPolicy()},
 	}
 	if w.Each {
 		var list []any
@@ -253,4 +253,11 @@ func (w *world) networkManifest(names []string) *unstructured.Unstructured {
 	w.describeClusters(n)
 	n.SetAnnotations(map[string]string{"rollcall.dev/own-sync": "true"}) // a new node of the model needs no snapshot
 	return n
+}
+
+func (w *world) driftPolicy() string {
+	if w.DriftReport {
+		return string(v1alpha1.DriftReport)
+	}
+	return string(v1alpha1.DriftAdopt)
 }

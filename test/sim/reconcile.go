@@ -85,7 +85,7 @@ const maxAdoptions = 500
 type adoption struct{ network, lock cluster.Object }
 
 func manifestOptions(s history.Setup) history.Setup {
-	return history.Setup{Each: s.Each, DriftRoll: s.DriftRoll, Unjail: s.Unjail, ByOrdinal: s.ByOrdinal, Sole: s.Sole, Witnesses: s.Witnesses,
+	return history.Setup{Each: s.Each, DriftRoll: s.DriftRoll, DriftReport: s.DriftReport, Unjail: s.Unjail, ByOrdinal: s.ByOrdinal, Sole: s.Sole, Witnesses: s.Witnesses,
 		Keyless: s.Keyless, Offline: s.Offline, Protected: s.Protected, Large: s.Large, Survive: s.Survive, Arriving: s.Arriving,
 		World: history.World{Stakes: s.Stakes, RestartSeconds: s.RestartSeconds, BlockSeconds: s.BlockSeconds, Zones: s.Zones, Sentries: s.Sentries, Clusters: s.Clusters}}
 }
@@ -117,6 +117,8 @@ func Prepare(s history.Setup) error {
 func (w *world) adopt() {
 	for i, a := range adoptions[manifestOptions(w.Setup)] {
 		w.clusters[i].Restore(cluster.Networks, a.network)
-		w.clusters[i].Restore(cluster.Locks, a.lock)
+		if a.lock != nil { // under the policy report, no run has created it
+			w.clusters[i].Restore(cluster.Locks, a.lock)
+		}
 	}
 }

@@ -20,6 +20,7 @@ const (
 	isolateDestination history.Kind = "isolate the node of NAME in cluster OTHER"
 	withholdKey        history.Kind = "supply no key of NAME to cluster OTHER for N s"
 	restoreSourceKey   history.Kind = "let a tool restore the private key of NAME in cluster OTHER"
+	repeatMove         history.Kind = "handover NAME --to OTHER, with the node that is there"
 	signElsewhere      history.Kind = "let a forgotten copy of NAME sign for N s"
 )
 
@@ -30,6 +31,10 @@ func init() {
 	topicActions[isolateDestination] = func(w *world, a history.Action, v *validator) {
 		c := there(w, a, v)
 		c.isolatedUntil, c.container.node.Isolated = time.Now().Add(24*time.Hour), true
+	}
+	topicActions[repeatMove] = func(w *world, a history.Action, v *validator) {
+		a.Kind = history.Move
+		w.command(a, v)
 	}
 	topicActions[withholdKey] = func(w *world, a history.Action, v *validator) { there(w, a, v).keyDueAt = time.Now().Add(seconds(a)) }
 	topicActions[restoreSourceKey] = func(w *world, a history.Action, v *validator) {
@@ -112,6 +117,12 @@ func TestMoveOutcomes(t *testing.T) {
 			require.Contains(t, trace, c.want)
 		})
 	}
+}
+
+func TestAMoveNamesTheUpgradeThatItsNewNodeHasMissed(t *testing.T) {
+	r := play(t, scenario(moving, useSigner, moveThere.interrupted(history.KillBefore, 1), on(history.Upgrade, 0), atDestination(repeatMove, 0)), false)
+	require.Nil(t, r.Violation)
+	require.Contains(t, strings.Join(r.Trace, "\n"), `has the binary from before upgrade "v2"`)
 }
 
 // With a remote signer, the validator misses only the blocks of its earlier handover to that signer.

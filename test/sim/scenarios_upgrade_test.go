@@ -154,6 +154,29 @@ func TestUpgradeOutcomes(t *testing.T) {
 				on(history.CorruptData, 0).after(2*time.Minute), on(history.WithdrawUpgrades, 0).after(2*time.Minute)),
 			shows: `pod validator-4 is created: chain:v1, sign, edit 0\n(?s:.*)validator-0 did not sign after the restart`,
 		},
+		"unknown peers hold back a halt height, but no other repair": {
+			history: scenario(forking, action{Kind: history.HidePeers, N: 120}, action{Kind: history.DeclareHaltHeight, N: 900},
+				action{Kind: history.ScaleNetwork, N: 6}, on(reportEntries, 0).after(100*time.Second)),
+			shows: `(?s)UpgradeUnprepared[^\n]*net_info.*event Staked.*spec.upgrades has 1 entries`,
+		},
+		"the removal of a halt height needs an unjail": {
+			history: scenario(history.Setup{Resyncs: true, Watcher: true, Unjail: true, World: history.World{Stakes: history.Stakes{100, 100, 100, 100}}},
+				action{Kind: history.DeclareHaltHeight, N: 600}, nodeFault(history.Isolate, 2, 90).after(2*time.Minute),
+				on(history.WithdrawUpgrades, 0).after(70*time.Second), on(reportEntries, 0).after(8*time.Minute)),
+			shows: `(?s)event Refused.*event Staked`, lacks: "ChainHalted",
+		},
+		"a halt height that has passed stays reported": {
+			history: scenario(forking, action{Kind: history.DeclareHaltHeight, N: 20}, on(reportEntries, 0).after(time.Minute)),
+			shows:   `UpgradeUnprepared: the chain has continued without upgrade "fork"`, lacks: "too old|is created",
+		},
+		"an upgraded node without its key does not keep the lock": {
+			history: scenario(watched, on(history.DeclareUpgrade, 0), on(history.PrepareHandover, 0).after(5*time.Second)),
+			shows:   "is applied at height.*restore the staked key", lacks: "is not proven to sign",
+		},
+		"an upgraded node that stays unready does not keep the lock": {
+			history: scenario(watched, on(history.Upgrade, 0), nodeFault(history.LoseNode, 1, 600).during(1, 20*time.Second)), codes: []fault.Code{fault.TimedOut},
+			shows: "is applied at height.*validator-1 to be ready", lacks: "validator-0 is not proven to sign",
+		},
 		"a cordon before the height": {
 			history: scenario(history.Setup{NodeReader: true}, nodeFault(history.Cordon, 2, 10), on(history.Upgrade, 0)),
 			codes:   []fault.Code{fault.OK}, shows: "UpgradeUnprepared.*the next pod of validator-2 could not be scheduled",

@@ -9,7 +9,9 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/test/history"
 )
 
@@ -21,6 +23,8 @@ const (
 	readyTimeout = 2 * time.Minute
 	// failedRepairs is the number of failed repairs in a row after which Stalled is the outcome.
 	failedRepairs = 2
+	// maxTimeouts repairs in a row that time out after more than longWait are a violation.
+	maxTimeouts, longWait = 5, 30 * time.Second
 	// maxRepairs is more than any history needs.
 	maxRepairs = 15
 )
@@ -31,7 +35,7 @@ func (w *world) settle() {
 	w.do(w.stopNoise)
 	w.endPartitions()
 	w.tracef("> reconcile until the network has settled")
-	deadline, failures, repairs := time.Now().Add(settleLimit+w.slowness()), 0, 0
+	deadline, failures, timeouts, repairs := time.Now().Add(settleLimit+w.slowness()), 0, 0, 0
 	for pause := 3 * time.Second; w.Violation == nil; pause = min(pause+time.Second, 15*time.Second) {
 		w.awaitWatcher()
 		w.repeatStalledMoves()
@@ -40,7 +44,7 @@ func (w *world) settle() {
 		if failures++; !j.locked || j.err == nil {
 			failures = 0
 		}
-		if calm && w.calm() && w.lockHolder() == "" && (!j.locked || failures >= failedRepairs) {
+		if timeouts = w.countTimeouts(timeouts, j); timeouts == 0 && calm && w.calm() && w.lockHolder() == "" && (!j.locked || failures >= failedRepairs) {
 			w.checkSettled()
 			return
 		}
@@ -53,6 +57,18 @@ func (w *world) settle() {
 			w.violate(Finished, "reconcile reports %d successful repairs, and starts another one", maxRepairs)
 		}
 	}
+}
+
+// countTimeouts counts the repairs in a row that have waited until a timeout. They keep the lock from
+// the user's remedy, so reconcile must not repeat them without a pause.
+func (w *world) countTimeouts(before int, j *job) int {
+	if !j.locked || !fault.Is(j.err, fault.TimedOut) || time.Since(j.began) < longWait || time.Now().Before(w.faultsUntil) {
+		return 0
+	}
+	if before+1 >= maxTimeouts {
+		w.violate(NoDeadEnd, "reconcile has held the lock until a timeout %d times in a row: %s", maxTimeouts, step.Line(j.err))
+	}
+	return before + 1
 }
 
 // awaitWatcher waits until the watcher does not hold the lock.

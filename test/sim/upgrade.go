@@ -24,7 +24,7 @@ import (
 // This file has the user's part of an upgrade, by a vote or at a halt height, and its checks.
 
 const (
-	// upgradeNotice is the number of blocks between a vote and the upgrade.
+	// upgradeNotice is the number of blocks between a vote and the upgrade, unless the action has a larger N.
 	upgradeNotice = 16
 	imagePrefix   = "chain:v"
 	forkEntry     = "fork"
@@ -61,10 +61,10 @@ func (w *world) haltHeightOf(p *corev1.PodSpec) int64 {
 func (w *world) editUpgrades(a history.Action) {
 	switch a.Kind {
 	case history.Upgrade, history.DeclareUpgrade, history.StageUpgrade:
-		w.planUpgrade(a.Kind, 2)
+		w.planUpgrade(a, 2)
 	case history.UpgradeAgain, history.DeclareUpgradeAgain:
 		if w.chain.Version(w.chain.Height()-1) > 1 {
-			w.planUpgrade(a.Kind, 3)
+			w.planUpgrade(a, 3)
 		}
 	case history.PostponeUpgrade:
 		if plan := w.chain.Plan(); plan.Height > 0 {
@@ -89,16 +89,16 @@ func (w *world) editUpgrades(a history.Action) {
 	}
 }
 
-func (w *world) planUpgrade(kind history.Kind, version int) {
+func (w *world) planUpgrade(a history.Action, version int) {
 	if version < w.plannedVersion {
 		return
 	}
 	w.plannedVersion = version
 	name := fmt.Sprint("v", version)
 	if w.chain.Plan().Height == 0 {
-		w.chain.Vote(chain.Upgrade{Name: name, Height: w.chain.Height() + upgradeNotice})
+		w.chain.Vote(chain.Upgrade{Name: name, Height: w.chain.Height() + max(upgradeNotice, int64(a.N))})
 	}
-	w.declare(kind, v1alpha1.UpgradeSpec{Name: name, Image: imageOf(version)})
+	w.declare(a.Kind, v1alpha1.UpgradeSpec{Name: name, Image: imageOf(version)})
 }
 
 // declare adds an entry to spec.upgrades, unless the action leaves that to the command.
