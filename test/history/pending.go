@@ -24,7 +24,7 @@ func Pending(seed uint64) History {
 		return slices.Contains([]Kind{Upgrade, DeclareUpgrade, StageUpgrade, PostponeUpgrade, CancelUpgrade}, a.Kind)
 	})
 	if len(actions) > 0 { // the roll for a halt height takes about a minute
-		actions[0].During, actions[0].Delay = 0, pick(d.Rand, []time.Duration{20, 90, 90, 90})*time.Second
+		actions[0].During, actions[0].Delay = 0, time.Duration(pick(d.Rand, []int{20, 90, 90, 90}))*time.Second
 	}
 	if h.Actions = slices.Insert(actions, 0, declare); d.oneIn(4) {
 		h.Actions = append(h.Actions, withdraw)

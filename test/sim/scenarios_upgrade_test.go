@@ -211,8 +211,9 @@ func TestUpgradeOutcomes(t *testing.T) {
 			codes:   []fault.Code{fault.TimedOut, fault.OK}, shows: "the chain did not resume.*no-such-flag",
 		},
 		"a scale-up yields the lock": {
-			history: scenario(history.Setup{Watcher: true, World: history.World{StartSeconds: 200, Window: 2000}}, action{Kind: history.Scale, N: 6}, on(history.DeclareUpgrade, 0).during(7, 0)),
-			codes:   []fault.Code{fault.Refused}, shows: `(?s)releases the lock.*event Upgraded.*6 bonded`,
+			history: scenario(history.Setup{Watcher: true, World: history.World{StartSeconds: 200, Window: 2000}}, action{Kind: history.Scale, N: 6}, on(history.DeclareUpgrade, 0).during(7, 0),
+				on(reportEntries, 0).after(8*time.Minute)), // the new node starts twice
+			codes: []fault.Code{fault.Refused}, shows: `(?s)releases the lock.*event Upgraded.*6 bonded`,
 		},
 		"a tool that reverts the image while the pods stop": {
 			history: scenario(history.Setup{SlowStop: true, World: history.World{Window: 2000}}, action{Kind: selfHeal, N: 8}, on(history.Upgrade, 0)),

@@ -66,8 +66,8 @@ func (f *finder) defersTransition(ordinal int, t *v1alpha1.Transition) bool {
 	case f.c.Halted():
 		return true
 	}
-	v := f.c.Get(ordinal)
-	return v != nil && v.Pod != nil && string(v.Pod.UID) == t.Pod && plan.Available(f.c, *v)
+	v, ops := f.c.Get(ordinal), network.Operations(f.n)
+	return ops[0].Message == ops[1].Message && v != nil && v.Pod != nil && string(v.Pod.UID) == t.Pod && plan.Available(f.c, *v)
 }
 
 // defersUpgrade reports whether the wait for an upgrade pauses, because the chain has halted below its height.

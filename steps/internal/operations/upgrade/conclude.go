@@ -72,6 +72,8 @@ func (d *deployment) stragglerHint(ctx context.Context, last action) string {
 		hint = "its node has the new binary, but stays at the height; check its log, and if its app hash differs, replace its data: kubectl rollcall resync " + d.s.Order.Name(first)
 	case !d.pending(first) && workload.LastExit(pod) != nil && !workload.Ready(pod): // another upgrade would only wait again
 		hint = "its node fails below the height; fix the cause, and reconcile upgrades it, or replace its data: kubectl rollcall resync " + d.s.Order.Name(first)
+	case d.pending(first):
+		hint = cmp.Or(d.keyHint(ctx, last.unproven), "its pod was replaced, and reconcile proves it once it works; if its log shows damaged data, run kubectl rollcall resync "+d.s.Order.Name(first)+"; otherwise fix the cause, and run: kubectl rollcall upgrade")
 	default:
 		hint = cmp.Or(d.keyHint(ctx, last.unproven), hint)
 	}

@@ -68,7 +68,7 @@ func (w *waiter) countSignatures(ctx context.Context, c *census.Census, f *Facts
 		}
 		if w.leftAtHeight(c, f, o) {
 			w.next.stuck = append(w.next.stuck, o)
-		} else if w.mayBeMigrating(o) && !w.waitsForNoSigner(ctx, o, f.Units.Each[o].Pod) {
+		} else if w.mayBeMigrating(ctx, f, o) {
 			hopeful = true
 		}
 	}
@@ -91,7 +91,8 @@ func (w *waiter) waitedEnough(c *census.Census) bool {
 
 // mayBeMigrating reports whether an unproven validator is worth the full wait. A migration may take
 // long, but a crash or a missing signer needs a user.
-func (w *waiter) mayBeMigrating(ordinal int) bool {
+func (w *waiter) mayBeMigrating(ctx context.Context, f *Facts, ordinal int) bool {
 	otherTransition := network.Transition(w.s.Network, ordinal) != nil && !w.pending(ordinal)
-	return w.proof.Trouble(ordinal) == "" && (w.owed(ordinal) || gate.Arriving(w.s, ordinal)) && !otherTransition
+	return w.proof.Trouble(ordinal) == "" && (w.owed(ordinal) || gate.Arriving(w.s, ordinal)) && !otherTransition &&
+		!w.waitsForNoSigner(ctx, ordinal, f.Units.Each[ordinal].Pod)
 }
