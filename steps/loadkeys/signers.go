@@ -55,8 +55,8 @@ func prepared(ctx context.Context, s *step.Session, ordinal int, pod *corev1.Pod
 	if pod == nil || s.Order.SharesSigner(ordinal) {
 		return false
 	}
-	if nodepod.Runs(workload.NodeContainer(pod)) {
-		return gate.KeyReport(ctx, s, pod) == gate.HasKey
+	if report := gate.KeyReport(ctx, s, pod); report != gate.KeyUnknown && nodepod.Runs(workload.NodeContainer(pod)) {
+		return report == gate.HasKey
 	}
 	checked := slices.ContainsFunc(s.Network.Status.History, func(op v1alpha1.Operation) bool {
 		return !slices.Contains([]string{"", "acquire-lock", "load-keys"}, op.Step)

@@ -82,7 +82,7 @@ func (d *deployment) await(ctx context.Context) (action, error) {
 		return done || w.failure != nil, joinNotes(waiting, w.heldBack), err
 	})
 	// Reconcile would find that the stalled transitions of the signing validators can continue, and wait again.
-	if c := d.gate.Last; fault.Is(err, fault.TimedOut) && ctx.Err() == nil && w.counted.signing > 0 && !c.Halted() {
+	if fault.Is(err, fault.TimedOut) && ctx.Err() == nil && w.othersSign() {
 		w.counted.done = true
 		return w.counted, nil
 	}

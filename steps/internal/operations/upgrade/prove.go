@@ -82,6 +82,15 @@ func (w *waiter) countSignatures(ctx context.Context, c *census.Census, f *Facts
 	return w.next.done, fault.Several(all)
 }
 
+// maxCountAge is how long failed polls may leave the last count of signatures valid.
+const maxCountAge = 10 * time.Second
+
+// othersSign reports whether upgraded validators have just been seen to sign on a running chain.
+func (w *waiter) othersSign() bool {
+	c := w.gate.Last
+	return w.counted.signing > 0 && !c.Halted() && w.s.Now().Sub(c.Taken) < maxCountAge+w.gate.Patience.ReadyPoll
+}
+
 // waitedEnough reports whether the wait for stragglers ends. It does so at once if an interrupted resync
 // has stopped a validator, because only another run can start it before it is jailed.
 func (w *waiter) waitedEnough(c *census.Census) bool {
