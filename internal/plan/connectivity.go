@@ -78,7 +78,7 @@ func strongestGroup(c *census.Census, assume mesh.Assumption, stopped roster.Ord
 // knownMesh returns the connections on which a restart may rely. The peers of a node that has not
 // reported its ID list it like an outside node, which would seem to stay when that node stops.
 func knownMesh(c *census.Census, stopped roster.Ordinals) mesh.Mesh {
-	if slices.ContainsFunc(c.Nodes(), func(v census.Validator) bool { return unidentified(c, v, stopped) }) {
+	if slices.ContainsFunc(c.Nodes(), func(v census.Validator) bool { return unidentified(c, v, stopped) }) && !control.Disabled("unreported-relay") {
 		return c.Mesh.Identified()
 	}
 	return c.Mesh

@@ -14,6 +14,10 @@ var _ = addScenarios(map[string]history.History{
 		on(history.HandoverIn, 4), action{Kind: history.TakeKey, Validator: 4, N: 1}, on(history.Upgrade, 0)),
 	"removal-connectivity": scenario(history.Setup{Each: true, World: history.World{Topology: history.Star}}, on(history.Remove, 0)),
 	"removal-of-a-relay":   scenario(history.Setup{Each: true, World: history.World{Topology: history.Line}}, on(history.Replace, 1)),
+	"unreported-relay": { // with this seed, the query to the relay fails
+		Seed: 51, Setup: history.Setup{Each: true, World: history.World{Topology: history.Line, FailedQueries: 10}},
+		Actions: []history.Action{{Kind: history.HandoverOut, Validator: 1}},
+	},
 	"removal-without-peers": scenario(history.Setup{Each: true, World: history.World{Topology: history.Star}},
 		action{Kind: history.HidePeers, N: 45}, on(history.Remove, 0)),
 	"removal-of-a-stalled-validator": scenario(history.Setup{},

@@ -170,7 +170,7 @@ var _ = addScenarios(map[string]history.History{
 	"resync-after-a-pending-template":         history.Worlds(11990),
 	"restart-of-a-starting-validator":         history.Worlds(3374),
 	"redials-behind-a-failed-hub":             history.Worlds(4691),
-	"unreported-relay":                        history.Worlds(1983),
+	"long-history-on-a-line":                  history.Worlds(1983),
 	"transaction-at-an-undeclared-upgrade":    history.Worlds(2279),
 	"late-halt-height-removal":                history.Worlds(5233),
 	"handover-before-an-abandoned-halt":       history.Worlds(5615),
