@@ -3,7 +3,7 @@
 //
 // Every request has a deadline (RequestTimeout). A missing RBAC permission is reported with its
 // verb, resource and namespace, and is distinguished from a rejection by admission control or a
-// quota. The package does not retry, because only the caller knows whether a retry is safe.
+// quota. The clients do not repeat a write, because only the caller knows whether that is safe: see Repeat.
 package kube
 
 import (

@@ -52,7 +52,10 @@ func (s *Session) failureMessage(ctx context.Context, err error) string {
 	}
 	// The Stalled condition must name a next step, even if the error has none.
 	if fault.Describe(err).Next == "" && ctx.Err() == nil && !strings.Contains(line, "kubectl ") {
-		line += "; find the cause with: kubectl rollcall doctor"
+		if line += "; "; fault.Is(err, fault.Transient) {
+			line += "run again to resume, or "
+		}
+		line += "find the cause with: kubectl rollcall doctor"
 	}
 	if s.Common.Resume && errors.Is(err, workload.ErrUnknown) {
 		line = network.Postponed(line)

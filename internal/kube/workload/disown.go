@@ -26,7 +26,7 @@ func (w *statefulSet) disown(ctx context.Context, s *appsv1.StatefulSet, c Chang
 
 // setManagers replaces metadata.managedFields with what edit returns, if edit reports a change.
 func (w *statefulSet) setManagers(ctx context.Context, s *appsv1.StatefulSet, c Change, edit func(*appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool)) error {
-	for range conflictRetries {
+	for attempt := range conflictRetries {
 		fields, changed := edit(s)
 		if !changed {
 			return nil
@@ -39,7 +39,8 @@ func (w *statefulSet) setManagers(ctx context.Context, s *appsv1.StatefulSet, c 
 			return err
 		}
 		// The StatefulSet controller writes the status concurrently.
-		if _, err = w.patch(ctx, types.MergePatchType, patch); !apierrors.IsConflict(err) {
+		_, err = w.patch(ctx, types.MergePatchType, patch)
+		if again := apierrors.IsConflict(err) || kube.BriefFailure(err) && attempt+1 < conflictRetries; !again {
 			return kube.Explain(err, "patch", "statefulsets.apps", w.clients.Namespace, w.name)
 		}
 		if s, err = w.Get(ctx); err != nil {

@@ -109,9 +109,11 @@ func (w *each) MayRun(ctx context.Context, wanted roster.Ordinals) error {
 		if missing == nil {
 			return w.set(name).mayScale(ctx, replicas)
 		}
-		_, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).
-			Create(ctx, missing, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll}})
-		return w.explainCreate(err, name)
+		return kube.Repeat(ctx, func() error {
+			_, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).
+				Create(ctx, missing, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll}})
+			return w.explainCreate(err, name)
+		})
 	})
 }
 

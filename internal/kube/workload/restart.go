@@ -189,13 +189,7 @@ func (w *statefulSet) setStrategyUnlessEdited(ctx context.Context, checked *apps
 // replace deletes pods and, with wait, returns only when their successors exist.
 func (w *statefulSet) replace(ctx context.Context, pods []Replacement, wait bool, c Change) error {
 	for _, p := range pods {
-		if err := c.Check(ctx); err != nil {
-			return err
-		}
-		if !p.Deadline.IsZero() && time.Now().After(p.Deadline) {
-			return fault.New(fault.Transient, "pod %s was not deleted: %w", p.Pod.Name, ErrLate)
-		}
-		if err := w.deletePod(ctx, p, nil); err != nil {
+		if err := kube.Repeat(ctx, func() error { return w.deleteInTime(ctx, p, c) }); err != nil {
 			return err
 		}
 	}
@@ -208,6 +202,17 @@ func (w *statefulSet) replace(ctx context.Context, pods []Replacement, wait bool
 		}
 	}
 	return nil
+}
+
+// deleteInTime deletes a pod while the run has the lock, and its checks are current.
+func (w *statefulSet) deleteInTime(ctx context.Context, p Replacement, c Change) error {
+	if err := c.Check(ctx); err != nil {
+		return err
+	}
+	if !p.Deadline.IsZero() && time.Now().After(p.Deadline) {
+		return fault.New(fault.Transient, "pod %s was not deleted: %w", p.Pod.Name, ErrLate)
+	}
+	return w.deletePod(ctx, p, nil)
 }
 
 // deletePod deletes exactly this pod, and never by force. A pod that is gone is no error.
@@ -226,7 +231,9 @@ func (w *statefulSet) deletePod(ctx context.Context, r Replacement, dryRun []str
 
 // MayRestart implements Workloads.
 func (w sets) MayRestart(ctx context.Context, p *corev1.Pod) error {
-	return (&statefulSet{clients: w.client.Of(p)}).deletePod(ctx, Replacement{Pod: p}, []string{metav1.DryRunAll})
+	return kube.Repeat(ctx, func() error {
+		return (&statefulSet{clients: w.client.Of(p)}).deletePod(ctx, Replacement{Pod: p}, []string{metav1.DryRunAll})
+	})
 }
 
 // terminationSlack is how long a pod may exist after its grace period has ended.

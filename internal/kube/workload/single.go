@@ -258,11 +258,11 @@ func (w *statefulSet) scale(ctx context.Context, c Change, to func(*appsv1.State
 	return changed, nil
 }
 
-// change writes a part of the specification, with annotations, as the run with the token, and
-// returns what is there then; nil when to has nothing to write. Who wrote in between has the
-// whole decision made anew.
+// change writes a part of the spec and annotations as the run with the token, and returns the result;
+// nil if to has nothing to write. It reads and decides again after a conflict or a brief failure.
 func (w *statefulSet) change(ctx context.Context, verb string, c Change, to func(*appsv1.StatefulSet) (spec map[string]any, annotations map[string]string)) (now *appsv1.StatefulSet, err error) {
 	b := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
+	unanswered := false // a patch may have been applied
 	err = retry.Do(ctx, b, func(ctx context.Context) error {
 		s, err := w.Get(ctx)
 		if err != nil {
@@ -273,6 +273,9 @@ func (w *statefulSet) change(ctx context.Context, verb string, c Change, to func
 		}
 		spec, annotations := to(s)
 		if now = nil; spec == nil {
+			if unanswered {
+				now = s
+			}
 			return nil
 		}
 		if err := c.Check(ctx); err != nil {
@@ -298,7 +301,11 @@ func (w *statefulSet) change(ctx context.Context, verb string, c Change, to func
 		if apierrors.IsConflict(err) {
 			return retry.RetryableError(fault.New(fault.Transient, "%s StatefulSet %s: %w", verb, w.name, err))
 		}
-		return kube.Explain(err, "patch", "statefulsets.apps", w.clients.Namespace, w.name)
+		if err = kube.Explain(err, "patch", "statefulsets.apps", w.clients.Namespace, w.name); kube.BriefFailure(err) {
+			unanswered = true
+			return retry.RetryableError(err)
+		}
+		return err
 	})
 	if err != nil {
 		return nil, err
@@ -336,7 +343,9 @@ func (w *statefulSet) mayScale(ctx context.Context, replicas int) error {
 	if err != nil {
 		return err
 	}
-	_, err = w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).
-		Patch(ctx, w.name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll}})
-	return kube.Explain(err, "patch", "statefulsets.apps", w.clients.Namespace, w.name)
+	return kube.Repeat(ctx, func() error {
+		_, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).
+			Patch(ctx, w.name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll}})
+		return kube.Explain(err, "patch", "statefulsets.apps", w.clients.Namespace, w.name)
+	})
 }

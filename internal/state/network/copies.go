@@ -4,16 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
@@ -221,25 +218,4 @@ func (s *Store) patch(ctx context.Context, c *replica, patch document, sub ...st
 		return fmt.Errorf("encode network: %w", err)
 	}
 	return s.send(ctx, c, p, sub...)
-}
-
-// send sends a merge patch to one cluster.
-func (s *Store) send(ctx context.Context, c *replica, patch []byte, sub ...string) error {
-	options := metav1.PatchOptions{FieldManager: fieldManager}
-	if c.nextStamp != "" && len(sub) == 0 {
-		options.FieldValidation = metav1.FieldValidationStrict // a field that an older CRD prunes would look like an edit
-	}
-	u, err := c.objects.Patch(ctx, s.name, types.MergePatchType, patch, options, sub...)
-	switch {
-	case err != nil && strings.Contains(err.Error(), "strict decoding error"):
-		_, fields, _ := strings.Cut(err.Error(), "strict decoding error")
-		return fault.New(fault.Config, "patch network %s: the CRD %s is outdated%s", s.name, resource, fields).
-			Hint("update the CRDs: kubectl rollcall new definitions | kubectl --context %s apply --server-side -f -", c.cluster)
-	case apierrors.IsConflict(err):
-		return err
-	case err != nil:
-		return explain(err, "patch", s.clients.Namespace, s.name)
-	}
-	s.decode(c, u)
-	return c.err
 }

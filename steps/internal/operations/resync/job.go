@@ -99,9 +99,6 @@ func (r *jobReplacer) create(ctx context.Context, home string, request nodeapi.R
 		}
 	}
 	job, err := restorejob.New(set, own, home, request)
-	if err == nil {
-		err = r.s.Held.Check(ctx)
-	}
 	if err != nil {
 		return err
 	}
@@ -112,7 +109,16 @@ func (r *jobReplacer) create(ctx context.Context, home string, request nodeapi.R
 	settings.Resync(&job.Spec.Template)
 	restore := &job.Spec.Template.Spec.Containers[0]
 	restore.Env = append(restore.Env, variablesFor(request.Snapshot)...)
-	_, err = r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Create(ctx, job, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
+	return kube.Repeat(ctx, func() error { return r.submit(ctx, job, dryRun) })
+}
+
+// submit creates a Job, unless it exists.
+func (r *jobReplacer) submit(ctx context.Context, job *batchv1.Job, dryRun []string) error {
+	if err := r.s.Held.Check(ctx); err != nil {
+		return err
+	}
+	ns := r.s.Clients.Namespace
+	_, err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Create(ctx, job, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
 	switch {
 	case apierrors.IsAlreadyExists(err):
 		return nil
@@ -268,13 +274,19 @@ func (r *jobReplacer) withdraw(ctx context.Context) error {
 func (r *jobReplacer) deleteJobs(ctx context.Context, stages ...nodeapi.Conclusion) error {
 	ns, request := r.s.Clients.Namespace, r.job()
 	for _, request.Conclude = range stages {
-		if err := r.s.Held.Check(ctx); err != nil { // another run may have taken over these Jobs
-			return err
-		}
 		name := restorejob.Name(request)
-		err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
-		if err != nil && !apierrors.IsNotFound(err) {
+		err := kube.Repeat(ctx, func() error {
+			if err := r.s.Held.Check(ctx); err != nil { // another run may have taken over these Jobs
+				return err
+			}
+			err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
+			if apierrors.IsNotFound(err) {
+				return nil
+			}
 			return kube.Explain(err, "delete", "jobs.batch", ns, name)
+		})
+		if err != nil {
+			return err
 		}
 		err = r.s.Wait(ctx, "Job "+name+" to end", jobStopLimit, 500*time.Millisecond, func(ctx context.Context) (bool, string, error) {
 			pods, err := r.pods(ctx, name)
