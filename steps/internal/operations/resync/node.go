@@ -60,10 +60,9 @@ func (rs *resyncer) checkNodeReplacer(ctx context.Context, c *census.Census, v c
 				Hint("accept that risk with --delete-first, or update the rollcall-node image in the pod template and run: kubectl rollcall roll %s", rs.s.Order.Name(v.Ordinal))
 		}
 	}
-	if r.Snapshot == "" {
-		if err := nodepod.RequireSnapshots(ctx, rs.s.Clients, siblings(c, v.Ordinal)); err != nil {
-			return err
-		}
+	var none *fault.Error
+	if r.Snapshot == "" && errors.As(nodepod.RequireSnapshots(ctx, rs.s.Clients, siblings(c, v.Ordinal)), &none) {
+		return none.Hint("%s; or use an archive: kubectl rollcall resync %s --snapshot URL", none.Advice, rs.s.Order.Name(v.Ordinal))
 	}
 	if rs.s.Held == nil {
 		return nil
@@ -224,16 +223,18 @@ func (r *nodeReplacer) write(ctx context.Context, value *string, dryRun ...strin
 	name, err := nodepod.SettingsConfigMap(set.Spec.Template.Spec, workload.TemplateNode(set))
 	if err != nil {
 		return fault.New(fault.Config, "cannot pass a request to the rollcall-node of StatefulSet %s: %w", set.Name, err).
-			Hint("mount a ConfigMap at that path, deploy the pod template with kubectl rollcall roll, and run the command again")
+			Hint("mount a ConfigMap at that path in the pod template, and run the command again")
 	}
 	patch, err := json.Marshal(map[string]map[string]*string{"data": {nodeapi.ResyncEntry(r.s.Order.Name(r.ordinal)): value}})
-	if err == nil {
-		err = r.s.Held.Check(ctx)
-	}
 	if err != nil {
 		return err
 	}
 	ns := r.s.Clients.Namespace
-	_, err = r.s.ClientsOf(r.ordinal).Kube.CoreV1().ConfigMaps(ns).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
-	return kube.Explain(err, "patch", "configmaps", ns, name)
+	return kube.Repeat(ctx, func() error {
+		if err := r.s.Held.Check(ctx); err != nil {
+			return err
+		}
+		_, err := r.s.ClientsOf(r.ordinal).Kube.CoreV1().ConfigMaps(ns).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
+		return kube.Explain(err, "patch", "configmaps", ns, name)
+	})
 }
