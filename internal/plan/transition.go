@@ -29,6 +29,11 @@ func Finisher(kind v1alpha1.TransitionKind) string {
 	return operation.Roll
 }
 
+// ChangesKey reports whether a transition is a rotation or a handover.
+func ChangesKey(t *v1alpha1.Transition) bool {
+	return t.Kind == v1alpha1.TransitionRotate || t.Kind == v1alpha1.TransitionHandover
+}
+
 // Noun names a kind of transition in a sentence.
 func Noun(kind v1alpha1.TransitionKind) string {
 	switch kind {

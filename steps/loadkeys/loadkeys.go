@@ -103,7 +103,7 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 
 // movesKey reports whether a roster entry has a pending rotation or handover.
 func movesKey(e *v1alpha1.RosterEntry) bool {
-	return e != nil && e.Transition != nil && (e.Transition.Kind == v1alpha1.TransitionRotate || e.Transition.Kind == v1alpha1.TransitionHandover)
+	return e != nil && e.Transition != nil && plan.ChangesKey(e.Transition)
 }
 
 // inTransition reports whether an identity is the target of the entry's pending rotation or handover.

@@ -11,7 +11,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
-	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -55,7 +54,7 @@ func prepared(ctx context.Context, s *step.Session, ordinal int, pod *corev1.Pod
 	if pod == nil || s.Order.SharesSigner(ordinal) {
 		return false
 	}
-	if report := gate.KeyReport(ctx, s, pod); report != gate.KeyUnknown && nodepod.Runs(workload.NodeContainer(pod)) {
+	if report := gate.KeyReport(ctx, s, pod); report == gate.HasKey || report == gate.NoKey {
 		return report == gate.HasKey
 	}
 	checked := slices.ContainsFunc(s.Network.Status.History, func(op v1alpha1.Operation) bool {

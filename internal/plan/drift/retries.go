@@ -62,7 +62,7 @@ func (f *finder) defersTransition(ordinal int, t *v1alpha1.Transition) bool {
 	case t.Pause, t.Kind == v1alpha1.TransitionRollback, t.Kind == v1alpha1.TransitionRecover, !f.keepsTimingOut(plan.Finisher(t.Kind)):
 		return false
 	case f.c == nil: // the chain may continue without a sole validator, whose node a run can still bring back
-		return len(f.n.Status.Roster) > 1 || t.Kind == v1alpha1.TransitionHandover || t.Kind == v1alpha1.TransitionRotate
+		return len(f.n.Status.Roster) > 1 || plan.ChangesKey(t)
 	case f.c.Halted():
 		return true
 	}

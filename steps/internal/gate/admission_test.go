@@ -154,8 +154,8 @@ func TestWhatAPodReportsOfItsKey(t *testing.T) {
 		"a private key":         {command: "rollcall-node", log: `{"remoteSigner":false}`, want: HasKey},
 		"a remote signer":       {command: "rollcall-node", log: `{"remoteSigner":true}`, want: NoKey},
 		"no report yet":         {command: "rollcall-node", log: "starting", want: KeyUnknown},
-		"no permission to read": {command: "rollcall-node", err: apierrors.NewForbidden(corev1.Resource("pods/log"), "", errors.New("denied")), want: NoKey},
-		"another command":       {command: "simd", log: "starting", want: NoKey},
+		"no permission to read": {command: "rollcall-node", err: apierrors.NewForbidden(corev1.Resource("pods/log"), "", errors.New("denied")), want: KeyUnreported},
+		"another command":       {command: "simd", log: "starting", want: KeyUnreported},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			f.Kube.PrependReactor("get", "pods/log", func(clienttesting.Action) (bool, runtime.Object, error) {

@@ -18,10 +18,15 @@ type KeyState int
 
 // The states of a key.
 const (
-	KeyUnknown KeyState = iota // it has not started yet
+	KeyUnknown KeyState = iota // it has not started yet, or the request has failed
 	HasKey
-	NoKey // or it cannot report: then only the key's silence is evidence
+	NoKey
+	KeyUnreported // it does not run rollcall-node, or its log may not be read
 )
+
+// Keyless reports whether a pod that has started with a public key counts as having no private one.
+// If it cannot report, only the key's silence is evidence.
+func (k KeyState) Keyless() bool { return k == NoKey || k == KeyUnreported }
 
 // reportsKey reports whether a pod's node starts through rollcall-node.
 func reportsKey(p *corev1.Pod) bool {
@@ -34,12 +39,12 @@ func KeyReport(ctx context.Context, s *step.Session, p *corev1.Pod) KeyState {
 		return KeyUnknown
 	}
 	if !reportsKey(p) {
-		return NoKey
+		return KeyUnreported
 	}
 	log, err := workload.LogHead(ctx, s.Clients, p)
 	if errors.Is(err, workload.ErrNoLogs) {
-		s.Log.Warn("the key that the new pod loaded is not checked", "error", step.Line(err))
-		return NoKey
+		s.Log.Warn("the key that the pod has loaded is not checked", "pod", p.Name, "error", step.Line(err))
+		return KeyUnreported
 	}
 	for line := range strings.Lines(log) {
 		var report struct {
@@ -59,5 +64,5 @@ func KeyReport(ctx context.Context, s *step.Session, p *corev1.Pod) KeyState {
 // LacksPrivateKey reports whether neither a validator's Secret nor its pod has a private consensus key.
 func LacksPrivateKey(ctx context.Context, s *step.Session, ordinal int, p *corev1.Pod) (bool, error) {
 	_, remote, err := SecretKey(ctx, s, ordinal)
-	return err == nil && remote && KeyReport(ctx, s, p) == NoKey, err
+	return err == nil && remote && KeyReport(ctx, s, p).Keyless(), err
 }

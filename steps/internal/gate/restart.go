@@ -142,7 +142,7 @@ func (g *Gate) mustSpread(cause error) bool {
 // has reached it. Such a transition is alone in its batch.
 func (g *Gate) restoreStrayed(ctx context.Context, failed roster.Ordinals) (restored bool, err error) {
 	ordinal := failed[0]
-	if t := g.Pending(ordinal); !ChangesKey(t) || !Revertible(t) {
+	if t := g.Pending(ordinal); !plan.ChangesKey(t) || !Revertible(t) {
 		return false, nil
 	}
 	u, err := g.Units(ctx)
@@ -196,7 +196,7 @@ func (g *Gate) revertOrStall(ctx context.Context, left roster.Ordinals, cause er
 // unless the error has a remedy of its own.
 func (g *Gate) remedy(ordinals roster.Ordinals, err error, broken string) string {
 	names := strings.Join(g.s.Order.Names(ordinals), " ")
-	if errors.Is(err, errKeyless) && ChangesKey(g.Pending(ordinals[0])) {
+	if errors.Is(err, errKeyless) && plan.ChangesKey(g.Pending(ordinals[0])) {
 		return "restore the private key of the rotation in the Secret, and run: kubectl rollcall roll " + names
 	}
 	if errors.Is(err, errKeyless) {

@@ -27,7 +27,7 @@ func (g *Gate) Strayed(ordinal int, unit workload.Unit) bool {
 	// An interrupted rollback may have restored the template already. Under the owner's OnDelete, every pod has had it.
 	// A StatefulSet that was stopped for a resync Job has no other revision to give.
 	fromTemplate := !unit.Old || unit.Next == t.FromRevision || unit.Current == "" || t.Resync != nil && t.Resync.Home != ""
-	keepsRevision := (ChangesKey(t) || t.Kind == v1alpha1.TransitionResync) && t.FromRevision != ""
+	keepsRevision := (plan.ChangesKey(t) || t.Kind == v1alpha1.TransitionResync) && t.FromRevision != ""
 	changed := unit.Pod != nil && unit.Revision != t.FromRevision && fromTemplate
 	mayRollBack := !t.NoRollback && plan.Predates(g.s.Network, t.FromRevision, "") == nil
 	return keepsRevision && changed && mayRollBack && !control.Disabled("stray-revision")

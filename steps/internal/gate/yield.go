@@ -24,12 +24,17 @@ import (
 
 // This file ends the waits that would keep the lock from an upgrade.
 
-// unobservedFor is the time without a census after which the pods are searched for a halt.
+// unobservedFor is how long failed polls may leave the last census valid.
 const unobservedFor = 10 * time.Second
+
+// Observed reports whether the last census still describes the chain, apart from a pause in which no poll was due.
+func (g *Gate) Observed(pause time.Duration) bool {
+	return g.Last != nil && time.Since(g.Last.Taken) < unobservedFor+pause
+}
 
 // UpgradeWaits reports whether the chain is halted and an upgrade may need the lock to resume it.
 func (g *Gate) UpgradeWaits(ctx context.Context, pulse *step.Pulse) bool {
-	observed := g.Last != nil && time.Since(g.Last.Taken) < unobservedFor
+	observed := g.Observed(0)
 	if observed && !pulse.HaltSuspected() {
 		return false
 	}
@@ -85,8 +90,16 @@ func (g *Gate) awaitsUpgrade(pod *corev1.Pod) bool {
 // External validators may have passed its height long ago.
 func (g *Gate) missedUpgrade(pod *corev1.Pod) bool {
 	exit := workload.LastExit(pod)
-	return exit != nil && nodelog.Last(exit.Message, nodelog.UpgradeNeeded).Height > 0 &&
-		meta.IsStatusConditionTrue(g.s.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
+	return exit != nil && nodelog.Last(exit.Message, nodelog.UpgradeNeeded).Height > 0 && g.unprepared() != nil
+}
+
+// unprepared returns the condition UpgradeUnprepared if it is true, or nil.
+func (g *Gate) unprepared() *metav1.Condition {
+	c := meta.FindStatusCondition(g.s.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
+	if c == nil || c.Status != metav1.ConditionTrue {
+		return nil
+	}
+	return c
 }
 
 // straggles reports whether a node has exited for an upgrade that has started without it.
@@ -121,7 +134,7 @@ func (g *Gate) Overtaken(ctx context.Context, c *census.Census, ordinal int) err
 
 // upgradeHint is the next step for a node that has halted for an upgrade.
 func (g *Gate) upgradeHint(unit workload.Unit) string {
-	if c := meta.FindStatusCondition(g.s.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared); c != nil && c.Status == metav1.ConditionTrue {
+	if c := g.unprepared(); c != nil {
 		return c.Message
 	}
 	if len(plan.FutureUpgrades(g.s.Network)) == 0 && !g.straggles(unit) {

@@ -108,7 +108,7 @@ func (f Finishers) FinishOnceRunning(ctx context.Context, s *step.Session, p rea
 func batches(n *v1alpha1.ValidatorNetwork, pending roster.Ordinals) (found []roster.Ordinals) {
 	together := map[v1alpha1.TransitionKind]roster.Ordinals{}
 	for _, o := range pending {
-		if t := network.Transition(n, o); t.Stalled == "" && !gate.ChangesKey(t) && t.Kind != v1alpha1.TransitionResync {
+		if t := network.Transition(n, o); t.Stalled == "" && !plan.ChangesKey(t) && t.Kind != v1alpha1.TransitionResync {
 			together[t.Kind] = append(together[t.Kind], o)
 		} else {
 			found = append(found, roster.Ordinals{o})
@@ -162,7 +162,7 @@ func reopen(t *v1alpha1.Transition) {
 	case v1alpha1.TransitionResync: // its request was withdrawn
 		t.Kind, t.Resync, t.FromRevision = v1alpha1.TransitionRestart, nil, t.ToRevision
 	}
-	t.NoRollback = t.NoRollback || gate.ChangesKey(t)
+	t.NoRollback = t.NoRollback || plan.ChangesKey(t)
 }
 
 // wasRemoved reports whether the validator of a transition has left the network.

@@ -93,7 +93,7 @@ var rules = map[operation.Name]rule{
 	operation.Resync: {
 		// Damaged data may be why the transition is pending.
 		takesOver: func(s situation) bool {
-			return s.named && (!gate.ChangesKey(s.Transition) || s.rekeyed && s.stalled()) && !s.resynced
+			return s.named && (!plan.ChangesKey(s.Transition) || s.rekeyed && s.stalled()) && !s.resynced
 		},
 		// One resync runs at a time. The gate checks that the chain can spare its validator.
 		blockedBy: func(s situation) bool { return s.named || s.Kind == v1alpha1.TransitionResync },

@@ -28,7 +28,7 @@ func (l *commitLag) pending(c *census.Census) bool {
 	return c.Height < l.since+lagBlocks
 }
 
-// changes reports whether a member counts as live although its node seems down, or has just returned or missed a vote.
+// changes reports whether a member counts as live although its node seems down, or has just returned or missed some votes.
 func changes(c *census.Census, v census.Validator) bool {
 	if !c.Alive(v.Identity.Address) {
 		return c.Streak(v.Identity.Address) > 0 || c.Voting(v)

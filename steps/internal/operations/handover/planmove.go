@@ -72,7 +72,7 @@ func refuseMoveRequest(s *step.Session, r Request, ordinal int) error {
 	case err != nil || !kube.Internal(rpc):
 		return fault.New(fault.Config, "the RPC URL of %s names no Service, so it would not lead to its node in cluster %s", title, r.To).
 			Hint("for the move, set rpc in its entry of spec.workload.nodes to a Service that both clusters have")
-	case t != nil && t.ToCluster == "" && gate.ChangesKey(t):
+	case t != nil && t.ToCluster == "" && plan.ChangesKey(t):
 		return fault.New(fault.Refused, "the %s of %s is unfinished", plan.Noun(t.Kind), title).Hint("run: kubectl rollcall %s %s", plan.Finisher(t.Kind), name)
 	}
 	return s.Clients.Knows(r.To)

@@ -127,7 +127,7 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 				return false, "", fault.New(fault.Refused, "the new pod of %s still has the private key: the kubelet serves a cached Secret, or the key was restored", title).
 					Hint("do not start the new signer; check the Secret, then run: kubectl rollcall %s", command)
 			}
-			keyless = report == gate.NoKey
+			keyless = report.Keyless()
 		}
 		if q.broken() && !control.Disabled("handover-silence") {
 			return false, "", fault.New(fault.Refused, "the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign", title, q.voted, q.gone).

@@ -203,7 +203,7 @@ func (d *deployment) begin(ctx context.Context, next action) error {
 		for _, o := range halted {
 			// A key transition or a resync outlives the upgrade; a restart is superseded by it.
 			t := network.Transition(n, o)
-			outlives := t != nil && (t.Kind == v1alpha1.TransitionRotate || t.Kind == v1alpha1.TransitionHandover || t.Kind == v1alpha1.TransitionResync)
+			outlives := t != nil && (plan.ChangesKey(t) || t.Kind == v1alpha1.TransitionResync)
 			if !outlives && (u.Set != nil || d.s.WantedNodes().Has(o) || network.Entry(n, o) != nil) {
 				network.SetTransition(n, o, gate.Supersede(t, v1alpha1.TransitionUpgrade, d.record.Height, u.Each[o]))
 			}

@@ -82,13 +82,9 @@ func (w *waiter) countSignatures(ctx context.Context, c *census.Census, f *Facts
 	return w.next.done, fault.Several(all)
 }
 
-// maxCountAge is how long failed polls may leave the last count of signatures valid.
-const maxCountAge = 10 * time.Second
-
 // othersSign reports whether upgraded validators have just been seen to sign on a running chain.
 func (w *waiter) othersSign() bool {
-	c := w.gate.Last
-	return w.counted.signing > 0 && !c.Halted() && w.s.Now().Sub(c.Taken) < maxCountAge+w.gate.Patience.ReadyPoll
+	return w.counted.signing > 0 && w.gate.Observed(w.gate.Patience.ReadyPoll) && !w.gate.Last.Halted()
 }
 
 // waitedEnough reports whether the wait for stragglers ends. It does so at once if an interrupted resync

@@ -1,0 +1,36 @@
+package upgrade
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
+)
+
+func TestATimedOutUpgradeConcludesOnlyOnCurrentSignatures(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		signing   int
+		age       time.Duration
+		lastBlock int64
+		want      bool
+	}{
+		"a few polls have failed": {signing: 4, age: 5 * time.Second, want: true},
+		"no node responds":        {signing: 4, age: time.Minute},
+		"the chain has halted":    {signing: 4, lastBlock: steptest.LongAgo},
+		"no validator has signed": {},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			f.LastBlock = c.lastBlock
+			g := gate.New(f.Session(t), steptest.Patience)
+			_, err := g.Census(t.Context())
+			require.NoError(t, err)
+			time.Sleep(c.age) // virtual time
+			w := waiter{deployment: &deployment{gate: g}, counted: action{signing: c.signing}}
+			require.Equal(t, c.want, w.othersSign())
+		})
+	}
+}
