@@ -26,6 +26,9 @@ type Setup struct {
 	OnDelete    bool // the owner's update strategy, in place of a partition
 	DriftRoll   bool // spec.drift.roll
 	DriftReport bool // spec.drift.policy is report, as after adopt
+	Restores    bool // spec.drift.policy is restore
+	NoBudget    bool // spec.safety.faultBudget is 0, and minValidators 1
+	JobPolicy   bool // a run is also retried after a timeout, and its back-off doubles; otherwise it is retried much like a workflow
 	Unjail      bool // spec.safety.unjail
 	Immutable   bool // immutable Secrets, and two pods on each Kubernetes node
 	Unguarded   bool // the nodes do not run under rollcall-node, so nothing refuses a key in use
@@ -66,6 +69,7 @@ func (s *Setup) Options() []Option {
 		{"keyless", &s.Keyless}, {"offline", &s.Offline}, {"protected", &s.Protected}, {"resyncs", &s.Resyncs}, {"large", &s.Large},
 		{"internal-wal", &s.InternalWAL}, {"ordered-ready", &s.Ordered}, {"block-probe", &s.BlockProbe}, {"late-halt", &s.LateHalt}, {"late-tx", &s.LateTx}, {"lost-tx", &s.LostTx},
 		{"full-set", &s.FullSet}, {"survive", &s.Survive}, {"arriving", &s.Arriving}, {"silent-cuts", &s.SilentCuts}, {"drift-report", &s.DriftReport},
+		{"drift-restore", &s.Restores}, {"no-fault-budget", &s.NoBudget}, {"job-policy", &s.JobPolicy},
 	}
 }
 
@@ -158,6 +162,8 @@ type Action struct {
 	Cluster, Other int
 	// AllowPause adds --allow-pause to a command.
 	AllowPause bool
+	// DryRun adds --dry-run to a command, and AndNext the name of the next validator.
+	DryRun, AndNext bool
 	// During is the effect of the previous command after which the action starts; 0 waits for
 	// that command's end. Delay is added in both cases.
 	During int
@@ -174,6 +180,12 @@ func (a Action) String() string {
 		text = strings.Replace(text, "for 0 s", "until the commands have ended", 1)
 	} else if a.Cluster > 0 && !a.Kind.IsFault() {
 		text = "in cluster " + ClusterName(a.Cluster) + ": " + text
+	}
+	if a.AndNext {
+		text += fmt.Sprint(" validator-", a.Validator+1)
+	}
+	if a.DryRun {
+		text += " --dry-run"
 	}
 	if a.AllowPause {
 		text += " --allow-pause"

@@ -44,10 +44,14 @@ type World struct {
 	Zones int
 	// UnbondingBlocks is how long an unbonding takes. By default it does not end.
 	UnbondingBlocks int
+	// SignedBlocks is spec.safety.signedBlocks, 3 by default, and LockSeconds is spec.lock.ttlSeconds.
+	SignedBlocks, LockSeconds int
 
 	// The rates of faults in percent. They last until the last command has ended.
 	FailedReads   int // of the Kubernetes API
 	SlowReads     int // of the Kubernetes API
+	FailedWrites  int // that the Kubernetes API does not apply
+	LostReplies   int // to writes that it has applied
 	FailedQueries int // of nodes
 	SlowQueries   int // of nodes
 	MissedVotes   int // that come too late for a block which has a quorum without them
@@ -73,7 +77,8 @@ func (w *World) Quantities() []Quantity {
 		{"start-seconds", &w.StartSeconds}, {"restart-seconds", &w.RestartSeconds}, {"window", &w.Window}, {"block-seconds", &w.BlockSeconds},
 		{"attach-seconds", &w.AttachSeconds}, {"failed-reads", &w.FailedReads}, {"failed-queries", &w.FailedQueries},
 		{"slow-queries", &w.SlowQueries}, {"missed-votes", &w.MissedVotes}, {"slow-reads", &w.SlowReads}, {"zones", &w.Zones},
-		{"unbonding-blocks", &w.UnbondingBlocks},
+		{"unbonding-blocks", &w.UnbondingBlocks}, {"failed-writes", &w.FailedWrites}, {"lost-replies", &w.LostReplies},
+		{"signed-blocks", &w.SignedBlocks}, {"lock-seconds", &w.LockSeconds},
 	}
 }
 

@@ -322,7 +322,7 @@ func (w *world) lastCommand() (history.Action, bool) {
 	for _, j := range slices.Backward(w.jobs) {
 		stale = stale || isStale(j)
 		if op != nil && string(j.common.Operation) == op.Type && j.action.Kind != "" && (!stale || j.file == nil) {
-			return history.Action{Kind: j.action.Kind, Validator: j.action.Validator, N: j.action.N, Other: j.action.Other, AllowPause: j.action.AllowPause}, true
+			return history.Action{Kind: j.action.Kind, Validator: j.action.Validator, N: j.action.N, Other: j.action.Other, AllowPause: j.action.AllowPause, AndNext: j.action.AndNext}, true
 		}
 	}
 	return history.Action{}, false

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -112,6 +113,9 @@ func (w *world) checkTransaction(tx chainmodel.Tx, before, after []chainmodel.Va
 	}
 }
 
+// longestProof is the documented limit of spec.safety.signedBlocks.
+const longestProof = 10
+
 // checkSuccess checks a command that has exited 0. undisturbed is false if the user has acted since its start.
 func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undisturbed bool) {
 	for _, v := range j.restarted {
@@ -120,7 +124,7 @@ func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undistur
 		}
 	}
 	for _, v := range j.staked {
-		if v.signatures < signedBlocks {
+		if v.signatures < min(cmp.Or(w.SignedBlocks, signedBlocks), longestProof) {
 			w.violate(Proven, "%s exits 0, but %s has signed only %d blocks since its stake", j.name, v.name, v.signatures)
 		}
 	}
@@ -160,8 +164,10 @@ func (w *world) unmet(j *job, a history.Action, began time.Time) string {
 	switch staked, exact := w.staked(); {
 	case a.Kind == history.Scale && exact && staked != a.N:
 		return fmt.Sprintf("%d validators are staked", staked)
-	case operation.Of(j.common.Operation).Retires && j.file == nil && record.Power > 0 && v.elsewhere == nil:
+	case operation.Of(j.common.Operation).Retires && j.file == nil && w.hasStakeHere(v):
 		return v.name + " is still staked"
+	case operation.Of(j.common.Operation).Retires && a.AndNext && w.hasStakeHere(w.validators[a.Validator+1]):
+		return validatorName(a.Validator+1) + " is still staked"
 	case a.Kind == history.Reinstate && record.Power == 0:
 		return v.name + " is not staked"
 	case a.Kind == history.Rotate && record.Power > 0 && (record.Key != key.address || v.container.node.Key != key.address):
@@ -176,6 +182,10 @@ func (w *world) unmet(j *job, a history.Action, began time.Time) string {
 		return w.unrolled(j, began)
 	}
 	return ""
+}
+
+func (w *world) hasStakeHere(v *validator) bool {
+	return w.chain.Validator(v.operator).Power > 0 && v.elsewhere == nil
 }
 
 func (v *validator) runsWithKey(key string) bool {

@@ -30,7 +30,7 @@ import (
 )
 
 const (
-	// retryDelay and retries are those of a Job whose pod was evicted or failed with a transient error.
+	// retryDelay is the first back-off of the Job controller, and retries the Jobs' backoffLimit.
 	retryDelay = 10 * time.Second
 	retries    = 3
 	// busyLoop is more requests than a process sends without waiting for anything.
@@ -40,6 +40,7 @@ const (
 var (
 	errKilled    = errors.New("the process was killed")
 	errLostReply = errors.New("connection reset by peer")
+	errNoReply   = errors.New("i/o timeout")
 	errRefused   = errors.New("connection refused")
 )
 
@@ -149,9 +150,8 @@ func (p *process) end(err error) {
 		w.tracef("%s exits %d: %s", j.name, int(fault.CodeOf(err)), step.Line(err))
 	}
 	w.abandoned = w.abandoned || p.killed || p.terminated
-	transient := j.interruption != history.Terminated && fault.Is(err, fault.Transient)
-	if err != nil && (p.retry || transient) && j.pods <= retries && j.common.Operation != "" {
-		w.abandoned = true
+	retryable := fault.Is(err, fault.Transient) || w.JobPolicy && fault.Is(err, fault.TimedOut) && !operation.Of(j.common.Operation).RollsBack
+	if err != nil && (p.retry || retryable && j.interruption != history.Terminated) && j.pods <= retries && j.common.Operation != "" {
 		w.retryJob(j)
 		return
 	}
@@ -159,7 +159,11 @@ func (p *process) end(err error) {
 }
 
 func (w *world) retryJob(j *job) {
-	w.clock.After(retryDelay, func() {
+	delay := retryDelay
+	if w.JobPolicy {
+		delay <<= j.pods - 1
+	}
+	w.clock.After(delay, func() {
 		if !j.ended && !w.waitsForPower(j) {
 			w.startPod(j)
 		}
@@ -236,13 +240,14 @@ func (p *process) request(ctx context.Context, serve func() error) error {
 
 // write serves a write to the API server of a cluster.
 func (p *process) write(ctx context.Context, to *member, w cluster.Write, serve func() error) error {
+	what := fmt.Sprintf("%s %s/%s%s", w.Verb, w.Resource, w.Name, to.suffix())
+	serve = p.unreliable(what, serve)
 	if !w.Effect {
 		if w.Resource == cluster.Locks { // a renewal would otherwise race with the end of its step
 			p.w.clock.Yield(p.job.name + to.suffix())
 		}
 		return p.request(ctx, serve)
 	}
-	what := fmt.Sprintf("%s %s/%s%s", w.Verb, w.Resource, w.Name, to.suffix())
 	return p.effect(ctx, what, func() error {
 		if p.w.verbose && w.Patch != nil {
 			p.w.tracef("    %s", summarize(w.Patch))
@@ -283,6 +288,9 @@ func (p *process) effect(ctx context.Context, what string, serve func() error) (
 		}
 		j.effects++
 		w.tracef("%s #%d: %s", j.name, j.effects, what)
+		if j.common.DryRun {
+			w.violate(OnRequest, "%s is a dry run, and sends: %s", j.name, what)
+		}
 		w.writer = j
 		err = serve()
 		if w.writer = nil; err != nil {
@@ -301,8 +309,8 @@ func (p *process) interrupt() error {
 	p.w.count(interruptionTable, string(p.job.interruption), occurred)
 	p.retry = p.job.interruption == history.Retried || p.job.interruption == history.Evicted
 	switch p.job.interruption {
-	case history.LostReply:
-		return errLostReply
+	case history.LostReply: // unlike a reset, this leaves the outcome unknown to the step
+		return errNoReply
 	case history.Terminated, history.Evicted:
 		p.terminated = true
 		p.terminate()

@@ -216,12 +216,15 @@ func budget() *policyv1.PodDisruptionBudget {
 
 // networkManifest returns the manifest of the ValidatorNetwork, with the names in the given order.
 func (w *world) networkManifest(names []string) *unstructured.Unstructured {
-	safety := map[string]any{"maxValidators": int64(w.maxValidators()), "signedBlocks": int64(signedBlocks), "unjail": w.Unjail}
+	safety := map[string]any{"maxValidators": int64(w.maxValidators()), "signedBlocks": int64(cmp.Or(w.SignedBlocks, signedBlocks)), "unjail": w.Unjail}
 	if w.RestartSeconds > 0 {
 		safety["restartSeconds"] = int64(w.RestartSeconds)
 	}
 	if w.genesis() < initialValidators-1 {
 		safety["minValidators"] = int64(w.genesis())
+	}
+	if w.NoBudget {
+		safety["minValidators"], safety["faultBudget"] = int64(1), int64(0)
 	}
 	if w.Survive {
 		safety["survive"] = w.surviveKind()
@@ -244,6 +247,9 @@ func (w *world) networkManifest(names []string) *unstructured.Unstructured {
 	if w.ByOrdinal {
 		spec["keys"] = map[string]any{"secret": "validator-{ordinal}-keys"}
 	}
+	if w.LockSeconds > 0 {
+		spec["lock"] = map[string]any{"ttlSeconds": int64(w.LockSeconds)}
+	}
 	w.addLiveSpec(spec)
 	w.addOperatorSpec(spec)
 	n := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
@@ -258,6 +264,9 @@ func (w *world) networkManifest(names []string) *unstructured.Unstructured {
 func (w *world) driftPolicy() string {
 	if w.DriftReport {
 		return string(v1alpha1.DriftReport)
+	}
+	if w.Restores {
+		return string(v1alpha1.DriftRestore)
 	}
 	return string(v1alpha1.DriftAdopt)
 }

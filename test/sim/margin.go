@@ -36,6 +36,9 @@ func (w *world) checkMargin(tx chainmodel.Tx, v *validator, after []chainmodel.V
 			live, strongest = live+r.Power, max(strongest, r.Power)
 		}
 	}
+	if w.NoBudget {
+		strongest = 0
+	}
 	switch {
 	case tx.Message == chainmodel.Stake && 3*live <= 2*total:
 		w.violate(NoHalt, "Rollcall stakes %s, after which the quorum depends on validators that have not signed yet", v.name)

@@ -2,10 +2,13 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"hash/fnv"
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
@@ -16,6 +19,8 @@ import (
 const (
 	failedRead     = "a read of the Kubernetes API fails"
 	slowRead       = "a read of the Kubernetes API is slow"
+	failedWrite    = "a write to the Kubernetes API fails"
+	lostReply      = "the reply to a write is lost"
 	failedQuery    = "a query to a node fails"
 	slowQuery      = "a query to a node is slow"
 	missedVote     = "a vote misses its block"
@@ -23,7 +28,7 @@ const (
 	revertedWrite  = "a GitOps tool reverts a write"
 )
 
-var noiseRows = []string{failedRead, slowRead, failedQuery, slowQuery, missedVote, endedUnbonding, revertedWrite}
+var noiseRows = []string{failedRead, slowRead, failedWrite, lostReply, failedQuery, slowQuery, missedVote, endedUnbonding, revertedWrite}
 
 // slowRequest is the time that a slow request takes. The odd part keeps its end apart from every event.
 const slowRequest = 900*time.Millisecond + 13*time.Microsecond
@@ -76,6 +81,20 @@ func (w *world) stopNoise() {
 		w.Statistics.add(noiseTable, row, occurred, n)
 	}
 	w.noise.on, w.noise.hit, w.chain.Late = false, nil, nil
+}
+
+// unreliable lets a write fail before or after it takes effect.
+func (p *process) unreliable(what string, serve func() error) func() error {
+	return func() error {
+		if p.w.noise.hits(failedWrite, p.w.FailedWrites, p.job.name+what) {
+			return apierrors.NewInternalError(errors.New("etcdserver: leader changed"))
+		}
+		err := serve()
+		if err == nil && p.w.noise.hits(lostReply, p.w.LostReplies, p.job.name+what) {
+			return errLostReply
+		}
+		return err
+	}
 }
 
 // Deliver implements cluster.Caller. Only reads of the workloads and their Secrets are slow.

@@ -122,6 +122,8 @@ var _ = addScenarios(map[string]history.History{
 	"copy-from-before-an-upgrade":             history.Worlds(18362),
 	"rotation-below-an-upgrade":               history.Worlds(18462),
 	"halt-time-with-unequal-stake":            history.Worlds(19031),
+	"upgrade-with-lost-replies":               history.Writes(490),
+	"resync-advice-for-a-straggler":           history.Adopted(262),
 	"recovery-without-a-height":               history.Worlds(19151),
 	"upgrade-with-a-slow-stop-and-attachment": history.Worlds(19156),
 	"trial-with-the-image-of-the-upgrade":     history.Worlds(19220),

@@ -34,6 +34,7 @@ func simpler(h history.History) (all []history.History) {
 		try(func(c *history.History) { c.Actions[i].Interruption, c.Actions[i].At = "", 0 })
 		try(func(c *history.History) { c.Actions[i].During = 0 })
 		try(func(c *history.History) { c.Actions[i].Delay = 0 })
+		try(func(c *history.History) { c.Actions[i].AndNext = false })
 	}
 	for i := range h.Setup.Options() {
 		try(func(c *history.History) { *c.Setup.Options()[i].On = false })

@@ -161,7 +161,9 @@ func (w *world) edit(a history.Action, v *validator) {
 		w.patch(cluster.Networks, networkName, scaling, `{"spec":{"wanted":%d}}`, a.N)
 	case history.ScaleSet:
 		if !w.Each {
-			w.RequestCount(roster.OrderOf(w.network()).Count(a.N))
+			if !w.Restores {
+				w.RequestCount(roster.OrderOf(w.network()).Count(a.N))
+			}
 			w.scaledAway(a.N)
 			w.patch(cluster.StatefulSets, sharedSet, scaling, `{"spec":{"replicas":%d}}`, a.N)
 		}
@@ -279,9 +281,12 @@ func (w *world) replaceSecret(v *validator, entry string, key []byte) {
 func (w *world) command(a history.Action, v *validator) *job {
 	j := &job{work: runStep(run.Step), action: a, interruption: a.Interruption, at: a.At, variables: map[string]any{}}
 	c := &j.common
-	c.AllowPause = a.AllowPause
+	c.AllowPause, c.DryRun = a.AllowPause, a.DryRun
 	if strings.Contains(string(a.Kind), "NAME") {
 		c.Names = append(slices.Clone(w.furtherNames), v.name)
+	}
+	if a.AndNext {
+		c.Names = append(c.Names, validatorName(a.Validator+1))
 	}
 	switch a.Kind {
 	case history.Scale:
@@ -298,7 +303,9 @@ func (w *world) command(a history.Action, v *validator) *job {
 		fallthrough
 	case history.Remove:
 		c.Operation = operation.Remove
-		w.RequestRemoval(v.name)
+		for _, name := range c.Names {
+			w.RequestRemoval(name)
+		}
 	case history.Replace:
 		c.Operation = operation.Replace
 		for _, name := range c.Names {
@@ -342,6 +349,10 @@ func (w *world) rollCommand(j *job, a history.Action) {
 // startCommand starts a command's Job, whose outcome is counted and checked.
 func (w *world) startCommand(j *job) *job {
 	a, c := j.action, &j.common
+	if a.DryRun {
+		j.action, j.finished = history.Action{}, func() { w.checkRefusal(j) }
+		return w.start("dry-run", j)
+	}
 	if operation.Of(c.Operation).Retires {
 		w.supplyOperatorKey(w.validators[a.Validator])
 	}
