@@ -20,6 +20,9 @@ func ScalesDown(n *v1alpha1.ValidatorNetwork, order roster.Order, shared *appsv1
 			status := chain.Status(e.State)
 			return !status.Staked() && status != chain.Moved || order.IsRetired(int(e.Ordinal))
 		})
+		if len(counted) > 0 && wanted > len(counted) { // replacements join before the retired validators leave
+			return false
+		}
 		return surplus || wanted < len(counted)
 	}
 	// An interrupted removal or a manual scale-down leaves the right number of pods and too many

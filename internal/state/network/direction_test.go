@@ -33,3 +33,15 @@ func TestScalesDown(t *testing.T) {
 		require.Equal(t, c.down, ScalesDown(n, roster.OrderOf(n), shared, c.wanted), name)
 	}
 }
+
+func TestAHalfFinishedReplacementNeedsAScaleUp(t *testing.T) {
+	t.Parallel()
+	n := &v1alpha1.ValidatorNetwork{}
+	n.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"a", "b", "c", "d", "e", "f"}}
+	n.Spec.Retired, n.Status.Retired, n.Status.Bonded = []string{"b", "c"}, []string{"b", "c"}, 5
+	for o, name := range n.Spec.Workload.Names[:5] {
+		n.Status.Roster = append(n.Status.Roster, v1alpha1.RosterEntry{Ordinal: int32(o), Name: name, State: "Bonded"})
+	}
+	require.False(t, ScalesDown(n, roster.OrderOf(n), nil, 4), "f has yet to join")
+	require.True(t, ScalesDown(n, roster.OrderOf(n), nil, 3))
+}
