@@ -53,7 +53,7 @@ type roll struct {
 // it stopped right after them: who is missing then is told by the pods.
 func call(f *Facts) *roll {
 	commits := f.Chain.Commits
-	r := &roll{run: f.atWork(), proof: int(f.Network.Spec.Safety.SignedBlocks), census: census.Census{Set: f.Chain.Set, Commits: commits[max(0, len(commits)-census.Window):]}}
+	r := &roll{run: f.atWork(), proof: census.ProofBlocks(f.Network), census: census.Census{Set: f.Chain.Set, Commits: commits[max(0, len(commits)-census.Window):]}}
 	r.power.Total = f.Chain.Set.Power()
 	ready := map[string]bool{}
 	halted := f.Chain.Stands && !f.Chain.Idle && f.Pods != nil

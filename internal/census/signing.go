@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
@@ -53,6 +54,12 @@ func (c *Census) Joined(address string) bool {
 func (c *Census) SignedLately(address string) bool {
 	const few = 5
 	return c.Alive(address) || slices.ContainsFunc(c.Commits[max(0, len(c.Commits)-few):], func(k chain.Commit) bool { return k.Signed(address) })
+}
+
+// ProofBlocks returns the number of consecutive signatures that prove a validator. A census has no more
+// commits than Window, whatever spec.safety.signedBlocks says.
+func ProofBlocks(n *v1alpha1.ValidatorNetwork) int {
+	return min(int(n.Spec.Safety.SignedBlocks), Window)
 }
 
 // Streak returns how many of the latest commits in a row a validator signed.

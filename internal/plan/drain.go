@@ -92,7 +92,7 @@ func refuseEveryDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workl
 			return fmt.Sprintf("%s has a transaction in flight, which may change the consensus set", c.Title(int(e.Ordinal)))
 		}
 	}
-	blocks := min(int(n.Spec.Safety.SignedBlocks), census.Window)
+	blocks := census.ProofBlocks(n)
 	for _, v := range c.Nodes() {
 		if v.Pod = now.Each[v.Ordinal].Pod; c.Redundant(v) {
 			return fmt.Sprintf("%s is not ready and synced, so its signer has fewer nodes", c.Title(v.Ordinal))

@@ -78,7 +78,7 @@ func restartBlocks(n *v1alpha1.ValidatorNetwork, c *census.Census, pods int) int
 	if c.Interval <= 0 {
 		return 0
 	}
-	each := RestartTime(n) + time.Duration(2*n.Spec.Safety.SignedBlocks)*c.Interval
+	each := RestartTime(n) + time.Duration(2*census.ProofBlocks(n))*c.Interval
 	return int64(time.Duration(pods) * each / c.Interval)
 }
 

@@ -89,7 +89,7 @@ func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old 
 
 // handoverBlocks is how many blocks a handover costs. A node loads its data only once it has its signer.
 func handoverBlocks(n *v1alpha1.ValidatorNetwork, c *census.Census) int64 {
-	start := int64(max(signerStart, n.Spec.Safety.SignedBlocks))
+	start := int64(max(signerStart, census.ProofBlocks(n)))
 	if c.Interval > 0 {
 		start = max(start, c.BlocksIn(time.Duration(n.Spec.Safety.RestartSeconds)*time.Second))
 	}

@@ -315,7 +315,7 @@ func (p *Plan) estimate(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 		return
 	}
 	const batch = 1 + 2 + 3
-	p.Takes = census.Blocks(batch*len(p.Batches)+max(0, int(n.Spec.Safety.SignedBlocks)-3), c.Interval)
+	p.Takes = census.Blocks(batch*len(p.Batches)+max(0, census.ProofBlocks(n)-3), c.Interval)
 }
 
 // Admit says which transaction brings a validator in, or why none may.

@@ -326,7 +326,7 @@ func TestMakeRefusesWithNumbers(t *testing.T) {
 		},
 		"a removal of too much power at once": {
 			running(2).add(2, chain.Bonded).in(2, 500).replicas(3), "scale-down", 2, power, fault.Refused,
-			[]string{"unstaking validator-2 (power 500)", "the total power is 700 and 700 is live"},
+			[]string{"unstaking validator-2 (power 500)", "more than a third of the total power of 700", "raise the total power to 1500"},
 		},
 		"the last validator": {
 			running(1), "scale-down", 0, power, fault.Refused, []string{"last validator", "halt permanently"},

@@ -22,7 +22,7 @@ func MakeRotation(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, key
 		return nil, err
 	}
 	if c.Voting(*v) {
-		need := int64(n.Spec.Safety.SignedBlocks)
+		need := int64(census.ProofBlocks(n))
 		if c.Interval > 0 {
 			need += c.BlocksIn(LeastOutage(n, v.Pod))
 		}

@@ -45,7 +45,7 @@ var Step = step.New("verify-consensus", "verify the consensus set from block sig
 
 func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	wanted := s.Wanted
-	n := min(int(s.Network.Spec.Safety.SignedBlocks), census.Window)
+	n := census.ProofBlocks(s.Network)
 	subjects := newcomers(s, wanted)
 	var first int64
 	var found *census.Census

@@ -105,7 +105,7 @@ type finder struct {
 func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 	f := &finder{n: n, c: c, o: o, order: c.Units.Order, up: map[int]bool{}, down: map[int]bool{}}
 	f.Height, f.Interval, f.Power = c.Height, c.Interval, c.Power
-	f.Faults = c.Faults(int(n.Spec.Safety.SignedBlocks))
+	f.Faults = c.Faults(census.ProofBlocks(n))
 	f.heldBack = plan.HeldBack(n, c.Units)
 	f.target()
 	f.chain()

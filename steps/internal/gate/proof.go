@@ -29,7 +29,7 @@ type Proof struct {
 
 // NewProof returns a proof that has seen nothing yet.
 func NewProof(s *step.Session, p readiness.Patience) *Proof {
-	return &Proof{Blocks: min(int(s.Network.Spec.Safety.SignedBlocks), census.Window), session: s, trouble: readiness.NewWatcher(s, p), ready: map[string]int64{}}
+	return &Proof{Blocks: census.ProofBlocks(s.Network), session: s, trouble: readiness.NewWatcher(s, p), ready: map[string]int64{}}
 }
 
 // Watch checks the validators' pods, and returns an error for one that cannot start by itself.

@@ -29,7 +29,7 @@ func (r *roller) refuseTooSlow(ctx context.Context, c *census.Census) error {
 			templates = append(templates, unit.Template)
 		}
 	}
-	each := r.gate.RestartBlocks(c) + int64(r.s.Network.Spec.Safety.SignedBlocks)
+	each := r.gate.RestartBlocks(c) + int64(census.ProofBlocks(r.s.Network))
 	if 2*len(templates) <= len(c.Units.Pods()) || int64(len(templates))*each <= height-c.Height {
 		return nil
 	}

@@ -85,7 +85,7 @@ const effectBlocks = 4
 
 // prove waits until the validator has signed enough blocks in a row above a height.
 func prove(ctx context.Context, s *step.Session, ordinal int, above int64, limit step.Limit) (proof string, err error) {
-	need, title := min(int(s.Network.Spec.Safety.SignedBlocks), census.Window), s.Order.Title(ordinal)
+	need, title := census.ProofBlocks(s.Network), s.Order.Title(ordinal)
 	var first int64
 	var outside error
 	err = s.WaitBlocks(ctx, "signatures of "+title, limit, 2*time.Second, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
