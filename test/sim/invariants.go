@@ -164,10 +164,8 @@ func (w *world) unmet(j *job, a history.Action, began time.Time) string {
 	switch staked, exact := w.staked(); {
 	case a.Kind == history.Scale && exact && staked != a.N:
 		return fmt.Sprintf("%d validators are staked", staked)
-	case operation.Of(j.common.Operation).Retires && j.file == nil && w.hasStakeHere(v):
-		return v.name + " is still staked"
-	case operation.Of(j.common.Operation).Retires && a.AndNext && w.hasStakeHere(w.validators[a.Validator+1]):
-		return validatorName(a.Validator+1) + " is still staked"
+	case operation.Of(j.common.Operation).Retires && j.file == nil:
+		return w.unremoved(a)
 	case a.Kind == history.Reinstate && record.Power == 0:
 		return v.name + " is not staked"
 	case a.Kind == history.Rotate && record.Power > 0 && (record.Key != key.address || v.container.node.Key != key.address):
@@ -184,8 +182,14 @@ func (w *world) unmet(j *job, a history.Action, began time.Time) string {
 	return ""
 }
 
-func (w *world) hasStakeHere(v *validator) bool {
-	return w.chain.Validator(v.operator).Power > 0 && v.elsewhere == nil
+// unremoved names a validator that a removal or a replacement should have unstaked.
+func (w *world) unremoved(a history.Action) string {
+	for _, v := range w.namedBy(a) {
+		if w.chain.Validator(v.operator).Power > 0 && v.elsewhere == nil {
+			return v.name + " is still staked"
+		}
+	}
+	return ""
 }
 
 func (v *validator) runsWithKey(key string) bool {

@@ -283,10 +283,7 @@ func (w *world) command(a history.Action, v *validator) *job {
 	c := &j.common
 	c.AllowPause, c.DryRun = a.AllowPause, a.DryRun
 	if strings.Contains(string(a.Kind), "NAME") {
-		c.Names = append(slices.Clone(w.furtherNames), v.name)
-	}
-	if a.AndNext {
-		c.Names = append(c.Names, validatorName(a.Validator+1))
+		c.Names = w.namesOf(a)
 	}
 	switch a.Kind {
 	case history.Scale:
@@ -334,6 +331,23 @@ func (w *world) command(a history.Action, v *validator) *job {
 		w.rollCommand(j, a)
 	}
 	return w.startCommand(j)
+}
+
+// namedBy returns the validators that an action names.
+func (w *world) namedBy(a history.Action) []*validator {
+	if a.AndNext {
+		return w.validators[a.Validator : a.Validator+2]
+	}
+	return w.validators[a.Validator : a.Validator+1]
+}
+
+// namesOf returns the names on the command line of an action.
+func (w *world) namesOf(a history.Action) step.Names {
+	names := slices.Clone(w.furtherNames)
+	for _, v := range w.namedBy(a) {
+		names = append(names, v.name)
+	}
+	return names
 }
 
 func (w *world) rollCommand(j *job, a history.Action) {
