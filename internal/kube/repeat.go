@@ -10,7 +10,7 @@ import (
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 )
 
-// A write is repeated at once, and again after each pause. The pauses take 0.6 seconds in all, which is
+// A write is repeated immediately, and again after each pause. The pauses take 0.6 seconds in all, which is
 // short against the lock's TTL and a jail deadline.
 const (
 	pauses     = 2

@@ -31,7 +31,7 @@ func RefuseStake(p quorum.Power, power int64, ordinal int, c *census.Census) err
 func RefuseUnstake(p quorum.Power, v census.Validator, budget int, stay []int64, c *census.Census) error {
 	who := fmt.Sprintf("unstaking %s (power %d)", c.Title(v.Ordinal), v.Power())
 	if 3*v.Power() > p.Total {
-		return fault.New(fault.Refused, "%s would remove more than a third of the total power of %d at once, which light clients cannot follow", who, p.Total).
+		return fault.New(fault.Refused, "%s would remove more than a third of the total power of %d in one block, which light clients cannot follow", who, p.Total).
 			Hint("first raise the total power to %d with more validators (kubectl rollcall scale N), or undelegate a part of its stake", 3*v.Power())
 	}
 	when, hint := "without it", "fix the validators that are not signing, or keep more validators"
