@@ -179,7 +179,7 @@ func (m *monitor) record(s sample, seen symptoms) bool {
 	if m.proven || m.stall != "" {
 		return false
 	}
-	if m.proven = m.progress.proven(); m.proven {
+	if m.proven = m.progress.followed(m.trial.blocks()); m.proven {
 		if err := m.trial.succeed(m.progress.startup); err != nil {
 			m.log.Warn("failed to save the working settings", "error", err)
 		}

@@ -35,6 +35,7 @@ func TestTheMonitorsVerdicts(t *testing.T) {
 		"a chain without a quorum decides nothing":    {own: frozen, head: halted},
 		"a frozen node is stopped":                    {own: frozen, head: advancing, stoppedAt: 22, unready: true},
 		"a node that falls behind is stopped":         {own: func(s int64) *chains.Node { return at(1000+s/5, false) }, head: advancing, stoppedAt: 22, unready: true},
+		"so is one that falls behind after 5 blocks":  {own: func(s int64) *chains.Node { return at(1000+min(s, 5), false) }, head: advancing, stoppedAt: 27, unready: true},
 		"a slow block sync continues":                 {own: func(s int64) *chains.Node { return at(10+s/10, true) }, head: advancing, unready: true},
 		"a node that gains on its peers continues":    {own: func(s int64) *chains.Node { return at(500+2*s, false) }, head: advancing, unready: true},
 		"so does one whose peers answer late":         {own: func(s int64) *chains.Node { return at(500+2*s, false) }, head: func(s int64) int64 { return min(s, 1) * advancing(s) }, unready: true},

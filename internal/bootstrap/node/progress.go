@@ -12,6 +12,9 @@ const (
 	// and provenBlocks how many it must commit like that.
 	syncedLag    = 2
 	provenBlocks = 3
+	// trialBlocks replaces provenBlocks for changed settings, whose proof overwrites those that worked.
+	// A node that is far slower than its chain stays within syncedLag for its first few blocks.
+	trialBlocks = 10
 	// A node is not ready once it has been more than maxLag blocks behind for lagPatience.
 	maxLag      = 5
 	lagPatience = 3 * time.Second
@@ -83,8 +86,10 @@ func (p *progress) add(s sample) {
 	}
 }
 
-// proven reports whether the node has followed its chain for some blocks.
-func (p *progress) proven() bool { return p.syncedAt > 0 && p.height >= p.syncedAt+provenBlocks }
+// followed reports whether the node has been level with its peers for a number of blocks.
+func (p *progress) followed(blocks int64) bool {
+	return p.syncedAt > 0 && p.height >= p.syncedAt+blocks
+}
 
 // behind returns why the node is too far behind its peers to be ready; empty if it is not.
 func (p *progress) behind() string {

@@ -74,6 +74,14 @@ func (t trial) files() settingsFiles {
 	return t.mounted
 }
 
+// blocks is for how many blocks the node must follow its chain to prove the settings that it runs with.
+func (t trial) blocks() int64 {
+	if t.changed && !t.fallback {
+		return trialBlocks
+	}
+	return provenBlocks
+}
+
 // succeed records that the node has followed its chain.
 func (t trial) succeed(startup time.Duration) error {
 	return saveSettings(t.c.workingFile(), savedSettings{Files: t.files(), Startup: startup})
