@@ -59,7 +59,9 @@ func (f *finder) defersMembers(r *Repair) bool {
 // its validator may be missing blocks that a run could save.
 func (f *finder) defersTransition(ordinal int, t *v1alpha1.Transition) bool {
 	switch {
-	case t.Pause, t.Kind == v1alpha1.TransitionRollback, t.Kind == v1alpha1.TransitionRecover, !f.keepsTimingOut(plan.Finisher(t.Kind)):
+	case t.Pause, t.Kind == v1alpha1.TransitionRecover, !f.keepsTimingOut(plan.Finisher(t.Kind)):
+		return false
+	case t.Kind == v1alpha1.TransitionRollback && !f.hasRevision(ordinal, t.ToRevision):
 		return false
 	case f.c == nil: // the chain may continue without a sole validator, whose node a run can still bring back
 		return len(f.n.Status.Roster) > 1 || plan.ChangesKey(t)
@@ -68,6 +70,15 @@ func (f *finder) defersTransition(ordinal int, t *v1alpha1.Transition) bool {
 	}
 	v, ops := f.c.Get(ordinal), network.Operations(f.n)
 	return ops[0].Message == ops[1].Message && v != nil && v.Pod != nil && string(v.Pod.UID) == t.Pod && plan.Available(f.c, *v)
+}
+
+// hasRevision reports whether a validator is known to have a pod of a revision.
+func (f *finder) hasRevision(ordinal int, revision string) bool {
+	units := f.o.Units
+	if f.c != nil {
+		units = f.c.Units
+	}
+	return units != nil && units.Each[ordinal].Pod != nil && units.Each[ordinal].Revision == revision
 }
 
 // defersUpgrade reports whether the wait for an upgrade pauses, because the chain has halted below its height.

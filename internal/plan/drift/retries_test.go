@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -42,6 +43,19 @@ func TestWhatEndsThePauseOfARepair(t *testing.T) {
 		require.Contains(t, r.Blocked, "deferred for up to 10 minutes", name)
 		change(s)
 		require.NotNil(t, drift.Find(s.n, s.c, s.o).Repair, name)
+	}
+}
+
+func TestARollbackPausesOnceItsPodHasThePreviousRevision(t *testing.T) {
+	t.Parallel()
+	for revision, resumes := range map[string]bool{"failed": true, "previous": false} {
+		s := settled(5)
+		network.SetTransition(s.n, 2, &v1alpha1.Transition{Kind: v1alpha1.TransitionRollback, FromRevision: "failed", ToRevision: "previous"})
+		s.failedTwice(operation.Roll, fault.TimedOut)
+		s.o.Units = s.c.Units
+		s.o.Units.Each[2] = workload.Unit{Asked: true, Pod: s.c.Get(2).Pod, Revision: revision}
+		_, got := drift.Resume(s.n, s.o)
+		require.Equal(t, resumes, got, revision)
 	}
 }
 
