@@ -199,7 +199,11 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 			s.applied(6).pod(5).c.Units.Set.ManagedFields[0].FieldsV1.SetRawString(`{}`)
 			s.c.Units.Set.Annotations = map[string]string{workload.KeptAnnotation: "3"}
 		}, found: "ReplicasChanged StatefulSet validator; NotStaked validator-5", repair: "scale-up to 6 (1)"},
-		"the first manifest":     {change: func(s *scene) { s.n.Status.LastOperation = nil; s.applied(6).pod(5).bonded(5) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-up to 6 (1)"},
+		"the first manifest": {change: func(s *scene) { s.n.Status.LastOperation = nil; s.applied(6).pod(5).bonded(5) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-up to 6 (1)"},
+		"the rest has no quorum once a staked validator has entered the set": {change: func(s *scene) {
+			s.pod(5).c.Get(5).Record = chain.Record{Status: chain.Bonded, Power: power}
+			s.replicas(4)
+		}, found: "OutOfBounds StatefulSet validator; StakedButGone validator-5", repair: "scale-up to 5 (1)"},
 		"the rest has no quorum": {change: func(s *scene) { s.n.Spec.Safety.MinValidators = 3; s.replicas(3) }, found: "OutOfBounds StatefulSet validator", repair: "scale-up to 5 (2)"},
 		"policy report":          {change: func(s *scene) { s.n.Spec.Drift.Policy = "report"; s.replicas(4) }, found: "ReplicasChanged StatefulSet validator; StakedButGone validator-4", held: "the drift policy is report"},
 		"a wish":                 {change: func(s *scene) { s.n.Spec.Validators = 7 }, found: "WishChanged ValidatorNetwork demo", repair: "scale-up to 7 (2)"},

@@ -6,6 +6,8 @@ import (
 	"strconv"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -119,16 +121,22 @@ func (f *finder) desiredIsNewer(asked network.Desired) bool {
 	return f.n.Generation > 1 && f.n.Status.ObservedGeneration < f.n.Generation
 }
 
-// bearable reports whether the chain goes on without the pods that nobody asks for any
-// more, and whose keys are still in the consensus set.
+// bearable reports whether the chain continues without the pods that were scaled away, both with the
+// present consensus set and with the bonded validators that are about to enter it.
 func (f *finder) bearable() bool {
-	p := f.c.Power
+	now := f.c.Power
+	var entering quorum.Power
 	for _, v := range f.c.Validators {
-		if !f.c.Units.Each[v.Ordinal].Asked && v.Member != nil && f.c.Alive(v.Identity.Address) {
-			p.Live -= v.Member.Power // its last signatures are still among those that were looked at
+		switch asked := f.c.Units.Each[v.Ordinal].Asked; {
+		case v.Member == nil && v.Record.Status == chain.Bonded && !control.Disabled("scaled-away-while-joining"):
+			if entering.Total += v.Record.Power; asked {
+				entering.Live += v.Record.Power
+			}
+		case !asked && v.Member != nil && f.c.Alive(v.Identity.Address):
+			now.Live -= v.Member.Power // the recent commits still have its signatures
 		}
 	}
-	return p.OK()
+	return now.OK() && quorum.Power{Total: now.Total + entering.Total, Live: now.Live + entering.Live}.OK()
 }
 
 // Settled is the number of validators that the newest operation that succeeded
