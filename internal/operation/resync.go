@@ -17,7 +17,7 @@ is unjailed if spec.safety.unjail is set.`,
 		{Name: ParamSnapshot, Description: "The URL of a tar archive, optionally compressed with lz4, zstd or gzip; if unset, the node uses state sync."},
 		{Name: "sha256", Description: "Expected SHA-256 of the archive."},
 		{Name: "from", Description: "On a halted chain: the validator whose chain data is copied."},
-		{Name: "deleteFirst", Kind: Boolean, Default: "false", Description: "If the volume cannot hold both, delete the previous data of a signing validator before the new data works."},
+		{Name: "deleteFirst", Kind: Boolean, Default: "false", Description: "If the volume cannot hold both, delete previous data that may still work before the new data works."},
 		{Name: ParamKeepOld, Kind: Boolean, Default: "false", Description: "Move the previous chain data to old-data on the volume instead of deleting it."},
 		{Name: "home", Description: "Home directory of a node that does not run rollcall-node, if its command has no --home."},
 		{Name: ParamYes, Kind: Boolean, Default: "false", Description: "Confirm that the previous chain data is deleted, with the data that earlier resyncs have kept."},
@@ -30,7 +30,7 @@ is unjailed if spec.safety.unjail is set.`,
 			Always: true, Unless: ParamKeepOld,
 			Consequence: `This deletes the chain data of TARGET, and any data that --keep-old has set aside before.
 The signing state is kept. The deletion waits until the new data works, unless the volume cannot
-hold both, and the validator does not sign or --delete-first is set.`,
+hold both, and the data has failed, the validator is jailed, or --delete-first is set.`,
 		},
 		Example: `  kubectl rollcall resync validator-2 --reason "corrupt database"
   kubectl rollcall resync validator-2 --snapshot https://snapshots.example.com/chain.tar.lz4 --yes

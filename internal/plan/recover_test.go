@@ -4,8 +4,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -75,6 +78,29 @@ func TestWhoseDataMayBeReplaced(t *testing.T) {
 			require.Equal(t, fault.Refused, fault.CodeOf(err))
 			require.ErrorContains(t, err, c.refusal)
 		})
+	}
+}
+
+func TestWhoseDataMayWork(t *testing.T) {
+	t.Parallel()
+	crashed := corev1.ContainerStatus{Name: "node", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1}}}
+	for name, c := range map[string]struct {
+		change  func(*census.Validator)
+		mayWork bool
+	}{
+		"a node that does not respond": {func(v *census.Validator) { v.Node = nil }, true},
+		"a node without peers":         {func(v *census.Validator) { v.Node = &chain.Node{} }, true},
+		"a node that has peers":        {func(v *census.Validator) { v.Node = &chain.Node{Peers: 3} }, false},
+		"a diverged node":              {func(v *census.Validator) { v.Divergence = "another app hash" }, false},
+		"a jailed validator":           {func(v *census.Validator) { v.Member = nil }, false},
+		"a node that crashes": {func(v *census.Validator) {
+			v.Pod.Spec.Containers, v.Pod.Status = []corev1.Container{{Name: crashed.Name}}, corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{crashed}}
+		}, false},
+	} {
+		f := running(4).serving().silent(2)
+		c.change(f.Get(2))
+		require.Equal(t, c.mayWork, plan.DataMayWork(f.Census, *f.Get(2)), name)
+		require.True(t, plan.DataMayWork(f.Census, *f.Get(1)), "a validator that signs")
 	}
 }
 

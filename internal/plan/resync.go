@@ -58,6 +58,18 @@ func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Vali
 	return mayBeSilent(n, c, v, mayMiss, need, "a resync")
 }
 
+// DataMayWork reports whether a member of the consensus set may sign with its present chain data. Silence
+// alone is no evidence against the data: a lost Kubernetes node or a partition silences a validator, too.
+func DataMayWork(c *census.Census, v census.Validator) bool {
+	if c.Signs(v) {
+		return true
+	}
+	exit := workload.LastExit(v.Pod)
+	crashes := exit != nil && exit.ExitCode != 0 && !workload.Ready(v.Pod)
+	silentAmongPeers := v.Node != nil && v.Node.Peers > 0
+	return v.Member != nil && !c.Halted() && v.Divergence == "" && !crashes && !silentAmongPeers && !control.Disabled("resync-of-unknown-data")
+}
+
 // ResyncPauses applies a user's consent to the result of RefuseResync, and reports whether the resync pauses the chain.
 func ResyncPauses(c *census.Census, v census.Validator, refusal error, consent bool) (bool, error) {
 	switch {

@@ -39,8 +39,12 @@ var _ = addScenarios(map[string]history.History{
 	"stalled-upgrade-of-a-halted-chain": history.Worlds(36),
 	"stake-above-half":                  scenario(in(history.World{Stakes: history.Stakes{104}}), scaleTo(2)),
 
-	"unknown-jail-budget": scenario(history.Setup{}, action{Kind: history.HideJailWindow, N: 25}, on(history.RollOne, 2)),
-	"unknown-peers":       scenario(history.Setup{}, action{Kind: history.HidePeers, N: 25}, on(history.RollOne, 2)),
-	"resync-consent":      scenario(resyncing, action{Kind: history.ResyncDamaged, Validator: 2, N: 3}),
-	"stalled-advice":      scenario(history.Setup{}, on(history.RollNoRollback, 0)),
+	"unknown-jail-budget":    scenario(history.Setup{}, action{Kind: history.HideJailWindow, N: 25}, on(history.RollOne, 2)),
+	"unknown-peers":          scenario(history.Setup{}, action{Kind: history.HidePeers, N: 25}, on(history.RollOne, 2)),
+	"resync-consent":         scenario(resyncing, action{Kind: history.ResyncDamaged, Validator: 2, N: 3}),
+	"resync-of-unknown-data": scenario(resyncing, action{Kind: history.LoseNode, Validator: 4, N: 25}, on(history.ResyncSlow, 4)),
+	"resync-halt-height": scenario(history.Setup{Each: true, Watcher: true, Resyncs: true, World: history.World{BlockSeconds: 2}},
+		action{Kind: history.DeclareHaltHeight, N: 550}, on(history.RollNoRollback, 0).after(90*time.Second)),
+	"scaled-away-while-joining": scenario(history.Setup{}, scaleTo(6), action{Kind: history.ScaleSet, N: 4}.during(15, 1500*time.Millisecond)),
+	"stalled-advice":            scenario(history.Setup{}, on(history.RollNoRollback, 0)),
 })

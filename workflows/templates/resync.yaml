@@ -50,7 +50,7 @@ spec:
       - name: deleteFirst
         value: "false"
         enum: ["false", "true"]
-        description: "If the volume cannot hold both, delete the previous data of a signing validator before the new data works."
+        description: "If the volume cannot hold both, delete previous data that may still work before the new data works."
       - name: keepOld
         value: "false"
         enum: ["false", "true"]

@@ -5512,7 +5512,7 @@ spec:
     - description: 'On a halted chain: the validator whose chain data is copied.'
       name: from
       value: ""
-    - description: If the volume cannot hold both, delete the previous data of a signing validator before the new data works.
+    - description: If the volume cannot hold both, delete previous data that may still work before the new data works.
       enum:
       - "false"
       - "true"

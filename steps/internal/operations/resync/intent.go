@@ -144,11 +144,16 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 		if t, err = rs.planTransition(ctx, c, *v, r); err != nil {
 			return false, "", err
 		}
+		if passesHaltHeight(c, ordinal, t) {
+			return false, "a pod template without the halt height", rs.s.Workload.SetHaltHeight(ctx, roster.Ordinals{ordinal}, 0, rs.s.Change())
+		}
 		rs.Permit(ordinal, c.Taken)
-		t.Pause, t.Resync.DeleteFirst = pauses, r.DeleteFirst || c.Halted()
+		mayWork := plan.DataMayWork(c, *v)
+		t.Pause, t.Resync.DeleteFirst = pauses, r.DeleteFirst || c.Halted() || silent && !mayWork
 		if silent {
 			t.MinSigningHeight = c.Height
-		} else if c.Signs(*v) && mayMiss >= 0 && !pauses {
+		}
+		if mayWork && mayMiss >= 0 && !pauses {
 			t.JailHeight = c.Height + mayMiss
 		}
 		return true, "", nil
@@ -160,6 +165,13 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 		return err
 	}
 	return rs.recordStart(ctx, ordinal, t)
+}
+
+// passesHaltHeight reports whether a resync deploys a template whose halt height is below the new data.
+// An upgrade leaves that setting to a node that has not reached the height.
+func passesHaltHeight(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
+	u := c.Units.Each[ordinal]
+	return t.FromRevision != t.ToRevision && u.HaltHeight > 0 && u.HaltHeight < c.Height && !control.Disabled("resync-halt-height")
 }
 
 func (rs *resyncer) recordStart(ctx context.Context, ordinal int, t *v1alpha1.Transition) error {
@@ -176,7 +188,7 @@ func (rs *resyncer) refuseStop(c *census.Census, v *census.Validator, mayMiss in
 	if err := plan.RefuseResync(rs.s.Network, c, v, mayMiss); err != nil || c.Halted() || control.Disabled("resync-quorum") {
 		return err
 	}
-	// A silent key gets no jail deadline, and its data may be deleted first.
+	// A node that has just started may be silent among its peers, which would count against its data.
 	if silent && v.Member != nil && gate.Returning(c, v.Pod, plan.RestartTime(rs.s.Network)) {
 		return fault.New(fault.Refused, "the pod of %s is still starting, and may sign again with its data", c.Title(v.Ordinal)).
 			Hint("if it does not sign within %s of its start, run the command again", plan.RestartTime(rs.s.Network))

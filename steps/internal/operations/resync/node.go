@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -55,8 +56,8 @@ func (rs *resyncer) checkNodeReplacer(ctx context.Context, c *census.Census, v c
 			return fault.New(fault.Refused, "the rollcall-node of %s cannot take a snapshot's URL from a variable", c.Title(v.Ordinal)).
 				Hint("update the rollcall-node image in the pod template, then run: kubectl rollcall roll %s --no-rollback", rs.s.Order.Name(v.Ordinal))
 		}
-		if released && c.Signs(v) && !c.Halted() && !r.DeleteFirst && !r.KeepOld {
-			return fault.New(fault.Refused, "%s is signing, and its rollcall-node deletes the previous data before the new data works", c.Title(v.Ordinal)).
+		if released && plan.DataMayWork(c, v) && !c.Halted() && !r.DeleteFirst && !r.KeepOld {
+			return fault.New(fault.Refused, "the chain data of %s may work, and its rollcall-node deletes that data before the new data works", c.Title(v.Ordinal)).
 				Hint("accept that risk with --delete-first, or update the rollcall-node image in the pod template and run: kubectl rollcall roll %s", rs.s.Order.Name(v.Ordinal))
 		}
 	}

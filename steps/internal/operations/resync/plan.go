@@ -53,7 +53,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	if c.Signs(*v) {
 		r.MayMiss = max(0, mayMiss)
 	}
-	r.DeleteFirst = r.DeleteFirst || !c.Signs(*v)
+	r.DeleteFirst = r.DeleteFirst || !plan.DataMayWork(c, *v)
 	if _, err = upgrade.RefuseNear(ctx, s, c); err == nil {
 		r.Pause, err = plan.ResyncPauses(c, *v, plan.RefuseResync(s.Network, c, v, mayMiss), s.MayPause())
 	}

@@ -79,7 +79,7 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 	}
 	rs.s.Event(ctx, network.Warning, "ResyncRefused", title+" keeps its chain data: "+step.Line(cause))
 	var err error
-	if t := rs.Pending(ordinal); t.JailHeight > 0 || t.Pause { // it was signing
+	if t := rs.Pending(ordinal); t.JailHeight > 0 || t.Pause { // it may sign with that data
 		if err = rs.awaitOwnRevision(ctx, ordinal); err == nil {
 			err = rs.proveAsRestart(ctx, ordinal, false)
 		}
@@ -217,7 +217,7 @@ func (rs *resyncer) staysHalted(ctx context.Context, c *census.Census) bool {
 func (rs *resyncer) request(ordinal int) nodeapi.Resync {
 	t := rs.Pending(ordinal)
 	r := nodeapi.Resync{ID: t.Resync.ID, Snapshot: t.Resync.Snapshot, SHA256: t.Resync.SHA256, KeepOld: t.Resync.KeepOld, MinSigningHeight: t.MinSigningHeight}
-	r.DeleteFirst = t.Resync.DeleteFirst || t.MinSigningHeight > 0 || control.Disabled("resync-consent") // a key that is silent has nothing to lose
+	r.DeleteFirst = t.Resync.DeleteFirst || control.Disabled("resync-consent")
 	if upgrades := rs.s.Network.Status.Upgrades; len(upgrades) > 0 {
 		r.UpgradeHeight = upgrades[0].Height
 	}
