@@ -105,8 +105,8 @@ func (w *world) checkTransaction(tx chainmodel.Tx, before, after []chainmodel.Va
 	w.checkClustersKnown(w.writer, fmt.Sprintf("sends %s for %s", tx.Message, v.name))
 	w.checkMargin(tx, v, after)
 	w.checkOperatorTransaction(tx, v, up(v, tx.Key))
-	if tx.Message == chainmodel.Stake {
-		v.signatures, w.writer.staked = 0, append(w.writer.staked, v)
+	if tx.Message == chainmodel.Stake || tx.Message == chainmodel.Unjail {
+		v.signatures, w.writer.bonded = 0, append(w.writer.bonded, v)
 	}
 	if tx.Message == chainmodel.Rotate {
 		v.byRollcall, v.stoppedAt, v.rotatedAt = true, w.chain.Height()+2, time.Now()
@@ -123,9 +123,9 @@ func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undistur
 			w.violate(Proven, "%s exits 0, but %s has not signed since its restart", j.name, v.name)
 		}
 	}
-	for _, v := range j.staked {
+	for _, v := range j.bonded {
 		if v.signatures < min(cmp.Or(w.SignedBlocks, signedBlocks), longestProof) {
-			w.violate(Proven, "%s exits 0, but %s has signed only %d blocks since its stake", j.name, v.name, v.signatures)
+			w.violate(Proven, "%s exits 0, but %s has signed only %d blocks since its stake or unjail", j.name, v.name, v.signatures)
 		}
 	}
 	if a.Kind.IsUpgrade() {

@@ -58,6 +58,8 @@ type job struct {
 	action history.Action
 	// file is the signed transaction that it submits, or nil.
 	file *signedFile
+	// dataAfter is the time of the request that a resync must fulfill.
+	dataAfter time.Time
 
 	interruption history.Interruption
 	at           int
@@ -71,7 +73,7 @@ type job struct {
 	effects    int
 	locked     bool // it has written the lock
 	lostLockAt time.Time
-	staked     []*validator
+	bonded     []*validator // by its stakes and unjails
 	restarted  []*validator
 	ended      bool
 	err        error

@@ -149,7 +149,8 @@ func (w *world) checkOperatorTransaction(tx chainmodel.Tx, v *validator, up bool
 func (w *world) checkOperatorSuccess(j *job, began time.Time) {
 	if j.common.Operation == operation.Unjail {
 		v := w.named(j.common.Names[0])
-		if v.lastFault.Before(began) && (!w.mustSign(v) || v.missed > 0) {
+		// checkSuccess counts the signatures after the job's own transaction.
+		if v.lastFault.Before(began) && (!w.mustSign(v) || v.missed > 0 && !slices.Contains(j.bonded, v)) {
 			w.violate(Proven, "%s exits 0, but %s does not sign", j.name, v.name)
 		}
 	}

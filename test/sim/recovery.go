@@ -67,7 +67,11 @@ func (w *world) blamePanics() {
 func (w *world) recoveryCommand(j *job, a history.Action, v *validator) {
 	if a.Kind != history.Recover && a.Kind != history.RecoverImage {
 		j.common.Operation, j.variables["Yes"], j.variables["Snapshot"] = operation.Resync, true, archiveOf(a)
-		v.resyncRequested = true
+		// A command that finds a resync unfinished asks for its completion.
+		if t := w.entry(v).Transition; t == nil || t.Kind != v1alpha1.TransitionResync {
+			v.requestedAt = time.Now()
+		}
+		v.resyncRequested, j.dataAfter = true, v.requestedAt
 		return
 	}
 	j.common.Operation, w.mayRoll = operation.Recover, true
@@ -88,7 +92,7 @@ func (w *world) recovering(v *validator) bool {
 func (w *world) checkRecovered(j *job, a history.Action, began time.Time) {
 	v := w.validators[a.Validator]
 	switch {
-	case j.common.Operation == operation.Resync && v.replacedAt.Before(began):
+	case j.common.Operation == operation.Resync && !v.replacedAt.After(j.dataAfter):
 		w.violate(Proven, "%s exits 0, but the data of %s was not replaced", j.name, v.name)
 	case j.common.Operation == operation.Recover && w.lastBlock.Before(began):
 		w.violate(Proven, "%s exits 0 without a new block", j.name)

@@ -54,7 +54,8 @@ type volume struct {
 	lostState int64
 	// resyncRequested is true once the user has asked for new data.
 	resyncRequested bool
-	replacedAt      time.Time
+	// requestedAt is when the user has asked while no resync was unfinished.
+	requestedAt, replacedAt time.Time
 	// restoredHeight is the height of the data that a Job has put in place.
 	restoredHeight int64
 	// current is the request that has set previous aside, and verifying is true once its data is complete.

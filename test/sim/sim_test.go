@@ -136,14 +136,9 @@ func TestRandomHistories(t *testing.T) {
 	s.finish()
 }
 
-// onRequest is the family that only -family selects. Some of its seeds fail: checkForkImages expects the
-// new binary even for a node that is down below the halt height, and Rollcall keeps the previous one.
-const onRequest = "pending"
-
 // TestFamilies plays a fifth as many histories of each family, or all of them for -family.
 func TestFamilies(t *testing.T) {
 	s, names, n := suite{t: t}, slices.Sorted(maps.Keys(history.Families)), *seeds/5
-	names = slices.DeleteFunc(names, func(name string) bool { return name == onRequest })
 	if *family != "" {
 		require.Contains(t, history.Families, *family)
 		names, n = []string{*family}, *seeds

@@ -150,7 +150,20 @@ func (w *world) awaitsHaltHeight() bool {
 	return slices.ContainsFunc(w.network().Spec.Upgrades, func(e v1alpha1.UpgradeSpec) bool { return e.HaltHeight >= w.chain.Height() })
 }
 
-// checkForkImages checks that no pod would come back with the binary from before the fork (I7).
+// fitsFork is fits for a halt height: a node below it needs the old binary, which must stop there.
+func (w *world) fitsFork(v *validator, next *corev1.PodSpec) bool {
+	halts := w.haltHeightOf(next) == w.chain.ForkHeight
+	old, upgraded := halts && !forked(next), !halts && forked(next)
+	switch {
+	case w.sharesSet(v) || v.disk.Executed == 0 || v.disk.Executed >= w.chain.ForkHeight:
+		return upgraded
+	case v.disk.Executed == w.chain.ForkHeight-1 || v.resyncRequested: // it has halted, or gets current data
+		return old || upgraded
+	}
+	return old
+}
+
+// checkForkImages checks that every pod would come back with the binary for its data (I7).
 func (w *world) checkForkImages(set *appsv1.StatefulSet) {
 	if !w.chain.Forked() || w.reverted && w.OnDelete {
 		return
@@ -165,11 +178,7 @@ func (w *world) checkForkImages(set *appsv1.StatefulSet) {
 		if t == nil {
 			continue
 		}
-		switch halts := w.haltHeightOf(&t.Spec) == w.chain.ForkHeight; {
-		// As in fits: a node whose height is unknown needs the old binary, and halts again once it has its key.
-		case halts && !forked(&t.Spec) && !w.sharesSet(v) && w.lacksKey(v) && v.disk.Executed < w.chain.ForkHeight:
-			w.exempt("next pod: a node that cannot start without its key keeps the halt height")
-		case halts || !forked(&t.Spec):
+		if !w.fitsFork(v, &t.Spec) {
 			w.violate(Restartable, "pod %d of StatefulSet %s would come back with %s", ordinal, set.Name, describe(&t.Spec))
 		}
 	}

@@ -66,7 +66,7 @@ type validator struct {
 	migratedAt time.Time
 	// restartedWithoutRollback is true if a roll with --no-rollback has created its pod, and keepsFormat if that pod has migrated the data.
 	restartedWithoutRollback, keepsFormat bool
-	// signatures counts the blocks that it has signed since its last stake.
+	// signatures counts the blocks that it has signed since its last stake or unjail.
 	signatures int
 
 	volume
