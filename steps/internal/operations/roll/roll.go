@@ -192,6 +192,9 @@ func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting 
 	default:
 		chosen, t.refusal = t.choose(ctx, c, left)
 	}
+	if err := t.refuseScaledAway(c); err != nil && t.refusal != nil {
+		return false, "", err
+	}
 	return t.admit(ctx, pulse, c, chosen)
 }
 

@@ -6,7 +6,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // fellSilent returns the validators that this run has restarted, and that have stopped signing since.
@@ -71,4 +73,15 @@ func (t *turn) mayResume(c *census.Census, chosen []census.Validator) *census.Va
 		}
 	}
 	return nil
+}
+
+// refuseScaledAway returns why waiting for the other validators is futile: a member's pod was scaled away,
+// and the run that starts it again needs the lock.
+func (r *roller) refuseScaledAway(c *census.Census) error {
+	missing := plan.MissingPods(r.s.Network, c.Units, r.s.Wanted)
+	if len(missing) == 0 {
+		return nil
+	}
+	return fault.New(fault.Refused, "%s is in the consensus set, but its StatefulSet was scaled down, so no further validator is restarted", c.Title(missing[0])).
+		Hint("start the missing pods with kubectl rollcall scale %d, then run the command again", network.Target(r.s.Network, network.Facts{}))
 }

@@ -4,7 +4,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -47,4 +49,23 @@ func TestARollThatCostsAValidatorIsNoSuccess(t *testing.T) {
 	require.Equal(t, fault.Refused, fault.CodeOf(r.refuseJailed(c)))
 	r.signed = nil
 	require.NoError(t, r.refuseJailed(c), "it was jailed before")
+}
+
+func TestARollDoesNotWaitForAPodThatWasScaledAway(t *testing.T) {
+	t.Parallel()
+	n := &v1alpha1.ValidatorNetwork{}
+	n.Spec.Workload.StatefulSet, n.Spec.Validators = "validator", 5
+	for o := range int32(5) {
+		n.Status.Roster = append(n.Status.Roster, v1alpha1.RosterEntry{Ordinal: o, State: "Bonded", Power: 100, JoinedHeight: 1})
+	}
+	r := &roller{s: &step.Session{Wanted: roster.Ordinals{0, 1, 2, 3, 4}}}
+	r.s.Network = n
+	scaledTo := func(replicas int32) *census.Census {
+		return &census.Census{Units: workload.UnitsOf(roster.OrderOf(n), &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: &replicas}})}
+	}
+	require.NoError(t, r.refuseScaledAway(scaledTo(5)))
+	err := r.refuseScaledAway(scaledTo(3))
+	require.Equal(t, fault.Refused, fault.CodeOf(err))
+	require.ErrorContains(t, err, "validator-3 is in the consensus set")
+	require.Contains(t, fault.Describe(err).Next, "kubectl rollcall scale 5")
 }
