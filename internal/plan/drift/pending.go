@@ -36,7 +36,9 @@ func (f *finder) accepted() (next *Repair) {
 	mayRoll := next == nil && f.awaitedCluster() == ""
 	if u.Remaining != "" {
 		answer := "not repaired: check that node and its pod template"
-		if u.Actionable {
+		if f.defersCompletion() {
+			answer, u.Actionable = retryNote, false
+		} else if u.Actionable {
 			answer = "repair: complete the upgrade"
 		}
 		f.add(UpgradeIncomplete, u.Started, "is incomplete: "+u.Remaining, answer)

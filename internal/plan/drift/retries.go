@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -68,8 +69,8 @@ func (f *finder) defersTransition(ordinal int, t *v1alpha1.Transition) bool {
 	case f.c.Halted():
 		return true
 	}
-	v, ops := f.c.Get(ordinal), network.Operations(f.n)
-	return ops[0].Message == ops[1].Message && v != nil && v.Pod != nil && string(v.Pod.UID) == t.Pod && plan.Available(f.c, *v)
+	v := f.c.Get(ordinal)
+	return f.failedAlike() && v != nil && v.Pod != nil && string(v.Pod.UID) == t.Pod && plan.Available(f.c, *v)
 }
 
 // hasRevision reports whether a validator is known to have a pod of a revision.
@@ -83,8 +84,25 @@ func (f *finder) hasRevision(ordinal int, revision string) bool {
 
 // defersUpgrade reports whether the wait for an upgrade pauses, because the chain has halted below its height.
 func (f *finder) defersUpgrade() bool {
-	if started := f.n.Status.Upgrades; len(started) > 0 && !started[0].Applied { // a run must conclude that one
+	if started := f.n.Status.Upgrades; len(started) > 0 && !started[0].Applied && !f.defersCompletion() { // a run must conclude that one
 		return false
 	}
 	return f.halted() && f.c.Height < f.o.Upgrades.Height && f.keepsTimingOut(operation.Upgrade)
+}
+
+// defersCompletion reports whether the completion of a started upgrade pauses: it has failed twice in the
+// same way on a halted chain, and the user has not given it another image.
+func (f *finder) defersCompletion() bool {
+	if !f.o.Upgrades.Actionable || !f.halted() || !f.keepsTimingOut(operation.Upgrade) || len(f.n.Status.Upgrades) == 0 {
+		return false
+	}
+	record := f.n.Status.Upgrades[0]
+	entry := network.UpgradeEntry(f.n, record.Name)
+	return f.failedAlike() && (entry == nil || entry.Image == record.Image) && !control.Disabled("upgrade-that-keeps-failing")
+}
+
+// failedAlike reports whether the two failures that keepsTimingOut has found have the same message.
+func (f *finder) failedAlike() bool {
+	ops := network.Operations(f.n)
+	return ops[0].Message == ops[1].Message
 }
