@@ -48,7 +48,7 @@ func withoutSuperseded(n *v1alpha1.ValidatorNetwork, pods map[string]int, proven
 		return pods
 	}
 	maps.DeleteFunc(rest, func(revision string, _ int) bool {
-		return !proven[revision] || slices.Contains(n.Status.FailedRevisions, revision)
+		return !proven[revision]
 	})
 	if len(rest) == 0 {
 		return pods
@@ -57,10 +57,14 @@ func withoutSuperseded(n *v1alpha1.ValidatorNetwork, pods map[string]int, proven
 }
 
 // hasSigned reports whether the revision of a validator's pod counts as proven: the validator has voting power,
-// and the revision is not on trial.
+// and the revision is not on trial. A revision that has failed counts only where a validator signs with it,
+// because the failure then had another cause.
 func hasSigned(n *v1alpha1.ValidatorNetwork, ordinal int, u workload.Unit) bool {
 	e := network.Entry(n, ordinal)
-	return e != nil && e.Power > 0 && !OnTrial(network.Transition(n, ordinal), u)
+	if e == nil || e.Power == 0 || OnTrial(network.Transition(n, ordinal), u) {
+		return false
+	}
+	return !slices.Contains(n.Status.FailedRevisions, u.Revision) || e.Signing && workload.Ready(u.Pod) && !control.Disabled("migration-of-a-failed-roll")
 }
 
 // OnTrial reports whether a pod has a revision that its restart has not proven. An upgrade or a recovery
