@@ -45,6 +45,10 @@ var _ = addScenarios(map[string]history.History{
 	"resync-of-unknown-data": scenario(resyncing, action{Kind: history.LoseNode, Validator: 4, N: 25}, on(history.ResyncSlow, 4)),
 	"resync-halt-height": scenario(history.Setup{Each: true, Watcher: true, Resyncs: true, World: history.World{BlockSeconds: 2}},
 		action{Kind: history.DeclareHaltHeight, N: 550}, on(history.RollNoRollback, 0).after(90*time.Second)),
-	"scaled-away-while-joining": scenario(history.Setup{}, scaleTo(6), action{Kind: history.ScaleSet, N: 4}.during(15, 1500*time.Millisecond)),
-	"stalled-advice":            scenario(history.Setup{}, on(history.RollNoRollback, 0)),
+	"scaled-away-while-joining":  scenario(history.Setup{}, scaleTo(6), action{Kind: history.ScaleSet, N: 4}.during(15, 1500*time.Millisecond)),
+	"upgrade-that-keeps-failing": history.Worlds(40008),
+	"resync-that-has-caught-up":  history.Worlds(40200),
+	"migration-of-a-failed-roll": scenario(in(history.World{Stakes: history.Stakes{84, 104, 86, 120}}),
+		on(history.Diverge, 1), on(history.RollMigrating, 0), on(history.Upgrade, 0)),
+	"stalled-advice": scenario(history.Setup{}, on(history.RollNoRollback, 0)),
 })

@@ -147,6 +147,10 @@ func (rs *resyncer) returnIsDue(c *census.Census, v *census.Validator, t *v1alph
 	if t.JailHeight == 0 || v == nil || c.Interval <= 0 || c.Streak(v.Identity.Address) > 0 {
 		return false
 	}
+	// Data on which the node has caught up is a better chance than data with which it was silent.
+	if synced, _ := c.Synced(v); synced && t.MinSigningHeight > 0 && t.Resync.Replaced && !control.Disabled("resync-that-has-caught-up") {
+		return false
+	}
 	return rs.JailIsNear(c, v, t) || t.JailHeight-c.Height < min(4*rs.RestartBlocks(c), (t.JailHeight-t.Height)/2)
 }
 
