@@ -105,6 +105,11 @@ func (w *world) checkTransaction(tx chainmodel.Tx, before, after []chainmodel.Va
 	w.checkClustersKnown(w.writer, fmt.Sprintf("sends %s for %s", tx.Message, v.name))
 	w.checkMargin(tx, v, after)
 	w.checkOperatorTransaction(tx, v, up(v, tx.Key))
+	w.noteTransaction(tx, v)
+}
+
+// noteTransaction records what a validator has to prove after a transaction of Rollcall.
+func (w *world) noteTransaction(tx chainmodel.Tx, v *validator) {
 	if tx.Message == chainmodel.Stake || tx.Message == chainmodel.Unjail {
 		v.signatures, w.writer.bonded = 0, append(w.writer.bonded, v)
 	}

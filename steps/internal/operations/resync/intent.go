@@ -148,14 +148,8 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 			return false, "a pod template without the halt height", rs.s.Workload.SetHaltHeight(ctx, roster.Ordinals{ordinal}, 0, rs.s.Change())
 		}
 		rs.Permit(ordinal, c.Taken)
-		mayWork := plan.DataMayWork(c, *v)
-		t.Pause, t.Resync.DeleteFirst = pauses, r.DeleteFirst || c.Halted() || silent && !mayWork
-		if silent {
-			t.MinSigningHeight = c.Height
-		}
-		if mayWork && mayMiss >= 0 && !pauses {
-			t.JailHeight = c.Height + mayMiss
-		}
+		t.Pause = pauses
+		setLimits(t, c, *v, mayMiss, silent)
 		return true, "", nil
 	})
 	if fault.Is(err, fault.TimedOut) && refused != nil {
@@ -165,6 +159,18 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 		return err
 	}
 	return rs.recordStart(ctx, ordinal, t)
+}
+
+// setLimits protects what a validator has to lose: data that may work gets a jail deadline, and is deleted first only with consent.
+func setLimits(t *v1alpha1.Transition, c *census.Census, v census.Validator, mayMiss int64, silent bool) {
+	mayWork := plan.DataMayWork(c, v)
+	t.Resync.DeleteFirst = t.Resync.DeleteFirst || c.Halted() || silent && !mayWork
+	if silent {
+		t.MinSigningHeight = c.Height
+	}
+	if mayWork && mayMiss >= 0 && !t.Pause {
+		t.JailHeight = c.Height + mayMiss
+	}
 }
 
 // passesHaltHeight reports whether a resync deploys a template whose halt height is below the new data.
