@@ -50,5 +50,6 @@ var _ = addScenarios(map[string]history.History{
 	"resync-that-has-caught-up":  history.Worlds(40200),
 	"migration-of-a-failed-roll": scenario(in(history.World{Stakes: history.Stakes{84, 104, 86, 120}}),
 		on(history.Diverge, 1), on(history.RollMigrating, 0), on(history.Upgrade, 0)),
-	"stalled-advice": scenario(history.Setup{}, on(history.RollNoRollback, 0)),
+	"upgrade-in-a-cluster-that-returns": history.Families["clusters"](1272),
+	"stalled-advice":                    scenario(history.Setup{}, on(history.RollNoRollback, 0)),
 })

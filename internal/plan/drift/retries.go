@@ -96,6 +96,9 @@ func (f *finder) defersCompletion() bool {
 	if !f.o.Upgrades.Actionable || !f.halted() || !f.keepsTimingOut(operation.Upgrade) || len(f.n.Status.Upgrades) == 0 {
 		return false
 	}
+	if f.n.Spec.Clusters != nil { // a member that responds again may have the nodes that end the halt
+		return false
+	}
 	record := f.n.Status.Upgrades[0]
 	entry := network.UpgradeEntry(f.n, record.Name)
 	return f.failedAlike() && (entry == nil || entry.Image == record.Image) && !control.Disabled("upgrade-that-keeps-failing")
