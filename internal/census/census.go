@@ -112,6 +112,8 @@ type Census struct {
 	Further []Validator
 	// Others are the addresses of members that aren't this deployment's.
 	Others []chain.Member
+	// Successors are the validators that wait for a place in the set, the strongest first; nil until ReadSuccessors.
+	Successors []chain.Member
 	// Witnesses are those of spec.chain.witnesses, with their responses.
 	Witnesses []Witness
 	// Mesh has the connections between the validators' nodes; nil until ReadMesh, unless a node has no peers.

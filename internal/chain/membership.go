@@ -12,6 +12,13 @@ type Capped interface {
 	Excluded(ctx context.Context, id Identity) (bool, error)
 }
 
+// Ranked is an Adapter of a chain that fills a limited consensus set with its strongest candidates.
+type Ranked interface {
+	// Candidates returns the validators that are eligible for the set, whether or not they are members.
+	// Address is empty for a validator outside the set whose type of key is not supported.
+	Candidates(ctx context.Context) ([]Member, error)
+}
+
 // RefuseStakeless is the error for an action that needs a transaction where Record.Stakeless is true.
 func RefuseStakeless(action string) *fault.Error {
 	return fault.New(fault.Refused, "cannot %s: the chain's validator set does not come from x/staking", action).

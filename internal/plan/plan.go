@@ -110,14 +110,20 @@ func JoinPower(v census.Validator, stake int64) int64 {
 	return v.Record.Power
 }
 
-// Leaving returns the validators that aren't wanted and still have a stake.
-func Leaving(c *census.Census, wanted roster.Ordinals) (out []census.Validator) {
+// Leaving returns the validators that aren't wanted and still have a stake. Those that wait for a place
+// in the set come first, because they would take the place of the others.
+func Leaving(c *census.Census, wanted roster.Ordinals) []census.Validator {
+	var waiting, others []census.Validator
 	for _, v := range c.Validators {
-		if !wanted.Has(v.Ordinal) && v.Staked() {
-			out = append(out, v)
+		switch {
+		case wanted.Has(v.Ordinal) || !v.Staked():
+		case v.Record.Status == chain.Waiting:
+			waiting = append(waiting, v)
+		default:
+			others = append(others, v)
 		}
 	}
-	return out
+	return append(waiting, others...)
 }
 
 // Settling returns the validators whose place in the set is about to change:
@@ -255,7 +261,9 @@ func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted rost
 		for _, v := range leaving {
 			p.change(c, v, "unstake", v.Power())
 		}
-		if err := p.down(n, leaving, now, append(stay, Remaining(c, leaving)...), c); err != nil {
+		d := Depart(n, c, leaving)
+		d.power, d.stay = now, append(stay, d.stay...)
+		if err := p.down(d); err != nil {
 			return p, err
 		}
 	}
@@ -356,21 +364,20 @@ func (p *Plan) up(joining []census.Validator, powers []int64, c *census.Census) 
 	return now, nil
 }
 
-// down plans the batches in which validators leave; stay are the powers of the others.
-func (p *Plan) down(n *v1alpha1.ValidatorNetwork, leaving []census.Validator, now quorum.Power, stay []int64, c *census.Census) error {
-	if len(leaving) > 0 && len(stay) == 0 {
+// down plans the batches in which validators leave.
+func (p *Plan) down(d Departure) error {
+	if len(d.leaving) > 0 && len(d.stay) == 0 {
 		return fault.New(fault.Refused, "%s to %d would remove the last validator from consensus: the chain would halt permanently", p.Operation, p.Wanted).
 			Hint("add another validator first: kubectl rollcall scale N")
 	}
-	for len(leaving) > 0 {
-		powers := Powers(c, leaving)
-		k := now.UnstakeBatch(powers, stay, Budget(n.Spec.Safety))
+	for len(d.leaving) > 0 {
+		k := d.Batch()
 		if k == 0 {
-			return RefuseUnstake(now, leaving[0], Budget(n.Spec.Safety), stay, c)
+			return d.Refusal()
 		}
-		after := now.Less(quorum.Sum(powers[:k]))
-		p.batch(c, leaving[:k], now, now, after)
-		leaving, now = leaving[k:], after
+		next := d.After(k)
+		p.batch(d.c, d.leaving[:k], d.power, d.power, next.power)
+		d = next
 	}
 	return nil
 }

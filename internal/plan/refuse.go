@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -25,23 +24,6 @@ func RefuseStake(p quorum.Power, power int64, ordinal int, c *census.Census) err
 		"staking %s (power %d) could halt the chain: the live power of %d must be more than two thirds of %d, but 3*%d = %d is not above 2*%d = %d; not signing: %s; the largest power that may join now is %d",
 		c.Title(ordinal), power, p.Live, p.Total+power, p.Live, 3*p.Live, p.Total+power, 2*(p.Total+power), silent(c), largest).
 		Hint("%s", hint)
-}
-
-// RefuseUnstake explains with numbers why a validator may not leave now.
-func RefuseUnstake(p quorum.Power, v census.Validator, budget int, stay []int64, c *census.Census) error {
-	who := fmt.Sprintf("unstaking %s (power %d)", c.Title(v.Ordinal), v.Power())
-	if 3*v.Power() > p.Total {
-		return fault.New(fault.Refused, "%s would remove more than a third of the total power of %d in one block, which light clients cannot follow", who, p.Total).
-			Hint("first raise the total power to %d with more validators (kubectl rollcall scale N), or undelegate a part of its stake", 3*v.Power())
-	}
-	when, hint := "without it", "fix the validators that are not signing, or keep more validators"
-	if budget > 0 {
-		when = fmt.Sprintf("if %d of the %d remaining validators then failed,", budget, len(stay))
-		hint = "fix the validators that are not signing, keep more validators, or lower spec.safety.faultBudget"
-	}
-	return fault.New(fault.Refused,
-		"%s could halt the chain: the total power is %d and %d is live; %s the live power would not exceed two thirds of %d; not signing: %s; no validator may leave now",
-		who, p.Total, p.Live, when, p.Total-v.Power(), silent(c)).Hint("%s", hint)
 }
 
 // RefuseStakedOperators refuses a desired validator whose operator already has a validator elsewhere.

@@ -17,9 +17,10 @@ func RefuseResend(n *v1alpha1.ValidatorNetwork, c *census.Census, kind v1alpha1.
 		return RefuseRestart(n, c, batch[0])
 	case v1alpha1.TxUnstake:
 		leaving := slices.DeleteFunc(slices.Clone(c.Validators), func(v census.Validator) bool { return !batch.Has(v.Ordinal) || v.Member == nil })
-		stay, budget := Remaining(c, leaving), Budget(n.Spec.Safety)
-		if k := c.Power.UnstakeBatch(Powers(c, leaving), stay, budget); k < len(leaving) {
-			return RefuseUnstake(c.Power, leaving[k], budget, stay, c)
+		d := Depart(n, c, leaving)
+		if k := d.Batch(); k < len(leaving) {
+			d.leaving = leaving[k:]
+			return d.Refusal()
 		}
 		return nil
 	}

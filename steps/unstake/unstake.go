@@ -2,7 +2,8 @@
 //
 // The step unstakes only validators of this network that are no longer desired. It unstakes in
 // batches after which the remaining validators keep a quorum with the fault budget to spare, and
-// verifies that each batch has left the consensus set before it starts the next. A validator
+// verifies that each batch has left the consensus set before it starts the next. In a full active
+// set, the waiting validators that take the free places count as not signing. A validator
 // without a stake gets no transaction. With spec.safety.protectDelegations, the run must confirm
 // the removal. With spec.keys.offline, the step handles one validator at a time, and exits with
 // code 8 when it has prepared a transaction.
@@ -44,6 +45,9 @@ func unstake(ctx context.Context, s *step.Session, c Config) (step.Result, error
 	var height int64
 	choose := func(found *census.Census) (staking.Pick, error) {
 		if err := plan.ProtectDelegations(s.Network, found, s.Wanted, c.AbandonDelegations); err != nil {
+			return staking.Pick{}, err
+		}
+		if err := s.ReadSuccessors(ctx, found, plan.Leaving(found, s.Wanted)); err != nil {
 			return staking.Pick{}, err
 		}
 		height = found.Height
@@ -106,14 +110,14 @@ func pick(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals
 	if leaving = staking.OneIfOffline(n, leaving); len(leaving) == 0 {
 		return staking.Pick{}, nil
 	}
-	stay, budget := plan.Remaining(c, leaving), plan.Budget(n.Spec.Safety)
-	if len(stay) == 0 {
+	if len(plan.Remaining(c, leaving)) == 0 {
 		return staking.Pick{}, fault.New(fault.Refused, "cannot unstake the last validator: the chain would halt permanently").
 			Hint("add another validator first: kubectl rollcall scale N")
 	}
-	p := staking.Pick{Left: leaving, May: c.Power.UnstakeBatch(plan.Powers(c, leaving), stay, budget), WaitFor: fault.Several(staking.Moving(c))}
+	departure := plan.Depart(n, c, leaving)
+	p := staking.Pick{Left: leaving, May: departure.Batch(), WaitFor: fault.Several(staking.Moving(c))}
 	if p.May == 0 {
-		p.Refusal = plan.RefuseUnstake(c.Power, leaving[0], budget, stay, c)
+		p.Refusal = departure.Refusal()
 	}
 	return p, nil
 }

@@ -51,5 +51,7 @@ var _ = addScenarios(map[string]history.History{
 	"migration-of-a-failed-roll": scenario(in(history.World{Stakes: history.Stakes{84, 104, 86, 120}}),
 		on(history.Diverge, 1), on(history.RollMigrating, 0), on(history.Upgrade, 0)),
 	"upgrade-in-a-cluster-that-returns": history.Families["clusters"](1272),
-	"stalled-advice":                    scenario(history.Setup{}, on(history.RollNoRollback, 0)),
+	"waiting-successor": scenario(history.Setup{FullSet: true, Arriving: true, World: history.World{Stakes: history.Stakes{82, 110, 96, 116, 88, 70}}},
+		on(history.HandoverIn, 5), on(history.Replace, 1)),
+	"stalled-advice": scenario(history.Setup{}, on(history.RollNoRollback, 0)),
 })

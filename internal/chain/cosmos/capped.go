@@ -12,7 +12,10 @@ import (
 
 const pathProvider = "/interchain_security.ccv.provider.v1.Query/QueryParams"
 
-var _ chain.Capped = (*Adapter)(nil)
+var (
+	_ chain.Capped = (*Adapter)(nil)
+	_ chain.Ranked = (*Adapter)(nil)
+)
 
 func (v validator) bonded() bool { return v.status == bondBonded && !v.jailed }
 
@@ -32,6 +35,31 @@ func (a *Adapter) Excluded(ctx context.Context, id chain.Identity) (excluded boo
 		return unlessNotFound(err)
 	})
 	return excluded, err
+}
+
+// Candidates implements chain.Ranked. x/staking ranks every validator that has power and is not jailed.
+func (a *Adapter) Candidates(ctx context.Context) (candidates []chain.Member, err error) {
+	if a.stakeless {
+		return nil, nil
+	}
+	var all []validator
+	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
+		_, height, err := ask(ctx, a, e, pathParams, nil, 0, parseParams)
+		if err == nil {
+			all, err = a.validators(ctx, e, height)
+		}
+		return err
+	})
+	for _, v := range all {
+		switch power := a.power(v.tokens); {
+		case v.jailed || power == 0:
+		case len(v.pubKey) > 0:
+			candidates = append(candidates, chain.Member{Address: keys.Address(v.pubKey), PubKey: v.pubKey, Power: power})
+		case !v.bonded():
+			candidates = append(candidates, chain.Member{Power: power})
+		}
+	}
+	return candidates, err
 }
 
 // setLimit is the size of a full consensus set.

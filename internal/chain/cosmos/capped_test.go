@@ -63,3 +63,21 @@ func TestAValidatorThatWasJustBondedIsNotExcluded(t *testing.T) {
 		require.Equal(t, want, excluded)
 	}
 }
+
+func TestCandidatesAreTheValidatorsThatTheChainRanks(t *testing.T) {
+	t.Parallel()
+	f := newcomer(t)
+	waiting, jailed := somebody(t, 3, 10), somebody(t, 4, 20)
+	waiting.status, jailed.jailed = bondUnbonded, true
+	f.others = []validator{somebody(t, 2, 100), waiting, jailed, somebody(t, 5, 0)}
+	got, err := adapterFor(t, f).Candidates(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, []chain.Member{
+		{Address: keys.Address(f.others[0].pubKey), PubKey: f.others[0].pubKey, Power: 100},
+		{Address: keys.Address(waiting.pubKey), PubKey: waiting.pubKey, Power: 10},
+	}, got)
+
+	f = newcomer(t)
+	f.refusals = map[string]outcome{pathValidators: failedQuery}
+	require.ErrorContains(t, second(adapterFor(t, f).Candidates(t.Context())), "read error")
+}

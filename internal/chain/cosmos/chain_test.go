@@ -517,6 +517,30 @@ func TestTwoForTheLastPlace(t *testing.T) {
 	}
 }
 
+func TestAWaitingCandidateTakesTheFreePlace(t *testing.T) {
+	t.Parallel()
+	l := start(t, localnet.Options{Genesis: 2, Accounts: 4, MaxValidators: 3}, nil)
+	_, err := l.Stake(t.Context(), l.stakeRequest(2))
+	require.NoError(t, err)
+	stronger := l.stakeRequest(3)
+	stronger.Amount, stronger.Displace = "60000000stake", func([]string) error { return nil }
+	receipt, err := l.Stake(t.Context(), stronger)
+	require.NoError(t, err)
+	require.False(t, l.inSet(2, receipt.Effective))
+
+	candidates, err := l.Candidates(t.Context())
+	require.NoError(t, err)
+	require.Len(t, candidates, 4)
+	require.Contains(t, candidates, chain.Member{Address: l.identity(2).Address, PubKey: l.identity(2).PubKey, Power: 50})
+
+	receipt, err = l.Unstake(t.Context(), l.unstakeRequest(3))
+	require.NoError(t, err)
+	require.True(t, l.inSet(2, receipt.Effective))
+	candidates, err = l.Candidates(t.Context())
+	require.NoError(t, err)
+	require.Len(t, candidates, 3, "a validator that has left is no candidate")
+}
+
 func TestGasAndFees(t *testing.T) {
 	t.Parallel()
 	l := start(t, localnet.Options{Genesis: 2, Accounts: 5, MinGasPrices: "0.01stake"}, nil)

@@ -46,12 +46,17 @@ func (p Power) MayStake(n int64) bool { return 3*p.Live > 2*(p.Total+n) }
 // Less returns the set without a part of it.
 func (p Power) Less(part Power) Power { return Power{p.Total - part.Total, p.Live - part.Live} }
 
-// MayUnstake reports whether a part of the set may leave, with fault more power
-// failing right afterwards (the strongest remaining validators of the budget).
-// Until the change is effective the old set still needs its quorum. A part that
-// signs nothing may always leave such a set: what is left is safer than before.
-func (p Power) MayUnstake(part Power, fault int64) bool {
-	return p.OK() && 3*part.Total <= p.Total && (part.Live == 0 || p.Less(part).Less(Power{Live: fault}).OK())
+// Replace returns the set in which admitted power, which may not sign, has taken the place of a part.
+func (p Power) Replace(part Power, admitted int64) Power {
+	return Power{p.Total - part.Total + admitted, p.Live - part.Live}
+}
+
+// MayUnstake reports whether a part of the set may leave, if admitted power takes its place and fault
+// power fails right afterwards. Until the change is effective, the old set still needs its quorum.
+// A silent part may always leave such a set, unless more power replaces it.
+func (p Power) MayUnstake(part Power, admitted, fault int64) bool {
+	harmless := part.Live == 0 && admitted <= part.Total
+	return p.OK() && 3*part.Total <= p.Total && (harmless || p.Replace(part, admitted).Less(Power{Live: fault}).OK())
 }
 
 // MayStop reports whether a process with power n of the set may be stopped
@@ -90,19 +95,29 @@ func (p Power) StakeBatch(powers []int64) int {
 
 // UnstakeBatch returns how many of leaving, in order, may leave at once, each
 // with the part of its power that signs. remaining are the powers of the members
-// that stay in any case; budget is the number of the strongest remaining ones
-// that may fail.
-func (p Power) UnstakeBatch(leaving []Power, remaining []int64, budget int) int {
+// that stay in any case, and waiting those of the validators that wait for a place.
+// budget is the number of the strongest remaining members that may fail.
+func (p Power) UnstakeBatch(leaving []Power, remaining, waiting []int64, budget int) int {
 	for i := range leaving {
 		stay := slices.Clone(remaining)
 		for _, l := range leaving[i+1:] {
 			stay = append(stay, l.Live)
 		}
-		if !p.MayUnstake(Sum(leaving[:i+1]), strongest(stay, budget)) {
+		if !p.MayUnstake(Sum(leaving[:i+1]), strongest(waiting, Places(leaving[:i+1])), strongest(stay, budget)) {
 			return i
 		}
 	}
 	return len(leaving)
+}
+
+// Places counts the parts that have a place in the set.
+func Places(parts []Power) (n int) {
+	for _, p := range parts {
+		if p.Total > 0 {
+			n++
+		}
+	}
+	return n
 }
 
 // Sum adds the parts of a set up.

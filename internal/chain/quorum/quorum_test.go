@@ -46,8 +46,31 @@ func TestMayUnstake(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, tc.want, tc.p.MayUnstake(tc.part, tc.fault))
+			require.Equal(t, tc.want, tc.p.MayUnstake(tc.part, 0, tc.fault))
 		})
+	}
+}
+
+func TestAnUnstakeCountsTheValidatorsThatTakeTheFreePlaces(t *testing.T) {
+	t.Parallel()
+	live, outside := Power{100, 100}, Power{}
+	for name, tc := range map[string]struct {
+		p       Power
+		leaving []Power
+		waiting []int64
+		budget  int
+		want    int
+	}{
+		"49 is the most that five validators can admit":  {Power{500, 500}, []Power{live}, []int64{49, 49}, 1, 1},
+		"50 leaves no room for a fault":                  {Power{500, 500}, []Power{live}, []int64{1, 50}, 1, 0},
+		"without a fault budget":                         {Power{500, 500}, []Power{live}, []int64{99}, 0, 1},
+		"the second place would halt the chain":          {Power{600, 600}, []Power{live, live}, []int64{100, 100}, 0, 1},
+		"one waiting validator takes only one place":     {Power{600, 600}, []Power{live, live}, []int64{100}, 0, 2},
+		"a validator outside the set frees no place":     {Power{500, 500}, []Power{outside, live}, []int64{49, 49}, 1, 2},
+		"a silent validator is replaced by no more":      {Power{400, 300}, []Power{{100, 0}}, []int64{100}, 1, 1},
+		"a silent validator is replaced by a larger one": {Power{400, 300}, []Power{{100, 0}}, []int64{150}, 0, 0},
+	} {
+		require.Equal(t, tc.want, tc.p.UnstakeBatch(tc.leaving, []int64{100, 100, 100, 100}, tc.waiting, tc.budget), name)
 	}
 }
 
@@ -70,12 +93,12 @@ func TestBatches(t *testing.T) {
 	require.Equal(t, 1, Power{4, 4}.StakeBatch(ones(3)))
 	require.Equal(t, 2, Power{5, 5}.StakeBatch(ones(3)))
 	require.Equal(t, 3, Power{7, 7}.StakeBatch(ones(5)))
-	require.Equal(t, 2, Power{7, 7}.UnstakeBatch(live(3), ones(4), 1))
-	require.Equal(t, 1, Power{5, 5}.UnstakeBatch(live(1), ones(4), 1))
-	require.Equal(t, 0, Power{4, 4}.UnstakeBatch(live(1), ones(3), 1))
-	require.Equal(t, 2, Power{7, 5}.UnstakeBatch([]Power{{1, 0}, {1, 0}}, ones(5), 1), "two that are dead")
-	require.Equal(t, 1, Power{7, 5}.UnstakeBatch([]Power{{1, 0}, {1, 1}}, ones(4), 1), "a dead one, but no live one after it")
-	require.Zero(t, Power{}.UnstakeBatch(nil, nil, 1))
+	require.Equal(t, 2, Power{7, 7}.UnstakeBatch(live(3), ones(4), nil, 1))
+	require.Equal(t, 1, Power{5, 5}.UnstakeBatch(live(1), ones(4), nil, 1))
+	require.Equal(t, 0, Power{4, 4}.UnstakeBatch(live(1), ones(3), nil, 1))
+	require.Equal(t, 2, Power{7, 5}.UnstakeBatch([]Power{{1, 0}, {1, 0}}, ones(5), nil, 1), "two that are dead")
+	require.Equal(t, 1, Power{7, 5}.UnstakeBatch([]Power{{1, 0}, {1, 1}}, ones(4), nil, 1), "a dead one, but no live one after it")
+	require.Zero(t, Power{}.UnstakeBatch(nil, nil, nil, 1))
 	require.Equal(t, 1, Power{4, 4}.Faults(ones(4)))
 	require.Equal(t, 2, Power{7, 7}.Faults(ones(7)))
 	require.Equal(t, 0, Power{7, 5}.Faults(ones(5)))
@@ -98,7 +121,7 @@ func TestAllowedChangesKeepAQuorum(t *testing.T) {
 				}
 				for fault := range int64(4) {
 					for _, signs := range []int64{0, n / 2, n} {
-						if p.MayUnstake(Power{n, signs}, fault) {
+						if p.MayUnstake(Power{n, signs}, 0, fault) {
 							require.True(t, p.OK())
 							left := p.Less(Power{n, signs})
 							require.True(t, left.Less(Power{Live: fault}).OK() || signs == 0 && left.OK() && left.Margin() >= p.Margin(), "unstake %d at %v", n, p)

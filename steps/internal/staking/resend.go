@@ -19,7 +19,7 @@ func (x *Sender) recheck(ctx context.Context, kind v1alpha1.TxKind) error {
 	c := <-x.census
 	var err error
 	if !c.Fresh() {
-		c, err = s.Take(ctx, census.Options{Wanted: s.Wanted})
+		c, err = x.takeCensus(ctx, kind)
 	}
 	x.census <- c
 	if err != nil || control.Disabled("resend-margin") {
@@ -35,4 +35,16 @@ func (x *Sender) recheck(ctx context.Context, kind v1alpha1.TxKind) error {
 		s.Log.Info("the transaction is not sent again yet", "reason", step.Line(err))
 	}
 	return err
+}
+
+// takeCensus returns the census for recheck; nil with an error.
+func (x *Sender) takeCensus(ctx context.Context, kind v1alpha1.TxKind) (*census.Census, error) {
+	c, err := x.s.Take(ctx, census.Options{Wanted: x.s.Wanted})
+	if err == nil && kind == v1alpha1.TxUnstake {
+		err = x.s.ReadSuccessors(ctx, c, plan.Leaving(c, x.s.Wanted))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
 }

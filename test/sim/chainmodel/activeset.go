@@ -2,6 +2,7 @@ package chainmodel
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -19,6 +20,12 @@ func (s *state) rank() (candidates []*Validator) {
 	}
 	slices.SortStableFunc(candidates, func(a, b *Validator) int { return cmp.Compare(b.Power, a.Power) })
 	return candidates
+}
+
+// Candidates implements chain.Ranked.
+func (a *Adapter) Candidates(ctx context.Context) ([]chain.Member, error) {
+	r, err := a.queryAny(ctx, Query{Method: methodRanking})
+	return r.Candidates, err
 }
 
 // seat bonds the strongest candidates, and lets the others wait.

@@ -16,6 +16,7 @@ const (
 	methodSet     Method = "validators"
 	methodCommits Method = "commits"
 	methodRecord  Method = "record"
+	methodRanking Method = "ranking"
 	methodPlan    Method = "plan"
 	methodApplied Method = "applied"
 	methodInspect Method = "abci_info"
@@ -44,6 +45,7 @@ type Answer struct {
 	Set        chain.Set
 	Commits    []chain.Commit
 	Record     chain.Record
+	Candidates []chain.Member
 	MayMiss    int64
 	Plan       chain.Upgrade
 	Proposals  []chain.Proposal
@@ -112,6 +114,10 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 			}
 		}
 		c.hideStake(app, q.Tx.Key, &a)
+	case methodRanking:
+		for _, v := range app.rank() {
+			a.Candidates = append(a.Candidates, chain.Member{Address: v.Key, Power: v.Power})
+		}
 	case methodInspect:
 		a.Inspection = c.inspection(n)
 	case methodPlan, MethodProposals:

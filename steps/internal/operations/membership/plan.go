@@ -56,6 +56,11 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 	if err := checkOperators(ctx, s, c); err != nil {
 		return step.Result{}, err
 	}
+	if !operation.Of(s.Common.Operation).OnlyStakes() {
+		if err := s.ReadSuccessors(ctx, c, plan.Leaving(c, s.Wanted)); err != nil {
+			return step.Result{}, err
+		}
+	}
 	p, err := plan.Make(s.Network, c, string(s.Common.Operation), s.Wanted, power)
 	if err == nil {
 		err = admit(ctx, s, c, p, power)
