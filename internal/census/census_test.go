@@ -121,7 +121,7 @@ func TestSynced(t *testing.T) {
 		"alone":                   {func(v *census.Validator) { v.Node.Peers = 0 }, "has no peers"},
 		"alone since its start":   {func(v *census.Validator) { v.Node.Peers, v.Node.CatchingUp = 0, true }, "has no peers"},
 		"new":                     {func(v *census.Validator) { v.Node.Height = 0 }, "has no block yet"},
-		"another key":             {func(v *census.Validator) { v.Node.Address = "B" }, "runs with consensus key B, but its Secret holds A"},
+		"another key":             {func(v *census.Validator) { v.Node.Address = "B" }, "runs with consensus key B instead of A"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

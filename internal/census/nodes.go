@@ -119,7 +119,7 @@ func (c *Census) Synced(v *Validator) (bool, string) {
 	case v.Node == nil:
 		return false, "was not queried"
 	case !v.Node.Runs(v.Identity.Address):
-		return false, fmt.Sprintf("runs with consensus key %s, but its Secret holds %s", v.Node.Address, v.Identity.Address)
+		return false, fmt.Sprintf("runs with consensus key %s instead of %s", v.Node.Address, v.Identity.Address)
 	case c.isolated(v): // such a node also reports that it is catching up
 		return false, "has no peers"
 	case v.Node.Height == 0:

@@ -30,11 +30,16 @@ func OwnGrace(p *corev1.Pod) time.Duration {
 	return time.Duration(*p.Spec.TerminationGracePeriodSeconds) * time.Second
 }
 
+// StopsSlowly reports whether a pod's spec suggests that its node needs time to stop.
+func StopsSlowly(p *corev1.Pod) bool {
+	hooks := workload.NodeContainer(p).Lifecycle
+	return OwnGrace(p) > usualGrace || hooks != nil && hooks.PreStop != nil
+}
+
 // NeedsGrace reports whether a pod seems to need its whole grace period, and spec.safety.restartSeconds
 // does not state otherwise.
 func NeedsGrace(n *v1alpha1.ValidatorNetwork, p *corev1.Pod) bool {
-	hooks := workload.NodeContainer(p).Lifecycle
-	return (OwnGrace(p) > usualGrace || hooks != nil && hooks.PreStop != nil) && n.Spec.Safety.RestartSeconds == 0
+	return StopsSlowly(p) && n.Spec.Safety.RestartSeconds == 0
 }
 
 // Grace is the grace period with which a pod is deleted if its validator is jailed after an outage of

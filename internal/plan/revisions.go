@@ -116,8 +116,12 @@ func RefuseFailedPod(n *v1alpha1.ValidatorNetwork, c *census.Census, v census.Va
 	signsWithIt := func(other census.Validator) bool {
 		return other.Member != nil && c.Units.Each[other.Ordinal].Revision == revision && c.Alive(other.Identity.Address)
 	}
-	// Only a shared StatefulSet gives two validators one revision, and lets a roll prove it.
-	if v.Staked() || c.Units.Set == nil || !slices.Contains(n.Status.FailedRevisions, revision) || slices.ContainsFunc(c.Validators, signsWithIt) {
+	// Separate StatefulSets share no revision. The change counts as failed while a member's template still does.
+	stillFailed := func(other census.Validator) bool {
+		return other.Member != nil && FailedBefore(n, c.Units, roster.Ordinals{other.Ordinal}) && !control.Disabled("failed-template-of-a-spare")
+	}
+	proven := slices.ContainsFunc(c.Validators, signsWithIt) || c.Units.Set == nil && !slices.ContainsFunc(c.Validators, stillFailed)
+	if v.Staked() || proven || !slices.Contains(n.Status.FailedRevisions, revision) {
 		return nil
 	}
 	return fault.New(fault.Refused, "%s is not staked, because another validator did not sign with its pod template", c.Title(v.Ordinal)).

@@ -69,6 +69,8 @@ type replacement struct {
 	nodeapi.Resync
 	v     *validator
 	began time.Time
+	// archived is the height of the archive, which cannot have blocks from after the start of its download.
+	archived int64
 	// launch starts the chain binary.
 	launch func()
 }
@@ -122,7 +124,7 @@ func (c *container) prepareData(v *validator, r nodeapi.Resync, launch func()) {
 	case v.verifying:
 		c.launchOnNewData(v, launch)
 	default:
-		c.replacing = &replacement{r, v, time.Now(), launch}
+		c.replacing = &replacement{r, v, time.Now(), c.w.newestData(), launch}
 		c.replaceData()
 	}
 }
@@ -183,7 +185,11 @@ func (c *container) replaceData() {
 		c.sync.Phase, c.sync.Revertible = nodeapi.StateSyncing, true
 		c.w.setData(v, r.Resync, 0)
 	case isRestored(r.Resync, elapsed):
-		c.w.setData(v, r.Resync, c.w.newestData())
+		height := r.archived
+		if r.Snapshot == "" {
+			height = c.w.newestData()
+		}
+		c.w.setData(v, r.Resync, height)
 		if r.Snapshot == largeArchive {
 			v.replacedAt, v.current = time.Now(), nodeapi.Resync{}
 			c.conclude(nodeapi.Replaced, "")

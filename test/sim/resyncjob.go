@@ -20,6 +20,7 @@ type restoreJob struct {
 	w               *world
 	v               *validator
 	began           time.Time
+	archived        int64 // as in a replacement
 	sync            nodeapi.Sync
 	exited, stopped bool
 }
@@ -34,7 +35,7 @@ func (w *world) runJob(m *member, job *batchv1.Job) cluster.Container {
 	request, err := nodeapi.ParseResync(variable(pod, nodeapi.ResyncVariable))
 	w.must(err)
 	v := w.nodeIn(m, strings.TrimPrefix(pod.Volumes[0].PersistentVolumeClaim.ClaimName, "data-"))
-	j := &restoreJob{Resync: request, w: w, v: v, began: time.Now()}
+	j := &restoreJob{Resync: request, w: w, v: v, began: time.Now(), archived: w.newestData()}
 	j.advance()
 	return j
 }
@@ -73,7 +74,7 @@ func (j *restoreJob) download(elapsed time.Duration) {
 	case archiveFlaw(j.Resync) != "":
 		j.end(nodeapi.Refused, archiveFlaw(j.Resync))
 	case isRestored(j.Resync, elapsed):
-		j.w.setData(v, j.Resync, j.w.newestData())
+		j.w.setData(v, j.Resync, j.archived)
 		if v.replacedAt, v.restoredHeight = time.Now(), v.disk.Executed; j.Snapshot == largeArchive {
 			v.current = nodeapi.Resync{}
 		}

@@ -38,7 +38,7 @@ func (f *finder) lastFailed(name string, code fault.Code) bool {
 }
 
 // keepsTimingOut reports whether the last two runs of an operation have failed, the last one recently
-// by a timeout, and no pod has become ready since.
+// by a timeout, and no pod has become ready since. On a chain that is still halted, that run's own pods do not count.
 func (f *finder) keepsTimingOut(name string) bool {
 	ops := network.Operations(f.n)
 	if !f.lastFailed(name, fault.TimedOut) || ops[0].FinishedAt == nil || len(ops) < 2 || ops[1].Type != name || ops[1].Phase != v1alpha1.OperationFailed {
@@ -46,7 +46,12 @@ func (f *finder) keepsTimingOut(name string) bool {
 	}
 	ended := ops[0].FinishedAt.Time
 	recovered := func(v census.Validator) bool {
-		return workload.Ready(v.Pod) && workload.Readiness(v.Pod).LastTransitionTime.After(ended)
+		if !workload.Ready(v.Pod) || !workload.Readiness(v.Pod).LastTransitionTime.After(ended) {
+			return false
+		}
+		created := &v.Pod.CreationTimestamp
+		own := ops[0].StartedAt.Before(created) && !ops[0].FinishedAt.Before(created)
+		return !own || !f.c.Halted() || control.Disabled("own-pods-are-no-recovery")
 	}
 	return f.o.Now.Sub(ended) < retryPause && (f.c == nil || !slices.ContainsFunc(f.c.Nodes(), recovered))
 }

@@ -34,7 +34,7 @@ func untilJail(c *census.Census, t *v1alpha1.Transition) time.Duration {
 	return c.Lasts(t.JailHeight - t.Height)
 }
 
-// leastGrace is the shortest grace period of a rollback.
+// leastGrace is the shortest grace period of a deletion.
 const leastGrace = 2 * time.Second
 
 // graceSeconds returns the grace period for the deletion of a transition's pod; 0 for the pod's own.
@@ -46,8 +46,9 @@ func (g *Gate) graceSeconds(p *corev1.Pod, t *v1alpha1.Transition) int64 {
 		return 0
 	}
 	grace := plan.Grace(g.s.Network, p, untilJail(g.Last, t))
-	// The pod or its data has failed, and the way back needs the rest of the time.
-	if t.Kind == v1alpha1.TransitionRollback || t.Resync != nil && t.Resync.Conclusion == string(nodeapi.Revert) {
+	// A node that hangs must leave the time for a restart. So must any pod that has failed, or whose data has.
+	failed := t.Kind == v1alpha1.TransitionRollback || t.Resync != nil && t.Resync.Conclusion == string(nodeapi.Revert)
+	if failed || !plan.StopsSlowly(p) && !control.Disabled("grace-leaves-a-restart") {
 		left := g.Last.Lasts(t.JailHeight - g.Last.Height)
 		grace = min(grace, max(leastGrace, left-g.restartTime()))
 	}

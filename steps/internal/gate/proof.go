@@ -64,6 +64,9 @@ func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height i
 		return "to be synced: its node " + why
 	}
 	if v.Member == nil {
+		if t := network.Transition(p.session.Network, ordinal); t != nil && t.Kind == v1alpha1.TransitionRotate && v.Record.Status == chain.Bonded {
+			return "to enter the consensus set with its new key"
+		}
 		if v.Node.Height <= height {
 			return fmt.Sprintf("to pass height %d", height)
 		}

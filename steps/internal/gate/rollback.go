@@ -25,7 +25,21 @@ import (
 func (g *Gate) mayRollBack(ordinal int, t *v1alpha1.Transition) bool {
 	n := g.s.Network
 	pointless := network.Entry(n, ordinal).Power == 0 && slices.Contains(n.Status.FailedRevisions, t.FromRevision)
-	return Revertible(t) && !pointless && plan.Predates(n, t.FromRevision, "") == nil && !control.Disabled("rollback")
+	return Revertible(t) && !pointless && g.outlawedBy(ordinal, t.FromRevision) == nil && !control.Disabled("rollback")
+}
+
+// outlawedBy returns the upgrade that forbids a validator's return to a revision, or nil. A node that
+// is still below the height needs the previous binary, but a shared StatefulSet would give that binary to
+// every pod that is lost.
+func (g *Gate) outlawedBy(ordinal int, revision string) *v1alpha1.UpgradeStatus {
+	upgrade := plan.Predates(g.s.Network, revision, "")
+	if g.Last == nil || control.Disabled("rollback-below-an-upgrade") {
+		return upgrade
+	}
+	if u := g.Last.Units; !u.Shared(ordinal) && plan.PodPredates(g.s.Network, u.Each[ordinal]) == upgrade {
+		return nil
+	}
+	return upgrade
 }
 
 // rollbackAttempts bounds how often a pod may come back with the wrong revision.
@@ -36,8 +50,7 @@ const rollbackAttempts = 3
 func (g *Gate) RollBack(ctx context.Context, ordinals roster.Ordinals, cause error) error {
 	all := g.Names(ordinals)
 	for _, o := range ordinals {
-		// Restoring that template would give the previous binary to every pod that is lost.
-		if u := plan.Predates(g.s.Network, g.Pending(o).ToRevision, ""); u != nil {
+		if u := g.outlawedBy(o, g.Pending(o).ToRevision); u != nil {
 			return g.Stall(ctx, ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q: %w", all, u.Name, cause).
 				Hint("%s", g.overtakenRemedy(o, u.Height)))
 		}

@@ -19,7 +19,9 @@ import (
 // StuckError is the error of a new pod that does not start.
 type StuckError struct {
 	Ordinal int
-	err     error
+	// NeedsPod is true if the remedy is an operation on this pod, which must therefore stay.
+	NeedsPod bool
+	err      error
 }
 
 func (e *StuckError) Error() string { return e.err.Error() }
@@ -33,7 +35,7 @@ func (t *troubles) stuck(ordinal int, cause string) *StuckError {
 	if p.Crashing != "" {
 		details = fmt.Sprintf("kubectl -n %s logs %s -c %s --previous", p.namespace, p.name, p.Crashing)
 	}
-	remedy := "fix the pod and run the command again"
+	remedy, needsPod := "fix the pod and run the command again", true
 	switch {
 	case nodelog.Last(cause, nodelog.BinaryTooNew).Kind != nodelog.None:
 		remedy = "if its data predates an upgrade, run kubectl rollcall resync " + t.order.Name(ordinal) + "; otherwise " + remedy
@@ -41,8 +43,10 @@ func (t *troubles) stuck(ordinal int, cause string) *StuckError {
 		remedy = "its node has reached an upgrade, so run kubectl rollcall upgrade IMAGE"
 	case t.outdated.Has(ordinal): // a paused rollout recreates the pod with the revision that fails
 		remedy = "the pod lacks its current template; deploy it with kubectl rollcall roll " + t.order.Name(ordinal) + ", and run the command again"
+	default:
+		needsPod = false
 	}
-	return &StuckError{ordinal, fault.New(fault.TimedOut, "%s failed to start", t.order.Title(ordinal)).Because("%s", cause).
+	return &StuckError{ordinal, needsPod, fault.New(fault.TimedOut, "%s failed to start", t.order.Title(ordinal)).Because("%s", cause).
 		Hint("%s; for details: %s", remedy, details)}
 }
 

@@ -6,8 +6,11 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -23,6 +26,9 @@ func (x *Sender) recheck(ctx context.Context, kind v1alpha1.TxKind) error {
 	}
 	x.census <- c
 	if err != nil || control.Disabled("resend-margin") {
+		return err
+	}
+	if err := x.refuseChangedKey(ctx, kind); err != nil {
 		return err
 	}
 	var stake int64
@@ -47,4 +53,19 @@ func (x *Sender) takeCensus(ctx context.Context, kind v1alpha1.TxKind) (*census.
 		return nil, err
 	}
 	return c, nil
+}
+
+// refuseChangedKey refuses a rotation whose Secret was changed since. The next pod could not sign with the new key.
+func (x *Sender) refuseChangedKey(ctx context.Context, kind v1alpha1.TxKind) error {
+	s, ordinal := x.s, x.batch[0]
+	t := network.Transition(s.Network, ordinal)
+	if kind != v1alpha1.TxRotate || t == nil || control.Disabled("resend-with-a-changed-secret") {
+		return nil
+	}
+	ks, err := s.Keys(ctx, []int{ordinal})
+	if err != nil || keys.Address(ks[ordinal].Consensus) == t.ToKey && ks[ordinal].Remote == t.RemoteSigner {
+		return err
+	}
+	return fault.New(fault.Refused, "the Secret of %s changed during the rotation", s.Order.Title(ordinal)).
+		Hint("put key %s into the Secret again, then run: kubectl rollcall rotate %s", t.ToKey, s.Order.Name(ordinal))
 }

@@ -128,7 +128,7 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 	}
 	switch {
 	case stuck != nil:
-		return nil, errors.Join(s.AskForSigners(stuck, []int{stuck.Ordinal}), rollBack(ctx, s, stuck.Ordinal))
+		return nil, errors.Join(s.AskForSigners(stuck, []int{stuck.Ordinal}), rollBack(ctx, s, stuck))
 	case err != nil:
 		unready := slices.Sorted(maps.Keys(missing))
 		return nil, s.AskForSigners(adviseRemedy(ctx, s, err, unready), unready)
@@ -345,17 +345,15 @@ func address(s *step.Session, ordinal int) string {
 
 // rollBack takes away the stuck new pod and those above it, if none of them
 // ever had a stake, and lowers the desired count accordingly.
-func rollBack(ctx context.Context, s *step.Session, ordinal int) error {
-	if !operation.Of(s.Common.Operation).OnlyStakes() {
+func rollBack(ctx context.Context, s *step.Session, stuck *readiness.StuckError) error {
+	if !operation.Of(s.Common.Operation).OnlyStakes() || stuck.NeedsPod {
 		return nil
 	}
 	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
 	if err != nil {
 		return err
 	}
-	if c.Units.Each[ordinal].Old {
-		return nil // its remedy is a roll, which needs the pod
-	}
+	ordinal := stuck.Ordinal
 	for _, v := range c.Validators {
 		if v.Ordinal >= ordinal && (v.Member != nil || v.Record.Status != chain.Unstaked || workload.Ready(v.Pod) || network.InFlight(s.Network, v.Ordinal) != nil) {
 			return nil // part of the network: leave it to its operator

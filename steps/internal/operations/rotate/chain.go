@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -93,6 +94,18 @@ func (rot *rotation) rotated(ctx context.Context, ordinal int) bool {
 	return err == nil && r.Address == t.ToKey
 }
 
+// runsNewKey reports whether a new pod has loaded the new key already. The validator then signs nothing until
+// the chain has that key, and needs no further restart.
+func (rot *rotation) runsNewKey(ctx context.Context, ordinal int) bool {
+	t := rot.Pending(ordinal)
+	u, err := rot.s.Workload.List(ctx)
+	if err != nil || t.RemoteSigner || gate.Untouched(u.Each[ordinal], t) || control.Disabled("rotation-after-a-lost-pod") {
+		return false
+	}
+	node, responds := rot.NodesOf(ctx, nil, roster.Ordinals{ordinal})[ordinal]
+	return responds && node.Address == t.ToKey
+}
+
 // inFlight is how many blocks a transaction that an earlier release has sent, and not recorded, may
 // take to show in the record.
 const inFlight = 10
@@ -108,7 +121,8 @@ func (rot *rotation) send(ctx context.Context, ordinal int) (chain.Receipt, erro
 	if !ok || key != t.ToKey || remote != t.RemoteSigner || rot.Inherited && (t.RemoteSigner || rot.s.Network.Spec.Keys.Offline) { // no user is there to swap the signers, or to sign
 		return chain.Receipt{}, rot.abandon(ctx, ordinal)
 	}
-	if err := rot.AwaitSpare(ctx, ordinal, func(ctx context.Context) bool { return rot.rotated(ctx, ordinal) }); err != nil {
+	moot := func(ctx context.Context) bool { return rot.rotated(ctx, ordinal) || rot.runsNewKey(ctx, ordinal) }
+	if err := rot.AwaitSpare(ctx, ordinal, moot); err != nil {
 		return chain.Receipt{}, err
 	}
 	r, err := transact(ctx, rot.s, ordinal)

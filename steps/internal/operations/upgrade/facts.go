@@ -103,6 +103,9 @@ func observeNodes(ctx context.Context, s *step.Session) (*Facts, error) {
 	}
 	if f.Head > 0 {
 		f.Planned, err = upgrader.PlannedUpgradeAt(ctx, f.Witness)
+		if err == nil && f.Planned.Height == 0 {
+			f.preferHalted(ctx, running)
+		}
 		f.preferExits(ctx, running)
 		return f, err
 	}
@@ -112,6 +115,32 @@ func observeNodes(ctx context.Context, s *step.Session) (*Facts, error) {
 		}
 	}
 	return f, nil
+}
+
+// preferHalted takes the plan from the nodes that have halted at the head. A witness that has got the
+// new binary before them has executed that block, and reports no plan.
+func (f *Facts) preferHalted(ctx context.Context, running []int) {
+	asked := map[string]bool{}
+	for _, o := range running {
+		n, responds := f.Nodes[o]
+		endpoint, image := census.Endpoint(f.s.Network, o), workload.NodeContainer(f.Units.Each[o].Pod).Image
+		if endpoint == f.Witness {
+			asked[image] = true
+		}
+		var planned chain.Upgrade
+		switch {
+		case control.Disabled("witness-with-the-new-binary"):
+		case !responds && f.stop(ctx, o).kind == haltedFor:
+			planned, endpoint = f.stop(ctx, o).Upgrade, f.Witness
+		case responds && n.Height == f.Head && !asked[image]:
+			asked[image] = true
+			planned, _ = f.upgrader.PlannedUpgradeAt(ctx, endpoint) // a node that fails shows no plan
+		}
+		if planned.Height == f.Head {
+			f.Witness, f.Planned = endpoint, planned
+			return
+		}
+	}
 }
 
 // preferExits corrects the plan of a witness that lacks the halt height and has executed that block.

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -87,11 +89,24 @@ func (w *waiter) othersSign() bool {
 	return w.counted.signing > 0 && w.gate.Observed(w.gate.Patience.ReadyPoll) && !w.gate.Last.Halted()
 }
 
-// waitedEnough reports whether the wait for stragglers ends. It does so at once if an interrupted resync
-// has stopped a validator, because only another run can start it before it is jailed.
+// waitedEnough reports whether the wait for stragglers ends.
 func (w *waiter) waitedEnough(c *census.Census) bool {
-	stopped := slices.ContainsFunc(network.InTransition(w.s.Network), func(o int) bool { return w.stoppedForResync(o, c.Units.Each[o]) })
-	return stopped || time.Since(w.rest) >= w.stragglers.Floor && c.Height-w.restAt >= w.stragglers.Blocks
+	blocked := slices.ContainsFunc(network.InTransition(w.s.Network), func(o int) bool { return w.needsAnotherRun(c, o) })
+	return blocked || time.Since(w.rest) >= w.stragglers.Floor && c.Height-w.restAt >= w.stragglers.Blocks
+}
+
+// needsAnotherRun reports whether a validator misses blocks until a run finishes the transition of
+// another operation. That run needs the lock before the validator is jailed.
+func (w *waiter) needsAnotherRun(c *census.Census, ordinal int) bool {
+	t, v, unit := w.gate.Pending(ordinal), c.Get(ordinal), c.Units.Each[ordinal]
+	switch {
+	case t.Stalled != "" || v == nil || v.Member == nil:
+	case t.Kind == v1alpha1.TransitionRotate:
+		return !t.RemoteSigner && v.Node != nil && v.Node.Address == t.ToKey && v.Identity.Address != t.ToKey
+	case t.Kind == v1alpha1.TransitionRestart:
+		return gate.Revertible(t) && !c.Units.Shared(ordinal) && unit.Revision == t.ToRevision && workload.CrashLooping(unit.Pod)
+	}
+	return w.stoppedForResync(ordinal, unit)
 }
 
 // mayBeMigrating reports whether an unproven validator is worth the full wait. A migration may take
