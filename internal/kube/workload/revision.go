@@ -25,18 +25,20 @@ func (w sets) RestoreTemplate(ctx context.Context, ordinal int, revision string,
 	if err := set.pause(ctx, c); err != nil {
 		return "", err
 	}
-	var before *appsv1.StatefulSet
+	var generation int64 // without another writer
 	s, err := set.update(ctx, c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string) {
-		if before = s; observed(s) && s.Status.UpdateRevision == revision {
+		if generation = s.Generation; observed(s) && s.Status.UpdateRevision == revision {
 			return nil, nil
 		}
+		generation++
 		return map[string]any{"template": template}, nil
 	})
 	if err != nil {
 		return "", err
 	}
-	if now := s.Status.UpdateRevision; now != revision && now == before.Status.UpdateRevision && s.Generation > before.Generation {
-		return "", fault.New(fault.Transient, "another writer has reverted the restored pod template of StatefulSet %s", set.name).
+	// The restored template may get another name, but a later edit must not pass for it.
+	if s.Status.UpdateRevision != revision && s.Generation > generation {
+		return "", fault.New(fault.Transient, "another writer has replaced the restored pod template of StatefulSet %s", set.name).
 			Hint("suspend the tool that manages that StatefulSet, or revert the template in its manifest; then run the command again")
 	}
 	return s.Status.UpdateRevision, nil

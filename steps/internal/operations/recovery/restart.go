@@ -5,11 +5,13 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -140,9 +142,8 @@ func (r *recovery) prepare(ctx context.Context, batch roster.Ordinals) error {
 		return err
 	}
 	t := r.Pending(batch[0])
-	// The template may have been edited since an earlier run made the plan.
-	if err := plan.RefuseRecovery(r.s.Network, u, batch, t.Image); err != nil && r.Inherited {
-		return r.Stall(ctx, batch, err)
+	if err := r.recheck(ctx, u, batch); err != nil {
+		return err
 	}
 	if u, err = r.setImage(ctx, u, batch, t.Image); err != nil {
 		return err
@@ -173,6 +174,40 @@ func (r *recovery) prepare(ctx context.Context, batch roster.Ordinals) error {
 			network.SetTransition(n, o, t)
 		}
 	})
+}
+
+// recheck stalls the recovery of an earlier run if a pod template or a Secret has been edited since its plan,
+// so that a new plan would be refused.
+func (r *recovery) recheck(ctx context.Context, u *workload.Units, batch roster.Ordinals) error {
+	if !r.Inherited {
+		return nil
+	}
+	if err := plan.RefuseRecovery(r.s.Network, u, batch, r.Pending(batch[0]).Image); err != nil {
+		return r.Stall(ctx, batch, err)
+	}
+	for _, o := range batch {
+		if !gate.Untouched(u.Each[o], r.Pending(o)) || control.Disabled("resumed-recovery-key") {
+			continue
+		}
+		switch err := gate.IntendRecordedKey(ctx, r.s, u, o, r.Pending(o)); {
+		case fault.Is(err, fault.Refused), fault.Is(err, fault.Config):
+			// The run that finds this may be of any operation, so "the command" would be the wrong one.
+			return r.Stall(ctx, batch, fault.RewriteHints(err, func(hint string) string {
+				return strings.Replace(hint, "run the command again", "run: "+command(r.Pending(o)), 1)
+			}))
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}
+
+// command returns the command that repeats the recovery of a transition.
+func command(t *v1alpha1.Transition) string {
+	if t.Image == "" {
+		return "kubectl rollcall recover"
+	}
+	return "kubectl rollcall recover --image " + t.Image
 }
 
 // spareRunning ends a recovery for the validators that a chain which has resumed may depend on, and

@@ -47,7 +47,8 @@ func deploy(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handov
 	}
 	if r := network.UpgradeRecord(s.Network, u.Name); r != nil {
 		d.record, d.started, d.late = *r.DeepCopy(), true, r.Applied && !requested
-	} else {
+	}
+	if !d.record.Applied {
 		d.trials = OpenTrials(s.Network, units)
 	}
 	// A user has repeated the command, and the gate reconnects no node whose transition has stalled.

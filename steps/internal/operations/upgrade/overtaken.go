@@ -92,6 +92,9 @@ func OpenTrials(n *v1alpha1.ValidatorNetwork, u *workload.Units) map[string]stri
 			trials[t.ToRevision] = t.FromRevision
 		case t.Kind == v1alpha1.TransitionRollback && u.Each[o].Revision == t.FromRevision:
 			trials[t.FromRevision] = t.ToRevision
+		// An interrupted run has withdrawn the trial, and has not written the image yet.
+		case t.Kind == v1alpha1.TransitionUpgrade && plan.OnTrial(t, u.Each[o]) && u.Each[o].Template == t.FromRevision:
+			trials[u.Each[o].Revision] = t.FromRevision
 		}
 	}
 	return trials
