@@ -68,5 +68,8 @@ var _ = addScenarios(map[string]history.History{
 	"edit-during-a-restore":                     scenario(history.Setup{OnDelete: true}, on(history.RollCrashing, 0), on(history.RollUnpullable, 0).during(10, 0)),
 	"withdrawn-trial-of-an-interrupted-upgrade": history.Worlds(53412),
 	"resumed-recovery-key":                      history.Worlds(53538),
-	"stalled-advice":                            scenario(history.Setup{}, on(history.RollNoRollback, 0)),
+	"upgrade-out-of-reach": scenario(in(history.World{Stakes: history.Stakes{100, 100, 100, 100}}),
+		on(history.StageUpgrade, 0), action{Kind: history.ScaleSet, N: 1}.after(400*time.Millisecond)),
+	"upgrade-behind-a-slow-relay": history.Worlds(60845),
+	"stalled-advice":              scenario(history.Setup{}, on(history.RollNoRollback, 0)),
 })

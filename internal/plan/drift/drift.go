@@ -210,7 +210,7 @@ func Resume(n *v1alpha1.ValidatorNetwork, o Options) (r Report, ok bool) {
 		f.Repair = rest(op)
 	}
 	f.Repair = cmp.Or(f.accepted(), f.Repair)
-	if f.Repair == nil || !operation.Of(f.Repair.Operation).WaitsForHeight {
+	if f.Repair == nil || !operation.Of(f.Repair.Operation).WaitsForHeight || o.Upgrades.Below { // the chain needs its pods to reach the height
 		f.Repair = cmp.Or(f.scaledAway(), f.Repair)
 	}
 	f.upgradeDue()

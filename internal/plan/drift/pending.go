@@ -19,6 +19,8 @@ type Upgrades struct {
 	Planned string
 	Height  int64
 	Due     bool
+	// Below is true if no census could be taken, and the nodes that respond are still below Height.
+	Below bool
 	// Started names an upgrade that is incomplete, and Remaining is what it lacks. Actionable is
 	// true when a run can do something about that.
 	Started, Remaining string

@@ -92,7 +92,7 @@ func (f *finder) defersUpgrade() bool {
 	if started := f.n.Status.Upgrades; len(started) > 0 && !started[0].Applied && !f.defersCompletion() { // a run must conclude that one
 		return false
 	}
-	return f.halted() && f.c.Height < f.o.Upgrades.Height && f.keepsTimingOut(operation.Upgrade)
+	return (f.halted() && f.c.Height < f.o.Upgrades.Height || f.o.Upgrades.Below) && f.keepsTimingOut(operation.Upgrade)
 }
 
 // defersCompletion reports whether the completion of a started upgrade pauses: it has failed twice in the

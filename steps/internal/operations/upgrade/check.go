@@ -52,6 +52,7 @@ func Check(ctx context.Context, s *step.Session, c *census.Census) (u drift.Upgr
 		away = Away(planned.Height, c.Height, c.Interval)
 	} else if f.Head > 0 {
 		away = Away(planned.Height, f.Head, chain.Interval(ctx, s.Adapter, f.Witness, f.Head))
+		u.Below = f.Head+1 < planned.Height && !f.Outside && !control.Disabled("upgrade-out-of-reach")
 	}
 	if f != nil && Incomplete(s.Network, f.Units) {
 		u.Started = Describe(s.Network.Status.Upgrades[0].Name, s.Network.Status.Upgrades[0].Height)
