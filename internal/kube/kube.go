@@ -102,7 +102,7 @@ func New(c *rest.Config, namespace string) (*Clients, error) {
 	if c.UserAgent == "" {
 		c.UserAgent = "rollcall"
 	}
-	c.Wrap(func(next http.RoundTripper) http.RoundTripper { return &accessLog{next: next} })
+	c.Wrap(func(next http.RoundTripper) http.RoundTripper { return &accessLog{next: repeatReads{next}} })
 	h, err := rest.HTTPClientFor(c)
 	if err != nil {
 		return nil, fault.New(fault.Config, "create the Kubernetes client: %w", err)

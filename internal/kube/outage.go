@@ -73,11 +73,16 @@ func (f failFast) send(r *http.Request) (*http.Response, error) {
 	switch {
 	case err == nil:
 		f.down, f.responded = false, time.Now()
-	case strings.Contains(r.URL.Path, "/proxy"), strings.HasSuffix(r.URL.Path, "/log"): // the pod or its kubelet may hang
+	case reachesPod(r): // the pod or its kubelet may hang
 	case time.Since(start) > RequestTimeout*4/5 && !f.responded.After(start):
 		f.down = true
 	}
 	return response, err
+}
+
+// reachesPod reports whether the API server only forwards a request, so that a failure may be the pod's.
+func reachesPod(r *http.Request) bool {
+	return strings.Contains(r.URL.Path, "/proxy") || strings.HasSuffix(r.URL.Path, "/log")
 }
 
 // probe returns nil unless the server is down. Then it starts a probe, if none is in flight.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"syscall"
 	"testing"
@@ -38,6 +40,43 @@ func TestWhichWritesAreRepeated(t *testing.T) {
 				require.ErrorIs(t, err, c.want)
 				require.Len(t, c.replies, sent)
 			})
+		})
+	}
+}
+
+// fakeStatuses is a transport that responds with each status in turn.
+type fakeStatuses struct {
+	statuses []int
+	header   http.Header
+	requests int
+}
+
+func (f *fakeStatuses) RoundTrip(*http.Request) (*http.Response, error) {
+	f.requests++
+	return &http.Response{StatusCode: f.statuses[min(f.requests, len(f.statuses))-1], Header: f.header, Body: http.NoBody}, nil
+}
+
+func TestWhichReadsAreRepeated(t *testing.T) {
+	t.Parallel()
+	const pod = "/api/v1/namespaces/demo/pods/validator-0"
+	for name, c := range map[string]struct {
+		method, path     string
+		fake             fakeStatuses
+		requests, status int
+	}{
+		"brief failures":        {http.MethodGet, pod, fakeStatuses{statuses: []int{500, 503, 200}}, 3, 200},
+		"a lasting failure":     {http.MethodGet, pod, fakeStatuses{statuses: []int{503}}, 4, 503},
+		"an answer":             {http.MethodGet, pod, fakeStatuses{statuses: []int{404}}, 1, 404},
+		"a write":               {http.MethodDelete, pod, fakeStatuses{statuses: []int{500}}, 1, 500},
+		"a node that is down":   {http.MethodGet, pod + ":26657/proxy/status", fakeStatuses{statuses: []int{503}}, 1, 503},
+		"one client-go repeats": {http.MethodGet, pod, fakeStatuses{statuses: []int{503}, header: http.Header{"Retry-After": {"1"}}}, 1, 503},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			response, err := repeatReads{&c.fake}.RoundTrip(httptest.NewRequestWithContext(t.Context(), c.method, c.path, http.NoBody))
+			require.NoError(t, err, name)
+			require.NoError(t, response.Body.Close(), name)
+			require.Equal(t, c.status, response.StatusCode, name)
+			require.Equal(t, c.requests, c.fake.requests, name)
 		})
 	}
 }

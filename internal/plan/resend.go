@@ -6,6 +6,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -31,6 +32,9 @@ func RefuseResend(n *v1alpha1.ValidatorNetwork, c *census.Census, kind v1alpha1.
 		}
 	}
 	for _, v := range Joining(c, batch) {
+		if synced, why := c.Synced(&v); !synced {
+			return fault.New(fault.Refused, "the node of %s %s, so the validator would not sign", c.Title(v.Ordinal), why).Hint("find the cause with: kubectl rollcall status")
+		}
 		power := JoinPower(v, stake)
 		if !after.MayStake(power) {
 			return RefuseStake(after, power, v.Ordinal, c)

@@ -34,7 +34,7 @@ func TestAWaitOutlastsTheDenialsOfAStartingAPIServer(t *testing.T) {
 	}{
 		"403 for a moment":                  {answers{nil, forbidden, forbidden, nil}, fault.OK, 4},
 		"401 for a moment":                  {answers{nil, apierrors.NewUnauthorized("no"), nil}, fault.OK, 3},
-		"each restart gets its own minute":  {answers{nil, forbidden, forbidden, forbidden, forbidden, apierrors.NewServiceUnavailable("no"), forbidden, forbidden, forbidden, forbidden, nil}, fault.OK, 11},
+		"each restart gets its own minute":  {answers{nil, forbidden, forbidden, forbidden, forbidden, apierrors.NewTimeoutError("no", 0), forbidden, forbidden, forbidden, forbidden, nil}, fault.OK, 11},
 		"a permission that was never there": {answers{forbidden}, fault.Config, 1},
 		"a permission that was revoked":     {answers{nil, forbidden}, fault.Config, 8},
 		"a refusal by an admission rule":    {answers{nil, apierrors.NewForbidden(pods, "a", errors.New("policy denied request"))}, fault.Config, 2},

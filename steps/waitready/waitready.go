@@ -12,7 +12,8 @@
 // Startup errors are reported with the message from Kubernetes. The step waits for the full
 // timeout if an error can resolve itself, such as a late Kubernetes node or volume, or a
 // container that crashes a few times. It fails early if an error needs intervention, such as a
-// missing image. A new pod that fails to start and was never staked is removed again.
+// missing image. A new pod that fails to start and was never staked is removed again, unless its
+// remedy is a roll, a resync or an upgrade.
 package waitready
 
 import (

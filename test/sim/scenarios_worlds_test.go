@@ -71,5 +71,6 @@ var _ = addScenarios(map[string]history.History{
 	"upgrade-out-of-reach": scenario(in(history.World{Stakes: history.Stakes{100, 100, 100, 100}}),
 		on(history.StageUpgrade, 0), action{Kind: history.ScaleSet, N: 1}.after(400*time.Millisecond)),
 	"upgrade-behind-a-slow-relay": history.Worlds(60845),
+	"rollback-of-diverged-data":   history.Worlds(71430),
 	"stalled-advice":              scenario(history.Setup{}, on(history.RollNoRollback, 0)),
 })

@@ -30,7 +30,7 @@ var fixedMutants = []fixed{
 	{"stake-all", `full := (c\.Power\.StakeBatch\(powers\))`, "int", "len(powers)"},
 	{"stop-a-third", `return (3\*\(p\.Live-n\) > 2\*p\.Total)`, "bool", "3*(p.Live-n) >= 2*p.Total"},
 	{"send-without-lock", `err := (p\.origin\.Check\(ctx\));`, "error", "nil"},
-	{"rotate-without-quorum", `err := (\S+\.[aA]waitSpare\(.*rotated\(.*\));`, "error", "nil"},
+	{"rotate-without-quorum", `err := (rot\.AwaitSpare\(ctx, ordinal, moot\));`, "error", "nil"},
 	{"unrecorded-rotation", `network\.Ensure\(n, ordinal\)\.Address = (t\.ToKey)`, "string", "network.Ensure(n, ordinal).Address"},
 	{"low-signing-height", `if silent \{\s+t\.MinSigningHeight = (c\.Height)`, "int64", "%[2]s - 40"},
 }

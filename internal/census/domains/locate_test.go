@@ -41,7 +41,7 @@ func TestNodesAreReadOnlyWhereNeededAndAllowed(t *testing.T) {
 	}{
 		"each Node once":       {http.StatusOK, domains.Zones{"n0": "a", "n1": "of-n1", "n2": "of-n2"}, 2},
 		"a denial is kept":     {http.StatusForbidden, domains.Zones{"n0": "a"}, 1},
-		"a failure is retried": {http.StatusInternalServerError, domains.Zones{"n0": "a"}, 2},
+		"a failure is retried": {http.StatusGatewayTimeout, domains.Zones{"n0": "a"}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -117,7 +117,7 @@ func TestAStopAndARestartTakeHalfOfTheTimeUntilJailing(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "30 s", func(t *testing.T, f *steptest.Fake) {
 		g, pod := gateOn(t, f), &corev1.Pod{Spec: corev1.PodSpec{TerminationGracePeriodSeconds: new(int64(30))}}
-		for jailHeight, want := range map[int64]int64{0: 0, 170: 20, 190: 0} {
+		for jailHeight, want := range map[int64]int64{0: 0, 120: 5, 170: 20, 190: 0} {
 			require.Equal(t, want, g.graceSeconds(pod, &v1alpha1.Transition{Height: 100, JailHeight: jailHeight}), jailHeight)
 		}
 	})

@@ -46,11 +46,13 @@ func (g *Gate) graceSeconds(p *corev1.Pod, t *v1alpha1.Transition) int64 {
 		return 0
 	}
 	grace := plan.Grace(g.s.Network, p, untilJail(g.Last, t))
-	// A node that hangs must leave the time for a restart. So must any pod that has failed, or whose data has.
-	failed := t.Kind == v1alpha1.TransitionRollback || t.Resync != nil && t.Resync.Conclusion == string(nodeapi.Revert)
-	if failed || !plan.StopsSlowly(p) && !control.Disabled("grace-leaves-a-restart") {
-		left := g.Last.Lasts(t.JailHeight - g.Last.Height)
-		grace = min(grace, max(leastGrace, left-g.restartTime()))
+	leaveRestart := func(left time.Duration) { grace = min(grace, max(leastGrace, left-g.restartTime())) }
+	switch {
+	// The pod or its data has failed, and the way back needs the rest of the time.
+	case t.Kind == v1alpha1.TransitionRollback || t.Resync != nil && t.Resync.Conclusion == string(nodeapi.Revert):
+		leaveRestart(g.Last.Lasts(t.JailHeight - g.Last.Height))
+	case !plan.StopsSlowly(p) && !control.Disabled("grace-leaves-a-restart"): // its node may hang all the same
+		leaveRestart(untilJail(g.Last, t))
 	}
 	if grace >= plan.OwnGrace(p) {
 		return 0
