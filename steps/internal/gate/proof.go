@@ -64,16 +64,22 @@ func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height i
 		return "to be synced: its node " + why
 	}
 	if v.Member == nil {
-		if t := network.Transition(p.session.Network, ordinal); t != nil && t.Kind == v1alpha1.TransitionRotate && v.Record.Status == chain.Bonded {
-			return "to enter the consensus set with its new key"
-		}
-		if v.Node.Height <= height {
-			return fmt.Sprintf("to pass height %d", height)
-		}
-		return ""
+		return p.missingOutsideSet(v, height)
 	}
 	if k := c.SignedSince(v.Identity.Address, max(height, p.ready[string(pod.UID)])); k < p.Blocks && !control.Disabled("restart-proof") {
 		return fmt.Sprintf("to sign %d blocks in a row (%d so far)%s", p.Blocks, k, c.Takes(p.Blocks-k))
+	}
+	return ""
+}
+
+// missingOutsideSet is Missing for a synced node whose key is not in the consensus set.
+func (p *Proof) missingOutsideSet(v *census.Validator, height int64) string {
+	t := network.Transition(p.session.Network, v.Ordinal)
+	switch {
+	case t != nil && t.Kind == v1alpha1.TransitionRotate && v.Record.Status == chain.Bonded:
+		return "to enter the consensus set with its new key"
+	case v.Node.Height <= height:
+		return fmt.Sprintf("to pass height %d", height)
 	}
 	return ""
 }

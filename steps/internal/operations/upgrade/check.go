@@ -52,7 +52,7 @@ func Check(ctx context.Context, s *step.Session, c *census.Census) (u drift.Upgr
 		away = Away(planned.Height, c.Height, c.Interval)
 	} else if f.Head > 0 {
 		away = Away(planned.Height, f.Head, chain.Interval(ctx, s.Adapter, f.Witness, f.Head))
-		u.Below = f.Head+1 < planned.Height && !f.Outside && !control.Disabled("upgrade-out-of-reach")
+		u.Below = f.belowPlan()
 	}
 	if f != nil && Incomplete(s.Network, f.Units) {
 		u.Started = Describe(s.Network.Status.Upgrades[0].Name, s.Network.Status.Upgrades[0].Height)
@@ -76,6 +76,11 @@ func Check(ctx context.Context, s *step.Session, c *census.Census) (u drift.Upgr
 		return u, nil // unknown
 	}
 	return u, RecordUnprepared(ctx, s, reason, message)
+}
+
+// belowPlan reports whether the network's own nodes have yet to reach the last block before the planned upgrade.
+func (f *Facts) belowPlan() bool {
+	return f.Head+1 < f.Planned.Height && !f.Outside && !control.Disabled("upgrade-out-of-reach")
 }
 
 // judge decides whether the planned upgrade is due and whether a halt height may be set. It returns
