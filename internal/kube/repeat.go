@@ -29,8 +29,8 @@ func BriefFailure(err error) bool {
 	return false
 }
 
-// Repeat sends an idempotent write again after a BriefFailure. If no
-// attempt succeeds, it returns the first error: a later one would hide that the outcome is unknown.
+// Repeat sends an idempotent write again after a BriefFailure. If no attempt succeeds, it returns the first
+// error: a later one would hide that the outcome is unknown.
 func Repeat(ctx context.Context, write func() error) error {
 	first := write()
 	if !BriefFailure(first) {

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -26,6 +27,14 @@ func Depart(n *v1alpha1.ValidatorNetwork, c *census.Census, leaving []census.Val
 	return Departure{c: c, budget: Budget(n.Spec.Safety), power: c.Power, leaving: leaving, stay: Remaining(c, leaving), successors: c.Successors}
 }
 
+// afterJoining returns the departure as a plan expects it: the joining validators have brought the set to a
+// power, and the steps have waited for this network's validators that are entering it.
+func (d Departure) afterJoining(power quorum.Power, joined []int64) Departure {
+	entering := slices.DeleteFunc(Settling(d.c), func(v census.Validator) bool { return v.Member != nil })
+	d.power, d.stay, d.successors = power, append(joined, d.stay...), without(d.successors, entering)
+	return d
+}
+
 // Batch returns how many of the validators may leave now.
 func (d Departure) Batch() int {
 	return d.power.UnstakeBatch(Powers(d.c, d.leaving), d.stay, powersOf(d.successors), d.budget)
@@ -34,10 +43,8 @@ func (d Departure) Batch() int {
 // After returns the rest of the departure once the first k validators have left. Nothing proves
 // that their successors sign.
 func (d Departure) After(k int) Departure {
-	gone, parts := d.leaving[:k], Powers(d.c, d.leaving[:k])
-	d.successors = slices.DeleteFunc(slices.Clone(d.successors), func(m chain.Member) bool {
-		return slices.ContainsFunc(gone, func(v census.Validator) bool { return v.Identity.Address == m.Address })
-	})
+	parts := Powers(d.c, d.leaving[:k])
+	d.successors = without(d.successors, d.leaving[:k])
 	admitted := min(quorum.Places(parts), len(d.successors))
 	d.power = d.power.Replace(quorum.Sum(parts), total(powersOf(d.successors[:admitted])))
 	d.leaving, d.successors = d.leaving[k:], d.successors[admitted:]
@@ -71,7 +78,13 @@ func (d Departure) title(m chain.Member) string {
 	if i := slices.IndexFunc(d.c.Validators, func(v census.Validator) bool { return v.Identity.Address == m.Address }); i >= 0 {
 		return d.c.Title(d.c.Validators[i].Ordinal)
 	}
-	return m.Address
+	return cmp.Or(m.Address, "with another type of key")
+}
+
+func without(members []chain.Member, validators []census.Validator) []chain.Member {
+	return slices.DeleteFunc(slices.Clone(members), func(m chain.Member) bool {
+		return slices.ContainsFunc(validators, func(v census.Validator) bool { return v.Identity.Address == m.Address })
+	})
 }
 
 func powersOf(members []chain.Member) (powers []int64) {

@@ -47,3 +47,11 @@ func TestAWaitingValidatorLeavesBeforeItCanSucceedAnother(t *testing.T) {
 	require.Equal(t, []int{5}, p.Batches[0].Ordinals)
 	require.Equal(t, quorum.Power{Total: 400, Live: 400}, p.Batches[1].After)
 }
+
+func TestAPlanDoesNotTakeAnEnteringValidatorForASuccessor(t *testing.T) {
+	t.Parallel()
+	f := running(5).holds(5, chain.Bonded, power).replicas(6)
+	f.Successors = []chain.Member{{Address: address(5), Power: power}}
+	_, err := plan.Make(network(), f.Census, string(operation.Replace), roster.Ordinals{1, 2, 3, 4, 5}, power)
+	require.NoError(t, err)
+}

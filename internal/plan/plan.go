@@ -261,9 +261,7 @@ func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted rost
 		for _, v := range leaving {
 			p.change(c, v, "unstake", v.Power())
 		}
-		d := Depart(n, c, leaving)
-		d.power, d.stay = now, append(stay, d.stay...)
-		if err := p.down(d); err != nil {
+		if err := p.down(Depart(n, c, leaving).afterJoining(now, stay)); err != nil {
 			return p, err
 		}
 	}
