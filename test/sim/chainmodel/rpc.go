@@ -101,19 +101,7 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 			}
 		}
 	case methodRecord, MethodMayMiss:
-		a.Record = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: d.Executed}
-		if i := slices.IndexFunc(app.validators, func(v Validator) bool { return v.Key == q.Tx.Key }); q.Tx.Operator == "" && i >= 0 {
-			q.Tx.Operator = app.validators[i].Operator
-		}
-		a.MayMiss = c.MaxMissed()
-		if v := app.validator(q.Tx.Operator); v != nil && v.Status != chain.Unstaked {
-			a.MayMiss -= v.Missed
-			a.Record = chain.Record{
-				Status: v.Status, Tokens: strconv.FormatInt(v.Power*powerReduction, 10), Power: v.Power,
-				JailedUntil: v.JailedUntil, Height: d.Executed, Address: v.Key, Operator: v.Operator,
-			}
-		}
-		c.hideStake(app, q.Tx.Key, &a)
+		c.answerRecord(app, q, &a)
 	case methodRanking:
 		for _, v := range app.rank() {
 			a.Candidates = append(a.Candidates, chain.Member{Address: v.Key, Power: v.Power})
@@ -128,4 +116,21 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 		c.answerTx(n, q, &a)
 	}
 	return a
+}
+
+// answerRecord adds the staking record and the jail budget of a validator, as of a block.
+func (c *Chain) answerRecord(app *block, q Query, a *Answer) {
+	a.Record = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: app.Height}
+	if i := slices.IndexFunc(app.validators, func(v Validator) bool { return v.Key == q.Tx.Key }); q.Tx.Operator == "" && i >= 0 {
+		q.Tx.Operator = app.validators[i].Operator
+	}
+	a.MayMiss = c.MaxMissed()
+	if v := app.validator(q.Tx.Operator); v != nil && v.Status != chain.Unstaked {
+		a.MayMiss -= v.Missed
+		a.Record = chain.Record{
+			Status: v.Status, Tokens: strconv.FormatInt(v.Power*powerReduction, 10), Power: v.Power,
+			JailedUntil: v.JailedUntil, Height: app.Height, Address: v.Key, Operator: v.Operator,
+		}
+	}
+	c.hideStake(app, q.Tx.Key, a)
 }
