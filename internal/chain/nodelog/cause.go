@@ -6,14 +6,18 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/redact"
 )
 
 var (
 	colorCodes = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 	stackField = regexp.MustCompile(`[ ,]"?stack"?[=:].*`)
-	// noise matches what is never a cause: usage text, stack frames and informational logs.
-	noise = regexp.MustCompile(`^\s|^$|^(Usage|Flags|Global Flags|Aliases):$|^goroutine \d|^created by |^[\w./@*()\[\]-]+\(.*\)$|\b(INF|DBG)\b|^[ID]\[|(?i:"level":"(info|debug)")`)
+	// stackLine matches the lines of Go's stack traces and register dumps.
+	stackLine = regexp.MustCompile(`^\s|^$|^goroutine \d|^created by |^[\w./@%*()\[\]-]+\(.*\)$|^runtime stack:|^\[signal |^\.\.\..* elided|^\w+ +0x[0-9a-f]+$|^PC=0x|^signal arrived `)
+	// noise matches what else is never a cause: usage text, a wrapper's report of the exit, and informational logs.
+	noise = regexp.MustCompile(`^(Usage|Flags|Global Flags|Aliases):$|^(Use|Run) ["'].*--help["']|^(Error: )?exit status \d+$|\b(INF|DBG)\b|^[ID]\[|(?i:"level":"(info|debug)")`)
+	// usageHead matches the part of cobra's usage text that may have lines without indentation.
+	usageHead = regexp.MustCompile(`(?ms)^Usage:$.*?^Flags:$`)
 )
 
 // fatalKinds name the cause of a crash wherever they are in the log, the most specific first.
@@ -25,32 +29,52 @@ func Tidy(line string) string {
 	return strings.TrimSpace(strings.ReplaceAll(line, `\"`, `"`))
 }
 
-// maxCause is the longest cause of a crash, in bytes: it must fit into a step's termination message.
-const maxCause = 400
+// CrashCause returns the line of a container's log or termination message that names why it exited,
+// bounded and redacted.
+func CrashCause(output string) string { return redact.Line(causeLine(output)) }
 
-// CrashCause returns the line of a container's termination message that names why it exited. With
-// the policy FallbackToLogsOnError that message is the end of the log, and mostly noise.
-func CrashCause(message string) string {
-	message = strings.TrimSpace(colorCodes.ReplaceAllString(message, ""))
-	lines := strings.Split(message, "\n")
-	if len(lines) == 1 && len(message) <= maxCause {
-		return message
+// OnlyStackTraces reports whether the end of a log lies within a dump of goroutines, which follows its cause.
+func OnlyStackTraces(log string) bool {
+	return !slices.ContainsFunc(splitLines(log), func(line string) bool { return !ignorable(line) }) && strings.Contains(log, "goroutine ")
+}
+
+// AfterMigration returns the lines after the start of the last upgrade handler, or else the whole log.
+// Cosmovisor starts the new binary in the same container, so the earlier lines have the planned halt.
+func AfterMigration(log string) string {
+	rest, found := SinceMigration(log)
+	if _, after, _ := strings.Cut(rest, "\n"); found && after != "" {
+		return after
+	}
+	return rest
+}
+
+func ignorable(line string) bool { return stackLine.MatchString(line) || noise.MatchString(line) }
+
+func splitLines(output string) []string {
+	output = strings.ReplaceAll(colorCodes.ReplaceAllString(output, ""), "\r\n", "\n")
+	return strings.Split(strings.Trim(usageHead.ReplaceAllString(output, ""), "\n"), "\n")
+}
+
+func causeLine(output string) string {
+	lines := splitLines(output)
+	if len(lines) == 1 && len(lines[0]) <= redact.MaxLine {
+		return lines[0]
 	}
 	for _, kinds := range fatalKinds {
 		for _, line := range lines {
 			for _, kind := range kinds {
 				if m := match(kind, line); m.Kind != None {
-					return fault.Clip(unquoteRest(line[m.Offset:]), maxCause)
+					return unquoteRest(line[m.Offset:])
 				}
 			}
 		}
 	}
 	for _, line := range slices.Backward(lines) {
-		if !noise.MatchString(line) {
-			return fault.Clip(strings.TrimSpace(line), maxCause)
+		if !ignorable(line) {
+			return line
 		}
 	}
-	return fault.Clip(strings.TrimSpace(lines[len(lines)-1]), maxCause)
+	return lines[len(lines)-1]
 }
 
 // unquoteRest decodes text that begins inside a quoted log attribute, and drops what follows the

@@ -31,6 +31,9 @@ func LastExit(p *corev1.Pod) *corev1.ContainerStateTerminated {
 const (
 	logBytes  int64 = 256 << 10
 	tailLines int64 = 200
+	// A dump of all goroutines, or the peer errors of a stopped node, may follow the line that matters.
+	longLogBytes  int64 = 2 << 20
+	longTailLines int64 = 5000
 )
 
 // LogHead returns the beginning of the node container's log.
@@ -48,8 +51,11 @@ func LogTail(ctx context.Context, c *kube.Clients, p *corev1.Pod) (string, error
 var ErrNoLogs = errors.New("no permission to get pods/log")
 
 func readLog(ctx context.Context, c *kube.Clients, p *corev1.Pod, tail *int64) (string, error) {
-	o := &corev1.PodLogOptions{Container: NodeContainer(p).Name, TailLines: tail, LimitBytes: new(logBytes)}
-	raw, err := c.Of(p).Kube.CoreV1().Pods(c.Namespace).GetLogs(p.Name, o).DoRaw(ctx)
+	return containerLog(ctx, c, p, corev1.PodLogOptions{Container: NodeContainer(p).Name, TailLines: tail, LimitBytes: new(logBytes)})
+}
+
+func containerLog(ctx context.Context, c *kube.Clients, p *corev1.Pod, o corev1.PodLogOptions) (string, error) {
+	raw, err := c.Of(p).Kube.CoreV1().Pods(c.Namespace).GetLogs(p.Name, &o).DoRaw(ctx)
 	if apierrors.IsForbidden(err) {
 		return "", ErrNoLogs
 	}

@@ -98,10 +98,8 @@ func container(c corev1.ContainerStatus) (reason, why string, outlook Outlook) {
 	case "", "ContainerCreating", "PodInitializing":
 		return "", "", Unclear
 	case "CrashLoopBackOff":
-		if t := c.LastTerminationState.Terminated; t != nil && slices.Contains(unstartable, t.Reason) {
-			return w.Reason, why, Lasting
-		}
-		return w.Reason, why, Passing
+		why, outlook = crashLoop(c.LastTerminationState.Terminated, why)
+		return w.Reason, why, outlook
 	case "RegistryUnavailable", "ImageInspectError":
 		return w.Reason, why, Passing
 	case "ImagePullBackOff":
@@ -118,6 +116,18 @@ func container(c corev1.ContainerStatus) (reason, why string, outlook Outlook) {
 		return w.Reason, why, Passing
 	}
 	return w.Reason, why, Lasting
+}
+
+// crashLoop returns the cause and the outlook of a container in CrashLoopBackOff.
+func crashLoop(last *corev1.ContainerStateTerminated, message string) (string, Outlook) {
+	switch {
+	case last == nil:
+	case slices.Contains(unstartable, last.Reason):
+		return message, Lasting
+	case last.Reason == oomKilled:
+		return oomKilled, Passing
+	}
+	return message, Passing
 }
 
 var bareBackOff = regexp.MustCompile(`^Back-off pulling image "[^"]*"$`)

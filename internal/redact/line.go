@@ -1,0 +1,34 @@
+package redact
+
+import (
+	"regexp"
+	"strings"
+	"unicode"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// MaxLine is the longest quotation, in bytes: several must fit into a step's termination message.
+const MaxLine = 400
+
+var (
+	escapeSequence = regexp.MustCompile(`\x1b\[[0-9;?]*[a-zA-Z]`)
+	// Text keeps these values, because in Rollcall's own logs they are lock tokens and names of Secrets.
+	assignment = regexp.MustCompile(`(?i)((?:token|secret|pass(?:word|wd|phrase)|(?:api|access|secret|priv|private)[-_]?key)(?: ?= ?|\\?": ?)|` +
+		`--[\w-]*(?:token|secret|password|passphrase|api-key) |[-_](?:token|secret): |authorization: \w+ )(?:\\?"[^"]*"|'[^']*'|\S+)`)
+	// Go prints a key of type []byte as decimal numbers.
+	byteSlice = regexp.MustCompile(`\[(?:\d{1,3} ){31,}\d{1,3}\]`)
+)
+
+// Line prepares the output of another process for a message: one line of printable characters, without
+// keys and credentials, clipped at MaxLine.
+func Line(s string) string {
+	s = strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, escapeSequence.ReplaceAllString(s, ""))
+	s = byteSlice.ReplaceAllString(assignment.ReplaceAllString(s, "${1}"+Mark), Mark)
+	return fault.Clip(strings.TrimSpace(Text(s)), MaxLine) // last, because a part of a key matches no pattern
+}

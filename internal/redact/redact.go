@@ -1,0 +1,91 @@
+// Package redact removes keys and credentials from text. It works by patterns, so it cannot recognize
+// an arbitrary password that has no label.
+package redact
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/cosmos/go-bip39"
+)
+
+// Mark replaces what is removed.
+const Mark = "[redacted]"
+
+var (
+	urlPattern  = regexp.MustCompile(`[a-zA-Z][a-zA-Z0-9+.-]*://[^\s"]+`)
+	hostPattern = regexp.MustCompile(`^[a-zA-Z0-9.{}:\[\]_-]*`)
+	// A transaction hash has the form of a private key, so only image digests are kept.
+	hexPattern = regexp.MustCompile(`(sha256:)?[0-9a-fA-F]{64,}`)
+	// 43 characters of base64 encode 32 bytes.
+	base64Pattern     = regexp.MustCompile(`[a-zA-Z0-9+/_-]{43,}={0,2}`)
+	credentialPattern = regexp.MustCompile(`(?i)((?:password|passphrase|api[-_]?key)\\?"?[=:] ?\\?"?|bearer |AGE-SECRET-KEY-)[^\s"\\]+`)
+	// An escaped line break in a log is a separator, not the start of a word.
+	wordPattern = regexp.MustCompile(`\\[nrt]|[a-zA-Z]+`)
+)
+
+// Text removes keys, mnemonics, passwords and the credentials of URLs.
+func Text(s string) string {
+	s = urlPattern.ReplaceAllStringFunc(s, hostOnly)
+	s = credentialPattern.ReplaceAllString(s, "${1}"+Mark)
+	s = hexPattern.ReplaceAllStringFunc(s, func(match string) string {
+		if strings.HasPrefix(match, "sha256:") {
+			return match
+		}
+		return Mark
+	})
+	s = base64Pattern.ReplaceAllStringFunc(s, func(match string) string {
+		if match == strings.ToLower(match) { // a name or a bech32 address
+			return match
+		}
+		return Mark
+	})
+	return withoutMnemonics(s)
+}
+
+// hostOnly removes the user, the path and the query of a URL. Providers put API keys into each.
+func hostOnly(url string) string {
+	scheme, rest, _ := strings.Cut(url, "://")
+	if at := strings.LastIndex(rest, "@"); at >= 0 {
+		if strings.ContainsAny(rest[:at], "/?#") { // the password or the path contains @
+			return scheme + "://" + Mark
+		}
+		scheme, rest = scheme+"://"+Mark+"@", rest[at+1:]
+	} else {
+		scheme += "://"
+	}
+	host := hostPattern.FindString(rest)
+	if strings.Trim(rest[len(host):], `/\,;.)'`) != "" {
+		return scheme + host + "/" + Mark
+	}
+	return scheme + rest
+}
+
+// mnemonicWords is the shortest run of BIP 39 words that is removed. Prose rarely has more than four,
+// because the list lacks words such as "the" and "is".
+const mnemonicWords = 8
+
+func withoutMnemonics(s string) string {
+	var out strings.Builder
+	copied, start, end, count := 0, 0, 0, 0
+	endRun := func() {
+		if count >= mnemonicWords {
+			out.WriteString(s[copied:start] + Mark)
+			copied = end
+		}
+		count = 0
+	}
+	for _, at := range wordPattern.FindAllStringIndex(s, -1) {
+		word := s[at[0]:at[1]]
+		if _, listed := bip39.ReverseWordMap[strings.ToLower(word)]; listed {
+			if count == 0 {
+				start = at[0]
+			}
+			count, end = count+1, at[1]
+		} else if word[0] != '\\' {
+			endRun()
+		}
+	}
+	endRun()
+	return out.String() + s[copied:]
+}
