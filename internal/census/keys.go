@@ -28,7 +28,7 @@ func entries(n *v1alpha1.ValidatorNetwork, ordinal int) keys.Entries {
 	order, k := roster.OrderOf(n), n.Spec.Keys
 	return keys.Entries{
 		Consensus: order.ConsensusEntry(ordinal), Public: order.Expand(k.PublicEntry, ordinal),
-		Operator: operatorEntry(n, ordinal),
+		Operator: OperatorEntry(n, ordinal),
 	}
 }
 

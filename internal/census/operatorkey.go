@@ -22,14 +22,14 @@ var ErrNoOperatorKey = errors.New("its operator key is not in the cluster")
 // OperatorSecretName returns the name of the Secret that holds only a validator's operator key. It
 // is empty if the network has no such Secrets, or reads no operator key.
 func OperatorSecretName(n *v1alpha1.ValidatorNetwork, ordinal int) string {
-	if operatorEntry(n, ordinal) == "" {
+	if OperatorEntry(n, ordinal) == "" {
 		return ""
 	}
 	return roster.OrderOf(n).Expand(n.Spec.Keys.OperatorSecret, ordinal)
 }
 
-// operatorEntry is the Secret entry with a validator's operator key; empty if none is read.
-func operatorEntry(n *v1alpha1.ValidatorNetwork, ordinal int) string {
+// OperatorEntry is the Secret entry with a validator's operator key; empty if none is read.
+func OperatorEntry(n *v1alpha1.ValidatorNetwork, ordinal int) string {
 	if n.Spec.Keys.Offline {
 		return ""
 	}
@@ -39,7 +39,7 @@ func operatorEntry(n *v1alpha1.ValidatorNetwork, ordinal int) string {
 // WithOperatorKey adds the operator key to a validator's keys, for a transaction. It returns k
 // unchanged if k has the key, or if the network needs none.
 func (t *Taker) WithOperatorKey(ctx context.Context, k keys.Validator) (keys.Validator, error) {
-	entry := operatorEntry(t.Network, k.Ordinal)
+	entry := OperatorEntry(t.Network, k.Ordinal)
 	if entry == "" || len(k.Operator) > 0 {
 		return k, nil
 	}

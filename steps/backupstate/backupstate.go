@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/backup"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -43,18 +44,24 @@ func write(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	if err != nil {
 		return step.Result{}, err
 	}
+	keys, warnings := describe(doc.Keys)
 	if c.DryRun {
-		return step.Result{Message: fmt.Sprintf("dry run: a backup of %d bytes is not written", len(b))}, nil
+		return step.Result{Message: fmt.Sprintf("dry run: a backup of %d bytes is not written: %s%s", len(b), keys, warnings)}, nil
 	}
 	if err := c.To.Write(ctx, s.Clients, b); err != nil {
 		return step.Result{}, err
 	}
-	keys := "no keys"
-	if doc.Keys != nil {
-		keys = fmt.Sprintf("the keys of %d validators, encrypted", len(doc.Keys.Secrets))
-		if without := doc.Keys.Remote; without != nil {
-			keys += fmt.Sprintf(", without the consensus keys of %s, which must be backed up at their remote signers", strings.Join(without, " and "))
-		}
+	return step.Result{Message: fmt.Sprintf("backup of network %s: %s, %s, %d bytes%s", n.Name, plan.Count(len(n.Status.Roster), "validator"), keys, len(b), warnings)}, nil
+}
+
+// describe returns the parts of the message that state which keys a backup has, and which it lacks.
+func describe(k *backup.Keys) (keys, warnings string) {
+	if k == nil {
+		return "no keys", ""
 	}
-	return step.Result{Message: fmt.Sprintf("backup of network %s: %d validators, %s, %d bytes", n.Name, len(n.Status.Roster), keys, len(b))}, nil
+	c := k.Contents
+	if len(c.Warnings) > 0 {
+		warnings = "; warning: " + strings.Join(c.Warnings, "; ")
+	}
+	return plan.Count(c.Consensus, "consensus key") + " and " + plan.Count(c.Operator, "operator key") + ", encrypted", warnings
 }

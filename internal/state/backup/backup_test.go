@@ -233,7 +233,10 @@ func TestKeysThatRemoteSignersHaveAreNamed(t *testing.T) {
 	n.Spec.Keys = v1alpha1.KeysSpec{Secret: "{pod}-keys", ConsensusEntry: "priv_validator_key.json", PublicEntry: "pub_validator_key.json"}
 	n.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 0}, {Ordinal: 1}, {Ordinal: 2}}
 	public := []byte(`{"type":"tendermint/PubKeyEd25519","value":"` + strings.Repeat("A", 43) + `="}`)
-	require.Equal(t, []string{"validator-1"}, remote(n, secrets{
+	require.Equal(t, Contents{Warnings: []string{
+		"no consensus key of validator-1 (back up the key at the remote signer)",
+		"no consensus key of validator-0, validator-2 (the Secret has no valid private key: correct it and repeat the backup)",
+	}}, contentsOf(n, secrets{
 		"validator-0-keys": {"priv_validator_key.json": []byte("{}")},
 		"validator-1-keys": {"pub_validator_key.json": public},
 		"validator-2-keys": {"priv_validator_key.json": []byte("{}"), "pub_validator_key.json": public},

@@ -90,9 +90,8 @@ type Keys struct {
 	// Recipients are the public keys that they are encrypted for.
 	Recipients []string `json:"recipients"`
 	Armored    string   `json:"armored"`
-	// Remote are validators whose consensus key isn't inside, since a remote signer has it.
-	// Only the document's writer knows them.
-	Remote []string `json:"-"`
+	// Contents is set by Take, and is not part of the document.
+	Contents Contents `json:"-"`
 }
 
 // Token is the highest fencing token that the document knows.

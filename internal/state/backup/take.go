@@ -6,9 +6,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/version"
@@ -56,18 +54,6 @@ func Take(ctx context.Context, c *kube.Clients, store *network.Store, lk *lock.L
 	if d.Keys, err = encrypt(s, o.Recipients); err != nil {
 		return nil, err
 	}
-	d.Keys.Remote = remote(n, s)
+	d.Keys.Contents = contentsOf(n, s)
 	return d, nil
-}
-
-// remote names the validators whose Secret holds only the public half of their consensus
-// key. One that can't be read is backed up as it is, and counts as whole.
-func remote(n *v1alpha1.ValidatorNetwork, s secrets) (names []string) {
-	for _, e := range n.Status.Roster {
-		k, err := census.LoadKeys(n, s[keySecretID(n, int(e.Ordinal))], "", int(e.Ordinal))
-		if err == nil && k.Remote {
-			names = append(names, roster.OrderOf(n).Name(int(e.Ordinal)))
-		}
-	}
-	return names
 }

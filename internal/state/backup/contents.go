@@ -1,0 +1,70 @@
+package backup
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// Contents describes the private keys in a backup.
+type Contents struct {
+	// Consensus and Operator count the validators whose key of that kind is included.
+	Consensus, Operator int
+	// Warnings name all validators whose consensus key is missing, with one line for each cause.
+	Warnings []string
+}
+
+// contentsOf parses the entries, because a Secret may hold the keys of several validators, or no private key.
+func contentsOf(n *v1alpha1.ValidatorNetwork, s secrets) (c Contents) {
+	order, missing := roster.OrderOf(n), map[string][]string{}
+	for _, e := range n.Status.Roster {
+		ordinal := int(e.Ordinal)
+		if cause := missingConsensusKey(n, order, e, s[keySecretID(n, ordinal)]); cause != "" {
+			missing[cause] = append(missing[cause], order.Name(ordinal))
+		} else {
+			c.Consensus++
+		}
+		holdsOperatorKey := func(secret string) bool {
+			_, err := keys.ParseOperator(s[secretID(n, ordinal, secret)][census.OperatorEntry(n, ordinal)])
+			return err == nil
+		}
+		if holdsOperatorKey(census.SecretName(n, ordinal)) || holdsOperatorKey(census.OperatorSecretName(n, ordinal)) {
+			c.Operator++
+		}
+	}
+	for _, cause := range slices.Sorted(maps.Keys(missing)) {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("no consensus key of %s (%s)", strings.Join(missing[cause], ", "), cause))
+	}
+	return c
+}
+
+// missingConsensusKey returns why a Secret's data lacks the key that a validator signs with; empty if it has that key.
+func missingConsensusKey(n *v1alpha1.ValidatorNetwork, order roster.Order, e v1alpha1.RosterEntry, data map[string][]byte) string {
+	ordinal := int(e.Ordinal)
+	private, found := data[order.ConsensusEntry(ordinal)]
+	_, public := data[order.Expand(n.Spec.Keys.PublicEntry, ordinal)]
+	key, err := keys.ParseConsensus(private)
+	switch {
+	case elsewhere(e):
+		return "the key was handed over: back up the network that has it now"
+	case order.PublicKey(ordinal) != nil:
+		return "the key is in no Secret: back it up from the node's volume or the remote signer"
+	case e.RemoteSigner, public && !found:
+		return "back up the key at the remote signer"
+	case data == nil && order.Dispensable(ordinal):
+		return "the validator has left, and its cluster cannot be read"
+	case err != nil:
+		return "the Secret has no valid private key: correct it and repeat the backup"
+	case e.Address != "" && e.Address != keys.Address(key):
+		return "the Secret has a different key than the roster: keep an earlier backup, and repeat this one after the key change"
+	case moved(n.Status.Roster, keys.Address(key)) != "", rotated(n.Status.Roster, keys.Address(key)):
+		return "a restore omits a key that is being changed: repeat the backup after the key change"
+	}
+	return ""
+}

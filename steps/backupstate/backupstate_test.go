@@ -1,0 +1,59 @@
+package backupstate
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"testing"
+
+	"filippo.io/age"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/state/backup"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
+)
+
+func TestABackupCountsItsKeysAndNamesTheMissingOnes(t *testing.T) {
+	t.Parallel()
+	identity, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	for name, c := range map[string]struct {
+		change func(*steptest.Fake)
+		want   string
+	}{
+		"complete":          {func(*steptest.Fake) {}, `5 consensus keys and 2 operator keys, encrypted[^;]*$`},
+		"offline operators": {func(f *steptest.Fake) { f.Network.Spec.Keys.Offline = true }, `5 consensus keys and 0 operator keys`},
+		"keys on volumes": {func(f *steptest.Fake) {
+			f.Spread()
+			spec := &f.Network.Spec
+			spec.Clusters = nil
+			for _, name := range spec.Workload.Names {
+				spec.Workload.Nodes = append(spec.Workload.Nodes, v1alpha1.NodeSpec{Name: name, PublicKey: base64.StdEncoding.EncodeToString(make([]byte, 32))})
+			}
+		}, `0 consensus keys and 2 operator keys.*warning: no consensus key of alice, bob, carol, dave, erin .the key is in no Secret`},
+		"a remote signer and another key": {func(f *steptest.Fake) { f.Validators[1].Remote, f.Validators[3].Key = true, steptest.SpareKey },
+			`3 consensus keys.*no consensus key of validator-1 .*remote signer.*no consensus key of validator-3 .*different key`},
+		"a wrong entry": {func(f *steptest.Fake) { f.Network.Spec.Keys.ConsensusEntry = "other" }, `0 consensus keys.*no valid private key`},
+		"a handover": {func(f *steptest.Fake) {
+			f.Network.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionHandover}
+		}, `4 consensus keys.*no consensus key of validator-2 .a restore omits`},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			f.Network.Spec.Keys.OperatorSecret, f.Network.Spec.Keys.OperatorEntry = "operator-{ordinal}", "operator"
+			for o, key := range []string{strings.Repeat("1", 64), strings.Repeat("2", 64), "invalid"} {
+				meta := metav1.ObjectMeta{Name: fmt.Sprint("operator-", o), Namespace: f.Network.Namespace}
+				require.NoError(t, f.Kube.Tracker().Add(&corev1.Secret{ObjectMeta: meta, Data: map[string][]byte{"operator": []byte(key)}}))
+			}
+			c.change(f)
+			s, config := f.Session(t), Config{To: backup.Place(t.TempDir() + "/backup.yaml"), Recipients: identity.Recipient().String()}
+			for _, config.DryRun = range []bool{true, false} {
+				result, err := write(t.Context(), s, config)
+				require.NoError(t, err)
+				require.Regexp(t, c.want, result.Message)
+			}
+		})
+	}
+}
