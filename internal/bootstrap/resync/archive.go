@@ -36,15 +36,16 @@ func (v *Volume) FromArchive(ctx context.Context, r nodeapi.Resync, of Chain) er
 	if err := os.MkdirAll(v.home, 0o700); err != nil {
 		return fmt.Errorf("create the node's home: %w", err)
 	}
-	if !sameFileSystem(v.home, v.path("data")) {
-		return fault.New(fault.Config, "%s and its data directory are on different volumes", v.home).Hint("mount one volume at the node's home")
+	if err := v.checkMounts(replacement{Staged: true}); err != nil {
+		return err
 	}
+	own := readUpgradeInfo(v.path(upgradeInfoFile)) // the download may delete the previous data
 	err := v.download(ctx, r, of)
 	switch {
 	case errors.Is(err, join.ErrTooLarge):
 		err = fault.New(fault.Config, "%w", err).Hint("enlarge the volume, or use a pruned snapshot or state sync")
 	case err == nil:
-		err = flush(v.home)
+		err = errors.Join(v.stageUpgradeInfo(own), flush(v.home))
 	}
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(v.path(stagingDir)))
@@ -74,10 +75,7 @@ func (v *Volume) download(ctx context.Context, r nodeapi.Resync, of Chain) error
 			return noRoom(r, fmt.Errorf("the snapshot needs %s, and only %s is free beside the previous data of %s", join.Size(x.Size), join.Size(free), join.Size(reclaimable)))
 		}
 		v.log.Warn("the snapshot is intact, but does not fit beside the previous data: deleting the data and downloading the snapshot again", "size", join.Size(x.Size), "free", join.Size(free))
-		if err := os.RemoveAll(v.path(stagingDir)); err != nil {
-			return err
-		}
-		if err := v.begin(replacement{ID: r.ID}); err != nil {
+		if err := v.deleteForArchive(r.ID); err != nil {
 			return err
 		}
 		x, err = v.stage(ctx, r, of, 0)
@@ -93,6 +91,15 @@ func (v *Volume) download(ctx context.Context, r nodeapi.Resync, of Chain) error
 		v.log.Info("skipping entries of the snapshot", "entries", skipped)
 	}
 	return err
+}
+
+// deleteForArchive deletes the previous data, unless a mount could prevent the archive's installation afterwards.
+func (v *Volume) deleteForArchive(id string) error {
+	beside, err := v.chainDirectories()
+	if err := errors.Join(err, v.checkMounts(replacement{Beside: beside}), os.RemoveAll(v.path(stagingDir))); err != nil {
+		return err
+	}
+	return v.begin(replacement{ID: id})
 }
 
 // stage extracts and verifies the archive.

@@ -50,21 +50,18 @@ func Export(w io.Writer, home string) error {
 }
 
 func listExport(home string) (map[string]version, error) {
-	roots, err := (&Volume{home: home}).chainData(home)
+	v := &Volume{home: home}
+	roots, err := v.chainData(home)
 	if err != nil {
 		return nil, err
 	}
-	beside, err := os.ReadDir(home)
-	for _, e := range beside {
-		if e.IsDir() && join.IsChainDirectory(e.Name()) {
-			roots = append(roots, e.Name())
-		}
-	}
+	beside, err := v.chainDirectories()
+	roots = append(roots, beside...)
 	files := map[string]version{}
 	for _, root := range roots {
 		err = errors.Join(err, fs.WalkDir(os.DirFS(home), root, func(name string, e fs.DirEntry, err error) error {
 			// Users may keep anything in the data directory, but the chain keeps few files at its top.
-			loose := name == root && !strings.HasSuffix(name, ".db") && name != "data/upgrade-info.json"
+			loose := name == root && !strings.HasSuffix(name, ".db") && name != upgradeInfoFile
 			if err != nil || !e.Type().IsRegular() || loose || join.IsKeyFile(name) {
 				return err
 			}

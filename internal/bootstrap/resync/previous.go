@@ -147,6 +147,16 @@ func (v *Volume) revert(cause error) error {
 	return v.moveBack()
 }
 
+// undoClearing refuses a request whose previous data could not be set aside. Unlike revert, it deletes
+// nothing in the data directory, which still holds a part of that data.
+func (v *Volume) undoClearing(cause error) error {
+	v.journal.Current.Failure = cause.Error()
+	if err := v.advance(reverting); err != nil {
+		return errors.Join(cause, err)
+	}
+	return errors.Join(os.RemoveAll(v.path(stagingDir)), v.moveBack())
+}
+
 // moveBack carries out the stages of revert.
 func (v *Volume) moveBack() error {
 	r := v.journal.Current

@@ -27,12 +27,6 @@ func occupied(info fs.FileInfo) int64 {
 	return info.Size()
 }
 
-// sameFileSystem reports whether a file can be renamed from one directory into the other.
-func sameFileSystem(a, b string) bool {
-	var first, second unix.Stat_t
-	return unix.Stat(a, &first) != nil || unix.Stat(b, &second) != nil || first.Dev == second.Dev
-}
-
 // flush writes the file system of dir to its disk.
 func flush(dir string) error {
 	f, err := os.Open(dir)

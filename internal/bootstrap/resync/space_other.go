@@ -15,6 +15,4 @@ func freeSpace(string) (int64, error) { return 0, errNotLinux }
 
 func occupied(info fs.FileInfo) int64 { return info.Size() }
 
-func sameFileSystem(_, _ string) bool { return true }
-
 func flush(string) error { return errNotLinux }

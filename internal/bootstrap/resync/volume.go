@@ -116,7 +116,10 @@ func Open(home string, log *slog.Logger) (*Volume, error) {
 		}
 		return v, v.advance(cleared)
 	}
-	if err := v.proceed(); err != nil {
+	if err = v.proceed(); err != nil && v.at(clearing) {
+		err = v.Refuse(v.journal.Current.ID, err)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return v, os.RemoveAll(v.path(stagingDir))
@@ -159,6 +162,9 @@ func (v *Volume) begin(r replacement) error {
 		if r.Beside, err = v.stagedBesideData(); err != nil {
 			return err
 		}
+	}
+	if err := v.checkMounts(r); err != nil {
+		return err
 	}
 	r.Stage, v.journal.Current, v.journal.Accepted = clearing, &r, nil
 	// A full volume has room for the journal only after the deletion. Until then the request itself
@@ -241,6 +247,9 @@ func (v *Volume) Result(id string) (nodeapi.Sync, bool) {
 // Refuse ends a request that has failed, and returns to the previous data if that is set aside. It
 // returns an error if the volume holds partial data.
 func (v *Volume) Refuse(id string, cause error) error {
+	if v.at(clearing) && v.Revertible() {
+		return v.undoClearing(cause)
+	}
 	if v.at(clearing) || v.at(installing) || v.at(discarding) || v.at(reverting) {
 		return cause
 	}
