@@ -58,6 +58,8 @@ type Prepared struct {
 	Joined bool `json:"joined"`
 	// Reverts is false from a rollcall-node that deletes the previous data before the new data works.
 	Reverts bool `json:"reverts"`
+	// UnknownSettings are warnings about the user's settings that the binary's default files lack.
+	UnknownSettings []string `json:"unknownSettings,omitempty"`
 }
 
 // Log is the latest of each kind of report in a log; nil for a kind that it lacks.

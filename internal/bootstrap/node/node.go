@@ -136,6 +136,7 @@ func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger)
 		}
 		return 0, err
 	}
+	unknown := c.warnOfUnknown(settings.files(), log)
 	if err := atomicfile.Write(filepath.Join(c.Home, "config", "genesis.json"), chain.genesis); err != nil {
 		return 0, err
 	}
@@ -151,7 +152,7 @@ func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger)
 	}
 	log.Info(nodeapi.PreparedMessage, "validator", c.Name, "chain", chain.id, "address", own.address, "remoteSigner", own.remote(), "inGenesis", chain.inGenesis,
 		"hasSigned", volume.lastSigned > 0 && (own.remote() || s.lastSigned > 0), "peers", len(peers), "previousSettings", settings.fallback,
-		"resync", request.ID, "snapshotInterval", c.configuredInterval(), "haltHeight", c.HaltHeight, "joined", c.Join.ChainID != "", "reverts", true)
+		"resync", request.ID, "snapshotInterval", c.configuredInterval(), "haltHeight", c.HaltHeight, "joined", c.Join.ChainID != "", "reverts", true, "unknownSettings", unknown)
 	if ctx.Err() != nil { // told to end meanwhile
 		return 0, fmt.Errorf("start %s: %w", c.Program, context.Cause(ctx))
 	}

@@ -154,15 +154,17 @@ func parseSettings(raw []byte, title string) (map[string]any, error) {
 	return all, nil
 }
 
-// put lays settings over others. Chains write the same name with dashes or with underscores.
+// plainName is the form in which keys are compared: chains write the same name with dashes or with underscores.
+func plainName(name string) string { return strings.ReplaceAll(name, "-", "_") }
+
+// put lays settings over others.
 func put(into, from map[string]any) {
-	plain := func(name string) string { return strings.ReplaceAll(name, "-", "_") }
 	known := map[string]string{}
 	for name := range into {
-		known[plain(name)] = name
+		known[plainName(name)] = name
 	}
 	for name, value := range from {
-		if is, ok := known[plain(name)]; ok {
+		if is, ok := known[plainName(name)]; ok {
 			name = is
 		}
 		object, isObject := into[name].(map[string]any)

@@ -15,6 +15,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/spelling"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -131,7 +132,7 @@ func (f file) nearest(name string) string {
 	name = strings.ToLower(strings.TrimSpace(name))
 	best, least := "", 1+len(name)/3
 	consider := func(chain, called string) {
-		if d := distance(name, called); called != "" && d < least {
+		if d := spelling.Distance(name, called); called != "" && d < least {
 			best, least = chain, d
 		}
 	}
@@ -144,27 +145,6 @@ func (f file) nearest(name string) string {
 		consider(r.Name, r.Name)
 	}
 	return best
-}
-
-// distance is how many letters have to be put in, taken out or replaced (Levenshtein's).
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			replaced := diagonal
-			if a[i] != b[j] {
-				replaced++
-			}
-			diagonal = row[j+1]
-			row[j+1] = min(replaced, diagonal+1, row[j]+1)
-		}
-	}
-	return row[len(b)]
 }
 
 // OfProgram returns the name of the chain whose daemon a program is; empty when none is.

@@ -1,0 +1,39 @@
+package roll
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// settingsWarnings are the warnings that a run has logged. Nodes usually share their settings, so
+// each warning is logged for the first node only.
+type settingsWarnings map[string]bool
+
+// relay logs the unknown settings that rollcall-node reports in the pods of a restarted batch.
+func (logged settingsWarnings) relay(ctx context.Context, s *step.Session, u *workload.Units, batch map[int]*v1alpha1.Transition) {
+	for _, o := range slices.Sorted(maps.Keys(batch)) {
+		pod := u.Each[o].Pod
+		if !nodepod.Runs(workload.NodeContainer(pod)) {
+			continue
+		}
+		var warnings []string
+		if log, err := workload.LogHead(ctx, s.Clients, pod); err != nil {
+			warnings = []string{"the settings are not checked for unknown keys: " + step.Line(err)}
+		} else if prepared := nodeapi.ReadLog(log).Prepared; prepared != nil {
+			warnings = prepared.UnknownSettings
+		}
+		for _, text := range warnings {
+			if !logged[text] {
+				logged[text] = true
+				s.Log.Warn(u.Order.Title(o) + ": " + text)
+			}
+		}
+	}
+}
