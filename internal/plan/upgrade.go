@@ -33,6 +33,8 @@ type Upgrading struct {
 	LockSeconds int32 `json:"lockSeconds,omitempty"`
 	// Warnings are printed with the plan, and not recorded.
 	Warnings []string `json:"-"`
+	// cosmovisor is the result of CosmovisorWarnings.
+	cosmovisor []string
 }
 
 // Asked is what is known when it is decided which upgrade a run is for.
@@ -65,7 +67,7 @@ func (a Asked) Next() (chain.Upgrade, error) {
 // MakeUpgrade plans an upgrade of the pods in scope that lack the image or, without an image, the
 // template. begun is true when an earlier run has started it.
 func MakeUpgrade(c *census.Census, scope roster.Ordinals, u chain.Upgrade, begun bool, image string) (*Plan, error) {
-	up := &Upgrading{Upgrade: u, Requested: image, Entered: true, Total: c.Power.Total}
+	up := &Upgrading{Upgrade: u, Requested: image, Entered: true, Total: c.Power.Total, cosmovisor: CosmovisorWarnings(c.Units, scope)}
 	validators := len(c.Units.Order.ValidatorsOf(scope))
 	p := &Plan{
 		Operation: operation.Upgrade, Wanted: validators, Replicas: validators, Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(),
@@ -138,6 +140,7 @@ func (u *Upgrading) write(w io.Writer, p *Plan) {
 	if u.Total > 0 {
 		fmt.Fprintf(w, "Power: this network has %d of %d; the chain continues when more than %d runs the new version\n", u.Ours, u.Total, 2*u.Total/3)
 	}
+	writeWarnings(w, u.cosmovisor)
 	writeWarnings(w, u.Warnings)
 }
 

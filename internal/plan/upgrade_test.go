@@ -73,6 +73,7 @@ func (f facts) parallel() facts {
 func TestThePlanOfAnUpgrade(t *testing.T) {
 	t.Parallel()
 	v2 := chain.Upgrade{Name: "v2", Height: 500}
+	const warning = "Warning: Cosmovisor runs a binary in DAEMON_HOME/cosmovisor, which a new image does not replace if that directory is on a volume; " + plan.CosmovisorAdvice
 	at := func(f facts, height int64) facts {
 		f.Height = height
 		f.Validators[0].Node = &chain.Node{Height: height}
@@ -89,12 +90,15 @@ func TestThePlanOfAnUpgrade(t *testing.T) {
 			`Plan: upgrade "v2" at height 500, in 400 blocks, about 7 min`,
 			"Image: chain:1 switches to the new binary itself; no pod is replaced",
 			"Power: this network has 400 of 400; the chain continues when more than 266 runs the new version",
+			warning,
 			"VALIDATOR    STATE   TRANSACTION   POWER  ADDRESS",
 			"validator-0  Bonded  self-upgrade  100    ADDR0",
 		}},
 		"one that changes by itself, in a new image all the same": {facts: running(4).born(1, 2, 3, 4).parallel().switching(), image: "chain:2", want: []string{
 			`Plan: upgrade "v2" at height 500, in 400 blocks, about 7 min`,
 			"Image: chain:1 -> chain:2; 4 pods are replaced concurrently, and cannot be rolled back after that block",
+			"Power: this network has 400 of 400; the chain continues when more than 266 runs the new version",
+			warning,
 		}},
 		"one that has changed by itself": {facts: at(running(4).born(1, 2, 3, 4).parallel().switching(), 501), image: "chain:1", want: []string{
 			`Plan: upgrade "v2" at height 500, which has passed`, "Nothing to do."}},

@@ -65,9 +65,8 @@ func TestUpgrade(t *testing.T) {
 		})
 	})
 	t.Run("programs that change by themselves are watched", func(t *testing.T) {
-		// The variable says that cosmovisor runs the program.
 		w, n := upgradeable(t, setup{pod: &corev1.PodSpec{Containers: []corev1.Container{
-			{Name: "node", Image: "chain:both", Env: []corev1.EnvVar{{Name: "DAEMON_NAME", Value: "demo-chain"}}},
+			{Name: "node", Image: "chain:both", Command: []string{"cosmovisor", "run", "start"}},
 		}}})
 		height := n.VoteForUpgrade("v2", voteBlocks)
 		changeByThemselves(t, n, "v2")

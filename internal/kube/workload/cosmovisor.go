@@ -10,8 +10,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// cosmovisorVariable names the binary that Cosmovisor runs. Cosmovisor requires it.
-const cosmovisorVariable = "DAEMON_NAME"
+const (
+	// daemonVariable names the binary that Cosmovisor runs. It proves nothing, not even beside
+	// DAEMON_HOME: charts also set both for scripts that start the binary directly.
+	daemonVariable = "DAEMON_NAME"
+	// detectedVariable exists only in abridged pods.
+	detectedVariable = "ROLLCALL_COSMOVISOR_DETECTED"
+)
 
 // cosmovisorCommand matches a command line or an inline script, but no path below Cosmovisor's directory.
 var cosmovisorCommand = regexp.MustCompile(`(?m)^([^#\n]*[\s/])?cosmovisor[ \t]+(run|start)\b`)
@@ -26,17 +31,33 @@ func runsCosmovisor(o roster.Order, c corev1.Container) bool {
 
 // cosmovisorMark stands for the evidence of Cosmovisor in an abridged pod, which has no arguments.
 func cosmovisorMark(c corev1.Container) []corev1.EnvVar {
-	if !showsCosmovisor(c) {
-		return nil
+	switch {
+	case showsCosmovisor(c):
+		return []corev1.EnvVar{{Name: detectedVariable}}
+	case setsVariable(c, daemonVariable):
+		return []corev1.EnvVar{{Name: daemonVariable}}
 	}
-	return []corev1.EnvVar{{Name: cosmovisorVariable}}
+	return nil
+}
+
+func setsVariable(c corev1.Container, name string) bool {
+	return slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == name })
 }
 
 func showsCosmovisor(c corev1.Container) bool {
-	if slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == cosmovisorVariable }) {
-		return true
-	}
-	return cosmovisorCommand.MatchString(strings.Join(slices.Concat(c.Command, c.Args), " "))
+	line := strings.Join(slices.Concat(c.Command, c.Args), " ")
+	// A chain's own binary takes "start", so "run start" shows that the image's entrypoint is Cosmovisor.
+	entrypoint := len(c.Command) == 0 && strings.HasPrefix(line+" ", "run start ") && setsVariable(c, daemonVariable)
+	return entrypoint || setsVariable(c, detectedVariable) || cosmovisorCommand.MatchString(line)
+}
+
+// MayHideCosmovisor reports whether a pod of these validators sets DAEMON_NAME, while neither its
+// command nor spec.workload.cosmovisor shows whether Cosmovisor runs.
+func (u *Units) MayHideCosmovisor(ordinals roster.Ordinals) bool {
+	return u.Order.Cosmovisor() == nil && slices.ContainsFunc(u.NodesOf(ordinals), func(o int) bool {
+		node := NodeContainer(u.Each[o].Pod)
+		return setsVariable(node, daemonVariable) && !showsCosmovisor(node)
+	})
 }
 
 // RunCosmovisor reports whether Cosmovisor runs in the pods of all these validators, and in the pods

@@ -47,7 +47,7 @@ func refuseWithoutSync(ctx context.Context, s *step.Session, c *census.Census) e
 	const otherwise = "if new pods get their chain data in another way, run: kubectl -n %s annotate vnet %s " + ownSyncAnnotation + "=true"
 	if !slices.ContainsFunc(ready, func(p *corev1.Pod) bool { return nodepod.Runs(workload.NodeContainer(p)) }) {
 		return refusal.Because("the pods run neither rollcall-node, which state-syncs from the other nodes, nor cosmovisor").
-			Hint(otherwise, s.Network.Namespace, s.Network.Name)
+			Hint("if a start script runs Cosmovisor, set spec.workload.cosmovisor to true; "+otherwise, s.Network.Namespace, s.Network.Name)
 	}
 	var none *fault.Error
 	if errors.As(nodepod.RequireSnapshots(ctx, s.Clients, ready), &none) {

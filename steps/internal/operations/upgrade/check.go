@@ -86,11 +86,13 @@ func (f *Facts) belowPlan() bool {
 // judge decides whether the planned upgrade is due and whether a halt height may be set. It returns
 // the reason and the message of UpgradeUnprepared.
 func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain.Upgrade, away time.Duration, u *drift.Upgrades) (reason, message string, err error) {
+	var prepared bool // the message is at most a reminder
 	if planned.Height > 0 && network.UpgradeRecord(s.Network, planned.Name) == nil {
 		if reason, message, err = checkPlanned(ctx, s, planned, away); err != nil {
 			return "", "", err
 		}
-		u.Due = away <= upgradeLead && (reason == "" || reason == ReasonPreflight && away == 0)
+		prepared = reason == "" || reason == v1alpha1.ReasonCosmovisor && network.UpgradeEntry(s.Network, planned.Name) != nil
+		u.Due = away <= upgradeLead && (prepared || reason == ReasonPreflight && away == 0)
 	}
 	if c == nil {
 		return reason, message, nil
@@ -99,7 +101,9 @@ func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain
 	switch plan.NextHaltHeight(s.Network, c.Height) {
 	case 0:
 	case planned.Height:
-		u.HaltRefusal = message
+		if !prepared {
+			u.HaltRefusal = message
+		}
 	default:
 		_, admitted := AdmitHaltHeight(ctx, s, c)
 		if !errors.As(admitted, new(haltRefusal)) {
@@ -138,11 +142,11 @@ func checkPlanned(ctx context.Context, s *step.Session, planned chain.Upgrade, a
 	}
 	what := Describe(planned.Name, planned.Height)
 	if i := slices.IndexFunc(s.WantedNodes(), s.Order.WatchOnly); i >= 0 {
-		return ReasonNoChange, "the chain plans " + what + ", but Rollcall cannot restart " + s.Order.Title(s.WantedNodes()[i]) + "; deploy the upgrade with the tool that manages the pods", nil
+		return ReasonNoChange, "the chain plans " + what + ", but Rollcall cannot restart " + s.Order.Title(s.WantedNodes()[i]) + hiddenCosmovisor(s, u) + "; deploy the upgrade with the tool that manages the pods", nil
 	}
 	entry := network.UpgradeEntry(s.Network, planned.Name)
 	if entry == nil {
-		return ReasonNoEntry, "the chain plans " + what + ", but spec.upgrades has no entry for it; run: kubectl rollcall upgrade IMAGE", nil
+		return ReasonNoEntry, "the chain plans " + what + ", but spec.upgrades has no entry for it" + hiddenCosmovisor(s, u) + "; run: kubectl rollcall upgrade IMAGE", nil
 	}
 	up := &plan.Upgrading{Upgrade: planned, Requested: entry.Image}
 	if p, err := plan.MakeUpgrade(&census.Census{Units: u}, Scope(ctx, s, u), planned, false, entry.Image); err == nil {
@@ -155,6 +159,10 @@ func checkPlanned(ctx context.Context, s *step.Session, planned chain.Upgrade, a
 		_, admitted = Admit(ctx, s, up)
 	} else {
 		admitted = admitAtHeight(ctx, s, up)
+	}
+	if admitted == nil {
+		reason, message = remindOfCosmovisor(s, u, planned)
+		return reason, message, nil
 	}
 	return Unprepared(planned.Name, planned.Height, admitted)
 }

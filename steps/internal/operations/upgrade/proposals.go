@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -21,6 +22,8 @@ type votes struct {
 	unknown   bool
 	// cosmovisor is true if the pods need the new binary before the height, and no entry in spec.upgrades.
 	cosmovisor bool
+	// hidden is the result of hiddenCosmovisor.
+	hidden string
 }
 
 // readVotes must precede the query for the chain's plan: a proposal that passes between the two is
@@ -39,7 +42,7 @@ func readVotes(ctx context.Context, s *step.Session, c *census.Census) votes {
 	}
 	// x/upgrade rejects a plan whose height has passed.
 	all = slices.DeleteFunc(all, func(p chain.Proposal) bool { return p.Height <= c.Height })
-	return votes{proposals: all, unknown: err != nil, cosmovisor: c.Units.RunCosmovisor(s.Wanted)}
+	return votes{proposals: all, unknown: err != nil, cosmovisor: c.Units.RunCosmovisor(s.Wanted), hidden: hiddenCosmovisor(s, c.Units)}
 }
 
 // hold returns why reconcile must not roll out a pod template, which may have the proposed binary;
@@ -66,12 +69,12 @@ func (v votes) announce(s *step.Session, reason, message string) (string, string
 	}
 	for _, p := range v.proposals {
 		switch {
-		case v.cosmovisor && network.UpgradeEntry(s.Network, p.Name) == nil:
-			return v1alpha1.ReasonCosmovisor, describeVote(p) + "; " + cosmovisorAdvice
+		case v.cosmovisor:
+			return v1alpha1.ReasonCosmovisor, describeVote(p) + "; " + plan.CosmovisorAdvice
 		case slices.ContainsFunc(s.WantedNodes(), s.Order.WatchOnly):
-			return v1alpha1.ReasonProposalInVoting, describeVote(p) + "; prepare the upgrade with the tool that manages the pods"
+			return v1alpha1.ReasonProposalInVoting, describeVote(p) + v.hidden + "; prepare the upgrade with the tool that manages the pods"
 		case network.UpgradeEntry(s.Network, p.Name) == nil:
-			return v1alpha1.ReasonProposalInVoting, fmt.Sprintf("%s; add its name and image to spec.upgrades: kubectl -n %s edit vnet %s", describeVote(p), s.Network.Namespace, s.Network.Name)
+			return v1alpha1.ReasonProposalInVoting, fmt.Sprintf("%s; add its name and image to spec.upgrades: kubectl -n %s edit vnet %s", describeVote(p)+v.hidden, s.Network.Namespace, s.Network.Name)
 		}
 	}
 	return "", ""

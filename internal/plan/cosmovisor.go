@@ -1,0 +1,20 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// CosmovisorAdvice is the check that is left to the user, because Rollcall cannot read Cosmovisor's directory.
+const CosmovisorAdvice = "make sure that Cosmovisor has the new binary on every node"
+
+// CosmovisorWarnings returns the warning for a plan that gives these nodes a new binary; none if no
+// node runs Cosmovisor. Charts often copy the image's binary to the volume only at the first start.
+func CosmovisorWarnings(u *workload.Units, nodes roster.Ordinals) []string {
+	if !slices.ContainsFunc(nodes, func(o int) bool { return u.Each[o].Switches }) {
+		return nil
+	}
+	return []string{"Cosmovisor runs a binary in DAEMON_HOME/cosmovisor, which a new image does not replace if that directory is on a volume; " + CosmovisorAdvice}
+}

@@ -1,0 +1,52 @@
+package upgrade
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
+)
+
+func TestAPlannedUpgradeUnderCosmovisor(t *testing.T) {
+	t.Parallel()
+	planned := chain.Upgrade{Name: "v2", Height: steptest.Height + 60}
+	for name, c := range map[string]struct {
+		cosmovisor, entry bool
+		reason, message   string
+	}{
+		"only DAEMON_NAME":                {reason: ReasonNoEntry, message: "set spec.workload.cosmovisor to true"},
+		"only DAEMON_NAME, with an entry": {entry: true},
+		"no entry":                        {cosmovisor: true, reason: v1alpha1.ReasonCosmovisor, message: plan.CosmovisorAdvice},
+		"an image keeps the reminder":     {cosmovisor: true, entry: true, reason: v1alpha1.ReasonCosmovisor, message: "an image alone may not install it"},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			for _, v := range f.Validators {
+				node := &v.Pod.Spec.Containers[0]
+				node.Env = []corev1.EnvVar{{Name: "DAEMON_NAME", Value: "simd"}}
+				if v.Switches = c.cosmovisor; v.Switches {
+					node.Command = []string{"cosmovisor", "run", "start"}
+				}
+			}
+			if c.entry {
+				f.Network.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "v2", Image: "chain:v2"}}
+			}
+			var u drift.Upgrades
+			s := f.Session(t)
+			reason, message, err := judge(t.Context(), s, nil, planned, time.Minute, &u)
+			require.NoError(t, err)
+			require.Equal(t, c.reason, reason, message)
+			require.Contains(t, message, c.message)
+			require.Equal(t, c.entry, u.Due, "the reminder must not delay the deployment")
+
+			reason, _ = votes{proposals: []chain.Proposal{{Upgrade: planned}}, cosmovisor: c.cosmovisor}.announce(s, "", "")
+			require.Equal(t, c.cosmovisor, reason == v1alpha1.ReasonCosmovisor, "during the vote")
+		})
+	}
+}
