@@ -1,6 +1,7 @@
 package readiness
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -67,6 +68,8 @@ type troubles struct {
 	pods    map[int]*trouble
 	// outdated are the validators whose pods lack their current template.
 	outdated roster.Ordinals
+	// failures are the causes that the containers show. They change only the wording of a trouble.
+	failures map[int]workload.Failure
 }
 
 type trouble struct {
@@ -78,7 +81,7 @@ type trouble struct {
 }
 
 func newTroubles(after time.Duration, order roster.Order, prepare func(context.Context, *corev1.Pod) workload.Diagnosis) *troubles {
-	return &troubles{after: after, order: order, prepare: prepare, pods: map[int]*trouble{}}
+	return &troubles{after: after, order: order, prepare: prepare, pods: map[int]*trouble{}, failures: map[int]workload.Failure{}}
 }
 
 // see updates the troubles of the validators' pods.
@@ -94,7 +97,7 @@ func (t *troubles) see(ctx context.Context, pods map[int]*corev1.Pod, wanted ros
 			last = &trouble{uid: string(p.UID), namespace: p.Namespace, name: p.Name, asked: now}
 			t.pods[o] = last
 		}
-		last.see(t.diagnose(ctx, p, last, now), restarts(p), now)
+		last.see(t.diagnose(ctx, p, last, now), workload.RestartCount(p), now)
 	}
 }
 
@@ -113,27 +116,41 @@ func (t *troubles) diagnose(ctx context.Context, p *corev1.Pod, last *trouble, n
 	return t.prepare(ctx, p)
 }
 
-func restarts(p *corev1.Pod) (n int32) {
-	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
-		n += c.RestartCount
-	}
-	return n
+// Watcher remembers why pods do not start.
+type Watcher struct {
+	troubles  *troubles
+	explainer *workload.Explainer
 }
 
-// Watcher remembers why pods do not start.
-type Watcher struct{ troubles *troubles }
+// ordinaryStart is how long a node may run before its log is searched for a failure.
+const ordinaryStart = 30 * time.Second
 
 // NewWatcher returns a watcher for pods of the session's network.
 func NewWatcher(s *step.Session, p Patience) *Watcher {
 	return &Watcher{newTroubles(p.TroubleAfter, s.Order, func(ctx context.Context, p *corev1.Pod) workload.Diagnosis {
 		return workload.Preparing(ctx, s.Clients, p)
-	})}
+	}), &workload.Explainer{Clients: s.Clients, Grace: ordinaryStart}}
 }
 
 // Observe updates what is known about the validators' pods.
 func (w *Watcher) Observe(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) {
 	w.troubles.outdated = slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !u.Each[o].Old })
 	w.troubles.see(ctx, u.Pods(), ordinals, time.Now())
+	var unready, ready []*corev1.Pod
+	for _, o := range ordinals {
+		if p := u.Each[o].Pod; !workload.Ready(p) {
+			unready = append(unready, p)
+		} else if len(ordinals) <= workload.MaxExplained { // in a larger group, most ready pods only wait for the others
+			ready = append(ready, p)
+		}
+	}
+	found := w.explainer.Explain(ctx, slices.Concat(unready, ready), time.Now())
+	for _, o := range ordinals {
+		delete(w.troubles.failures, o)
+		if p := u.Each[o].Pod; p != nil && found[p.Name].Text != "" {
+			w.troubles.failures[o] = found[p.Name]
+		}
+	}
 }
 
 // Failed returns the error of an observed pod that cannot start without a user; nil if there is none.
@@ -154,6 +171,12 @@ func (w *Watcher) Check(ctx context.Context, u *workload.Units, ordinals roster.
 
 // Text returns why a validator's pod does not start; empty if no cause is known.
 func (w *Watcher) Text(ordinal int) string { return w.troubles.text(ordinal) }
+
+// Report is Text for a progress message. It also covers a first crash and the full disk of a running node,
+// which are no evidence that the pod cannot start.
+func (w *Watcher) Report(ordinal int) string {
+	return cmp.Or(w.Text(ordinal), w.troubles.failures[ordinal].String())
+}
 
 func (t *trouble) see(d workload.Diagnosis, restarts int32, now time.Time) {
 	switch {
@@ -176,8 +199,8 @@ func (t *trouble) see(d workload.Diagnosis, restarts int32, now time.Time) {
 
 // text returns why a validator's pod does not start; empty if no cause is known.
 func (t *troubles) text(ordinal int) string {
-	if known := t.pods[ordinal]; known != nil {
-		return known.Text
+	if known := t.pods[ordinal]; known != nil && known.Text != "" {
+		return cmp.Or(t.failures[ordinal].String(), known.Text)
 	}
 	return ""
 }
@@ -197,7 +220,7 @@ func (t *troubles) failed(now time.Time) *StuckError {
 func (t *troubles) overdue(limit time.Duration) *StuckError {
 	for _, o := range slices.Sorted(maps.Keys(t.pods)) {
 		if p := t.pods[o]; p.Text != "" {
-			return t.stuck(o, fmt.Sprintf("still failing after %s: %s", limit, p.Text))
+			return t.stuck(o, fmt.Sprintf("still failing after %s: %s", limit, t.text(o)))
 		}
 	}
 	return nil

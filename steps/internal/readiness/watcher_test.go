@@ -9,7 +9,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -116,4 +118,28 @@ func TestANewPodIsNotReportedWhileItsClaimBinds(t *testing.T) {
 	require.Empty(t, k.text(4))
 	k.see(t.Context(), pods, roster.Ordinals{4}, created.Add(preparationTime))
 	require.Contains(t, k.text(4), "cannot be scheduled")
+}
+
+func TestAFirstCrashIsReportedButIsNoTrouble(t *testing.T) {
+	t.Parallel()
+	const want = "pod validator-4, container node exited 1: fake logs"
+	api, exit := fake.NewClientset(), &corev1.ContainerStateTerminated{ExitCode: 1, FinishedAt: metav1.Now()}
+	w := &Watcher{newTroubles(time.Minute, roster.Order{}, nil), &workload.Explainer{Clients: &kube.Clients{Kube: api}}}
+	observe := func(s corev1.PodStatus) {
+		s.ContainerStatuses[0].LastTerminationState.Terminated = exit
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "validator-4"}, Status: s}
+		w.Observe(t.Context(), &workload.Units{Each: map[int]workload.Unit{4: {Asked: true, Pod: pod}}}, roster.Ordinals{4})
+	}
+	observe(runs(1))
+	require.Equal(t, want, w.Report(4))
+	require.Empty(t, w.Text(4))
+	require.Nil(t, w.Overdue(time.Minute))
+
+	observe(waits("CrashLoopBackOff", "back-off 10s", 1))
+	require.Equal(t, want, w.Text(4))
+	require.ErrorContains(t, w.Overdue(time.Minute), want)
+	require.Len(t, api.Actions(), 2, "the events and the log, once")
+
+	observe(waits("CreateContainerConfigError", `configmap "env" not found`, 1))
+	require.Contains(t, w.Report(4), `configmap "env" not found`)
 }

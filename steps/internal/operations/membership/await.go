@@ -240,7 +240,7 @@ func podsMissing(u *workload.Units, wanted roster.Ordinals, known *readiness.Wat
 			missing[o] = fmt.Sprintf("pod %s to be created", u.Order.Pod(o))
 		case !workload.Ready(unit.Pod):
 			missing[o] = fmt.Sprintf("pod %s to be ready", unit.Pod.Name)
-			if t := known.Text(o); t != "" {
+			if t := known.Report(o); t != "" {
 				missing[o] = t
 			}
 		}
