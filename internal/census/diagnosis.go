@@ -24,6 +24,9 @@ const (
 	CauseHaltHeight      Cause = "HaltHeight"
 	CauseAppHash         Cause = "AppHashMismatch"
 	CauseBinaryFails     Cause = "BinaryFails"
+	CauseProbeFailed     Cause = "ProbeFailed"
+	CauseOOMKilled       Cause = "OOMKilled"
+	CauseDiskFull        Cause = "DiskFull"
 	CauseTooLittlePower  Cause = "TooLittlePower"
 	CauseNoPeers         Cause = "NoPeers"
 	CauseStuckRound      Cause = "StuckRound"
@@ -45,6 +48,8 @@ type Diagnosis struct {
 	Total  int64 // voting power of the consensus set
 	// Stuck are the pods whose nodes cannot leave the current round; see chain.Inspection.
 	Stuck []types.UID `json:"-"`
+
+	blamed finding // the validators in Message
 }
 
 // Next is the remedy with its command.
@@ -221,7 +226,7 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 
 func (d *Diagnosis) explain(cause Cause, f finding) {
 	what, detail := "", fault.Clip(f.detail, 500)
-	switch d.Cause = cause; cause {
+	switch d.Cause, d.blamed = cause, f; cause {
 	case CauseMissedUpgrade:
 		what, detail = fmt.Sprintf("the binary for upgrade %q is missing", detail), ""
 		d.Remedy, d.Command = "deploy the upgrade's image", "upgrade IMAGE"
@@ -234,6 +239,15 @@ func (d *Diagnosis) explain(cause Cause, f finding) {
 	case CauseBinaryFails:
 		what = "the chain binary fails"
 		d.Remedy, d.Command = "correct the pod template, and restart all nodes with a fixed image", "recover --image IMAGE"
+	case CauseProbeFailed:
+		what = "a failing probe restarts the container"
+		d.Remedy, d.Command = "correct or remove the probe in the pod template, then restart the nodes", "recover"
+	case CauseOOMKilled:
+		what = "the container runs out of memory"
+		d.Remedy, d.Command = "give the container more memory in the pod template, then restart the nodes", "recover"
+	case CauseDiskFull:
+		what = "the disk is full"
+		d.Remedy, d.Command = "expand the volumes or free space on them, then restart the nodes", "recover"
 	case CauseTooLittlePower:
 		what = "too little voting power is online, because no node is running"
 		d.Remedy, d.Command = "fix the pods that cannot start, and bring back the missing pods", "recover"

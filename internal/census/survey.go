@@ -67,6 +67,7 @@ func (t *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
 		reports = append(reports, found[o])
 	}
 	d := diagnose(reports, total)
+	t.addFailures(ctx, d, reports)
 	for _, r := range reports {
 		if r.inspection.Stuck && r.power > 0 && r.pod != nil {
 			d.Stuck = append(d.Stuck, r.pod.UID)
