@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 )
 
@@ -29,6 +30,8 @@ type picture struct {
 	NotLive string      `json:"notLive,omitempty"`
 	// Diagnosis is set while the chain is halted, or its nodes are down.
 	Diagnosis *haltCause `json:"diagnosis,omitempty"`
+	// Failures explain the first few pods whose nodes do not work.
+	Failures []podFailure `json:"failures,omitempty"`
 
 	// census has the live facts; nil when none could be taken, for the reason in unread.
 	census *census.Census
@@ -59,6 +62,7 @@ cannot be queried, live is absent and notLive has the reason. A halted chain add
 				return err
 			}
 			var now *board.Board // it remembers the blocks between two pictures
+			explainer := &workload.Explainer{Clients: d.Clients}
 			show := func(ctx context.Context) (err error) {
 				n := first
 				if first = nil; n == nil {
@@ -75,6 +79,7 @@ cannot be queried, live is absent and notLive has the reason. A halted chain add
 				}
 				p.census, p.unread = live.Census(ctx, d, n)
 				p.diagnosis = live.Diagnose(ctx, d, n, p.census, p.unread)
+				p.Failures = p.readFailures(ctx, explainer)
 				if output.structured() {
 					return output.print(cmd.OutOrStdout(), p.withLiveValues())
 				}

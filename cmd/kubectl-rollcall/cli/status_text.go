@@ -58,6 +58,9 @@ func (p picture) writeText(w io.Writer) error {
 		row("Not live", paint(w, yellow, p.whyNotLive()))
 	}
 	p.validatorRows(w, n, row)
+	for _, f := range p.Failures {
+		row("Failure", paint(w, red, "pod "+f.Pod+", "+f.Message))
+	}
 	p.diagnosisRows(w, row)
 	p.domainRows(w, row)
 	p.conditionRows(w, n, row)
@@ -192,10 +195,7 @@ func pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text
 		if t.ToCluster != "" {
 			text += fmt.Sprintf(", from cluster %s to %s", t.FromCluster, t.ToCluster)
 		}
-		if t.JailHeight > 0 {
-			text += fmt.Sprintf("; jailed at height %d unless it signs", t.JailHeight)
-		}
-		row("Transition", text)
+		row("Transition", text+jailing(n, o))
 		if t.Stalled != "" {
 			row("", paint(w, red, "stalled: "+t.Stalled))
 		}

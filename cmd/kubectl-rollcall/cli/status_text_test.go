@@ -73,3 +73,19 @@ func TestStatusNamesAnUnreadableCluster(t *testing.T) {
 		func(_, text string) { rows = append(rows, text) })
 	require.Equal(t, []string{"cluster b cannot be read, so the pods of validator-1 are unknown and may still run", "no route to host"}, rows)
 }
+
+func TestStatusDoesNotPredictAPastJailing(t *testing.T) {
+	t.Parallel()
+	for state, want := range map[v1alpha1.BondState]string{
+		v1alpha1.BondJailed:     "the validator is jailed; when its node is synced, run: kubectl rollcall unjail validator-1",
+		v1alpha1.BondTombstoned: "the validator is tombstoned",
+		v1alpha1.BondBonded:     "its jail deadline at height 30 has passed",
+	} {
+		n := recorded()
+		e := &n.Status.Roster[1]
+		e.State, e.Signing, e.Transition = state, false, &v1alpha1.Transition{Kind: v1alpha1.TransitionRollback, Height: 10, JailHeight: 30}
+		text := statusText(t, picture{Network: n})
+		require.Contains(t, text, want)
+		require.NotContains(t, text, "unless it signs")
+	}
+}

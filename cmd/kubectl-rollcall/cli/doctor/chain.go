@@ -71,6 +71,7 @@ func (x *examination) nodes(ctx context.Context) {
 	x.addProblems(checkNodes, fmt.Sprintf("%d nodes respond, at height %d", synced, c.Height), x.fixNodes(), problems)
 	x.witnesses(c)
 	x.consensus(c)
+	x.readyButFailing(ctx, c)
 	x.halt(ctx, c, nil)
 	t.ReadZones(ctx, c)
 	x.failureDomains(c.Placement())

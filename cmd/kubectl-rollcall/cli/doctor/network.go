@@ -91,6 +91,7 @@ func (x *examination) workload(ctx context.Context) {
 	}
 	x.addProblems(check, fmt.Sprintf("%d pods of %s are ready", len(known), kind),
 		cmp.Or(lostNode, cmp.Or(inspect, x.kubectl("describe pod"))+"; to change the count, run "+x.plugin("scale N")), problems)
+	x.containerFailures(ctx)
 }
 
 func (x *examination) lock(ctx context.Context) {

@@ -51,3 +51,13 @@ func TestDiagnosticTextIsKept(t *testing.T) {
 		require.Equal(t, text, redactor(nil).text(text))
 	}
 }
+
+func TestQuotationsOfAValidatorsLogAreOmitted(t *testing.T) {
+	t.Parallel()
+	for _, before := range []string{
+		"pod v-0, container node exited 1: ", "pod v-0, container node: CrashLoopBackOff: ",
+		"container node has a full disk (volume data): ", "container node was killed after a failed startup probe: ",
+	} {
+		require.Equal(t, before+"[redacted]\nnext line", redactor(nil).text(before+"cannot log in: opensesame\nnext line"))
+	}
+}

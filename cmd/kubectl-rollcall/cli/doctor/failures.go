@@ -1,0 +1,80 @@
+package doctor
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// recentRestart is how long a container restart is reported. Kubernetes keeps events as long by default.
+const recentRestart = time.Hour
+
+// containerFailures reports recent exits with the causes of the first few, and the full disks of unready pods.
+// Exits are warnings, because a pod that is still down fails the check of the pods.
+func (x *examination) containerFailures(ctx context.Context) {
+	const check = "container restarts"
+	var down, ready, unready []*corev1.Pod
+	for _, o := range slices.Sorted(maps.Keys(x.units.Each)) {
+		p := x.units.Each[o].Pod
+		if p != nil && !workload.Ready(p) {
+			unready = append(unready, p)
+		}
+		switch {
+		case !workload.ExitedSince(p, time.Now().Add(-recentRestart)):
+		case workload.Ready(p):
+			ready = append(ready, p)
+		default:
+			down = append(down, p)
+		}
+	}
+	pods := slices.Concat(down, ready)
+	failures := x.readFailures(ctx, pods, workload.ExitFailure)
+	for i, f := range failures {
+		x.add(check, Warning, x.fixFailure(pods[i], f), "pod %s (restart count %d), %s", f.Pod, workload.RestartCount(pods[i]), f.Text)
+	}
+	if len(pods) > len(failures) {
+		x.add(check, Warning, x.kubectl("get pods"), "containers of %d pods in total have exited in the last hour", len(pods))
+	}
+	x.fullDisks(ctx, unready)
+}
+
+// readyButFailing reports the full disks of ready pods, whose failure only a census shows.
+func (x *examination) readyButFailing(ctx context.Context, c *census.Census) {
+	x.fullDisks(ctx, slices.DeleteFunc(live.Suspects(c), func(p *corev1.Pod) bool { return !workload.Ready(p) }))
+}
+
+func (x *examination) fullDisks(ctx context.Context, pods []*corev1.Pod) {
+	for i, f := range x.readFailures(ctx, pods, workload.RunningFailure) {
+		if f.Text != "" {
+			x.add("disk space", Failed, x.fixFailure(pods[i], f), "%s", f)
+		}
+	}
+}
+
+// readFailures returns the failures of the first few pods, in their order.
+func (x *examination) readFailures(ctx context.Context, pods []*corev1.Pod, read func(context.Context, *kube.Clients, *corev1.Pod) workload.Failure) []workload.Failure {
+	return concurrent.Map(pods[:min(len(pods), workload.MaxExplained)], workload.MaxExplained, func(p *corev1.Pod) workload.Failure {
+		return read(ctx, x.d.Clients, p)
+	})
+}
+
+func (x *examination) fixFailure(p *corev1.Pod, f workload.Failure) string {
+	switch f.Kind {
+	case workload.FailureProbe:
+		return "correct or remove the probe in the pod template, then run " + x.plugin("roll")
+	case workload.FailureMemory:
+		return "give the container more memory in the pod template, then run " + x.plugin("roll")
+	case workload.FailureDisk:
+		return "expand the volume or free space on it, then run " + x.plugin("roll NAME")
+	}
+	return commandIn(kube.ClusterOf(p), x.kubectl("logs %s -c %s --previous", p.Name, f.Container))
+}

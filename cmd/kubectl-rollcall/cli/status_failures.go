@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// podFailure is why a node's container has exited or cannot work.
+type podFailure struct {
+	Pod     string               `json:"pod"`
+	Reason  workload.FailureKind `json:"reason"`
+	Message string               `json:"message"`
+}
+
+// readFailures explains the first few pods whose nodes do not work.
+func (p picture) readFailures(ctx context.Context, x *workload.Explainer) (failures []podFailure) {
+	ctx, cancel := context.WithTimeout(ctx, live.Timeout)
+	defer cancel()
+	var suspects []*corev1.Pod
+	if p.census != nil {
+		suspects = live.Suspects(p.census)
+	} else if units, err := workload.NewPartial(x.Clients, p.Network).List(ctx); err == nil { // notLive has the error
+		for _, o := range slices.Sorted(maps.Keys(units.Each)) {
+			if pod := units.Each[o].Pod; pod != nil && !workload.Ready(pod) {
+				suspects = append(suspects, pod)
+			}
+		}
+	}
+	found := x.Explain(ctx, suspects, time.Now())
+	for _, pod := range suspects {
+		if f, ok := found[pod.Name]; ok {
+			failures = append(failures, podFailure{f.Pod, f.Kind, f.Text})
+		}
+	}
+	return failures
+}
+
+// jailing returns the clause on the jailing or the jail deadline of a validator in transition, if any.
+func jailing(n *v1alpha1.ValidatorNetwork, ordinal int) string {
+	e, deadline := network.Entry(n, ordinal), network.Transition(n, ordinal).JailHeight
+	switch {
+	case e.State == v1alpha1.BondTombstoned:
+		return "; the validator is tombstoned"
+	case e.State == v1alpha1.BondJailed:
+		return "; the validator is jailed; when its node is synced, run: kubectl rollcall unjail " + roster.OrderOf(n).Name(int(e.Ordinal))
+	case deadline > n.Status.Height:
+		return fmt.Sprintf("; jailed at height %d unless it signs", deadline)
+	case deadline > 0 && !e.Signing:
+		return fmt.Sprintf("; its jail deadline at height %d has passed", deadline)
+	}
+	return ""
+}
