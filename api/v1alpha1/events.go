@@ -42,6 +42,8 @@ const (
 	EventResyncAbandoned     = "ResyncAbandoned"     // A run ended before its resync stopped the validator.
 	EventPreviousDataKept    = "PreviousDataKept"    // The data that a resync has replaced is still on the volume.
 	EventRecoveryIncomplete  = "RecoveryIncomplete"  // The chain resumed before a recovery had restarted every validator.
+	EventKeyReturned         = "KeyReturned"         // A Secret holds a private key that belongs to a remote signer, another member cluster or another network.
+	EventSourceStopped       = "SourceStopped"       // Reconcile has scaled a StatefulSet with a returned key to zero.
 	EventDrifted             = "Drifted"             // Reconcile has found drift.
 	EventOverridden          = "Overridden"          // A manifest specifies a count other than the desired count, or one of two conflicting edits in member clusters was discarded.
 	EventChainUnreachable    = "ChainUnreachable"    // No node responds or is synced, or the nodes disagree.

@@ -12,7 +12,13 @@ const (
 	ReasonUnverified         = "Unverified"
 	// ReasonClusterUnknown is also a reason of Drifted.
 	ReasonClusterUnknown = "ClusterUnknown"
+	// ReasonKeyReturned is also the reason of KeyReturned=True.
+	ReasonKeyReturned = "KeyReturned"
 )
+
+// ConditionKeyReturned is true while a Secret holds a private consensus key that belongs to a remote signer,
+// another member cluster or another network.
+const ConditionKeyReturned = "KeyReturned"
 
 // The reasons of the conditions Reconciling and Stalled.
 const (
@@ -38,7 +44,7 @@ const (
 // The reasons of the condition Drifted, besides ReasonChainHalted, ReasonTransitionPending and
 // ReasonTransactionPending.
 const (
-	// ReasonAsWanted is the reason of Drifted, Overridden and Stalled when their cause is gone.
+	// ReasonAsWanted is the reason of Drifted, KeyReturned, Overridden and Stalled when their cause is gone.
 	ReasonAsWanted = "AsWanted"
 
 	ReasonWishChanged           = "WishChanged"

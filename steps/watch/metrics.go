@@ -32,6 +32,7 @@ type metrics struct {
 	waits      prometheus.Gauge
 	halted     prometheus.Gauge
 	unprepared prometheus.Gauge
+	returned   prometheus.Gauge
 	validators *validatorMetrics
 	leads      atomic.Bool
 	judged     atomic.Bool // this leader has taken a census, or found that no node responds
@@ -93,6 +94,7 @@ func newMetrics() *metrics {
 		wanted:     gauge("validators_wanted", "Desired validator count."),
 		waits:      gauge("drains_wait_timestamp_seconds", "Unix time since which node drains have been blocked; 0 while drains are allowed."),
 		halted:     gauge("chain_halted", "1 while the chain is halted or no node reports its state, 0 otherwise."),
+		returned:   gauge("key_returned", "1 while a Secret holds a private consensus key that has left it, 0 otherwise."),
 		unprepared: gauge("upgrade_unprepared", "1 while the chain plans an upgrade that Rollcall cannot carry out, 0 otherwise."),
 	}
 	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -105,7 +107,7 @@ func newMetrics() *metrics {
 
 // own are the metrics that tell about the network and the watcher.
 func (m *metrics) own() []prometheus.Collector {
-	all := []prometheus.Collector{m.leader, m.events, m.looks, m.repairs, m.took, m.lastGood, fact{m.halted, &m.judged}, fact{m.validators, &m.leads}}
+	all := []prometheus.Collector{m.leader, m.events, m.looks, m.repairs, m.took, m.lastGood, fact{m.halted, &m.judged}, fact{m.validators, &m.leads}, fact{m.returned, &m.leads}}
 	for _, c := range []prometheus.Collector{m.drift, m.height, m.power, m.faults, m.wanted, m.waits, m.unprepared} {
 		all = append(all, fact{c, &m.told})
 	}
@@ -115,6 +117,7 @@ func (m *metrics) own() []prometheus.Collector {
 // seen counts one look.
 func (m *metrics) seen(r result, took time.Duration) {
 	m.took.Observe(took.Seconds())
+	m.returned.Set(one(r.returned))
 	if errors.Is(r.err, census.ErrNoWitness) {
 		m.halted.Set(1)
 		m.judged.Store(true)

@@ -273,6 +273,7 @@ type result struct {
 	reconciler.Outcome
 	err        error
 	unprepared bool // the condition UpgradeUnprepared
+	returned   bool // the condition KeyReturned
 }
 
 // once looks; a repair of the drift that failed before is left out.
@@ -281,6 +282,7 @@ func (w *watcher) once(ctx context.Context, failed string) (r result) {
 	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{Settings: w.c.Settings, Skip: failed, Show: w.show, Recorded: &w.recorded})
 	if n := w.s.Network; n != nil {
 		w.network.Store(n.DeepCopy())
+		r.returned = network.KeyReturned(n) != ""
 		r.unprepared = meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
 	}
 	w.metrics.seen(r, time.Since(start))

@@ -33,6 +33,7 @@ func TestClusters(t *testing.T) {
 		{"scale-up", clustersScaleUp},
 		{"upgrade", clustersUpgrade},
 		{"partial-upgrade", clustersPartialUpgrade},
+		{"returned-key", clustersReturnedKey},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			defer func() {
@@ -41,7 +42,7 @@ func TestClusters(t *testing.T) {
 					s = nil
 				}
 			}()
-			if s == nil {
+			if s == nil || c.name == "returned-key" { // it needs the first image, and the temporary keys of the move
 				s = newClustersSite(t, tempDir(), memberNames...)
 				pods := s.podUIDs(t)
 				s.script(t, "connect")

@@ -143,7 +143,7 @@ func (w *each) toChange(ctx context.Context, wanted roster.Ordinals, do func(nam
 				continue
 			}
 		default:
-			if by := ownedBy(s); by != "" {
+			if by := fieldmanager.Owner(s); by != "" {
 				errs = append(errs, fault.New(fault.Config, "StatefulSet %s/%s is managed by %s, which would revert Rollcall's changes", w.clients.Namespace, name, by).
 					Hint("remove spec.workload.template, so that the StatefulSet's owner starts and stops it"))
 				continue
@@ -152,22 +152,6 @@ func (w *each) toChange(ctx context.Context, wanted roster.Ordinals, do func(nam
 		errs = append(errs, do(name, replicas, missing))
 	}
 	return errors.Join(errs...)
-}
-
-// ownedBy names the tool or object that would undo a change; empty when there is none.
-func ownedBy(s *appsv1.StatefulSet) string {
-	if c := metav1.GetControllerOf(s); c != nil {
-		return c.Kind + " " + c.Name
-	}
-	marks := []struct{ key, tool string }{
-		{"meta.helm.sh/release-name", "Helm"}, {"argocd.argoproj.io/tracking-id", "Argo CD"}, {"argocd.argoproj.io/instance", "Argo CD"},
-		{"kustomize.toolkit.fluxcd.io/name", "Flux"}, {"helm.toolkit.fluxcd.io/name", "Flux"},
-	}
-	i := slices.IndexFunc(marks, func(m struct{ key, tool string }) bool { return s.Annotations[m.key] != "" || s.Labels[m.key] != "" })
-	if i < 0 {
-		return ""
-	}
-	return marks[i].tool
 }
 
 func (w *each) create(ctx context.Context, s *appsv1.StatefulSet, c Change) error {

@@ -187,11 +187,6 @@ func end(op *v1alpha1.Operation, p v1alpha1.OperationPhase, step, message string
 	}
 }
 
-// SetReady sets the Ready condition from facts.
-func SetReady(n *v1alpha1.ValidatorNetwork, ready bool, reason, message string) {
-	condition(n, v1alpha1.ConditionReady, ready, reason, message)
-}
-
 // SetDrifted sets the Drifted condition from a comparison; it returns false when
 // it says so already. A network as it should be isn't stalled either, however the
 // last operation ended.

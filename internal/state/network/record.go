@@ -180,7 +180,7 @@ func count(n *v1alpha1.ValidatorNetwork) {
 // Recorded values can show that the network is not ready, but never that it is.
 func acknowledge(n *v1alpha1.ValidatorNetwork, f Facts) {
 	observe(n, f)
-	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); c != nil && (c.Reason == ReasonUnreachable || c.Reason == string(census.ReasonHalted)) {
+	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); c != nil && chainIsDown(c.Reason) {
 		return
 	}
 	ready, reason, message := readiness(n, f)

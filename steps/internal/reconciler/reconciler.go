@@ -74,8 +74,14 @@ func Once(ctx context.Context, s *step.Session, c Options, operate Operate) (Out
 	o, err := compare(ctx, s, c)
 	repairs := err == nil && o.Ending == ""
 	o.guard(ctx, s, c.Guard, repairs)
-	if repairs {
+	switch {
+	case err != nil:
+	case repairs:
 		err = repair(ctx, s, c.Settings, operate, &o)
+	case o.Ending == Busy:
+		err = checkKeys(ctx, s, true)
+	case o.Ending == AsWanted && network.KeyReturned(s.Network) != "":
+		o.Ending, o.Message = Reported, network.KeyReturned(s.Network)
 	}
 	return o, err
 }
@@ -94,6 +100,9 @@ func compare(ctx context.Context, s *step.Session, c Options) (o Outcome, err er
 		return o, err
 	}
 	if s.Network, err = s.Steady(ctx); err != nil {
+		return o, err
+	}
+	if err := checkKeys(ctx, s, false); err != nil {
 		return o, err
 	}
 	order, err := s.Workload.Order(ctx)
@@ -141,9 +150,7 @@ func releaseDeadLock(ctx context.Context, s *step.Session, c Options, o *Outcome
 	if err != nil {
 		return state, err
 	}
-	if n.Spec.Clusters != nil {
-		s.Network = n // the guard needs the members, also if a run holds the lock
-	}
+	s.Network = n // for the guard and the check of the keys, also if a run holds the lock
 	if state, err = lockStanding(ctx, s, n); err != nil {
 		return state, err
 	}

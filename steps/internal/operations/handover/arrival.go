@@ -24,6 +24,11 @@ func (m *mover) arrive(ctx context.Context) (step.Result, error) {
 		return step.Result{Message: fmt.Sprintf("%s runs with a temporary key and is synced; release the key in the source network (kubectl rollcall handover NAME --out), put it into the Secret, then run in this network: kubectl rollcall handover %s --in --floor N", title, name)}, nil
 	}
 	// The plan has recorded the transition, together with the key.
+	if m.s.Order.Named() { // reconcile stops a source to which the key returns before this run
+		if err := m.s.Workload.SetRunning(ctx, m.Ordinal, true, m.s.Change()); err != nil {
+			return step.Result{}, err
+		}
+	}
 	if err := m.giveKey(ctx, m.Ordinal); err != nil {
 		return step.Result{}, err
 	}

@@ -72,6 +72,9 @@ func refuseNewNode(ctx context.Context, s *step.Session, c *census.Census, ordin
 			Hint("give its StatefulSet the upgraded pod template, delete its pod, and once it is synced, run: %s", moveCommand(s, ordinal, t.ToCluster))
 	}
 	if synced, why := c.Synced(&v); !synced || !workload.Ready(v.Pod) {
+		if err := refuseFenced(ctx, s, ordinal); err != nil {
+			return err
+		}
 		hint := "wait until it is synced and ready, then run: "
 		if t.RemoteSigner {
 			hint = "connect the signer to both nodes, " + hint

@@ -72,7 +72,7 @@ func (m move) silenceSource(ctx context.Context, limit step.Limit) (height int64
 // sourceTimeout bounds a request to the source while the validator may be missing blocks.
 const sourceTimeout = 5 * time.Second
 
-// stopKeylessSource reports whether the source is scaled to zero. Its release is proven, so a failure stops nothing.
+// stopKeylessSource reports whether the source is scaled to zero and fenced. Its release is proven, so a failure stops nothing.
 func (m move) stopKeylessSource(ctx context.Context) bool {
 	t := m.Pending(m.ordinal)
 	if t.FromCluster == t.ToCluster {
@@ -80,12 +80,9 @@ func (m move) stopKeylessSource(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
-	source, err := viewIn(m.s, m.ordinal, t.FromCluster)
-	if err == nil {
-		err = source.Workload.SetRunning(ctx, m.ordinal, false, m.s.Change())
-	}
+	err := workload.Fence(ctx, m.s.Clients.In(t.FromCluster), m.s.Order.StatefulSet(m.ordinal), m.s.Change())
 	if err != nil {
-		m.s.Log.Warn("failed to stop the node without a key", "cluster", t.FromCluster, "error", step.Line(err))
+		m.s.Log.Warn("failed to stop and fence the node without a key", "cluster", t.FromCluster, "error", step.Line(err))
 	}
 	return err == nil
 }
@@ -97,6 +94,9 @@ func (m move) keyRequest() string {
 
 // takeKey waits until the user has supplied the key, and starts the destination's pod with it.
 func (m move) takeKey(ctx context.Context, limit step.Limit) error {
+	if _, err := unfence(ctx, m.s, m.ordinal); err != nil {
+		return err
+	}
 	u, err := m.Pause(ctx)
 	if err != nil {
 		return err

@@ -58,7 +58,8 @@ func planKey(ctx context.Context, s *step.Session, r Request, o int) (step.Resul
 	}
 	if !ks[o].Remote {
 		return step.Result{}, fault.New(fault.Config, "%s still holds the consensus key of %s: its next pod would sign in addition to the new signer", ks[o].Source, s.Order.Title(o)).
-			Hint("replace the entry %s with %s, which holds only the public key, and run again; keep the private key for the new signer", s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry)
+			Hint("replace the entry %s with %s, which holds only the public key, and run again; keep the private key for the new signer%s",
+				s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry, originAdvice(ctx, s, o))
 	}
 	c, err := planning.Census(ctx, s)
 	if err != nil {
@@ -130,6 +131,9 @@ func acceptHandover(ctx context.Context, s *step.Session, r Request, c *census.C
 // admitKeylessPod checks the restart that takes a validator's key. Its node then relays nothing until a user
 // starts the new signer, which may be too late for a validator that depends on it.
 func admitKeylessPod(ctx context.Context, s *step.Session, c *census.Census, ordinal int) error {
+	if err := refuseRestorable(ctx, s, ordinal); err != nil {
+		return err
+	}
 	if err := upgrade.AdmitKeyRestart(ctx, s, c, ordinal); err != nil || !c.Voting(*c.Get(ordinal)) {
 		return err
 	}

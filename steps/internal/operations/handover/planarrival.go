@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -57,34 +58,46 @@ func planArrival(ctx context.Context, s *step.Session, k keys.Validator, floor i
 	if err != nil || s.Held == nil {
 		return res, err
 	}
-	if err := s.Workload.MayRun(ctx, u.After(s.Wanted).And(u.Asked())); err != nil {
+	if err := recordArrival(ctx, s, u, m, id, k.Remote); err != nil {
 		return step.Result{}, err
+	}
+	if err := planning.Record(ctx, s, p); err != nil {
+		return step.Result{}, err
+	}
+	s.Event(ctx, network.Normal, "Planned", res.Message)
+	return res, nil
+}
+
+// recordArrival enrolls an arriving validator with its temporary key, or with the transition to its staked key.
+func recordArrival(ctx context.Context, s *step.Session, u *workload.Units, m plan.Moving, id chain.Identity, remote bool) error {
+	if err := s.Workload.MayRun(ctx, u.After(s.Wanted).And(u.Asked())); err != nil {
+		return err
+	}
+	u, err := unfenceArrival(ctx, s, u, m.Ordinal, m.Floor == 0)
+	if err != nil {
+		return err
 	}
 	// Before the members are recorded: a desired validator without the mark would be staked.
 	s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		network.Enroll(n, map[int]chain.Identity{m.Ordinal: id})
-		network.NoteSigners(n, map[int]bool{m.Ordinal: k.Remote})
-		if floor > 0 {
+		network.NoteSigners(n, map[int]bool{m.Ordinal: remote})
+		if m.Floor > 0 {
 			network.TakeIn(n, m.Ordinal)
-			t := gate.Start(v1alpha1.TransitionHandover, floor, u.Each[m.Ordinal])
-			t.Pod, t.ToKey, t.RemoteSigner, t.Side, t.MinSigningHeight = m.Pod, id.Address, k.Remote, plan.In, floor
+			t := gate.Start(v1alpha1.TransitionHandover, m.Floor, u.Each[m.Ordinal])
+			t.Pod, t.ToKey, t.RemoteSigner, t.Side, t.MinSigningHeight = m.Pod, id.Address, remote, plan.In, m.Floor
+			if unit := u.Each[m.Ordinal]; s.Order.Named() && !unit.Asked && unit.Pod == nil {
+				t.Pod, t.FromRevision, t.ToRevision = "", unit.Next, unit.Next
+			}
 			network.SetTransition(n, m.Ordinal, t)
 		} else {
 			network.SendAway(n, m.Ordinal)
 		}
 		return true
 	})
-	if err == nil {
-		err = membership.RecordMembers(ctx, s)
-	}
-	if err == nil {
-		err = planning.Record(ctx, s, p)
-	}
 	if err != nil {
-		return step.Result{}, err
+		return err
 	}
-	s.Event(ctx, network.Normal, "Planned", res.Message)
-	return res, nil
+	return membership.RecordMembers(ctx, s)
 }
 
 // admitTemporaryKey refuses a node that would sign in addition to the source network, or cannot run.

@@ -149,6 +149,11 @@ func admitSource(ctx context.Context, s *step.Session, c *census.Census, ordinal
 			return err
 		}
 	}
+	if !t.RemoteSigner && network.Move(s.Network, ordinal) == nil {
+		if err := refuseRestorable(ctx, s, ordinal); err != nil {
+			return err
+		}
+	}
 	if s.Held == nil { // a dry run precedes the edit of the Secret
 		return nil
 	}
@@ -158,14 +163,4 @@ func admitSource(ctx context.Context, s *step.Session, c *census.Census, ordinal
 		}
 	}
 	return refuseKeyAtSource(ctx, s, ordinal)
-}
-
-// refuseKeyAtSource refuses a validator whose next pod in its present cluster would get the private key.
-func refuseKeyAtSource(ctx context.Context, s *step.Session, ordinal int) error {
-	address, remote, err := gate.SecretKey(ctx, s, ordinal)
-	if err != nil || remote || address != network.Entry(s.Network, ordinal).Address {
-		return err
-	}
-	return fault.New(fault.Config, "Secret %s in cluster %s still holds the consensus key of %s", s.Order.Secret(ordinal), s.Order.Cluster(ordinal), s.Order.Title(ordinal)).
-		Hint("replace the entry %s with %s, which holds only the public key, and run again; keep the private key", s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry)
 }

@@ -34,6 +34,9 @@ func (h *Handover) releaseKey(ctx context.Context, ordinal int, limit step.Limit
 		}
 	}
 	height, err = h.awaitRelease(ctx, ordinal, limit)
+	if err == nil && t.Pod != "" {
+		err = refuseRestored(ctx, h.s, ordinal)
+	}
 	t = h.Pending(ordinal)
 	switch {
 	case fault.Is(err, fault.Refused) && t.Pod == "": // nothing has changed
@@ -92,11 +95,17 @@ func releasedMessage(title string, height int64) string {
 	return fmt.Sprintf("%s released its key at height %d: put the key into the destination network's Secret, then run in that network: kubectl rollcall handover NAME --in --floor %d", title, height, height)
 }
 
+// releaseCommand returns the arguments that repeat a validator's pending handover.
+func releaseCommand(s *step.Session, ordinal int) string {
+	side := network.Transition(s.Network, ordinal).Side
+	return operation.Of(operation.Handover).CommandLine(operation.Values{operation.ParamNames: s.Order.Name(ordinal), operation.ParamSide: side})
+}
+
 // awaitSilence waits until the previous pod is gone, the new one has no private key, and the key
 // has not voted for plan.Silence blocks. It returns the chain's height then.
 func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Limit) (height int64, err error) {
 	t := h.Pending(ordinal)
-	command := operation.Of(operation.Handover).CommandLine(operation.Values{operation.ParamNames: h.s.Order.Name(ordinal), operation.ParamSide: t.Side})
+	command := releaseCommand(h.s, ordinal)
 	var q silence
 	keyless, yields := t.Pod == "", false
 	err = h.s.WaitBlocks(ctx, "the previous signer to stop", limit, time.Second, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {

@@ -1,0 +1,89 @@
+package fieldmanager
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// The field managers of the GitOps tools that apply plain manifests.
+const (
+	Flux   = "kustomize-controller"
+	ArgoCD = "argocd-controller"
+)
+
+var toolsByManager = map[string]string{Flux: "Flux", "helm-controller": "Flux", ArgoCD: "Argo CD", "helm": "Helm"}
+
+// marks are the labels and annotations by which tools recognize their objects.
+var marks = []struct{ key, tool string }{
+	{"meta.helm.sh/release-name", "Helm"},
+	{"argocd.argoproj.io/tracking-id", "Argo CD"},
+	{"argocd.argoproj.io/instance", "Argo CD"},
+	{"kustomize.toolkit.fluxcd.io/name", "Flux"},
+	{"helm.toolkit.fluxcd.io/name", "Flux"},
+	{"reconcile.external-secrets.io/data-hash", "External Secrets Operator"},
+}
+
+// Owner names the controller or the tool that has marked an object as its own; empty if there is none.
+func Owner(o metav1.Object) string {
+	if c := metav1.GetControllerOf(o); c != nil {
+		return c.Kind + " " + c.Name
+	}
+	for _, m := range marks {
+		if o.GetAnnotations()[m.key] != "" || o.GetLabels()[m.key] != "" {
+			return m.tool
+		}
+	}
+	return ""
+}
+
+// Deployer names the tool that writes a Secret from an origin such as Git, a Helm release or a secret store.
+// It is empty if there is none. kubectl does not count, because it keeps no copy that it could apply again.
+func Deployer(s *corev1.Secret) string {
+	tool := Owner(s)
+	for _, e := range s.ManagedFields {
+		if deploys(e) {
+			tool = cmp.Or(tool, toolsByManager[e.Manager], e.Manager)
+		}
+	}
+	return tool
+}
+
+// Deployed reports whether the Secret shows that its Deployer has an entry at its origin.
+func Deployed(s *corev1.Secret, entry string) bool {
+	return Wrote(s, entry) || slices.ContainsFunc(s.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
+		applied := Has(e, "metadata", "annotations", corev1.LastAppliedConfigAnnotation) && lastApplied(s, entry)
+		return deploys(e) && (applied || Has(e, "stringData", entry))
+	})
+}
+
+// Wrote reports whether the Deployer has written the present value of an entry.
+func Wrote(s *corev1.Secret, entry string) bool {
+	return slices.ContainsFunc(s.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return deploys(e) && Has(e, "data", entry) })
+}
+
+// deploys reports whether a manager of a Secret is a deployment tool.
+func deploys(e metav1.ManagedFieldsEntry) bool {
+	if strings.HasPrefix(e.Manager, "kubectl") || Of(e).Kind != Manifest {
+		return false
+	}
+	for _, m := range marks {
+		if Has(e, "metadata", "annotations", m.key) || Has(e, "metadata", "labels", m.key) {
+			return true
+		}
+	}
+	owns := func(path ...string) bool { return LastWithin([]metav1.ManagedFieldsEntry{e}, path...) != "" }
+	repeats := e.Operation == metav1.ManagedFieldsOperationApply || owns("metadata", "ownerReferences")
+	return toolsByManager[e.Manager] != "" || repeats && (owns("data") || owns("stringData"))
+}
+
+// lastApplied reports whether the manifest of the last client-side apply has an entry.
+func lastApplied(s *corev1.Secret, entry string) bool {
+	var manifest corev1.Secret
+	err := json.Unmarshal([]byte(s.Annotations[corev1.LastAppliedConfigAnnotation]), &manifest)
+	return err == nil && (len(manifest.Data[entry]) > 0 || manifest.StringData[entry] != "")
+}
