@@ -72,11 +72,17 @@ func override(s *appsv1.StatefulSet) Override {
 		return ""
 	}
 	writers := fieldmanager.Writers(s.ManagedFields, "spec", "updateStrategy", "type")
-	if slices.ContainsFunc(writers, func(w fieldmanager.Writer) bool { return w.Kind != fieldmanager.Run }) {
+	marked := Override(s.Annotations[OverrideAnnotation])
+	chose := func(w fieldmanager.Writer) bool {
+		// These tools copy the live value of an ignored field into their apply, and so become its manager.
+		copied := marked != "" && (w.Name == fieldmanager.Flux || w.Name == fieldmanager.ArgoCD)
+		return w.Kind != fieldmanager.Run && !copied
+	}
+	if slices.ContainsFunc(writers, chose) {
 		return "" // the owner has applied OnDelete since
 	}
-	if o := s.Annotations[OverrideAnnotation]; o != "" {
-		return Override(o)
+	if marked != "" {
+		return marked
 	}
 	if len(writers) > 0 {
 		return OverrideRestart // left by a release that wrote no annotation

@@ -169,3 +169,22 @@ func TestTheImageGoesToTheNodeAndNotToASidecar(t *testing.T) {
 	}
 	require.Equal(t, []string{"exporter=other", "node=chain:2"}, images)
 }
+
+func TestOnDeleteEndsAlthoughAGitOpsToolHasCopiedIt(t *testing.T) {
+	t.Parallel()
+	for manager, want := range map[string]appsv1.StatefulSetUpdateStrategyType{
+		"kustomize-controller": appsv1.RollingUpdateStatefulSetStrategyType,
+		"argocd-controller":    appsv1.RollingUpdateStatefulSetStrategyType,
+		"helm":                 appsv1.OnDeleteStatefulSetStrategyType, // it applies only what the chart renders
+	} {
+		t.Run(manager, func(t *testing.T) {
+			t.Parallel()
+			r := newRollout(t)
+			require.NoError(t, r.w.Pin(t.Context(), both, r.c))
+			r.sync(t, manager, `{"updateStrategy":{"type":"OnDelete"}}`)
+			require.Eventually(t, func() bool { return r.StatefulSet(t, "validator").Status.ReadyReplicas == 2 }, time.Minute, 50*time.Millisecond)
+			require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+			require.Equal(t, want, r.StatefulSet(t, "validator").Spec.UpdateStrategy.Type)
+		})
+	}
+}
