@@ -111,3 +111,32 @@ tests:
       - {series: 'rollcall_network_condition{namespace="a",type="Ready"}', values: 1x20}
     promql_expr_test:
       - {eval_time: 11m, expr: *gone, exp_samples: []}
+  - name: a returned key raises an alert at once, from either source
+    interval: 1m
+    input_series:
+      - {series: 'rollcall_key_returned{namespace="a"}', values: 0 1 0}
+      - {series: 'rollcall_network_condition{namespace="b",type="KeyReturned"}', values: 0 1 0}
+    promql_expr_test:
+      - {eval_time: 30s, expr: &returned 'count by (namespace) (ALERTS{alertname="RollcallKeyReturned",alertstate="firing"})', exp_samples: []}
+      - {eval_time: 1m, expr: *returned, exp_samples: [{labels: '{namespace="a"}', value: 1}, {labels: '{namespace="b"}', value: 1}]}
+      - {eval_time: 2m, expr: *returned, exp_samples: []}
+  - name: a volume in a network's namespace is almost full, or will be soon
+    interval: 1m
+    input_series:
+      - {series: 'rollcall_watch_leader{namespace="a"}', values: 1x60}
+      - {series: 'rollcall_network_condition{namespace="b",type="Ready"}', values: 1x60}
+      - {series: 'kubelet_volume_stats_available_bytes{namespace="a",persistentvolumeclaim="full"}', values: 50x60}
+      - {series: 'kubelet_volume_stats_capacity_bytes{namespace="a",persistentvolumeclaim="full"}', values: 1000x60}
+      - {series: 'kubelet_volume_stats_available_bytes{namespace="b",persistentvolumeclaim="growing"}', values: 350-1x60}
+      - {series: 'kubelet_volume_stats_capacity_bytes{namespace="b",persistentvolumeclaim="growing"}', values: 1000x60}
+      - {series: 'kubelet_volume_stats_available_bytes{namespace="a",persistentvolumeclaim="steady"}', values: 200x60}
+      - {series: 'kubelet_volume_stats_capacity_bytes{namespace="a",persistentvolumeclaim="steady"}', values: 1000x60}
+      - {series: 'kubelet_volume_stats_available_bytes{namespace="a",persistentvolumeclaim="syncing"}', values: 990-5x60}
+      - {series: 'kubelet_volume_stats_capacity_bytes{namespace="a",persistentvolumeclaim="syncing"}', values: 1000x60}
+      - {series: 'kubelet_volume_stats_available_bytes{namespace="unrelated",persistentvolumeclaim="database"}', values: 50x60}
+      - {series: 'kubelet_volume_stats_capacity_bytes{namespace="unrelated",persistentvolumeclaim="database"}', values: 1000x60}
+    promql_expr_test:
+      - {eval_time: 14m, expr: &filling 'count by (persistentvolumeclaim) (ALERTS{alertname="RollcallVolumeFillingUp",alertstate="firing"})', exp_samples: []}
+      - eval_time: 1h
+        expr: *filling
+        exp_samples: [{labels: '{persistentvolumeclaim="full"}', value: 1}, {labels: '{persistentvolumeclaim="growing"}', value: 1}]
