@@ -131,7 +131,7 @@ test-adopt: test-chart ## adoption of other charts' validators, and Rollcall's o
 	$(call say,adoption on the embedded cluster)
 	@test/interactions/run.sh adopt '$(ONLY)'
 
-test-foreign: ## rolls, an upgrade and a recovery on plain StatefulSets without rollcall-node; ONLY=REGEXP selects tests
+test-foreign: ## operations and common mistakes on plain StatefulSets without rollcall-node; ONLY=REGEXP selects tests
 	$(call say,networks that others built on the embedded cluster)
 	@test/interactions/run.sh foreign '$(ONLY)'
 

@@ -119,6 +119,13 @@ func (s *adoptSite) createChain(t *testing.T, c adoptChain) []adoptKeys {
 	t.Helper()
 	document, all := makeGenesis(t, "-denom=uadopt", "-chain-id", c.id, "-validators", strconv.Itoa(len(c.peers)), "-accounts", strconv.Itoa(c.accounts),
 		"-signed-blocks-window", strconv.Itoa(cmp.Or(c.window, 600)))
+	s.publishChain(t, c, []byte(document), all)
+	return all
+}
+
+// publishChain creates a Service for each peer, and the ConfigMap with the genesis and the settings.
+func (s *adoptSite) publishChain(t *testing.T, c adoptChain, document []byte, all []adoptKeys) {
+	t.Helper()
 	var peers []string
 	for i, selector := range c.peers {
 		service := &corev1.Service{
@@ -131,8 +138,7 @@ func (s *adoptSite) createChain(t *testing.T, c adoptChain) []adoptKeys {
 		require.NoError(t, err)
 		peers = append(peers, id+"@"+service.Spec.ClusterIP+":26656")
 	}
-	s.createConfigMap(t, c.configMap, map[string][]byte{"genesis.json": []byte(document), "config.toml": fmt.Appendf(nil, adoptSettings, strings.Join(peers, ","))})
-	return all
+	s.createConfigMap(t, c.configMap, map[string][]byte{"genesis.json": document, "config.toml": fmt.Appendf(nil, adoptSettings, strings.Join(peers, ","))})
 }
 
 // adoptSettings give one block per second.

@@ -72,11 +72,22 @@ func newPlainSite(t *testing.T, name string) *adoptSite {
 // plainImage returns an image with the demo chain, a shell and these variables.
 func plainImage(t *testing.T, s *adoptSite, tag string, env ...string) string {
 	t.Helper()
-	flags := []string{"--file", strings.TrimSpace(execute(t, "", "../tool.sh", "busybox")) + ":/usr/bin/busybox"}
+	flags := []string{withBusybox(t)}
 	for _, variable := range env {
 		flags = append(flags, "--env", variable)
 	}
 	return loadImage(t, s.namespace+"-"+tag, binary(t, "demo-chain"), flags...)
+}
+
+func busyboxPath(t *testing.T) string {
+	t.Helper()
+	return strings.TrimSpace(execute(t, "", "../tool.sh", "busybox"))
+}
+
+// withBusybox returns the flag that adds a shell to an image.
+func withBusybox(t *testing.T) string {
+	t.Helper()
+	return "--file=" + busyboxPath(t) + ":/usr/bin/busybox"
 }
 
 // withQuickVotes lets one validator pass a proposal within the voting period.

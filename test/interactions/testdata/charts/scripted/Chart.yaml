@@ -1,0 +1,3 @@
+apiVersion: v2
+name: scripted
+version: 0.1.0
