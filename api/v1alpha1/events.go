@@ -27,6 +27,8 @@ const (
 
 // Events of the type Warning.
 const (
+	EventDataLost            = "DataLost"            // A restarted node has started without its chain data.
+	EventImageChanged        = "ImageChanged"        // A restarted node signs with another digest of the same image tag.
 	EventPutBack             = "PutBack"             // A validator was rolled back to its previous revision.
 	EventRolledBack          = "RolledBack"          // A failed scale-up has stopped its new pods.
 	EventBroughtBack         = "BroughtBack"         // The chain halted during a scale-down, and the stopped pods were started again.

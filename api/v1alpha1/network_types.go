@@ -73,7 +73,7 @@ type WorkloadSpec struct {
 	// +optional
 	Nodes []NodeSpec `json:"nodes,omitempty"`
 	// Cosmovisor specifies whether Cosmovisor switches the nodes' binary at an upgrade. If absent, it
-	// is detected by DAEMON_NAME in the node container's env, or by its command.
+	// is detected by the node container's command and arguments. Set it if a script file starts Cosmovisor.
 	// +optional
 	Cosmovisor *bool `json:"cosmovisor,omitempty"`
 }
@@ -174,6 +174,12 @@ type SafetySpec struct {
 	// +kubebuilder:validation:Maximum=86400
 	// +optional
 	RestartSeconds int32 `json:"restartSeconds,omitempty"`
+	// TrialSeconds is how long the first validator of a roll must stay ready before the roll continues.
+	// The StatefulSet's minReadySeconds and a changed liveness probe can make the trial longer.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=86400
+	// +optional
+	TrialSeconds int32 `json:"trialSeconds,omitempty"`
 }
 
 // DomainKind is a kind of failure domain.
@@ -510,6 +516,11 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	SupersededRevisions []string `json:"supersededRevisions,omitempty"`
+	// Storage records whether the chain data has survived restarts, newest first.
+	// +kubebuilder:validation:MaxItems=64
+	// +listType=atomic
+	// +optional
+	Storage []StorageStatus `json:"storage,omitempty"`
 	// Upgrades are the chain upgrades that Rollcall has started to deploy, newest first.
 	// +kubebuilder:validation:MaxItems=8
 	// +listType=atomic
@@ -557,7 +568,7 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	History []Operation `json:"history,omitempty"`
-	// Conditions of the network: Ready, Reconciling, Stalled, Drifted, Overridden and
+	// Conditions of the network: Ready, Reconciling, Stalled, Drifted, Overridden, KeyReturned and
 	// UpgradeUnprepared.
 	// +kubebuilder:validation:MaxItems=16
 	// +listType=map
@@ -588,7 +599,7 @@ const (
 // +kubebuilder:resource:shortName=vnet
 // +kubebuilder:metadata:annotations="argocd.argoproj.io/sync-options=Delete=false,Prune=false"
 // +kubebuilder:metadata:annotations="kustomize.toolkit.fluxcd.io/prune=disabled"
-// +kubebuilder:metadata:annotations="rollcall.dev/crd-revision=4"
+// +kubebuilder:metadata:annotations="rollcall.dev/crd-revision=5"
 // +kubebuilder:printcolumn:name="Wanted",type=integer,JSONPath=`.spec['wanted','validators']`
 // +kubebuilder:printcolumn:name="Bonded",type=integer,JSONPath=`.status.bonded`
 // +kubebuilder:printcolumn:name="Signing",type=integer,JSONPath=`.status.signing`

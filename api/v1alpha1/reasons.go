@@ -64,6 +64,7 @@ const (
 	ReasonStateLost             = "StateLost"
 	ReasonRunDied               = "RunDied"
 	ReasonTemplateWaits         = "TemplateWaits"
+	ReasonRestartRefused        = "RestartRefused"
 	ReasonMixedRevisions        = "MixedRevisions"
 	ReasonStrategyOverridden    = "StrategyOverridden"
 	ReasonClusterChanged        = "ClusterChanged"

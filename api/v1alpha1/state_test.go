@@ -47,7 +47,7 @@ func TestNoFieldIsMadeForSecretsOrPreferences(t *testing.T) {
 	never := regexp.MustCompile(`(?i)mnemonic|private|password|passphrase|seed|secretkey|log|verbos|debug|colou?r|format|editor|image$|resources|replicas|volume`)
 	for _, file := range []string{"rollcall.dev_validatornetworks.yaml", "rollcall.dev_deploymentlocks.yaml"} {
 		for _, f := range leaves(crdSchema(t, file), "", nil) {
-			if strings.HasSuffix(f, ".upgrades.image") || strings.HasSuffix(f, ".transition.image") { // see testdata/state.txt
+			if strings.HasSuffix(f, ".upgrades.image") || strings.HasSuffix(f, ".transition.image") || strings.HasSuffix(f, ".before.image") { // see testdata/state.txt
 				continue
 			}
 			require.NotRegexp(t, never, f[strings.LastIndexByte(f, '.')+1:], f)

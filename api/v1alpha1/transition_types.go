@@ -88,6 +88,12 @@ type Transition struct {
 	// Resync is the request of a Resync transition.
 	// +optional
 	Resync *ResyncRequest `json:"resync,omitempty"`
+	// Before describes the node before the change.
+	// +optional
+	Before *Baseline `json:"before,omitempty"`
+	// TrialSeconds is how long the new pod must stay ready before the restart is proven.
+	// +optional
+	TrialSeconds int32 `json:"trialSeconds,omitempty"`
 	// Stalled is the reason why Rollcall cannot continue, with the action that a user must take.
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional

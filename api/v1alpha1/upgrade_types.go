@@ -31,9 +31,16 @@ type UpgradeStatus struct {
 	// +kubebuilder:validation:MaxLength=512
 	// +optional
 	Image string `json:"image,omitempty"`
-	// Applied is true once upgraded validators have signed blocks above Height.
+	// Applied is true once upgraded validators have signed blocks above Height. For a voted upgrade, the
+	// chain must also report it as applied, unless Skipped is true.
 	// +optional
 	Applied bool `json:"applied,omitempty"`
+	// Skipped is true if the chain has continued its history without applying the plan.
+	// +optional
+	Skipped bool `json:"skipped,omitempty"`
+	// Unvoted is true for an upgrade at a halt height, of which the chain keeps no record.
+	// +optional
+	Unvoted bool `json:"unvoted,omitempty"`
 	// Deferred names the nodes whose member cluster has not responded since the upgrade started.
 	// +kubebuilder:validation:MaxItems=2000
 	// +kubebuilder:validation:items:MaxLength=63

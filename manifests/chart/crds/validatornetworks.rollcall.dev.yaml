@@ -6,7 +6,7 @@ metadata:
     argocd.argoproj.io/sync-options: Delete=false,Prune=false
     controller-gen.kubebuilder.io/version: v0.23.0
     kustomize.toolkit.fluxcd.io/prune: disabled
-    rollcall.dev/crd-revision: "4"
+    rollcall.dev/crd-revision: "5"
   labels:
     app.kubernetes.io/part-of: rollcall
   name: validatornetworks.rollcall.dev
@@ -340,6 +340,14 @@ spec:
                     - zone
                     - cluster
                     type: string
+                  trialSeconds:
+                    description: |-
+                      TrialSeconds is how long the first validator of a roll must stay ready before the roll continues.
+                      The StatefulSet's minReadySeconds and a changed liveness probe can make the trial longer.
+                    format: int32
+                    maximum: 86400
+                    minimum: 1
+                    type: integer
                   unjail:
                     description: Unjail allows scale-up and reconcile to unjail a
                       validator of the roster.
@@ -498,7 +506,7 @@ spec:
                   cosmovisor:
                     description: |-
                       Cosmovisor specifies whether Cosmovisor switches the nodes' binary at an upgrade. If absent, it
-                      is detected by DAEMON_NAME in the node container's env, or by its command.
+                      is detected by the node container's command and arguments. Set it if a script file starts Cosmovisor.
                     type: boolean
                   names:
                     description: |-
@@ -674,7 +682,7 @@ spec:
                 type: integer
               conditions:
                 description: |-
-                  Conditions of the network: Ready, Reconciling, Stalled, Drifted, Overridden and
+                  Conditions of the network: Ready, Reconciling, Stalled, Drifted, Overridden, KeyReturned and
                   UpgradeUnprepared.
                 items:
                   description: Condition contains details for one aspect of the current
@@ -1063,6 +1071,42 @@ spec:
                             description: Transition is the restart, upgrade or resync
                               that is in progress for the node.
                             properties:
+                              before:
+                                description: Before describes the node before the
+                                  change.
+                                properties:
+                                  blockHash:
+                                    description: BlockHash is the hash of that block.
+                                      Only a chain that has this block can prove the
+                                      change.
+                                    maxLength: 128
+                                    type: string
+                                  blockHeight:
+                                    description: BlockHeight is the height of a block
+                                      from before the change.
+                                    format: int64
+                                    type: integer
+                                  dataHeight:
+                                    description: |-
+                                      DataHeight is a height that the node's data had reached. A node that starts well below it has
+                                      lost its data. It is absent if it is unknown, or if the loss has been reported.
+                                    format: int64
+                                    type: integer
+                                  image:
+                                    description: Image of the node's container.
+                                    maxLength: 512
+                                    type: string
+                                  imageID:
+                                    description: ImageID is the digest of that image,
+                                      as the container runtime reported it.
+                                    maxLength: 512
+                                    type: string
+                                  podCreated:
+                                    description: PodCreated is the creation time of
+                                      the pod.
+                                    format: date-time
+                                    type: string
+                                type: object
                               fromCluster:
                                 description: FromCluster is the member cluster from
                                   which a handover moves the validator.
@@ -1216,6 +1260,11 @@ spec:
                                   pod must have.
                                 maxLength: 253
                                 type: string
+                              trialSeconds:
+                                description: TrialSeconds is how long the new pod
+                                  must stay ready before the restart is proven.
+                                format: int32
+                                type: integer
                             required:
                             - kind
                             type: object
@@ -1409,6 +1458,40 @@ spec:
                       description: Transition is the restart, upgrade or key change
                         that is in progress for the validator.
                       properties:
+                        before:
+                          description: Before describes the node before the change.
+                          properties:
+                            blockHash:
+                              description: BlockHash is the hash of that block. Only
+                                a chain that has this block can prove the change.
+                              maxLength: 128
+                              type: string
+                            blockHeight:
+                              description: BlockHeight is the height of a block from
+                                before the change.
+                              format: int64
+                              type: integer
+                            dataHeight:
+                              description: |-
+                                DataHeight is a height that the node's data had reached. A node that starts well below it has
+                                lost its data. It is absent if it is unknown, or if the loss has been reported.
+                              format: int64
+                              type: integer
+                            image:
+                              description: Image of the node's container.
+                              maxLength: 512
+                              type: string
+                            imageID:
+                              description: ImageID is the digest of that image, as
+                                the container runtime reported it.
+                              maxLength: 512
+                              type: string
+                            podCreated:
+                              description: PodCreated is the creation time of the
+                                pod.
+                              format: date-time
+                              type: string
+                          type: object
                         fromCluster:
                           description: FromCluster is the member cluster from which
                             a handover moves the validator.
@@ -1558,6 +1641,11 @@ spec:
                             must have.
                           maxLength: 253
                           type: string
+                        trialSeconds:
+                          description: TrialSeconds is how long the new pod must stay
+                            ready before the restart is proven.
+                          format: int32
+                          type: integer
                       required:
                       - kind
                       type: object
@@ -1583,6 +1671,35 @@ spec:
                   are signing blocks.
                 format: int32
                 type: integer
+              storage:
+                description: Storage records whether the chain data has survived restarts,
+                  newest first.
+                items:
+                  description: StorageStatus is what restarts have shown about the
+                    chain data of pods with the same mounts.
+                  properties:
+                    keptSince:
+                      description: |-
+                        KeptSince is the creation time of a pod whose data has survived its deletion. After a loss, this
+                        evidence does not apply to older pods.
+                      format: date-time
+                      type: string
+                    layout:
+                      description: Layout is a hash of the pods' writable mounts and
+                        of the settings that locate the node's home.
+                      maxLength: 64
+                      type: string
+                    lostBy:
+                      description: LostBy is the last node that has lost its data
+                        in a restart.
+                      maxLength: 63
+                      type: string
+                  required:
+                  - layout
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
               supersededRevisions:
                 description: |-
                   SupersededRevisions are the StatefulSet revisions that a validator has left in a roll without rollback,
@@ -1607,8 +1724,9 @@ spec:
                     one node has halted.
                   properties:
                     applied:
-                      description: Applied is true once upgraded validators have signed
-                        blocks above Height.
+                      description: |-
+                        Applied is true once upgraded validators have signed blocks above Height. For a voted upgrade, the
+                        chain must also report it as applied, unless Skipped is true.
                       type: boolean
                     deferred:
                       description: Deferred names the nodes whose member cluster has
@@ -1650,6 +1768,14 @@ spec:
                       maxItems: 2000
                       type: array
                       x-kubernetes-list-type: atomic
+                    skipped:
+                      description: Skipped is true if the chain has continued its
+                        history without applying the plan.
+                      type: boolean
+                    unvoted:
+                      description: Unvoted is true for an upgrade at a halt height,
+                        of which the chain keeps no record.
+                      type: boolean
                   required:
                   - height
                   - name
