@@ -49,7 +49,7 @@ func realMain(args []string) (code int, err error) {
 	f := flag.NewFlagSet("rollcall-node", flag.ContinueOnError)
 	f.Usage = func() { fmt.Fprint(f.Output(), usage); f.PrintDefaults() }
 	c.Join.Flags(f)
-	f.StringVar(&c.Home, "home", "/data", "home directory of the chain node, on its volume")
+	f.StringVar(&c.Home, "home", nodeapi.DefaultHome, "home directory of the chain node, on its volume")
 	f.StringVar(&c.Memory, "memory", "/tmp", "in-memory directory for keys and default files")
 	f.StringVar(&c.Secrets, "secrets", "/secrets", "directory with node_key.json and priv_validator_key.json "+
 		"(pub_validator_key.json if a remote signer holds the key)")

@@ -153,7 +153,7 @@ func TestTheRoleReadsTheSettingsOfTheNodes(t *testing.T) {
 	a, err := ns.describe(t, nil)
 	require.NoError(t, err)
 	require.Contains(t, a.proposal().grant.Role.Rules,
-		rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"configmaps"}, ResourceNames: []string{"alice-config"}, Verbs: []string{"get"}})
+		rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"configmaps", "persistentvolumeclaims", "serviceaccounts"}, Verbs: []string{"get"}})
 }
 
 func TestAStatefulSetWithoutAPersistentVolumeIsOnlyWatched(t *testing.T) {

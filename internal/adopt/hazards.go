@@ -5,13 +5,16 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
 // Hazard is a risk that the adoption does not remove.
@@ -39,6 +42,7 @@ func (a *adoption) findHazards(ctx context.Context) error {
 	}
 	a.checkSharedSet()
 	a.checkEmergencies(ctx)
+	a.checkRestarts(ctx)
 	for _, v := range a.with(Validator) {
 		if v.record.Status != chain.Bonded {
 			a.warn(fmt.Sprintf("%s is %s, so it does not sign and verify fails", v.name, v.record.Status), "after the adoption: kubectl rollcall doctor")
@@ -57,6 +61,29 @@ func (a *adoption) checkEmergencies(ctx context.Context) {
 	}
 	for _, f := range r.Unchecked {
 		a.warn(f.Message, "after the adoption, run as an administrator of the namespace: kubectl rollcall doctor")
+	}
+}
+
+// checkRestarts reports what the restart checks find for the nodes that Rollcall may restart.
+func (a *adoption) checkRestarts(ctx context.Context) {
+	u := &workload.Units{Order: a.order(), Each: map[int]workload.Unit{}}
+	for _, v := range a.managedNodes() {
+		if ordinal, _ := u.Order.Ordinal(v.name); !v.absent && v.set != nil && !u.Order.WatchOnly(ordinal) {
+			unit := workload.UnitOfPod(v.set, v.pod)
+			unit.Cluster = v.cluster
+			u.Each[ordinal] = unit
+		}
+	}
+	if u.MayHideCosmovisor(u.Asked()) {
+		a.warn("a node sets DAEMON_NAME, but its command does not show Cosmovisor, so Rollcall assumes that an upgrade needs a new image",
+			"if a script starts Cosmovisor, set spec.workload.cosmovisor to true after the adoption")
+	}
+	checker := restartcheck.Checker{Clients: a.clients, Network: a.network, Units: u, Now: time.Now(), Cache: &restartcheck.Cache{}}
+	for _, r := range checker.Report(ctx, restartcheck.Possible(u, u.AskedNodes())) {
+		// doctor lists the other checks that have no answer.
+		if r.Verdict >= restartcheck.Warning || r.Verdict == restartcheck.Unknown && r.Check == restartcheck.Data {
+			a.warn(r.Text(), r.Fix)
+		}
 	}
 }
 

@@ -23,7 +23,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -73,7 +72,6 @@ func (a *adoption) proposal() *Proposal {
 	for _, cluster := range a.Clusters {
 		p.copies[cluster] = a.in(cluster).networkNamed(a.Network)
 	}
-	p.grant.AllowReading(hazard.SettingsOf(a.workloads()))
 	for _, v := range a.nodes {
 		found := Node{
 			Name: v.name, Cluster: v.cluster, Role: v.role, Workload: v.workload(), Address: v.status.Address,

@@ -78,6 +78,10 @@ type Plan struct {
 	Key string `json:"key,omitempty"`
 	// Waiting is bounded by blocks of Interval.
 	Interval string `json:"blockInterval"`
+	// TrialSeconds is how long the first validator of a roll must stay ready.
+	TrialSeconds int32 `json:"trialSeconds,omitempty"`
+	// Warnings are printed with the plan, and not recorded.
+	Warnings []string `json:"-"`
 	// Takes says how long the changes of the set take on a slow chain.
 	Takes string `json:"takes,omitempty"`
 }

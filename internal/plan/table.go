@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -13,6 +14,7 @@ import (
 // Write writes the plan as a table.
 func (p *Plan) Write(w io.Writer) error {
 	p.writeHeading(w)
+	writeWarnings(w, p.Warnings)
 	for _, f := range p.Domains {
 		f.write(w)
 	}
@@ -22,6 +24,9 @@ func (p *Plan) Write(w io.Writer) error {
 	}
 	if p.Takes != "" && !operation.Of(p.Operation).Restarts {
 		fmt.Fprintf(w, "The changes to the consensus set take at least %s.\n", p.Takes)
+	}
+	if p.TrialSeconds > 0 {
+		fmt.Fprintf(w, "The first validator must stay ready for %s before the roll continues.\n", time.Duration(p.TrialSeconds)*time.Second)
 	}
 	if p.Pause != nil {
 		p.Pause.write(w)

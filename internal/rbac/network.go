@@ -50,7 +50,7 @@ func ForNetwork(n *v1alpha1.ValidatorNetwork, order roster.Order) Grant {
 	n = n.DeepCopy()
 	n.Spec.Keys.OperatorEntry = cmp.Or(n.Spec.Keys.OperatorEntry, defaultOperatorEntry)
 	all := validators(n, order)
-	rules, accounts := append(Rules(n, order, all), pullRules(order, all)...), Accounts
+	rules, accounts := append(Rules(n, order, all), optionalRules(order, all)...), Accounts
 	if order.Spread() {
 		rules, accounts = append(rules, SpreadRules()...), append(slices.Clone(accounts), MemberAccount)
 	}
@@ -74,12 +74,6 @@ func newGrant(name, namespace string, rules []rbacv1.PolicyRule, accounts []stri
 		g.Binding.Subjects = append(g.Binding.Subjects, rbacv1.Subject{Kind: rbacv1.ServiceAccountKind, Name: account, Namespace: namespace})
 	}
 	return g
-}
-
-// AllowReading adds the optional permission to get the ConfigMaps with the nodes' settings, in which
-// the plans of an upgrade and of a recovery search for hazards.
-func (g Grant) AllowReading(configMaps []string) {
-	g.Role.Rules = append(g.Role.Rules, byName("", "configmaps", configMaps, "get")...)
 }
 
 // validators returns every validator that an operation can reach without an edit of the network's
@@ -120,9 +114,10 @@ func Rules(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) []r
 	)
 }
 
-// pullRules returns the optional permissions with which a roll pulls images in advance. RBAC cannot
-// restrict a creation by name, but the permission to patch a StatefulSet already amounts to any pod.
-func pullRules(order roster.Order, ordinals []int) []rbacv1.PolicyRule {
+// optionalRules returns the permissions with which a run pulls images in advance, and checks the objects that
+// a pod refers to. RBAC cannot restrict a creation by name, and generated ConfigMaps change their names.
+// But the permission to patch a StatefulSet already amounts to any pod.
+func optionalRules(order roster.Order, ordinals []int) []rbacv1.PolicyRule {
 	var pods []string
 	for _, o := range ordinals {
 		if order.StatefulSet(o) != "" {
@@ -132,7 +127,10 @@ func pullRules(order roster.Order, ordinals []int) []rbacv1.PolicyRule {
 	if len(pods) == 0 {
 		return nil
 	}
-	return append(byName("", "pods", pods, "delete"), rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"create"}})
+	return append(byName("", "pods", pods, "delete"),
+		rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"create"}},
+		rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"configmaps", "persistentvolumeclaims", "serviceaccounts"}, Verbs: []string{"get"}},
+	)
 }
 
 // byName returns one rule, or none without names: a rule without resourceNames applies to all objects.

@@ -49,12 +49,13 @@ func TestTheRoleOfASharedStatefulSetCoversRetiredValidatorsAndAReplacement(t *te
 	require.Equal(t, []string{"node-0", "node-1", "node-2", "node-3", "node-0-pull", "node-1-pull", "node-2-pull", "node-3-pull"}, namesFor(rules, "delete", "pods"))
 }
 
-func TestNoRuleOfANetworkAppliesToAllExistingObjects(t *testing.T) {
+func TestSecretsAndChangesAreRestrictedByName(t *testing.T) {
 	t.Parallel()
 	n := network("node", "")
 	require.Empty(t, Rules(n, roster.OrderOf(n), nil))
 	for _, r := range ForNetwork(n, roster.OrderOf(n)).Role.Rules {
-		require.Equal(t, slices.Equal(r.Verbs, []string{"create"}), len(r.ResourceNames) == 0, r.Resources[0])
+		readsReferences := slices.Equal(slices.Concat(r.Verbs, r.Resources), []string{"get", "configmaps", "persistentvolumeclaims", "serviceaccounts"})
+		require.Equal(t, readsReferences || slices.Equal(r.Verbs, []string{"create"}), len(r.ResourceNames) == 0, r.Resources[0])
 		require.NotContains(t, r.ResourceNames, "")
 	}
 }
@@ -82,7 +83,12 @@ func TestTheRoleOfANetworkReplacesEveryDefaultName(t *testing.T) {
 	rules := ForNetwork(n, roster.OrderOf(n)).Role.Rules
 	for _, r := range base.Roles["rollcall"] {
 		for _, verb := range r.Verbs {
-			require.Subset(t, namesFor(rules, verb, r.Resources[0]), r.ResourceNames, "%s %s", verb, r.Resources)
+			anyName := slices.ContainsFunc(rules, func(own rbacv1.PolicyRule) bool {
+				return len(own.ResourceNames) == 0 && slices.Contains(own.Verbs, verb) && slices.Contains(own.Resources, r.Resources[0])
+			})
+			if !anyName {
+				require.Subset(t, namesFor(rules, verb, r.Resources[0]), r.ResourceNames, "%s %s", verb, r.Resources)
+			}
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -39,3 +41,12 @@ func (s *Session) refuseRestarts() (err error) {
 // MayPause reports whether a user has accepted that this run's restarts pause the chain. No user
 // follows a repair, so it never has that consent, whatever its environment specifies.
 func (s *Session) MayPause() bool { return s.Common.AllowPause && !s.Common.Repair }
+
+// Checks returns the restart checks for the workloads.
+func (s *Session) Checks(u *workload.Units) restartcheck.Checker {
+	return restartcheck.Checker{Clients: s.Clients, Network: s.Network, Units: u, Now: s.Now(), Cache: &s.checked}
+}
+
+// HasRunAccount reports whether this process has the permissions of a run. The plugin, which sets Way,
+// plans with those of its user.
+func (s *Session) HasRunAccount() bool { return s.Held != nil || s.Way == nil }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -64,6 +65,7 @@ type Session struct {
 	passed  *passed          // nil for a step on its own
 	part    Operation        // that the step works for; empty for the run's own
 	focus   *roster.Ordinals // see Focus
+	checked restartcheck.Cache
 
 	joined      map[string]*kube.Clients // the members, after Join
 	substitutes *Substitutes             // nil outside of the simulator

@@ -120,6 +120,11 @@ rules:
     resources: [configmaps]
     verbs: [patch]
     resourceNames: [chain-settings]
+  # A pod is restarted only if the ConfigMaps that it needs exist.
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [get]
+    resourceNames: [chain-settings, chain-genesis]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -55,6 +55,7 @@ type Setup struct {
 	Survive     bool // spec.safety.survive: a cluster or a zone if there are any, and otherwise a Kubernetes node
 	Arriving    bool // the last validator runs in another network, and can move into this one
 	SilentCuts  bool // a request across a partition of member clusters times out; otherwise it is refused
+	PrunedEnv   bool // each edit of the template replaces a ConfigMap with a hashed name
 
 	World
 }
@@ -69,7 +70,7 @@ func (s *Setup) Options() []Option {
 		{"keyless", &s.Keyless}, {"offline", &s.Offline}, {"protected", &s.Protected}, {"resyncs", &s.Resyncs}, {"large", &s.Large},
 		{"internal-wal", &s.InternalWAL}, {"ordered-ready", &s.Ordered}, {"block-probe", &s.BlockProbe}, {"late-halt", &s.LateHalt}, {"late-tx", &s.LateTx}, {"lost-tx", &s.LostTx},
 		{"full-set", &s.FullSet}, {"survive", &s.Survive}, {"arriving", &s.Arriving}, {"silent-cuts", &s.SilentCuts}, {"drift-report", &s.DriftReport},
-		{"drift-restore", &s.Restores}, {"no-fault-budget", &s.NoBudget}, {"job-policy", &s.JobPolicy},
+		{"drift-restore", &s.Restores}, {"no-fault-budget", &s.NoBudget}, {"job-policy", &s.JobPolicy}, {"pruned-env", &s.PrunedEnv},
 	}
 }
 

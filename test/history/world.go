@@ -28,6 +28,7 @@ type World struct {
 	Stakes   Stakes // five times 100 by default
 	Topology Topology
 	Sentries Sentries
+	Storage  Storage
 	// Clusters is the number of member clusters. By default the network has no spec.clusters.
 	Clusters int
 	// StartSeconds is how long a node loads its data before it opens its ports.
@@ -92,6 +93,9 @@ func (w World) describe() string {
 	}
 	if w.Topology != "" {
 		text += ", " + string(w.Topology)
+	}
+	if w.Storage != "" {
+		text += ", " + string(w.Storage)
 	}
 	if w.Sentries != "" {
 		text += ", " + string(w.Sentries)

@@ -127,8 +127,19 @@ func newWorld(t *testing.T, s setup) *world {
 			set.Template.Spec = *s.pod
 		}
 		set.PodManagementPolicy, set.Template.Spec.SchedulerName = appsv1.ParallelPodManagement, "nobody" // and no kubelet
-	})
+	}, withHome)
 	return w
+}
+
+// withHome describes what holds for the nodes that stand in for the pods: their data is in a directory of the host.
+func withHome(set *appsv1.StatefulSetSpec) {
+	pod := set.Template.Spec.DeepCopy()
+	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: "home", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/data"}}})
+	for i := range pod.Containers {
+		c := &pod.Containers[i]
+		c.Args, c.VolumeMounts = append(c.Args, "start", "--home", "/data"), append(c.VolumeMounts, corev1.VolumeMount{Name: "home", MountPath: "/data"})
+	}
+	set.Template.Spec = *pod
 }
 
 func (w *world) networks() dynamic.ResourceInterface { return w.Objects(v1alpha1.NetworkResource) }

@@ -150,11 +150,11 @@ func (w *world) containers(set string, t template) []corev1.Container {
 		node.Command = []string{"rollcall-node"}
 	}
 	if w.ResyncsByJob() {
-		node.Args, node.VolumeMounts = []string{"start", "--home", dataMount}, []corev1.VolumeMount{{Name: "data", MountPath: dataMount}}
 		node.SecurityContext = &corev1.SecurityContext{RunAsUser: new(int64(1000))}
 	} else if w.Resyncs {
 		node.VolumeMounts = []corev1.VolumeMount{{Name: "settings", MountPath: "/settings"}}
 	}
+	w.addDependencies(&node, t)
 	if !w.Sidecar {
 		return []corev1.Container{node}
 	}

@@ -179,7 +179,7 @@ func TestUpgradeOutcomes(t *testing.T) {
 		},
 		"a cordon before the height": {
 			history: scenario(history.Setup{NodeReader: true}, nodeFault(history.Cordon, 2, 10), on(history.Upgrade, 0)),
-			codes:   []fault.Code{fault.OK}, shows: "UpgradeUnprepared.*the next pod of validator-2 could not be scheduled",
+			codes:   []fault.Code{fault.OK}, shows: "UpgradeUnprepared.*validator-2: its pod could not be scheduled",
 		},
 		"late-halt":                 {codes: []fault.Code{fault.OK}},
 		"upgrade-untried-template":  {codes: []fault.Code{fault.OK}, shows: "TemplateReverted", lacks: "created: .*crash"},

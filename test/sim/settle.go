@@ -153,6 +153,8 @@ func (w *world) awaitedUser() string {
 	switch {
 	case w.chain.Height() == w.chain.Upgraded().Height && !w.upgradeAccepted():
 		return "the user has given no image for the upgrade"
+	case w.Storage.Ephemeral() && w.haltIsPlanned() && w.condition(v1alpha1.ConditionStalled):
+		return "the restart for the upgrade would erase the chain"
 	case w.lostUpgrade():
 		return "the entry for the upgrade has never reached a majority of the clusters"
 	case !w.advised && !w.revertsUntil.IsZero() && w.haltIsPlanned() && w.condition(v1alpha1.ConditionStalled):

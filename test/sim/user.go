@@ -239,6 +239,7 @@ func (w *world) setTemplate(t template) {
 		w.requested = append(w.requested, t.edits)
 	}
 	w.template, w.rolledBack = t, false
+	w.replaceEnv()
 	w.mayRoll = slices.ContainsFunc(w.jobs, func(j *job) bool {
 		return j.common.Operation == operation.Roll && len(j.restarted) == 0 || j.common.Operation == operation.Recover
 	})

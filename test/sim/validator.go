@@ -21,6 +21,7 @@ const (
 	exitConfig      = 2
 	exitRefused     = 5
 	exitBadSettings = 78
+	exitKilled      = 143
 )
 
 // validator is a volume, the container that uses it, and the signers outside the cluster.
@@ -184,9 +185,10 @@ func (w *world) run(v *validator, p *corev1.Pod, secrets map[string]*corev1.Secr
 		w.checkSoleHolder(v, key.address)
 	}
 	w.blameStart(v, p, key.address, private)
-	if strings.HasSuffix(cluster.Main(&p.Spec).Image, missingTag) {
+	if strings.HasSuffix(cluster.Main(&p.Spec).Image, missingTag) || w.lacksEnv(v, p) {
 		return nil
 	}
+	w.loseEphemeralData(v)
 	c := &container{w: w, v: v, pod: p, node: chainmodel.Node{
 		Host: v.cluster.host(p.Name), Disk: &v.disk, Version: version(&p.Spec), Mute: v.mute || behavior(&p.Spec) == staysSilent, ExitsAtUpgrade: w.ExitsAtHalt,
 		Isolated: time.Now().Before(v.isolatedUntil), Fixed: fixed(&p.Spec), Forked: forked(&p.Spec), HaltHeight: w.haltHeightOf(&p.Spec),
@@ -233,6 +235,7 @@ func (c *container) launch(private bool, fields string) {
 
 func (c *container) start(key string) {
 	c.waiting, c.node.Key, c.node.Remote = false, key, c.waiting
+	c.log += c.handshakeLine()
 	loaded := time.Now()
 	if c.w.StartSeconds > 0 && c.w.installed {
 		loaded = loaded.Add(time.Duration(c.w.StartSeconds) * time.Second)
@@ -290,6 +293,7 @@ func (w *world) runSigners() {
 	for _, v := range slices.Concat(w.validators, w.counterparts) {
 		if c := v.container; c.running() {
 			c.replaceData()
+			c.runLivenessProbe()
 			if c.waiting && v.signerKey != "" {
 				c.start(v.signerKey)
 			}

@@ -39,6 +39,7 @@ type Result struct {
 	Trace []string
 	// Commands are the commands that ran, in order.
 	Commands   []Command
+	LastErr    error          // of the last command, also of a dry run
 	Duration   time.Duration  // of virtual time
 	Ready      bool           // the condition at the end
 	Missed     map[string]int // blocks, by validator
@@ -95,6 +96,8 @@ type world struct {
 	lastHolder *job
 	// unattendedAt is the last time at which no process of Rollcall could act.
 	unattendedAt time.Time
+	// erased is the first validator whose data a restart by Rollcall has lost.
+	erased *validator
 }
 
 func newWorld(h history.History, verbose bool) *world {
@@ -113,12 +116,15 @@ type Options struct {
 	// Progress continues after the history: the user follows the advice of Stalled, and after every
 	// fourth seed restarts a validator of a healthy network.
 	Progress bool
+	// Unsettled ends the history with its last command.
+	Unsettled bool
 }
 
 // Run plays a history. It must be called in a testing/synctest bubble, after cluster.LoadCRDs and Prepare.
 func Run(h history.History, o Options) Result {
 	w := newWorld(h, o.Verbose)
 	w.install()
+	w.do(w.replaceEnv)
 	w.adopt()
 	if w.Watcher {
 		w.do(w.startWatchers)
@@ -137,7 +143,14 @@ func Run(h history.History, o Options) Result {
 			last = j
 		}
 	}
-	w.settle()
+	if o.Unsettled {
+		w.await("a command does not end", func() bool { return !w.commandRuns() })
+	} else {
+		w.settle()
+	}
+	if last != nil {
+		w.LastErr = last.err
+	}
 	w.count(endTable, w.state(), "after reconcile")
 	if o.Progress {
 		w.repairDamage()

@@ -11,10 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
-	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 )
@@ -44,7 +42,6 @@ needs the same objects, and --apply covers all of them.`,
 				return err
 			}
 			grant, out := rbac.ForNetwork(n, order), cmd.OutOrStdout()
-			grant.AllowReading(nodeSettings(cmd.Context(), s.Clients, n))
 			if !apply {
 				text, err := grant.YAML()
 				if err == nil {
@@ -81,15 +78,4 @@ func applyGrant(ctx context.Context, out io.Writer, c *kube.Clients, grant rbac.
 		fmt.Fprintf(out, "  %s %s: %s\n", strings.Join(r.Verbs, ", "), strings.Join(r.Resources, ", "), cmp.Or(strings.Join(r.ResourceNames, ", "), "any"))
 	}
 	return nil
-}
-
-// nodeSettings returns the ConfigMaps of the validators' pods. The permission to read them is
-// optional, so workloads that are absent or unreadable have none.
-func nodeSettings(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork) []string {
-	units, err := workload.NewPartial(c, n).List(ctx)
-	if err != nil {
-		return nil
-	}
-	nodes, _ := hazard.Nodes(ctx, c, n, units)
-	return hazard.SettingsOf(nodes)
 }

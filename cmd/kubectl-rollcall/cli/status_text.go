@@ -204,7 +204,9 @@ func pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text
 		state := "not started"
 		if i := slices.IndexFunc(n.Status.Upgrades, func(s v1alpha1.UpgradeStatus) bool { return s.Name == u.Name }); i >= 0 {
 			state = fmt.Sprintf("in progress at height %d", n.Status.Upgrades[i].Height)
-			if n.Status.Upgrades[i].Applied {
+			if n.Status.Upgrades[i].Skipped {
+				state = fmt.Sprintf("skipped at height %d", n.Status.Upgrades[i].Height)
+			} else if n.Status.Upgrades[i].Applied {
 				state = fmt.Sprintf("applied at height %d", n.Status.Upgrades[i].Height)
 			}
 		}

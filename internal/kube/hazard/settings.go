@@ -24,56 +24,15 @@ type source struct {
 	container, configMap, entry string
 }
 
-// SettingsOf returns the names of the ConfigMaps that Find needs permission to get. It omits
-// chain-settings, which every run can read.
-func SettingsOf(nodes []Node) (names []string) {
-	for _, n := range nodes {
-		names = append(names, configMapsOf(n.Pod)...)
-	}
-	return slices.DeleteFunc(names, func(name string) bool { return name == chainSettings })
-}
-
 const chainSettings = "chain-settings"
 
 // configMapsOf returns the names of the ConfigMaps that may hold settings of a pod's chain node.
-func configMapsOf(pod *corev1.Pod) (names []string) {
-	node := workload.NodeContainer(pod)
-	if name, err := nodepod.SettingsConfigMap(pod.Spec, node); err == nil && nodepod.Runs(node) {
-		names = []string{name} // rollcall-node takes settings from no other volume
-	} else {
-		names = mountedConfigMaps(pod)
+func configMapsOf(pod *corev1.Pod) []string {
+	node, spec := workload.NodeContainer(pod), pod.Spec
+	if name, err := nodepod.SettingsConfigMap(spec, node); err == nil && nodepod.Runs(node) { // it takes settings from no other volume
+		spec.Volumes = slices.DeleteFunc(slices.Clone(spec.Volumes), func(v corev1.Volume) bool { return v.ConfigMap == nil || v.ConfigMap.Name != name })
 	}
-	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
-		for _, from := range c.EnvFrom {
-			if from.ConfigMapRef != nil {
-				names = append(names, from.ConfigMapRef.Name)
-			}
-		}
-		for _, e := range c.Env {
-			if e.ValueFrom != nil && e.ValueFrom.ConfigMapKeyRef != nil {
-				names = append(names, e.ValueFrom.ConfigMapKeyRef.Name)
-			}
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
-func mountedConfigMaps(pod *corev1.Pod) (names []string) {
-	for _, v := range pod.Spec.Volumes {
-		if v.ConfigMap != nil {
-			names = append(names, v.ConfigMap.Name)
-		}
-		if v.Projected == nil {
-			continue
-		}
-		for _, p := range v.Projected.Sources {
-			if p.ConfigMap != nil && p.ConfigMap.Name != "kube-root-ca.crt" {
-				names = append(names, p.ConfigMap.Name)
-			}
-		}
-	}
-	return names
+	return workload.ReferencedNames(&spec, workload.KindConfigMap)
 }
 
 // sources returns the visible settings of a pod without comments. Those of the node's container

@@ -8,7 +8,6 @@ package restorejob
 import (
 	"cmp"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -19,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -32,18 +32,14 @@ func Name(r nodeapi.Resync) string {
 	return "resync-" + strings.ToLower(cmp.Or(string(r.Conclude), "data")) + "-" + r.ID
 }
 
-var homeFlag = regexp.MustCompile(`(?:^|\s)--home[=\s]+["']?([^\s"';]+)`)
-
 // Home returns the node's home directory: given, or else the one in its command or environment. It is
 // never guessed, because a node whose real data stayed would seem to have been resynced.
 func Home(set *appsv1.StatefulSet, given string) (string, error) {
 	node := workload.TemplateNode(set)
-	home := given
-	if all := homeFlag.FindAllStringSubmatch(strings.Join(slices.Concat(node.Command, node.Args), " "), -1); len(all) > 0 {
-		home = cmp.Or(home, all[len(all)-1][1])
-	}
+	flagged, found := nodepod.HomeFlag(node, nodepod.CommandLine(node))
+	home := cmp.Or(given, flagged)
 	for _, e := range node.Env {
-		if e.Name == "DAEMON_HOME" { // cosmovisor
+		if e.Name == "DAEMON_HOME" && !found { // cosmovisor
 			home = cmp.Or(home, e.Value)
 		}
 	}
@@ -58,14 +54,7 @@ func Home(set *appsv1.StatefulSet, given string) (string, error) {
 
 // claim returns the innermost mount of the node container that holds the data directory, and its claim.
 func claim(set *appsv1.StatefulSet, home string) (mount corev1.VolumeMount, name string, err error) {
-	holds := func(m corev1.VolumeMount, dir string) bool {
-		return strings.HasPrefix(dir+"/", strings.TrimSuffix(m.MountPath, "/")+"/")
-	}
-	for _, m := range workload.TemplateNode(set).VolumeMounts {
-		if holds(m, home+"/data") && len(m.MountPath) > len(mount.MountPath) {
-			mount = m
-		}
-	}
+	mount = nodepod.MountOf(workload.TemplateNode(set), home+"/data")
 	for _, v := range set.Spec.Template.Spec.Volumes {
 		if v.Name == mount.Name && v.PersistentVolumeClaim != nil {
 			name = v.PersistentVolumeClaim.ClaimName
@@ -76,7 +65,7 @@ func claim(set *appsv1.StatefulSet, home string) (mount corev1.VolumeMount, name
 			name = t.Name + "-" + roster.PodName(set.Name, 0)
 		}
 	}
-	if name == "" || !holds(mount, home) || mount.SubPathExpr != "" {
+	if name == "" || !nodepod.Within(home, mount.MountPath) || mount.SubPathExpr != "" {
 		return mount, "", fault.New(fault.Config, "no PersistentVolumeClaim of StatefulSet %s holds both %s and its data directory", set.Name, home).
 			Hint("specify the node's home directory with --home DIR")
 	}

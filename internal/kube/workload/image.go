@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"slices"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -46,6 +47,34 @@ func NodeContainer(p *corev1.Pod) corev1.Container {
 		return corev1.Container{}
 	}
 	return nodeContainer(p.Annotations, p.Spec.Containers)
+}
+
+// NodeStatus returns the status of the container that runs the chain node; the zero value if it has none.
+func NodeStatus(p *corev1.Pod) corev1.ContainerStatus {
+	if p != nil {
+		name := NodeContainer(p).Name
+		for _, c := range p.Status.ContainerStatuses {
+			if c.Name == name {
+				return c
+			}
+		}
+	}
+	return corev1.ContainerStatus{}
+}
+
+// ImageID returns the image that a pod's node runs: NAME@DIGEST, or a local ID for an imported image.
+// It is empty until the container has started.
+func ImageID(p *corev1.Pod) string {
+	return strings.TrimPrefix(NodeStatus(p).ImageID, "docker-pullable://")
+}
+
+// Digest returns an image ID without its name, which depends on the registry mirror.
+func Digest(imageID string) string { return imageID[strings.LastIndexByte(imageID, '@')+1:] }
+
+// OtherDigest reports whether two image IDs are known to differ. A local ID and a registry's digest
+// are hashes of different documents.
+func OtherDigest(a, b string) bool {
+	return a != "" && b != "" && strings.Contains(a, "@") == strings.Contains(b, "@") && Digest(a) != Digest(b)
 }
 
 func templateNode(s *appsv1.StatefulSet) corev1.Container {

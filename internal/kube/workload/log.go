@@ -1,9 +1,9 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -13,18 +13,8 @@ import (
 
 // LastExit returns how a pod's node container ended last; nil if it has never ended.
 func LastExit(p *corev1.Pod) *corev1.ContainerStateTerminated {
-	if p == nil {
-		return nil
-	}
-	name := NodeContainer(p).Name
-	i := slices.IndexFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.Name == name })
-	switch {
-	case i < 0:
-		return nil
-	case p.Status.ContainerStatuses[i].State.Terminated != nil:
-		return p.Status.ContainerStatuses[i].State.Terminated
-	}
-	return p.Status.ContainerStatuses[i].LastTerminationState.Terminated
+	status := NodeStatus(p)
+	return cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
 }
 
 // Bounds of a read of a container's log.

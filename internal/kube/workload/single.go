@@ -278,6 +278,9 @@ func (w *statefulSet) change(ctx context.Context, verb string, c Change, to func
 			}
 			return nil
 		}
+		if owner := controllerOf(s); owner != "" && (spec["template"] != nil || spec["replicas"] != nil && spec["replicas"] != Replicas(s)) {
+			return RefuseEdit(w.name, owner)
+		}
 		if err := c.Check(ctx); err != nil {
 			return err
 		}

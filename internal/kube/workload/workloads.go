@@ -135,6 +135,8 @@ type Unit struct {
 	Switches bool
 	// HaltHeight is the one that Rollcall has set in the pod template; 0 if there is none.
 	HaltHeight int64
+
+	SetSettings
 }
 
 // CanCreate reports whether Recreate can give the pod a revision.
@@ -146,7 +148,7 @@ func unitOf(o roster.Order, s *appsv1.StatefulSet, index int) Unit {
 	u := Unit{
 		Asked: index < Replicas(s), Template: s.Status.UpdateRevision, Next: nextRevision(s, index), Image: node.Image,
 		Unobserved: !observed(s), Paused: paused(s), Override: override(s), Switches: runsCosmovisor(o, node), HaltHeight: HaltHeight(node),
-		Images: Images(&s.Spec.Template.Spec),
+		Images: Images(&s.Spec.Template.Spec), SetSettings: settingsOf(s),
 	}
 	u.Unpinnable = u.Override == OverridePinned && (rolledOut(s) || passedPin(s))
 	if !onDelete(s) || u.Override != "" {

@@ -62,7 +62,7 @@ const (
 var Kinds = []Kind{
 	Wish, Replicas, OutOfBounds, Unstaked, Staked, Jailed, Tombstoned, Waiting, Silent, PodMissing, PodStuck, Foreign, StateLost, RunDied, TemplateWaits,
 	OrderChanged, OrderContradicted, Halted, TransitionPending, MixedRevisions, StrategyOverridden, UpgradePending, UpgradeIncomplete,
-	Diverged, HaltHeightPending, NodeLost, TransactionPending, ClusterUnknown, ClusterChanged,
+	Diverged, HaltHeightPending, NodeLost, TransactionPending, ClusterUnknown, ClusterChanged, RestartRefused,
 }
 
 // Options of a comparison.
@@ -75,6 +75,7 @@ type Options struct {
 	// Token is the highest one that the lock remembers.
 	Token    int64
 	Upgrades Upgrades
+	Restarts Restarts
 	Now      time.Time
 	// Units are the workloads if no census could be taken; nil if they are unknown.
 	Units *workload.Units
@@ -127,6 +128,7 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 		f.Repair, f.Blocked = accepted, ""
 	}
 	// Last: a network with only these differences works as it should, and the first one is the reason.
+	f.restarts()
 	f.template()
 	f.upgradeDue()
 	return f.Report
@@ -304,6 +306,8 @@ func (f *finder) mayRoll(waiting roster.Ordinals) (answer string, rolls bool) {
 	switch {
 	case refusal != nil && len(f.n.Status.Upgrades)+len(f.n.Spec.Upgrades) > 0:
 		return "not repaired: " + refusal.Error(), false
+	case len(f.o.Restarts.Roll) > 0:
+		return "not repaired: " + f.o.Restarts.Roll[0].Fix, false
 	case f.n.Spec.Drift.Policy == v1alpha1.DriftReport:
 		return f.answer(""), false
 	case !f.n.Spec.Drift.Roll:

@@ -74,6 +74,7 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 	status.Upgrades = union(status.Upgrades, n.Status.Upgrades, maxUpgradeStatuses, func(u v1alpha1.UpgradeStatus) string { return u.Name })
 	status.FailedRevisions = union(status.FailedRevisions, n.Status.FailedRevisions, maxRevisions, func(name string) string { return name })
 	status.SupersededRevisions = union(status.SupersededRevisions, n.Status.SupersededRevisions, maxRevisions, func(name string) string { return name })
+	status.Storage = union(status.Storage, n.Status.Storage, network.MaxStorage, func(s v1alpha1.StorageStatus) string { return s.Layout })
 	n.Status = status
 	return n, nil
 }

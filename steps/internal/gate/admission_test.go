@@ -15,7 +15,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -57,7 +56,7 @@ func TestWhichRestartIsAdmitted(t *testing.T) {
 			if c.unnamed {
 				g.s.Common.Names = nil
 			}
-			restart, err := PlanRestart(t.Context(), g.s, g.Last, *g.Last.Get(0), false, chain.Upgrade{})
+			restart, err := PlanRestart(t.Context(), g.s, g.Last, *g.Last.Get(0), Intent{})
 			if c.refusal != "" {
 				require.Equal(t, fault.Refused, fault.CodeOf(err))
 				require.ErrorContains(t, err, c.refusal)

@@ -34,7 +34,7 @@ func (g *Gate) ResetBackOff(ctx context.Context, c *census.Census, ordinal int) 
 	}
 	if err = g.refuseReset(ctx, c.Units, ordinal); err == nil {
 		g.s.Log.Info("replacing pod " + unit.Pod.Name + " to reset the kubelet's restart back-off")
-		err = g.Delete(ctx, []workload.Replacement{{Pod: unit.Pod, Revision: unit.Revision, Deadline: g.deadline(c.Taken)}})
+		err = g.Delete(ctx, c.Units, []workload.Replacement{{Pod: unit.Pod, Revision: unit.Revision, Deadline: g.deadline(c.Taken)}})
 	}
 	if g.wasLate(err) || fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
 		return "pod " + unit.Pod.Name + " stays in the kubelet's restart back-off: " + step.Line(err), nil

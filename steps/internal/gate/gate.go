@@ -10,6 +10,8 @@ package gate
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -38,6 +40,10 @@ type Gate struct {
 	Gap time.Duration
 	// Last is the latest census; nil before the first.
 	Last *census.Census
+	// Baselines compares restarted nodes with what they were.
+	Baselines *Baselines
+	// Proven, if set, is called before Complete removes proven transitions. An error keeps them.
+	Proven func(context.Context, roster.Ordinals) error
 
 	permits     map[int]time.Time // by ordinal: the time of the facts that allow the deletion of its pod
 	links       reconnector
@@ -45,10 +51,19 @@ type Gate struct {
 	slowest     time.Duration   // the longest outage of a proven restart, if it exceeded the expected one
 	late        time.Duration   // how much longer than decisionLife the API server has needed
 	unscheduled roster.Ordinals // whose pods had no Kubernetes node at the last poll of a proof
+	working     map[int]working // by ordinal
+	// begun has the transitions that this run has recorded, with the fields that an older CRD prunes.
+	begun map[int]*v1alpha1.Transition
 }
 
 // New returns the gate for a run's own transitions.
-func New(s *step.Session, p readiness.Patience) *Gate { return &Gate{s: s, Patience: p} }
+func New(s *step.Session, p readiness.Patience) *Gate {
+	g := &Gate{s: s, Patience: p, working: map[int]working{}, begun: map[int]*v1alpha1.Transition{}}
+	g.Baselines = &Baselines{g: g, returned: map[types.UID]bool{}, continued: map[types.UID]bool{}}
+	return g
+}
+
+const updateCRDs = "update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -"
 
 // Census takes a census in which the subjects' own nodes are no witnesses.
 func (g *Gate) Census(ctx context.Context, subjects ...int) (*census.Census, error) {
@@ -77,6 +92,9 @@ func (g *Gate) Record(ctx context.Context, change func(*v1alpha1.ValidatorNetwor
 
 // Begin records transitions, and replaces any that the validators had.
 func (g *Gate) Begin(ctx context.Context, all map[int]*v1alpha1.Transition) error {
+	for _, o := range slices.Sorted(maps.Keys(all)) {
+		g.Baselines.takeFromCensus(ctx, o, all[o])
+	}
 	err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		for o, t := range all {
 			network.SetTransition(n, o, t)
@@ -88,7 +106,10 @@ func (g *Gate) Begin(ctx context.Context, all map[int]*v1alpha1.Transition) erro
 	for o, t := range all {
 		if stored := g.Pending(o); stored == nil || stored.Pause != t.Pause { // the API server prunes unknown fields
 			return fault.New(fault.Config, "the ValidatorNetwork CRD lacks fields of status.roster.transition, so an interrupted restart could not be finished").
-				Hint("update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -")
+				Hint(updateCRDs)
+		}
+		if t.Before != nil && network.Transition(g.s.Network, o).Before == nil {
+			g.s.Log.Warn("the ValidatorNetwork CRD lacks status.roster.transition.before, so only this run can compare " + g.s.Order.Name(o) + " with its previous pod; " + updateCRDs)
 		}
 	}
 	return nil
@@ -96,7 +117,11 @@ func (g *Gate) Begin(ctx context.Context, all map[int]*v1alpha1.Transition) erro
 
 // Pending returns a copy of a validator's transition; nil if it has none.
 func (g *Gate) Pending(ordinal int) *v1alpha1.Transition {
-	return network.Transition(g.s.Network, ordinal)
+	t := network.Transition(g.s.Network, ordinal)
+	if own := g.begun[ordinal]; t != nil && own != nil && t.Before == nil && t.Pod == own.Pod {
+		t.Before, t.TrialSeconds = own.Before.DeepCopy(), own.TrialSeconds
+	}
+	return t
 }
 
 // Edit changes the pending transitions of validators.
@@ -176,11 +201,6 @@ func (g *Gate) Settle(ctx context.Context) error {
 	return g.s.Workload.Pin(ctx, plan.Unpinned(g.s.Network, u), g.s.Change())
 }
 
-// Delete deletes pods whose replacement is on record. No other function deletes a validator's pod.
-func (g *Gate) Delete(ctx context.Context, pods []workload.Replacement) error {
-	return g.s.Workload.Recreate(ctx, pods, g.s.Change())
-}
-
 // recreateBefore deletes the pods that the validators' transitions replace, if they still exist.
 // From the deadline on it deletes no pod, and returns workload.ErrLate.
 func (g *Gate) recreateBefore(ctx context.Context, ordinals roster.Ordinals, deadline time.Time) error {
@@ -188,7 +208,7 @@ func (g *Gate) recreateBefore(ctx context.Context, ordinals roster.Ordinals, dea
 	if err != nil {
 		return err
 	}
-	return g.Delete(ctx, g.replacements(u, ordinals, deadline))
+	return g.Delete(ctx, u, g.replacements(u, ordinals, deadline))
 }
 
 // StopPromptly deletes a transition's pod if its own grace period is too long for the jail deadline. It
@@ -202,7 +222,7 @@ func (g *Gate) StopPromptly(ctx context.Context, ordinal int, deadline time.Time
 	if len(pods) == 0 || pods[0].GraceSeconds == 0 || pods[0].Revision != u.Each[ordinal].Next {
 		return nil
 	}
-	return g.Delete(ctx, pods)
+	return g.Delete(ctx, u, pods)
 }
 
 // replacements returns the pods that the validators' transitions have yet to replace.

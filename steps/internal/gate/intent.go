@@ -6,6 +6,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -32,14 +33,35 @@ func Supersede(pending *v1alpha1.Transition, kind v1alpha1.TransitionKind, heigh
 	if t.ToRevision, t.NoRollback = "", true; plan.OnTrial(pending, u) {
 		t.FromRevision = pending.FromRevision
 	}
+	if pending != nil && pending.Kind == kind { // a repeated command still compares with the first pod
+		t.Before = pending.Before
+	}
 	return t
 }
 
-// PlanRestart returns the transition that restarts a validator, with the pod template if fresh.
+// Intent is what an operation asks of a restart. The zero value keeps the pod's revision.
+type Intent struct {
+	// Fresh deploys the pod template, and NoRollback keeps it after a failure.
+	Fresh, NoRollback bool
+	// Planned is the chain's next upgrade.
+	Planned chain.Upgrade
+}
+
+// RestartOf describes a transition for the restart checks.
+func RestartOf(ordinal int, t *v1alpha1.Transition, skip ...restartcheck.Name) restartcheck.Restart {
+	r := restartcheck.Restart{Ordinal: ordinal, Revision: t.ToRevision, Skip: skip}
+	if Revertible(t) {
+		r.Fallback = t.FromRevision
+	}
+	return r
+}
+
+// PlanRestart returns the transition that restarts a validator.
 // It refuses a restart whose revision or key is not the intended one, or whose pod could not return.
-func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, fresh bool, planned chain.Upgrade) (*v1alpha1.Transition, error) {
+func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, intent Intent) (*v1alpha1.Transition, error) {
 	unit := c.Units.Each[v.Ordinal]
 	t := Start(v1alpha1.TransitionRestart, c.Height, unit)
+	t.NoRollback = intent.NoRollback
 	switch {
 	case unit.Pod == nil && !unit.Asked && roster.IsFurther(v.Ordinal):
 		return nil, fault.New(fault.Refused, "%s has no pod to restart", c.Title(v.Ordinal)).Because("%s", unit.Lacks).Hint("start it with the tool that manages its workload")
@@ -50,12 +72,12 @@ func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v censu
 			Hint("finish the scale-up first: kubectl rollcall scale %d", len(s.Wanted))
 	case unit.Pod == nil:
 		t.FromRevision, t.ToRevision = unit.Next, unit.Next
-	case fresh || control.Disabled("keep-revision") && unit.Old:
+	case intent.Fresh || control.Disabled("keep-revision") && unit.Old:
 		t.FromRevision, t.ToRevision = plan.RollbackRevision(s.Network, c.Units, v.Ordinal), unit.Template
 	}
 	return t, s.Overlap(
-		func() error { return RefuseNoReturn(ctx, s, c.Units, v.Ordinal, t.ToRevision) },
-		func() error { return plan.RefuseRevision(s.Network, c.Units, v.Ordinal, t.ToRevision, planned) },
+		func() error { return s.Checks(c.Units).Refuse(ctx, RestartOf(v.Ordinal, t)) },
+		func() error { return plan.RefuseRevision(s.Network, c.Units, v.Ordinal, t.ToRevision, intent.Planned) },
 		func() error { return refuseOlderRevision(ctx, s, c.Units, v.Ordinal, t.ToRevision) },
 		func() error { return IntendKey(ctx, s, c, v, t) },
 	)
@@ -121,7 +143,7 @@ func RefuseKeyRestart(ctx context.Context, s *step.Session, c *census.Census, or
 		if err := plan.RefuseRevision(s.Network, c.Units, ordinal, unit.Revision, planned); err != nil {
 			return err
 		}
-		if err := RefuseNoReturn(ctx, s, c.Units, ordinal, unit.Revision); err != nil {
+		if err := s.Checks(c.Units).Refuse(ctx, restartcheck.Restart{Ordinal: ordinal, Revision: unit.Revision}); err != nil {
 			return err
 		}
 	}

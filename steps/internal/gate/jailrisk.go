@@ -56,6 +56,12 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 	return refuseBlindTrial(c, v.Ordinal, t, blocks)
 }
 
+// PreviewJailRisk is CheckJailRisk for a dry run, whose plan has already refused a pause without consent.
+func (g *Gate) PreviewJailRisk(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
+	t.Pause = len(plan.Indispensable(c, roster.Ordinals{v.Ordinal})) > 0
+	return g.CheckJailRisk(ctx, c, v, t)
+}
+
 // refuseDependentsRisk refuses an outage of a node that a validator behind it cannot afford.
 func (g *Gate) refuseDependentsRisk(ctx context.Context, c *census.Census, v census.Validator, outage time.Duration) error {
 	for _, o := range plan.Dependents(c, v) {

@@ -85,7 +85,7 @@ func (g *Gate) Recreate(ctx context.Context, ordinals roster.Ordinals) error {
 // blocks. u is the result of Pause from before that proof, so that no wait separates it from the deletion.
 // After a delay it deletes no pod, and returns workload.ErrLate.
 func (g *Gate) RecreateWithoutQuorum(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) error {
-	return g.Delete(ctx, g.replacements(u, ordinals, g.deadline(time.Now())))
+	return g.Delete(ctx, u, g.replacements(u, ordinals, g.deadline(time.Now())))
 }
 
 // SkipCheck reports whether the chain loses nothing with a pod, so that no census is needed.

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -24,12 +27,13 @@ type Proof struct {
 	Blocks  int
 	session *step.Session
 	trouble *readiness.Watcher
-	ready   map[string]int64 // by pod UID: the height at which it was first seen ready
+	ready   map[string]int64        // by pod UID: the height at which it was first seen ready
+	crashed map[types.UID]time.Time // when a pod was first seen to have crashed
 }
 
 // NewProof returns a proof that has seen nothing yet.
 func NewProof(s *step.Session, p readiness.Patience) *Proof {
-	return &Proof{Blocks: census.ProofBlocks(s.Network), session: s, trouble: readiness.NewWatcher(s, p), ready: map[string]int64{}}
+	return &Proof{Blocks: census.ProofBlocks(s.Network), session: s, trouble: readiness.NewWatcher(s, p), ready: map[string]int64{}, crashed: map[types.UID]time.Time{}}
 }
 
 // Watch checks the validators' pods, and returns an error for one that cannot start by itself.
@@ -52,24 +56,29 @@ func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height i
 		return ""
 	case !workload.Ready(pod):
 		delete(p.ready, string(pod.UID))
-		if t := p.Trouble(ordinal); t != "" {
-			return "to be ready: " + t
-		}
-		return "to be ready"
+		return p.withCause(ordinal, "to be ready")
 	case p.ready[string(pod.UID)] == 0:
 		p.ready[string(pod.UID)] = c.Height
 	}
 	// In a large network a census does not query every member's node.
 	if ok, why := c.Synced(v); !ok && (v.Member == nil || v.Node != nil || v.NodeErr != nil) {
-		return "to be synced: its node " + why
+		return p.withCause(ordinal, "to be synced: its node "+why)
 	}
 	if v.Member == nil {
 		return p.missingOutsideSet(v, height)
 	}
 	if k := c.SignedSince(v.Identity.Address, max(height, p.ready[string(pod.UID)])); k < p.Blocks && !control.Disabled("restart-proof") {
-		return fmt.Sprintf("to sign %d blocks in a row (%d so far)%s", p.Blocks, k, c.Takes(p.Blocks-k))
+		return p.withCause(ordinal, fmt.Sprintf("to sign %d blocks in a row (%d so far)%s", p.Blocks, k, c.Takes(p.Blocks-k)))
 	}
 	return ""
+}
+
+// withCause adds the failure of a validator's pod, if one is known.
+func (p *Proof) withCause(ordinal int, missing string) string {
+	if cause := p.trouble.Report(ordinal); cause != "" {
+		return missing + ": " + cause
+	}
+	return missing
 }
 
 // missingOutsideSet is Missing for a synced node whose key is not in the consensus set.

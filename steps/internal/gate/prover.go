@@ -10,11 +10,13 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -51,6 +53,8 @@ type prover struct {
 	blind    bool            // the last poll saw no running chain
 	busy     bool            // at the last poll, a node made progress or was being reconnected
 	paused   bool            // at the last poll, only the batch explained a chain without blocks
+	tried    roster.Ordinals // they have signed, and are still on trial
+	trialEnd time.Time
 	options  ProofOptions
 	starts   *Starts
 	halt     haltWatch
@@ -125,7 +129,10 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.Census, u *workload.Units) (note string, err error) {
 	started := slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return Untouched(u.Each[o], p.Pending(o)) })
 	nodes := p.NodesOf(ctx, c, started)
-	progress := p.starts.Progress(u, nodes, started) && !p.jailed
+	if err := p.Baselines.CompareData(ctx, u, nodes, started); err != nil {
+		return "", p.failOn(err)
+	}
+	progress := p.starts.Progress(u, nodes, started) && !p.jailed || time.Now().Before(p.trialEnd) && !p.blind
 	responding := len(nodes) == len(p.left)
 	p.links.active = false
 	if halted := pulse.HaltSuspected() || c == nil; halted || responding {
@@ -169,8 +176,8 @@ func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (waiting
 		if unit := u.Each[o]; !unit.Asked && unit.Pod == nil && (v == nil || v.Member == nil || c.Redundant(*v)) {
 			missing = "" // removed meanwhile
 		}
-		if p.failure = p.verdict(c, v, t, missing); p.failure != nil {
-			return "", p.failure
+		if missing, err = p.judge(ctx, c, o, missing); err != nil {
+			return "", err
 		}
 		if missing == "" {
 			p.noteOutage(c, v, t)
@@ -188,6 +195,31 @@ func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (waiting
 		p.jailed = p.jailed && t.JailHeight == 0 && v != nil && v.Record.Status == chain.Jailed
 	}
 	return fault.Several(all), nil
+}
+
+// judge returns what the proof of a node still lacks, given the signatures that are missing.
+func (p *prover) judge(ctx context.Context, c *census.Census, ordinal int, missing string) (_ string, err error) {
+	t := p.Pending(ordinal)
+	if p.failure = cmp.Or(p.verdict(c, c.Get(ordinal), t, missing), p.checkProcess(ctx, c, ordinal, t)); p.failure != nil {
+		return "", p.failure
+	}
+	if missing, err = p.followTrial(ctx, c, ordinal, missing); err != nil || missing != "" {
+		return missing, err
+	}
+	if moved := movedTag(t, c.Units.Each[ordinal].Pod); moved != "" {
+		moved = c.Title(ordinal) + " runs another image than before its restart: " + moved
+		p.s.Log.Warn(moved)
+		p.s.Event(ctx, network.Warning, v1alpha1.EventImageChanged, moved)
+	}
+	return "", p.failOn(p.Baselines.CompareChain(ctx, c, ordinal))
+}
+
+// failOn ends the wait if an error is a difference from a baseline, and returns the error.
+func (p *prover) failOn(err error) error {
+	if p.Baselines.Remedy(err) != "" {
+		p.failure = err
+	}
+	return err
 }
 
 // restartMore adds the validators that the halted chain also needs restarted to the batch.
@@ -209,11 +241,11 @@ func (g *Gate) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transi
 	title, replaced := c.Title(v.Ordinal), v.Pod != nil && string(v.Pod.UID) != t.Pod
 	switch {
 	case replaced && t.ToKey != "" && v.Node != nil && !v.Node.Runs(t.ToKey):
-		return fault.New(fault.TimedOut, "the new pod of %s runs with consensus key %s instead of %s%s", title, v.Node.Address, t.ToKey, Remaining(t, c.Height))
+		return fault.New(fault.TimedOut, "the new pod of %s runs with consensus key %s instead of %s", title, v.Node.Address, t.ToKey)
 	case t.Kind == v1alpha1.TransitionRestart && t.ToRevision != t.FromRevision && t.JailHeight > 0 && v.Record.Status == chain.Jailed:
 		return fault.New(fault.TimedOut, "the chain has jailed %s", title)
 	case missing != "" && v.Member != nil && g.JailIsNear(c, v, t):
-		late := fault.New(fault.TimedOut, "%s is not signing%s: waited for it %s", title, Remaining(t, c.Height), missing)
+		late := fault.New(fault.TimedOut, "%s is not signing: waited for it %s", title, missing)
 		if v.Pod == nil || isStarting(v.Pod, g.restartTime()) {
 			return outOfTimeError{late}
 		}
@@ -265,7 +297,7 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 			return nil
 		}
 	}
-	p.failure = p.Watch(ctx, u, p.left)
+	p.failure = cmp.Or(p.Watch(ctx, u, p.left), p.checkCrashes(ctx, u))
 	return nil
 }
 
@@ -274,7 +306,7 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 func (p *prover) lostPods(u *workload.Units) (first error) {
 	var lost roster.Ordinals
 	for _, o := range p.left {
-		if err := Unreachable(u.Each[o].Pod, p.s.Now()); err != nil {
+		if err := restartcheck.Unreachable(u.Each[o].Pod, p.s.Now()); err != nil {
 			lost, first = append(lost, o), cmp.Or(first, err)
 		}
 	}

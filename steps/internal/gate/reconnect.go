@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/mesh"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/control"
@@ -223,7 +224,7 @@ func (g *Gate) refuseRedial(ctx context.Context, u *workload.Units, ordinal int)
 	case u.Unpins(ordinal, unit.Revision):
 		return fault.New(fault.Refused, "its StatefulSet would meanwhile give the previous revision to every lost pod")
 	}
-	if err := RefuseNoReturn(ctx, g.s, u, ordinal, unit.Revision); err != nil {
+	if err := g.s.Checks(u).Refuse(ctx, restartcheck.Restart{Ordinal: ordinal, Revision: unit.Revision}); err != nil {
 		return err
 	}
 	return IntendRecordedKey(ctx, g.s, u, ordinal, &v1alpha1.Transition{})
@@ -271,7 +272,7 @@ func (g *Gate) redial(ctx context.Context, u *workload.Units, ordinal int) (dele
 		}
 		g.links.pending = g.links.pending.And(one)
 	}
-	err := g.Delete(ctx, []workload.Replacement{{Pod: unit.Pod, Revision: unit.Revision, Deadline: deadline}})
+	err := g.Delete(ctx, u, []workload.Replacement{{Pod: unit.Pod, Revision: unit.Revision, Deadline: deadline}})
 	if g.wasLate(err) {
 		dropped, err := g.DropUntouched(ctx, one)
 		g.links.pending = g.links.pending.Without(dropped)

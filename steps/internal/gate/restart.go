@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -64,9 +63,13 @@ func (g *Gate) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transiti
 	}
 	g.s.Log.Info("restarting "+g.Names(ordinals), "revision", batch[ordinals[0]].ToRevision)
 	if g.mayReuseLast() { // the deletion reads the StatefulSet again, and applies only to the pod's UID
-		err = g.Delete(ctx, g.replacements(g.Last.Units, ordinals, deadline))
+		err = g.Delete(ctx, g.Last.Units, g.replacements(g.Last.Units, ordinals, deadline))
 	} else {
 		err = g.recreateBefore(ctx, ordinals, deadline)
+	}
+	if remedy := g.Baselines.Remedy(err); remedy != "" { // the first node of a batch has failed
+		skipped, dropErr := g.DropUntouched(ctx, ordinals)
+		return nil, nil, cmp.Or(dropErr, g.Stall(ctx, ordinals.Without(skipped), fault.New(fault.TimedOut, "%w", err).Hint("%s", remedy)))
 	}
 	if g.wasLate(err) {
 		skipped, err = g.DropUntouched(ctx, ordinals)
@@ -163,7 +166,9 @@ func (g *Gate) revertOrStall(ctx context.Context, left roster.Ordinals, cause er
 		t := g.Pending(o)
 		if t.FromRevision != t.ToRevision && t.Kind == v1alpha1.TransitionRestart {
 			changed = append(changed, o)
-			if g.mayRollBack(o, t) {
+			if why := g.lostFallback(ctx, o, t); why != "" {
+				cause = fault.New(fault.TimedOut, "%w; %s", cause, why)
+			} else if g.mayRollBack(o, t) {
 				reverting = append(reverting, o)
 			}
 		}
@@ -183,40 +188,23 @@ func (g *Gate) revertOrStall(ctx context.Context, left roster.Ordinals, cause er
 		cause = g.RollBack(ctx, reverting, cause)
 	}
 	if stuck := left.Without(reverting); len(stuck) > 0 && ctx.Err() == nil {
-		remedy := g.remedy(stuck, cause, "the cause")
+		remedy := g.remedy(ctx, stuck, cause)
 		if halted {
 			remedy += "; if the chain is still halted, find the cause with kubectl rollcall doctor, then run: kubectl rollcall recover"
 		}
-		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s did not sign after the restart, which cannot be undone: %w", g.Names(stuck), cause).Hint("%s", remedy))
+		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s %s after the restart, which cannot be undone%s: %w", g.Names(stuck), g.symptom(cause), g.standing(stuck[0]), cause).Hint("%s", remedy))
 	}
 	return cause
-}
-
-// remedy is the hint for restarts that stall with an error. broken is what a user must fix,
-// unless the error has a remedy of its own.
-func (g *Gate) remedy(ordinals roster.Ordinals, err error, broken string) string {
-	names := strings.Join(g.s.Order.Names(ordinals), " ")
-	if errors.Is(err, errKeyless) && plan.ChangesKey(g.Pending(ordinals[0])) {
-		return "restore the private key of the rotation in the Secret, and run: kubectl rollcall roll " + names
-	}
-	if errors.Is(err, errKeyless) {
-		return fmt.Sprintf("restore the private key and run kubectl rollcall roll %s, or move the key: kubectl rollcall handover %s", names, names)
-	}
-	if len(ordinals.Without(g.unscheduled)) == 0 {
-		return "make a Kubernetes node available for the pod, for example with kubectl uncordon; reconcile then completes the restart"
-	}
-	if g.Last != nil && census.ExitedDiverged(g.Last.Units.Each[ordinals[0]].Pod) { // no restart undoes that
-		return "its app hash differs from the chain's; check its binary and settings, then replace its data: kubectl rollcall resync " + g.s.Order.Name(ordinals[0])
-	}
-	if g.Last != nil && g.missedUpgrade(g.Last.Units.Each[ordinals[0]].Pod) {
-		return g.upgradeHint(g.Last.Units.Each[ordinals[0]])
-	}
-	return fmt.Sprintf("if the chain data is damaged, run kubectl rollcall resync %s; otherwise fix %s, then run: kubectl rollcall roll %s", g.s.Order.Name(ordinals[0]), broken, names)
 }
 
 // Complete removes proven transitions. clean is false when another validator of the batch failed,
 // or a node refused its settings: reconcile must not roll out the revision then.
 func (g *Gate) Complete(ctx context.Context, ordinals roster.Ordinals, clean bool) error {
+	if g.Proven != nil {
+		if err := g.Proven(ctx, ordinals); err != nil {
+			return err
+		}
+	}
 	err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		for _, o := range ordinals {
 			switch t := network.Transition(n, o); {
@@ -257,11 +245,8 @@ func (g *Gate) NoteFailure(ctx context.Context, changed, reverting roster.Ordina
 	for _, o := range changed {
 		failed = append(failed, g.Pending(o).ToRevision)
 	}
-	// Other validators' own StatefulSets usually wait with the same change.
-	for _, o := range u.AskedNodes() {
-		if u.Each[o].Old && len(changed) > 0 && (u.Set == nil || !u.SameSet(o, changed[0])) {
-			failed = append(failed, u.Each[o].Template)
-		}
+	if len(changed) > 0 {
+		failed = append(failed, waitingTemplates(u, changed[0])...)
 	}
 	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		network.NoteFailedRevisions(n, failed...)
@@ -271,4 +256,15 @@ func (g *Gate) NoteFailure(ctx context.Context, changed, reverting roster.Ordina
 			network.SetTransition(n, o, t)
 		}
 	})
+}
+
+// waitingTemplates returns the pending templates of the other StatefulSets, which usually have the change
+// with which a validator has failed.
+func waitingTemplates(u *workload.Units, failed int) (revisions []string) {
+	for _, o := range u.AskedNodes() {
+		if u.Each[o].Old && (u.Set == nil || !u.SameSet(o, failed)) {
+			revisions = append(revisions, u.Each[o].Template)
+		}
+	}
+	return revisions
 }

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -26,6 +28,28 @@ func (g *Gate) mayRollBack(ordinal int, t *v1alpha1.Transition) bool {
 	n := g.s.Network
 	pointless := network.Entry(n, ordinal).Power == 0 && slices.Contains(n.Status.FailedRevisions, t.FromRevision)
 	return Revertible(t) && !pointless && g.outlawedBy(ordinal, t.FromRevision) == nil && !control.Disabled("rollback")
+}
+
+// lostFallback returns why the revision of a rollback cannot run again; empty if nothing is known against it.
+func (g *Gate) lostFallback(ctx context.Context, ordinal int, t *v1alpha1.Transition) string {
+	if g.Last == nil || !Revertible(t) {
+		return ""
+	}
+	unit := g.Last.Units.Each[ordinal]
+	if unit.Controller != "" && !reachable(unit, t.FromRevision) {
+		return "only " + unit.Controller + " can restore the pod template"
+	}
+	// After a failed request, the rollback is still the validator's best chance.
+	r, _ := g.s.Checks(g.Last.Units).Check(ctx, restartcheck.References, restartcheck.Restart{Ordinal: ordinal, Revision: t.FromRevision})
+	if r.Verdict != restartcheck.Refused {
+		return ""
+	}
+	return r.Message
+}
+
+// reachable reports whether a StatefulSet can create a pod of a revision without a change of its template.
+func reachable(unit workload.Unit, revision string) bool {
+	return unit.Next == revision || unit.Current == revision && unit.Override == ""
 }
 
 // outlawedBy returns the upgrade that forbids a validator's return to a revision, or nil. A node that
@@ -89,7 +113,8 @@ func (g *Gate) RollBack(ctx context.Context, ordinals roster.Ordinals, cause err
 	if errors.As(cause, new(outOfTimeError)) {
 		hint = "if the restart only needs longer, raise spec.safety.restartSeconds; otherwise " + hint
 	}
-	return fault.New(fault.TimedOut, "%s did not sign with the new pod template and %w: %w", all, ErrRolledBack, cause).Hint("%s", hint)
+	return fault.New(fault.TimedOut, "%s %s with the new pod template and %w%s: %w", all, g.symptom(cause), ErrRolledBack, g.standing(ordinals[0]), cause).
+		Hint("%s", cmp.Or(g.Baselines.Remedy(cause), hint)+g.unjailHint(ordinals))
 }
 
 // mayStillSave reports whether a validator has the failed revision again, and is not jailed yet.
@@ -108,13 +133,8 @@ func (g *Gate) stallRollback(ctx context.Context, batch, proven roster.Ordinals,
 		}
 		batch = left
 	}
-	nodes, _ := g.s.Nodes(ctx, g.s.Wanted)
-	var height int64
-	for _, n := range nodes {
-		height = max(height, n.Height)
-	}
-	return g.Stall(ctx, batch, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w", g.Names(batch), Remaining(g.Pending(batch[0]), height), failure, cause).
-		Hint("%s", g.remedy(batch, failure, "the pod template")))
+	return g.Stall(ctx, batch, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w", g.Names(batch), g.standing(batch[0]), failure, cause).
+		Hint("%s", g.remedy(ctx, batch, failure)))
 }
 
 // overtakenRemedy is the hint for a rollback that the upgrade at a height has overtaken.
@@ -166,7 +186,7 @@ func (g *Gate) Revert(ctx context.Context, ordinals roster.Ordinals) error {
 // name that the revision has then. Kubernetes forgets the previous revision once every pod of the
 // StatefulSet is ready with the new one, and under OnDelete it only ever uses the template.
 func (g *Gate) makeReachable(ctx context.Context, ordinal int, unit workload.Unit, revision string) (string, error) {
-	if unit.Next == revision || unit.Current == revision && unit.Override == "" || control.Disabled("restore-template") {
+	if reachable(unit, revision) || control.Disabled("restore-template") {
 		return revision, nil
 	}
 	restored, err := g.s.Workload.RestoreTemplate(ctx, ordinal, revision, g.s.Change())

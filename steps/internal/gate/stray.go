@@ -47,7 +47,7 @@ func (g *Gate) RestoreRevision(ctx context.Context, ordinal int) error {
 		if revision, err = g.makeReachable(ctx, ordinal, unit, g.Pending(ordinal).FromRevision); err != nil || unit.Pod == nil {
 			return err
 		}
-		return g.Delete(ctx, []workload.Replacement{{Pod: unit.Pod, Revision: revision, Deadline: deadline}})
+		return g.Delete(ctx, u, []workload.Replacement{{Pod: unit.Pod, Revision: revision, Deadline: deadline}})
 	})
 	if err != nil {
 		return err

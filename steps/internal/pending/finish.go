@@ -67,6 +67,28 @@ func (f Finishers) Finish(ctx context.Context, s *step.Session, p readiness.Pati
 	return reverted, nil
 }
 
+// RefuseStalled is Finish for a dry run. It returns the refusal for a transition that no run could
+// finish without a user.
+func RefuseStalled(ctx context.Context, s *step.Session) error {
+	rule := ruleOf(s.Common.Operation)
+	stalled := slices.DeleteFunc(network.InTransition(s.Network), func(o int) bool {
+		return network.Transition(s.Network, o).Stalled == "" || rule.takesOver(situationOf(s, nil, o))
+	})
+	if len(stalled) == 0 {
+		return nil
+	}
+	c, err := gate.New(s, readiness.Patience{}).Census(ctx, stalled...)
+	if err != nil && !fault.Is(err, fault.Transient) {
+		return err
+	}
+	for _, o := range stalled {
+		if t := network.Transition(s.Network, o); (c == nil || !plan.Unblocked(c, o, t)) && rule.blocks(situationOf(s, c, o)) {
+			return obstacle(s, o, t, nil)
+		}
+	}
+	return nil
+}
+
 // readable returns the validators whose cluster responds, and adds the cause for the others to failures.
 func readable(c *census.Census, pending roster.Ordinals, failures map[int]error) roster.Ordinals {
 	if c == nil {

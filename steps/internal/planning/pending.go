@@ -22,7 +22,7 @@ type Options struct {
 // the run holds the lock. reverted is the error of a transition that was rolled back.
 func FinishPending(ctx context.Context, s *step.Session, o Options) (reverted, err error) {
 	if s.Held == nil {
-		return nil, nil
+		return nil, pending.RefuseStalled(ctx, s)
 	}
 	if err := staking.LearnOutcomes(ctx, s); err != nil {
 		return nil, err

@@ -33,11 +33,11 @@ func Show(s *step.Session, p *plan.Plan) (step.Result, error) {
 	return step.Result{Message: p.Summary(), Outputs: map[string]string{"plan": string(b)}}, nil
 }
 
-// Accept prints a plan of restarts. Under the lock it checks the permission to delete each pod,
-// and records the plan.
+// Accept prints a plan of restarts. It checks the permission to delete each pod, and records
+// the plan under the lock.
 func Accept(ctx context.Context, s *step.Session, p *plan.Plan) (step.Result, error) {
 	res, err := Show(s, p)
-	if err != nil || s.Held == nil {
+	if err != nil || !s.HasRunAccount() {
 		return res, err
 	}
 	u, err := s.Workload.List(ctx)
@@ -50,8 +50,8 @@ func Accept(ctx context.Context, s *step.Session, p *plan.Plan) (step.Result, er
 			checks = append(checks, func() error { return s.Workload.MayRestart(ctx, pod) })
 		}
 	}
-	if err := s.Overlap(checks...); err != nil {
-		return step.Result{}, err
+	if err := s.Overlap(checks...); err != nil || s.Held == nil {
+		return res, err
 	}
 	if err := Record(ctx, s, p); err != nil {
 		return step.Result{}, err

@@ -124,6 +124,7 @@ func compare(ctx context.Context, s *step.Session, c Options) (o Outcome, err er
 	if err != nil {
 		return o, err
 	}
+	restarts := checkRestarts(ctx, s, o.found.Units)
 	// A run that worked meanwhile makes what was read a mixture of two states.
 	after, err := lockStanding(ctx, s, s.Network)
 	if err != nil {
@@ -132,7 +133,7 @@ func compare(ctx context.Context, s *step.Session, c Options) (o Outcome, err er
 	if after.Busy() || after.Info.Token != before.Info.Token || after.Info.Held != before.Info.Held {
 		return busy(after.Line()), nil
 	}
-	o.Report = drift.Find(s.Network, o.found, drift.Options{Budget: c.Budget, Dead: after.Over, Token: after.Info.Token, Upgrades: upgrades, Now: s.Now()})
+	o.Report = drift.Find(s.Network, o.found, drift.Options{Budget: c.Budget, Dead: after.Over, Token: after.Info.Token, Upgrades: upgrades, Restarts: restarts, Now: s.Now()})
 	record := func() error { return recordDrift(ctx, s, o.found, o.Report, after.Info.Token) }
 	if err := c.Recorded.unlessRepeated(s, partialView(o.found, o.Report), record); err != nil {
 		if fault.Is(err, fault.LockLost) {

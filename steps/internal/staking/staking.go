@@ -68,7 +68,7 @@ func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, 
 			return false, p.WaitFor, nil
 		case !moves && pulse.Ended() && waited >= settle.Floor:
 			return false, "", fault.New(fault.Refused, "the chain is halted: it has been at height %d for %s; %s", c.Height, waited.Round(time.Second), c.Power).
-				Hint("restore the pods that were stopped last; no transaction is sent to a halted chain; find the cause with: kubectl rollcall doctor")
+				Hint(haltedHint)
 		case !moves:
 			return false, fmt.Sprintf("a block after height %d%s", c.Height, c.Takes(1)), nil
 		case p.Refusal == nil && !pulse.Idle() && lag.pending(c):
@@ -176,4 +176,15 @@ func sendOne(ctx context.Context, x *Sender, m Move, v census.Validator, k keys.
 			Hint("start a new run")
 	}
 	return m.Send(ctx, x, v, k)
+}
+
+const haltedHint = "restore the pods that were stopped last; no transaction is sent to a halted chain; find the cause with: kubectl rollcall doctor"
+
+// RefuseHalted gives a dry run the refusal that a run gets after it has waited for a block. A plan that
+// starts pods may resume the chain.
+func RefuseHalted(s *step.Session, c *census.Census, p *plan.Plan) error {
+	if s.Held != nil || !c.Halted() || len(p.Changes) == 0 || len(p.Added) > 0 {
+		return nil
+	}
+	return fault.New(fault.Refused, "the chain is halted at height %d", c.Height).Hint(haltedHint)
 }

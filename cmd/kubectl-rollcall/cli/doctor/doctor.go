@@ -102,6 +102,7 @@ func (x *examination) run(ctx context.Context, name string) {
 		x.manifests(ctx)
 		x.hazards(ctx)
 		x.keys(ctx)
+		x.movedKeys(ctx)
 		x.nextCandidate(ctx)
 		x.clusters(ctx)
 	}

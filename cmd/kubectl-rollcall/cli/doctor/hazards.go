@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -49,7 +50,24 @@ func (x *examination) hazards(ctx context.Context) {
 		x.add(checkStrategy, OK, "", "a change of a pod template restarts no validator")
 	}
 	x.claims(ctx, sets)
-	x.emergencies(ctx)
+	x.emergencies(ctx, x.restarts(ctx))
+}
+
+// restarts reports the restart checks, and returns whether they found a problem.
+func (x *examination) restarts(ctx context.Context) (found bool) {
+	results := map[restartcheck.Verdict]Result{restartcheck.Unknown: Unknown, restartcheck.Warning: Warning, restartcheck.Refused: Failed}
+	for _, r := range x.d.Checks(x.units).Report(ctx, restartcheck.Possible(x.units, x.units.AskedNodes())) {
+		if r.Verdict == restartcheck.OK {
+			x.add(string(r.Check), OK, "", "%s", r.Message)
+			continue
+		}
+		if r.Check == restartcheck.Scheduling { // a cordon is routine, and a lost node fails the check of the pods
+			r.Verdict = min(r.Verdict, restartcheck.Warning)
+		}
+		x.add(string(r.Check), results[r.Verdict], r.Fix, "%s", r.Text())
+		found = found || r.Verdict >= restartcheck.Warning
+	}
+	return found
 }
 
 // statefulSets returns those of the desired validators, by name, from the clusters that can be read.
@@ -69,13 +87,13 @@ func (x *examination) statefulSets(ctx context.Context) (map[string]*appsv1.Stat
 	return sets, nil
 }
 
-// emergencies checks what would hinder an upgrade or a recovery.
-func (x *examination) emergencies(ctx context.Context) {
+// emergencies checks what would hinder an upgrade or a recovery. hindered is true if a restart check has found a problem.
+func (x *examination) emergencies(ctx context.Context, hindered bool) {
 	r, err := hazard.OfNetwork(ctx, x.d.Clients, x.n, x.units)
 	switch {
 	case err != nil:
 		x.add(checkEmergencies, Unknown, "", "%s", step.Line(err))
-	case len(r.Findings)+len(r.Unchecked) == 0:
+	case len(r.Findings)+len(r.Unchecked) == 0 && !hindered:
 		x.add(checkEmergencies, OK, "", "no visible setting hinders an upgrade or a recovery")
 	}
 	for _, f := range r.Findings {

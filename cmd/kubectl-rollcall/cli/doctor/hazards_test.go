@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
@@ -22,7 +23,7 @@ func TestOnlyAHazardThatIsCertainToBlockFailsTheCheck(t *testing.T) {
 	n.Spec.Workload.StatefulSet, set.Name, set.Spec.Replicas = "val", "val", new(int32(4))
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "node", Args: []string{"--consensus.double_sign_check_height=10"}}}
 	x := &examination{
-		d: &step.Session{Taker: census.Taker{Clients: &kube.Clients{Kube: fake.NewClientset()}}}, n: n,
+		d: &step.Session{Now: time.Now, Taker: census.Taker{Clients: &kube.Clients{Kube: fake.NewClientset()}}}, n: n,
 		units: &workload.Units{Order: roster.OrderOf(n), Set: set, Each: map[int]workload.Unit{0: {Asked: true}}},
 	}
 	x.hazards(t.Context())

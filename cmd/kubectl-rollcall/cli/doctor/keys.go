@@ -29,7 +29,6 @@ func (x *examination) load(ctx context.Context, ordinal int) (keys.Validator, er
 
 func (x *examination) keys(ctx context.Context) {
 	const check = "keys"
-	defer x.movedKeys(ctx)
 	var problems []string
 	var loaded []keys.Validator
 	signers := 0

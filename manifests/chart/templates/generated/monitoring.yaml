@@ -168,6 +168,28 @@ data:
             annotations:
               summary: "The chain in namespace {{"{{"}} $labels.namespace }} plans or votes on an upgrade that Rollcall cannot carry out, and would halt at its height."
               runbook: kubectl rollcall status shows the cause and the next command; docs/guides/chain-upgrade.md
+          - alert: RollcallKeyReturned
+            # It does not wait, because one double signature tombstones a validator.
+            expr: >-
+              max by (namespace, network) (rollcall_network_condition{type="KeyReturned"}) == 1
+              or on (namespace) rollcall_key_returned == 1
+            labels: {severity: critical}
+            annotations:
+              summary: "A Secret in namespace {{"{{"}} $labels.namespace }} holds a consensus key that has moved, so a validator could double-sign."
+              runbook: kubectl rollcall doctor; docs/guides/move-a-key.md
+          - alert: RollcallVolumeFillingUp
+            # It needs the kubelet's metrics. The trend counts only above 60% of the capacity, because a sync fills a new volume quickly.
+            expr: >-
+              min by (namespace, persistentvolumeclaim) (
+              kubelet_volume_stats_available_bytes / kubelet_volume_stats_capacity_bytes < 0.1
+              or (kubelet_volume_stats_available_bytes / kubelet_volume_stats_capacity_bytes < 0.4
+              and predict_linear(kubelet_volume_stats_available_bytes[3h], 48 * 3600) < 0))
+              and on (namespace) (rollcall_watch_leader or rollcall_network_condition)
+            for: 15m
+            labels: {severity: warning}
+            annotations:
+              summary: "Volume {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.persistentvolumeclaim }} is filling up: {{"{{"}} $value | humanizePercentage }} is free."
+              runbook: expand the claim, or prune the node; docs/guides/monitoring.md
 kind: ConfigMap
 metadata:
   labels:

@@ -188,4 +188,19 @@ spec:
       for: 5m
       labels:
         severity: warning
+    - alert: RollcallKeyReturned
+      annotations:
+        runbook: kubectl rollcall doctor; docs/guides/move-a-key.md
+        summary: A Secret in namespace {{"{{"}} $labels.namespace }} holds a consensus key that has moved, so a validator could double-sign.
+      expr: max by (namespace, network) (rollcall_network_condition{type="KeyReturned"}) == 1 or on (namespace) rollcall_key_returned == 1
+      labels:
+        severity: critical
+    - alert: RollcallVolumeFillingUp
+      annotations:
+        runbook: expand the claim, or prune the node; docs/guides/monitoring.md
+        summary: 'Volume {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.persistentvolumeclaim }} is filling up: {{"{{"}} $value | humanizePercentage }} is free.'
+      expr: min by (namespace, persistentvolumeclaim) ( kubelet_volume_stats_available_bytes / kubelet_volume_stats_capacity_bytes < 0.1 or (kubelet_volume_stats_available_bytes / kubelet_volume_stats_capacity_bytes < 0.4 and predict_linear(kubelet_volume_stats_available_bytes[3h], 48 * 3600) < 0)) and on (namespace) (rollcall_watch_leader or rollcall_network_condition)
+      for: 15m
+      labels:
+        severity: warning
 {{- end }}

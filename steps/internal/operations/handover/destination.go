@@ -42,7 +42,7 @@ func admitDestination(ctx context.Context, s *step.Session, source *census.Censu
 		s.ReadZones(ctx, source)
 		view.ReadZones(ctx, c)
 	}
-	if err := plan.RefusePlacement(s.Network, source, c); err != nil || s.Held == nil {
+	if err := plan.RefusePlacement(s.Network, source, c); err != nil || !s.HasRunAccount() {
 		return err
 	}
 	return view.Workload.MayRestart(ctx, c.Get(ordinal).Pod)

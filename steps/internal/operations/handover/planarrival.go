@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
@@ -49,6 +50,9 @@ func planArrival(ctx context.Context, s *step.Session, k keys.Validator, floor i
 	u, err := s.Workload.List(ctx)
 	if err == nil && floor == 0 {
 		err = plan.RefuseUntriedArrival(s.Network, u, k.Ordinal)
+	}
+	if err == nil { // also before the key arrives, while the source can still keep it
+		err = s.Checks(u).Refuse(ctx, restartcheck.Restart{Ordinal: k.Ordinal, Revision: u.Each[k.Ordinal].Revision, Skip: []restartcheck.Name{restartcheck.Scheduling}})
 	}
 	if err != nil {
 		return step.Result{}, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -138,7 +139,10 @@ func admitSource(ctx context.Context, s *step.Session, c *census.Census, ordinal
 	if t.FromCluster == t.ToCluster {
 		return nil
 	}
-	if err := gate.Unreachable(unit.Pod, s.Now()); err != nil {
+	if unit.Controller != "" { // the move scales the source to zero
+		return workload.RefuseEdit(c.Units.Order.StatefulSet(ordinal), unit.Controller)
+	}
+	if err := restartcheck.Unreachable(unit.Pod, s.Now()); err != nil {
 		return fault.New(fault.Refused, "%w", err)
 	}
 	if err := c.RefuseUnobserved(ordinal, c.Title(ordinal)+" has stopped in cluster "+t.FromCluster); err != nil {

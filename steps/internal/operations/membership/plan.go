@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -20,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/recovery"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
 // Plan plans an operation that changes the members: scale-up, scale-down, remove or replace.
@@ -72,18 +74,11 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 	if err == nil && !operation.Of(s.Common.Operation).OnlyStakes() { // after the plan, which shows the delegations
 		err = plan.ProtectDelegations(s.Network, c, s.Wanted, abandonDelegations)
 	}
+	if err == nil { // before the members are recorded: a refused operation must change nothing
+		err = mayChangePods(ctx, s, c.Units, p)
+	}
 	if err != nil || s.Held == nil {
 		return res, err
-	}
-	// Before the members are recorded: a refused operation must change nothing.
-	if len(p.Added)+len(p.Removed) > 0 {
-		pods := c.Units.After(s.Wanted)
-		if len(p.Added) > 0 { // leaving pods are stopped later
-			pods = pods.And(c.Units.Asked())
-		}
-		if err := s.Workload.MayRun(ctx, pods); err != nil {
-			return step.Result{}, err
-		}
 	}
 	if err := RecordMembers(ctx, s); err != nil {
 		return step.Result{}, err
@@ -97,12 +92,30 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 	return res, nil
 }
 
+// mayChangePods checks that the run may start and stop the pods of a plan.
+func mayChangePods(ctx context.Context, s *step.Session, u *workload.Units, p *plan.Plan) error {
+	if len(p.Added)+len(p.Removed) == 0 {
+		return nil
+	}
+	if err := workload.RefuseOwned(u.Set); err != nil || !s.HasRunAccount() {
+		return err
+	}
+	pods := u.After(s.Wanted)
+	if len(p.Added) > 0 { // leaving pods are stopped later
+		pods = pods.And(u.Asked())
+	}
+	return s.Workload.MayRun(ctx, pods)
+}
+
 // admit checks what a plan needs besides the quorum, and adds the findings to it.
 func admit(ctx context.Context, s *step.Session, c *census.Census, p *plan.Plan, power int64) error {
 	if len(p.Changes) > 0 && !c.Halted() { // missing pods may always come back
 		if _, err := upgrade.RefuseNear(ctx, s, c); err != nil {
 			return err
 		}
+	}
+	if err := staking.RefuseHalted(s, c, p); err != nil {
+		return err
 	}
 	if err := plan.RefuseUnreplaced(p.Operation, c, s.Wanted, s.Common.Names); err != nil {
 		return err

@@ -77,7 +77,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, image str
 
 // admit refuses a recovery whose pods could not start, and returns the warnings of its plan.
 func admit(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string) (warnings []string, err error) {
-	if missing := plan.MissingPods(s.Network, u, s.Wanted); s.Held != nil && len(missing) > 0 {
+	if missing := plan.MissingPods(s.Network, u, s.Wanted); s.HasRunAccount() && len(missing) > 0 {
 		if err := s.Workload.MayRun(ctx, missing.And(u.Asked())); err != nil {
 			return nil, err
 		}
@@ -95,11 +95,19 @@ func admit(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 		fix := strings.ReplaceAll(f.Fix, "kubectl rollcall roll", "kubectl rollcall recover")
 		return nil, fault.New(fault.Refused, "%s", f.Message).Hint("%s", fix)
 	}
-	if s.Held != nil {
+	restarts := upgrade.Restarts(s, u, ordinals, image, unasked)
+	if err := s.Checks(u).Refuse(ctx, restarts...); err != nil {
+		return nil, err
+	}
+	warnings = s.Checks(u).Warnings(ctx, restarts)
+	if s.HasRunAccount() {
 		err = workload.MayStartHeldBack(ctx, s.Clients, u)
 	}
 	for _, o := range slices.Sorted(maps.Keys(unasked)) {
 		warnings = append(warnings, plan.Discarded(u, o, image))
+	}
+	if image != "" {
+		warnings = append(warnings, plan.CosmovisorWarnings(u, ordinals)...)
 	}
 	return append(warnings, upgrade.Warnings(hazards)...), err
 }

@@ -38,7 +38,7 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience) (ste
 	}
 	batch, err := planTransitions(ctx, s, u, p.Height, p.Recovering.Image)
 	if err == nil {
-		err = r.begin(ctx, batch)
+		err = r.begin(ctx, u, batch)
 	}
 	if err == nil {
 		err = r.Settle(ctx)

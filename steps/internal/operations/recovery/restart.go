@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -61,7 +62,7 @@ func recovered(ctx context.Context, s *step.Session, u *workload.Units) roster.O
 
 // begin records the transitions of a chain whose halt has just been proven, replaces their pods
 // together, and waits until the validators sign new blocks. Nothing is rolled back.
-func (r *recovery) begin(ctx context.Context, batch map[int]*v1alpha1.Transition) error {
+func (r *recovery) begin(ctx context.Context, u *workload.Units, batch map[int]*v1alpha1.Transition) error {
 	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
 	if height := batch[ordinals[0]].Height; r.passed(ctx, ordinals, height) {
 		return fault.New(fault.Refused, "%w any more: it has passed height %d", errNotHalted, height).
@@ -70,10 +71,39 @@ func (r *recovery) begin(ctx context.Context, batch map[int]*v1alpha1.Transition
 	if err := r.withdrawTrials(ctx, ordinals, batch[ordinals[0]].Image); err != nil {
 		return err
 	}
+	r.takeBaselines(ctx, u, batch)
 	if err := r.Begin(ctx, batch); err != nil {
 		return err
 	}
 	return r.restart(ctx, ordinals, true)
+}
+
+// takeBaselines describes the nodes before their restart. Of a validator whose node is down, it is only
+// known that it had data.
+func (r *recovery) takeBaselines(ctx context.Context, u *workload.Units, batch map[int]*v1alpha1.Transition) {
+	nodes := r.NodesOf(ctx, nil, slices.Sorted(maps.Keys(batch)))
+	for _, o := range slices.Sorted(maps.Keys(nodes)) {
+		r.Baselines.Anchor(ctx, census.Endpoint(r.s.Network, o), nodes[o].Height)
+	}
+	for o, t := range batch {
+		status, responds := nodes[o]
+		// rollcall-node may refuse to start on a volume that was empty already.
+		if !responds && r.inSet(o) && !nodepod.Runs(workload.NodeContainer(u.Each[o].Pod)) {
+			status.Height = 1
+		}
+		r.Baselines.Take(o, t, u.Each[o].Pod, status.Height)
+	}
+}
+
+// stallOnLoss stalls a recovery whose nodes differ from their baselines, and returns any other error as it is.
+func (r *recovery) stallOnLoss(ctx context.Context, batch roster.Ordinals, cause error) error {
+	if remedy := r.Baselines.Remedy(cause); remedy != "" {
+		return r.Stall(ctx, batch, fault.New(fault.TimedOut, "the recovery has stopped: %w", cause).Hint("%s", remedy))
+	}
+	if fault.Is(cause, fault.Refused) {
+		return r.Stall(ctx, batch, cause)
+	}
+	return cause
 }
 
 // Finish continues the recovery of an earlier run. That run's proof of the halt is out of date.
@@ -124,7 +154,7 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, halted bo
 	}
 	r.s.Log.Info("restarting " + r.Names(batch))
 	if err := r.RecreateWithoutQuorum(ctx, u, batch); err != nil { // after a delay, the next attempt proves the halt again
-		return err
+		return r.stallOnLoss(ctx, batch, err)
 	}
 	if halted { // last, so that they cannot resume the chain before the others are stopped
 		if _, err := r.startMissing(ctx); err != nil {
@@ -261,8 +291,8 @@ func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) erro
 		}
 	}
 	switch {
-	case len(left) == 0:
-		return cause
+	case len(left) == 0, r.Baselines.Remedy(cause) != "":
+		return r.stallOnLoss(ctx, left, cause)
 	// Nodes may execute the block at which they failed, and still lack a quorum for the next.
 	case slices.ContainsFunc(proven, r.inSet) || height > 0 && !errors.Is(cause, gate.ErrInconclusive) && r.passed(ctx, batch.And(r.s.Wanted), height):
 		// What is left is an ordinary restart, which plan.Unblocked reopens only for a node that works.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
@@ -84,11 +84,7 @@ func (rs *resyncer) planRevision(ctx context.Context, c *census.Census, v census
 	if plan.PodPredates(rs.s.Network, unit) == nil {
 		// No roll could deploy the template first: it would fail on the damaged data, and be rolled back.
 		fresh := unit.Next == unit.Template && !unit.CanCreate(unit.Revision) && unit.Pod != nil && workload.CrashLooping(unit.Pod)
-		t, err := gate.PlanRestart(ctx, rs.s, c, v, fresh, chain.Upgrade{})
-		if err == nil {
-			t.NoRollback = fresh
-		}
-		return t, err
+		return gate.PlanRestart(ctx, rs.s, c, v, gate.Intent{Fresh: fresh, NoRollback: fresh})
 	}
 	if u := plan.Predates(rs.s.Network, unit.Template, unit.Image); u != nil {
 		return nil, fault.New(fault.Refused, "the pod template of %s predates upgrade %q, and cannot run on current chain data", c.Title(v.Ordinal), u.Name).
@@ -96,6 +92,9 @@ func (rs *resyncer) planRevision(ctx context.Context, c *census.Census, v census
 	}
 	t := gate.Start(v1alpha1.TransitionResync, c.Height, unit)
 	t.ToRevision, t.NoRollback = unit.Template, true
+	if err := rs.s.Checks(c.Units).Refuse(ctx, gate.RestartOf(v.Ordinal, t, restartcheck.Scheduling)); err != nil {
+		return nil, err
+	}
 	return t, gate.IntendKey(ctx, rs.s, c, v, t)
 }
 

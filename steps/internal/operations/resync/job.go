@@ -53,6 +53,8 @@ func (rs *resyncer) checkJobReplacer(ctx context.Context, c *census.Census, v ce
 	case c.Units.Shared(v.Ordinal):
 		return "", fault.New(fault.Refused, "%s does not run rollcall-node, and its pod cannot be stopped alone in StatefulSet %s", title, set.Name).
 			Hint("%s", sharedSetRemedy(c, v))
+	case unit.Controller != "":
+		return "", workload.RefuseEdit(set.Name, unit.Controller)
 	case r.Snapshot == "":
 		return "", fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync", title).Hint("specify an archive with --snapshot URL")
 	case t.ToRevision != unit.Template: // a StatefulSet without pods forgets their revision
@@ -62,7 +64,7 @@ func (rs *resyncer) checkJobReplacer(ctx context.Context, c *census.Census, v ce
 	if err := requireSettings(r.Snapshot); err != nil {
 		return "", err
 	}
-	if home, err = restorejob.Home(set, r.Home); err != nil || rs.s.Held == nil {
+	if home, err = restorejob.Home(set, r.Home); err != nil || !rs.s.HasRunAccount() {
 		return home, err
 	}
 	return home, (&jobReplacer{rs, v.Ordinal}).create(ctx, home, nodeapi.Resync{ID: "check", Snapshot: r.Snapshot}, metav1.DryRunAll)

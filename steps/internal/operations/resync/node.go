@@ -65,7 +65,7 @@ func (rs *resyncer) checkNodeReplacer(ctx context.Context, c *census.Census, v c
 	if r.Snapshot == "" && errors.As(nodepod.RequireSnapshots(ctx, rs.s.Clients, siblings(c, v.Ordinal)), &none) {
 		return none.Hint("%s; or use an archive: kubectl rollcall resync %s --snapshot URL", none.Advice, rs.s.Order.Name(v.Ordinal))
 	}
-	if rs.s.Held == nil {
+	if !rs.s.HasRunAccount() {
 		return nil
 	}
 	return (&nodeReplacer{rs, v.Ordinal}).write(ctx, nil, metav1.DryRunAll)

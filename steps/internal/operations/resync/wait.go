@@ -12,6 +12,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -127,7 +128,7 @@ func (rs *resyncer) follow(ctx context.Context, ordinal int, what string, poll f
 
 // interruption returns why a wait for unfinished work ends; stuck if there is no more urgent cause.
 func (rs *resyncer) interruption(ctx context.Context, c *census.Census, pulse *step.Pulse, ordinal int, unit workload.Unit, p progress, stuck error) error {
-	switch t, lost := rs.Pending(ordinal), gate.Unreachable(unit.Pod, rs.s.Now()); {
+	switch t, lost := rs.Pending(ordinal), restartcheck.Unreachable(unit.Pod, rs.s.Now()); {
 	case rs.Strayed(ordinal, unit):
 		return gate.ErrStrayed
 	case lost != nil:

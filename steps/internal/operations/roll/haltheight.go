@@ -6,13 +6,13 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // refuseTooSlow ends a roll whose restarts have turned out too slow to bring a halt height to every
@@ -47,7 +47,10 @@ func haltHeightPods(ctx context.Context, s *step.Session, c *census.Census, halt
 		return halt.Pods
 	}
 	admitted := slices.DeleteFunc(slices.Clone(halt.Pods), func(o int) bool {
-		err := refuseRestart(ctx, s, c, o, true, chain.Upgrade{})
+		var err error
+		if v := c.Get(o); v != nil {
+			_, err = gate.PlanRestart(ctx, s, c, *v, gate.Intent{Fresh: true})
+		}
 		// The restart of a node that fails anyway would discredit the template for the others.
 		return fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) || plan.FailsOtherwise(c.Units.Each[o].Pod)
 	})

@@ -7,7 +7,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -58,25 +57,33 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 		r.Run = s.Common.RunUID
 	}
 	r.AllowPause = s.MayPause()
-	left := r.Left(c)
-	if r.Fresh && (continued || reverted != nil) && plan.FailedBefore(s.Network, c.Units, left) && !control.Disabled("failed-revisions") {
+	if (continued || reverted != nil) && repeatsFailure(s, c, r) {
 		return step.Result{}, cmp.Or[error](reverted, fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
 			Hint("fix the pod template, then run: kubectl rollcall roll"))
 	}
 	if err := cmp.Or(refuseRetry(s, c, before.Rolling), refuseLaterTemplate(ctx, s, c, r, before.Rolling)); err != nil {
 		return step.Result{}, err
 	}
-	if err := admitRestarts(ctx, s, c, left, r.Fresh, halt); err != nil {
+	transitions, err := admitRestarts(ctx, s, c, r, halt)
+	if err != nil {
 		return step.Result{}, err
 	}
 	planning.ReadZones(ctx, s, c, request.AtOnce)
 	p, err := plan.MakeRoll(s.Network, c, r, request.AtOnce)
+	if err == nil {
+		err = preview(ctx, s, gate.New(s, opts.Patience), c, p, transitions)
+	}
 	if err != nil {
 		return step.Result{}, err
 	}
 	p.Predict(c.Placement())
 	s.NoteHeight(c.Height, c.Taken)
 	return planning.Accept(ctx, s, p)
+}
+
+// repeatsFailure reports whether a roll would deploy a template with which a validator has failed.
+func repeatsFailure(s *step.Session, c *census.Census, r plan.Rolling) bool {
+	return r.Fresh && plan.FailedBefore(s.Network, c.Units, r.Left(c)) && !control.Disabled("failed-revisions")
 }
 
 // observedCensus returns a census in which the revisions are those of the StatefulSets' current specs.
@@ -142,33 +149,6 @@ func refuseLaterTemplate(ctx context.Context, s *step.Session, c *census.Census,
 func changedSincePlan() error {
 	return fault.New(fault.Refused, "the pod template was changed after this run was planned, so no further validator is restarted").
 		Hint("to deploy the changed template, run: kubectl rollcall roll")
-}
-
-// admitRestarts refuses a roll shortly before an upgrade, and a restart that the gate would refuse.
-func admitRestarts(ctx context.Context, s *step.Session, c *census.Census, left roster.Ordinals, fresh bool, halt plan.HaltHeightChange) error {
-	if len(left) == 0 {
-		return nil
-	}
-	planned, err := upgrade.RefuseNear(ctx, s, c)
-	if fault.Is(err, fault.Refused) && len(halt.Pods) > 0 && planned.Height == halt.Height {
-		err = nil // that upgrade needs this roll first
-	}
-	if err != nil {
-		return err
-	}
-	var checks []func() error
-	for _, o := range left {
-		checks = append(checks, func() error { return refuseRestart(ctx, s, c, o, fresh, planned) })
-	}
-	return s.Overlap(checks...)
-}
-
-// refuseRestart returns why the gate would refuse to restart a node.
-func refuseRestart(ctx context.Context, s *step.Session, c *census.Census, ordinal int, fresh bool, planned chain.Upgrade) (err error) {
-	if v := c.Get(ordinal); v != nil {
-		_, err = gate.PlanRestart(ctx, s, c, *v, fresh, planned)
-	}
-	return err
 }
 
 // rolling decides which validators this run restarts.

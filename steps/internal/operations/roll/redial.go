@@ -6,7 +6,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -19,7 +18,7 @@ var errRedial = errors.New("a dependent validator restarts first")
 
 // keepRevision returns the transition that restarts a validator without the roll's template.
 func (r *roller) keepRevision(ctx context.Context, c *census.Census, v census.Validator) (map[int]*v1alpha1.Transition, error) {
-	t, err := gate.PlanRestart(ctx, r.s, c, v, false, chain.Upgrade{})
+	t, err := gate.PlanRestart(ctx, r.s, c, v, gate.Intent{})
 	return map[int]*v1alpha1.Transition{v.Ordinal: t}, err
 }
 

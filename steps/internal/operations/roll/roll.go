@@ -11,6 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -64,6 +65,7 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 	if _, err := r.gate.Pause(ctx); err != nil {
 		return step.Result{}, err
 	}
+	warnings := settingsWarnings{}
 	for {
 		batch, members, err := r.next(ctx)
 		if errors.Is(err, errRedial) {
@@ -100,6 +102,7 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 				delete(r.times, o)
 			}
 		}
+		warnings.relay(ctx, r.s, r.gate.Last.Units, batch)
 		r.tried = r.tried || members && len(skipped) == 0
 	}
 	restarted := 0
@@ -164,10 +167,7 @@ func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting 
 		return false, "the StatefulSet controller", nil
 	}
 	t.noteSigning(c)
-	if err := t.refuseJailed(c); err != nil {
-		return false, "", err
-	}
-	if err := t.refuseTooSlow(ctx, c); err != nil {
+	if err := t.refuseToContinue(ctx, c); err != nil {
 		return false, "", err
 	}
 	if t.first == 0 {
@@ -196,6 +196,23 @@ func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting 
 		return false, "", err
 	}
 	return t.admit(ctx, pulse, c, chosen)
+}
+
+// refuseToContinue checks what has happened since the previous restarts.
+func (r *roller) refuseToContinue(ctx context.Context, c *census.Census) error {
+	err := r.refuseJailed(c)
+	if err == nil && r.hasTime(c) {
+		err = r.gate.RecheckTrials(ctx, c)
+	}
+	if err != nil {
+		return err
+	}
+	return r.refuseTooSlow(ctx, c)
+}
+
+// hasTime reports whether the roll can afford trials: it neither resumes a chain, nor must end before a halt height.
+func (r *roller) hasTime(c *census.Census) bool {
+	return !r.halted && !c.Halted() && plan.PendingHaltHeight(r.s.Network, c, r.s.Wanted).Empty()
 }
 
 // admit makes the batch from the chosen validators, or from a node that must reconnect before them.
@@ -251,7 +268,11 @@ func (r *roller) failedSince(ctx context.Context) (map[int]*v1alpha1.Transition,
 // choose returns the next batch on a running chain. The first member goes alone, as a trial.
 func (r *roller) choose(ctx context.Context, c *census.Census, left roster.Ordinals) ([]census.Validator, error) {
 	atOnce := operation.AtOnce(1)
-	if r.tried {
+	mayLoseData := func(o int) bool {
+		result, err := r.s.Checks(c.Units).Check(ctx, restartcheck.Data, restartcheck.Restart{Ordinal: o, Revision: c.Units.Each[o].Template})
+		return err != nil || result.Verdict != restartcheck.OK
+	}
+	if r.tried && r.limits.AtOnce != 1 && !slices.ContainsFunc(left, mayLoseData) {
 		atOnce = r.limits.AtOnce
 	}
 	if atOnce > 1 && plan.NeedsZones(r.s.Network, atOnce) {
@@ -284,11 +305,14 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 			return nil, fault.New(fault.Refused, "%s was recreated without the current pod template %d times: another writer resets the StatefulSet's update strategy", c.Title(v.Ordinal), attempts).
 				Hint("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s; then run: kubectl rollcall roll", hazard.SelfHealAdvice)
 		}
-		t, err := gate.PlanRestart(ctx, r.s, c, v, r.Fresh && r.Ordinals.Has(v.Ordinal), chain.Upgrade{})
+		t, err := gate.PlanRestart(ctx, r.s, c, v, gate.Intent{Fresh: r.Fresh && r.Ordinals.Has(v.Ordinal), NoRollback: r.NoRollback})
+		if err == nil && r.hasTime(c) {
+			err = gate.SetTrial(ctx, r.s, c.Units, v.Ordinal, t, !r.tried)
+		}
 		if err != nil {
 			return nil, err
 		}
-		t.NoRollback, batch[v.Ordinal] = r.NoRollback, t
+		batch[v.Ordinal] = t
 		t.Pause = r.AllowPause && !r.halted && len(plan.Indispensable(c, roster.Ordinals{v.Ordinal})) > 0
 		if name := r.s.Order.Name(v.Ordinal); v.Record.Status == chain.Jailed && !slices.Contains(r.jailed, name) {
 			r.jailed = append(r.jailed, name)

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
 // Plan plans the return of one jailed validator.
@@ -31,7 +32,7 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 		if s.Held == nil || !workload.Ready(v.Pod) {
 			err = plan.RefuseUnsynced(c, v)
 		}
-		if err := cmp.Or(err, plan.RefuseUnfixed(s.Network, c, v)); err != nil {
+		if err := cmp.Or(err, plan.RefuseUnfixed(s.Network, c, v), staking.RefuseHalted(s, c, p)); err != nil {
 			return step.Result{}, err
 		}
 	}

@@ -63,7 +63,14 @@ func admitRestarts(ctx context.Context, s *step.Session, u *workload.Units, imag
 	if !replaced {
 		return nil
 	}
-	return preflight(ctx, s, u)
+	unasked, err := UnaskedTemplates(ctx, s, u, u.AskedNodes(), image, false)
+	if err != nil && !fault.Is(err, fault.Config) { // the upgrade deploys the template if a revision is unreadable
+		return err
+	}
+	if err := preflight(ctx, s, u); err != nil {
+		return err
+	}
+	return s.Checks(u).Refuse(ctx, Restarts(s, u, u.AskedNodes(), image, unasked)...)
 }
 
 // Warnings returns the hazards of a network for the plan of an upgrade or a recovery.

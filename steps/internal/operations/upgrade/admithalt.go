@@ -91,6 +91,8 @@ func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 			Hint("schedule the upgrade by a governance proposal")
 	case !h.Pods.Has(ordinal):
 		return nil
+	case unit.Controller != "":
+		return workload.RefuseEdit(c.Units.Order.StatefulSet(ordinal), unit.Controller)
 	}
 	pending, err := workload.PendingChange(ctx, s.Clients, unit)
 	if err != nil || !pending {

@@ -47,14 +47,15 @@ const together = 5 * time.Second
 // waiter is one wait of a deployment for its next action.
 type waiter struct {
 	*deployment
-	next     action
-	counted  action          // by the last poll that could count signatures
-	withheld roster.Ordinals // halted, but a restart could double-sign
-	failure  error           // ends the wait, although its code is one that a wait retries
-	stopped  bool            // the network's nodes get no blocks
-	first    time.Time       // when a halted node was first seen
-	rest     time.Time       // since when only stragglers are waited for
-	restAt   int64           // and the height then
+	next      action
+	counted   action         // by the last poll that could count signatures
+	withheld  map[int]string // what halted nodes lack whose restart would do harm
+	failure   error          // ends the wait, although its code is one that a wait retries
+	stopped   bool           // the network's nodes get no blocks
+	confirmed bool           // the chain has applied or skipped the upgrade
+	first     time.Time      // when a halted node was first seen
+	rest      time.Time      // since when only stragglers are waited for
+	restAt    int64          // and the height then
 
 	unbonded  roster.Ordinals // outside the consensus set, so their slow start is no reason to keep the lock
 	heldBack  string          // why pods have to wait for the pods before them
@@ -65,7 +66,7 @@ type waiter struct {
 }
 
 func (d *deployment) await(ctx context.Context) (action, error) {
-	w := &waiter{deployment: d, keyless: map[types.UID]bool{}}
+	w := &waiter{deployment: d, withheld: map[int]string{}, keyless: map[types.UID]bool{}}
 	what, limit := "upgraded validators to sign", step.Limit{Blocks: int64(3 * d.proof.Blocks), Floor: max(0, time.Until(d.deadline))}
 	if !d.started {
 		f, err := Observe(ctx, d.s)
@@ -113,6 +114,14 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waitin
 	if !w.started {
 		return w.pollBeforeStart(ctx, f)
 	}
+	return w.pollAfterStart(ctx, pulse, f, changed)
+}
+
+// pollAfterStart finds further pods to replace, and otherwise proves the upgrade. changed is true if its image has changed.
+func (w *waiter) pollAfterStart(ctx context.Context, pulse *step.Pulse, f *Facts, changed bool) (done bool, waiting string, err error) {
+	if err := w.gate.Baselines.CompareData(ctx, f.Units, f.Nodes, transitions(w.s.Network)); err != nil {
+		return false, "", w.failOn(err)
+	}
 	if later := f.Planned; w.haltedForNext(f) {
 		w.head, w.failure = later.Height, fault.New(fault.TimedOut, "the chain has halted again, for upgrade %q", later.Name)
 		return true, "", nil
@@ -137,6 +146,7 @@ func (w *waiter) haltedForNext(f *Facts) bool {
 
 // pollBeforeStart waits until nodes have halted, or the chain has applied the upgrade.
 func (w *waiter) pollBeforeStart(ctx context.Context, f *Facts) (done bool, waiting string, err error) {
+	w.gate.Baselines.Anchor(ctx, f.Witness, f.Head)
 	applied, err := w.followPlan(ctx, f)
 	if err != nil || w.next.moved || w.failure != nil {
 		return err == nil, "", err
@@ -187,7 +197,7 @@ func (w *waiter) followEntry(ctx context.Context) (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	w.s.Network.Spec.Upgrades = n.Spec.Upgrades
+	w.s.Network.Spec.Upgrades, w.s.Network.Annotations = n.Spec.Upgrades, n.Annotations
 	entry := network.UpgradeEntry(n, w.record.Name)
 	switch {
 	case entry == nil && !w.started && w.s.Common.Resume:
@@ -260,8 +270,8 @@ func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind roster.Ordinals)
 		case leaving:
 		case w.retriesCrash(ctx, f, o):
 			w.next.halted = append(w.next.halted, o)
-		case w.needs(o, unit) && holdsSignersKey(ctx, w.s, o):
-			behind, w.withheld = append(behind, o), w.withheld.And(roster.Ordinals{o})
+		case w.needs(o, unit) && w.withhold(ctx, f, o):
+			behind = append(behind, o)
 		case w.needsPrevious(ctx, f, o):
 			w.next.early = append(w.next.early, o)
 		case w.needs(o, unit):
@@ -269,6 +279,17 @@ func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind roster.Ordinals)
 		}
 	}
 	return behind
+}
+
+// withhold reports whether a halted node keeps its pod, and notes why.
+func (w *waiter) withhold(ctx context.Context, f *Facts, ordinal int) bool {
+	delete(w.withheld, ordinal)
+	if holdsSignersKey(ctx, w.s, ordinal) {
+		w.withheld[ordinal] = "to have a Secret without the private key of its remote signer or of another network"
+	} else if err := refuseHalted(ctx, w.s, f.Units, ordinal, w.record.Image); err != nil {
+		w.withheld[ordinal] = "to pass the restart checks: " + step.Line(err)
+	}
+	return w.withheld[ordinal] != ""
 }
 
 // needsPrevious reports whether a pod has got a new binary below the height, and may get the previous one again.
@@ -295,9 +316,7 @@ func (w *waiter) describe(f *Facts, behind roster.Ordinals) (all []string) {
 		if _, responds := f.Nodes[o]; !responds {
 			what += " (its node does not respond)"
 		}
-		if w.withheld.Has(o) {
-			what = "to have a Secret without the private key of its remote signer or of another network"
-		}
+		what = cmp.Or(w.withheld[o], what)
 		if unit := f.Units.Each[o]; unit.Unknown != nil {
 			what = "to be upgraded, but " + unit.Lacks
 		}
@@ -313,7 +332,7 @@ func (w *waiter) beforeStart(ctx context.Context, f *Facts, behind roster.Ordina
 	}
 	for _, o := range w.scope {
 		if unit := f.Units.Each[o]; unit.Pod != nil && !unit.Switches && f.halted(ctx, o, w.upgrade()) {
-			w.failure = fault.New(fault.Config, "the chain has halted for upgrade %q, but %w", w.record.Name, nothingStaged(f.Units, o)).
+			w.failure = fault.New(fault.Config, "the chain has halted for upgrade %q, but %w%s", w.record.Name, nothingStaged(f.Units, o), hiddenCosmovisor(w.s, f.Units)).
 				Hint("run: kubectl rollcall upgrade IMAGE")
 		}
 	}

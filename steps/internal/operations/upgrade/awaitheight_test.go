@@ -20,3 +20,14 @@ func TestTheWarningOfAVoteIsNoObstacleToAnUpgrade(t *testing.T) {
 		require.NoError(t, readmit(t.Context(), f.Session(t), plan.Upgrading{}, Next{Upgrade: chain.Upgrade{Name: "v2"}}))
 	})
 }
+
+func TestAWaitingRunKeepsTheReminderAboutCosmovisor(t *testing.T) {
+	t.Parallel()
+	steptest.Run(t, "admitted", func(t *testing.T, f *steptest.Fake) {
+		network.SetUpgradeUnprepared(f.Network, v1alpha1.ReasonCosmovisor, plan.CosmovisorAdvice)
+		network.SetUpgradeRecord(f.Network, v1alpha1.UpgradeStatus{Name: "v2"})
+		s := f.Session(t)
+		require.NoError(t, readmit(t.Context(), s, plan.Upgrading{}, Next{Upgrade: chain.Upgrade{Name: "v2"}}))
+		require.True(t, reminded(s.Network))
+	})
+}

@@ -43,7 +43,7 @@ func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
 	if err != nil {
 		return outcome{}, err
 	}
-	out := outcome{Upgrade: d.upgrade(), Signing: last.signing, Replaced: len(d.replaced), Behind: last.unproven}
+	out := outcome{Upgrade: d.upgrade(), Signing: last.signing, Replaced: len(d.replaced), Behind: last.unproven, Skipped: d.record.Skipped}
 	if len(last.unproven) == 0 {
 		return out, nil
 	}
@@ -90,6 +90,9 @@ func (d *deployment) fail(ctx context.Context, cause error) error {
 	if !fault.Is(cause, fault.TimedOut) || ctx.Err() != nil {
 		return cause
 	}
+	if remedy := d.lossRemedy(cause); remedy != "" {
+		return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "%s has stopped: %w", Describe(d.record.Name, d.record.Height), cause).Hint("%s", remedy))
+	}
 	if !d.started && len(d.overtaken) > 0 { // another run would only wait again
 		cause = fault.New(fault.TimedOut, "%w", cause).
 			Hint("check its node's log and peers; reconcile upgrades it once it halts; if it makes no progress, restart it: kubectl rollcall roll %s", d.s.Order.Name(d.overtaken[0]))
@@ -132,6 +135,10 @@ func (d *deployment) closePassed(ctx context.Context) error {
 		return nil
 	}
 	previous := *started[0].DeepCopy()
+	// Nodes that have all failed later cannot answer, and their recovery needs this record.
+	if errors.Is(confirmApplied(ctx, d.s, d.gate.Last, &previous), errNotApplied) && d.gate.Last.Height > previous.Height {
+		return nil
+	}
 	previous.Applied = true
 	return d.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetUpgradeRecord(n, previous) })
 }

@@ -3,6 +3,8 @@ package upgrade
 import (
 	"slices"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -42,4 +44,10 @@ func hiddenCosmovisor(s *step.Session, u *workload.Units) string {
 		return ""
 	}
 	return " (DAEMON_NAME is set: if Cosmovisor runs the nodes, set spec.workload.cosmovisor to true)"
+}
+
+// reminded reports whether UpgradeUnprepared holds a reminder about Cosmovisor, which only reconcile clears.
+func reminded(n *v1alpha1.ValidatorNetwork) bool {
+	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
+	return c != nil && c.Reason == v1alpha1.ReasonCosmovisor
 }

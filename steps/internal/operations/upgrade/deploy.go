@@ -32,6 +32,7 @@ type outcome struct {
 	Signing  int             // validators that sign with the new binary
 	Replaced int             // pods
 	Behind   roster.Ordinals // nodes without a stake that keep the previous binary
+	Skipped  bool            // the chain has continued without applying the plan
 }
 
 // deploy waits under the lock until nodes halt for an upgrade, replaces their pods, and proves
@@ -191,7 +192,7 @@ func (d *deployment) begin(ctx context.Context, next action) error {
 			d.record.PreviousImages = slices.DeleteFunc(d.record.PreviousImages, func(image string) bool { return image == unit.Image })
 		}
 	}
-	d.started = true
+	d.started, d.record.Unvoted = true, d.record.Unvoted || haltHeightOf(d.s, d.record.Name) > 0
 	return d.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		if d.record.Name != "" {
 			network.SetUpgradeRecord(n, d.record)
@@ -206,7 +207,9 @@ func (d *deployment) begin(ctx context.Context, next action) error {
 			t := network.Transition(n, o)
 			outlives := t != nil && (plan.ChangesKey(t) || t.Kind == v1alpha1.TransitionResync)
 			if !outlives && (u.Set != nil || d.s.WantedNodes().Has(o) || network.Entry(n, o) != nil) {
-				network.SetTransition(n, o, gate.Supersede(t, v1alpha1.TransitionUpgrade, d.record.Height, u.Each[o]))
+				t = gate.Supersede(t, v1alpha1.TransitionUpgrade, d.record.Height, u.Each[o])
+				d.gate.Baselines.Take(o, t, u.Each[o].Pod, d.record.Height)
+				network.SetTransition(n, o, t)
 			}
 		}
 	})
@@ -264,7 +267,7 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 	}
 	d.s.Log.Info(fmt.Sprintf("replacing %s at height %d", plan.Count(len(pods), "pod"), d.record.Height))
 	began := time.Now()
-	err = d.gate.Delete(ctx, pods)
+	err = d.gate.Delete(ctx, u, pods)
 	d.deadline = d.deadline.Add(time.Since(began)) // a slow stop must not use up the time for the start
 	return err
 }

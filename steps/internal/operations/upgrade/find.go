@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
@@ -195,6 +196,9 @@ func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 	}
 	c.Units = f.Units
 	p, err := plan.MakeUpgrade(c, scope, next.Upgrade, next.begun, image)
+	if err == nil {
+		err = refuseAllHalted(ctx, s, f.Units, p)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -221,6 +225,11 @@ func planWarnings(ctx context.Context, s *step.Session, u *workload.Units, up *p
 		for _, o := range slices.Sorted(maps.Keys(unasked)) {
 			all = append(all, plan.Discarded(u, o, up.Requested))
 		}
+		var skip []restartcheck.Name
+		if up.Itself { // no pod is deleted
+			skip = []restartcheck.Name{restartcheck.Data, restartcheck.Owner, restartcheck.References}
+		}
+		all = append(all, s.Checks(u).Warnings(ctx, Restarts(s, u, u.AskedNodes(), up.Requested, unasked), skip...)...)
 	}
 	hazards, err := hazard.OfNetwork(ctx, s.Clients, s.Network, u)
 	if err != nil { // the admission fails on this error before the height

@@ -164,7 +164,7 @@ func replaceUnproven(ctx context.Context, s *step.Session, g *gate.Gate, u *work
 	for _, o := range late {
 		pods = append(pods, workload.Replacement{Pod: u.Each[o].Pod, Revision: u.Each[o].Next})
 	}
-	if err := g.Delete(ctx, pods); err != nil {
+	if err := g.Delete(ctx, u, pods); err != nil {
 		return err
 	}
 	return awaitRevisions(ctx, s, g, late, func(o int) string { return u.Each[o].Next })

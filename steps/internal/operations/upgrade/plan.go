@@ -1,9 +1,11 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -13,11 +15,7 @@ import (
 // Plan plans an upgrade. Under the lock it makes sure that spec.upgrades has its entry.
 func Plan(ctx context.Context, s *step.Session, opts planning.Options, t Target) (step.Result, error) {
 	if s.Held == nil {
-		p, err := Draft(ctx, s, t)
-		if err != nil {
-			return step.Result{}, err
-		}
-		return planning.Show(s, p)
+		return dryRun(ctx, s, gate.New(s, opts.Patience), t)
 	}
 	p, err := AdmittedDraft(ctx, s, t)
 	if err != nil {
@@ -44,4 +42,42 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, t Target)
 		}
 	}
 	return planning.Accept(ctx, s, p)
+}
+
+// dryRun prints the plan, unless the run would refuse it before its first restart.
+func dryRun(ctx context.Context, s *step.Session, g *gate.Gate, t Target) (step.Result, error) {
+	p, err := Draft(ctx, s, t)
+	if err == nil {
+		err = admitPlan(ctx, s, p)
+	}
+	if err == nil && p.Takes != "" && haltHeightOf(s, p.Rolling.Upgrade.Name) > 0 {
+		err = previewHaltHeight(ctx, s, g)
+	}
+	if err != nil {
+		return step.Result{}, err
+	}
+	return planning.Show(s, p)
+}
+
+// previewHaltHeight checks the restarts that would set a halt height.
+func previewHaltHeight(ctx context.Context, s *step.Session, g *gate.Gate) error {
+	c, err := g.Decide(ctx)
+	if err != nil {
+		return err
+	}
+	for _, o := range plan.PendingHaltHeight(s.Network, c, s.Wanted).Pods {
+		v := c.Get(o)
+		if v == nil {
+			continue
+		}
+		t, err := gate.PlanRestart(ctx, s, c, *v, gate.Intent{Fresh: true})
+		if err != nil {
+			return err
+		}
+		t.ToRevision = "" // the revision with the setting does not exist yet
+		if err := cmp.Or(s.Checks(c.Units).Refuse(ctx, gate.RestartOf(o, t)), g.PreviewJailRisk(ctx, c, *v, t)); err != nil {
+			return err
+		}
+	}
+	return nil
 }

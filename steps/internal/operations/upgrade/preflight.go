@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -22,7 +23,7 @@ import (
 // pod, and Secrets with which a restarted validator would not sign.
 func preflight(ctx context.Context, s *step.Session, u *workload.Units) error {
 	for _, o := range Scope(ctx, s, u) {
-		if pod := u.Each[o].Pod; pod != nil {
+		if pod := u.Each[o].Pod; pod != nil && s.HasRunAccount() {
 			if err := s.Workload.MayRestart(ctx, pod); err != nil {
 				return err
 			}
@@ -35,6 +36,9 @@ func preflight(ctx context.Context, s *step.Session, u *workload.Units) error {
 		if err := checkSecret(ctx, s, o); err != nil {
 			return err
 		}
+	}
+	if !s.HasRunAccount() {
+		return nil
 	}
 	return workload.MayStartHeldBack(ctx, s.Clients, u)
 }
@@ -107,11 +111,11 @@ func (d *deployment) warnOfObstacles(ctx context.Context, f *Facts) {
 
 // checkScheduling returns a fault.Refused if no Kubernetes node would accept a validator's next pod.
 func checkScheduling(ctx context.Context, s *step.Session, u *workload.Units, ordinal int) error {
-	why, err := gate.Unschedulable(ctx, s, u, ordinal, u.Each[ordinal].Revision)
-	if why == "" {
+	r, err := s.Checks(u).Check(ctx, restartcheck.Scheduling, restartcheck.Restart{Ordinal: ordinal, Revision: u.Each[ordinal].Revision})
+	if r.Verdict != restartcheck.Refused || workload.NodeLost(u.Each[ordinal].Pod) {
 		return err
 	}
-	return fault.New(fault.Refused, "the next pod of %s could not be scheduled", s.Order.Title(ordinal)).Because("%s", why).
+	return fault.New(fault.Refused, "%s", r.Text()).
 		Hint("make the node schedulable before the height, for example with kubectl uncordon %s", u.Each[ordinal].Pod.Spec.NodeName)
 }
 

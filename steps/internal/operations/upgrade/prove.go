@@ -3,6 +3,7 @@ package upgrade
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -41,8 +42,43 @@ func (w *waiter) prove(ctx context.Context, f *Facts, behind roster.Ordinals) (d
 		return true, "", nil
 	}
 	done, waiting = w.countSignatures(ctx, c, f, subjects, behind)
+	if err := w.confirm(ctx, c, subjects.Without(w.next.unproven)); err != nil {
+		return false, "", w.failOn(err)
+	}
 	w.counted = w.next
 	return done, joinNotes(waiting, note), nil
+}
+
+// confirm checks that the signatures of the proven nodes continue the chain that has voted for the upgrade.
+func (w *waiter) confirm(ctx context.Context, c *census.Census, proven roster.Ordinals) error {
+	for _, o := range proven {
+		if err := w.gate.Baselines.CompareChain(ctx, c, o); err != nil {
+			return err
+		}
+	}
+	if w.confirmed || w.next.signing == 0 && !w.next.done {
+		return nil
+	}
+	err := confirmApplied(ctx, w.s, c, &w.record)
+	w.confirmed = err == nil
+	return err
+}
+
+// failOn ends the wait for an error that no further poll can change, and returns any other error.
+func (w *waiter) failOn(err error) error {
+	if w.lossRemedy(err) == "" {
+		return err
+	}
+	w.failure = err
+	return nil
+}
+
+// lossRemedy returns the hint for a loss of data or of the chain's history; empty for any other error.
+func (d *deployment) lossRemedy(err error) string {
+	if errors.Is(err, errNotApplied) {
+		return gate.OtherHistoryAdvice
+	}
+	return d.gate.Baselines.Remedy(err)
 }
 
 // countSignatures is the part of the proof that needs a running chain.

@@ -21,7 +21,7 @@ func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, ha
 	var images, pins roster.Ordinals
 	for _, o := range d.scope {
 		unit := u.Each[o]
-		if unit.Image == "" { // its StatefulSet is unknown or gone
+		if unit.Image == "" || unit.Controller != "" && d.lacksImage(unit, true) { // its StatefulSet is unknown, gone, or an operator's
 			continue
 		}
 		behind := !u.Shared(o) && !halted.Has(o) && d.awaitsHeight(o, unit)
@@ -111,6 +111,11 @@ func (d *deployment) setImage(ctx context.Context, u *workload.Units, ordinals r
 		}
 		seen[template] = true
 		unasked, err := d.unasked(ctx, u, o, first)
+		if err == nil && unasked {
+			var gone bool
+			gone, err = cannotStart(ctx, d.s, u, o, running)
+			unasked = !gone
+		}
 		if err == nil && unasked {
 			err = d.s.Workload.RestoreWithImage(ctx, o, running, d.record.Image, d.s.Change())
 		}

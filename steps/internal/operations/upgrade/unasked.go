@@ -31,6 +31,12 @@ func UnaskedTemplates(ctx context.Context, s *step.Session, u *workload.Units, o
 		if seen[template] = true; halted && since.IsZero() {
 			since = haltedAt(ctx, s, u)
 		}
+		if gone, err := cannotStart(ctx, s, u, o, running); err != nil {
+			return nil, err
+		} else if gone && halted {
+			s.Log.Warn("the pending pod template of StatefulSet " + u.Order.StatefulSet(o) + " is deployed, because the running revision needs an object that is gone")
+			continue
+		}
 		written, err := workload.RevisionCreated(ctx, s.ClientsOf(o), template)
 		if err != nil {
 			return nil, err

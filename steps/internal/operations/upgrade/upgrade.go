@@ -40,6 +40,9 @@ func Run(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handovers
 		return step.Result{}, err
 	}
 	msg := fmt.Sprintf("%s; longest gap between blocks %s", describeSigning(out.Signing), g.Gap.Round(100*time.Millisecond))
+	if out.Skipped {
+		msg = "the chain has skipped the upgrade; " + msg
+	}
 	for _, o := range out.Behind {
 		msg += "; not upgraded yet: " + s.Order.Name(o)
 	}
@@ -66,13 +69,22 @@ func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ord
 	if len(replaced) == 0 {
 		return nil
 	}
-	if err := g.Conclude(ctx, replaced, nil); err != nil || len(transitions(s.Network)) > 0 {
+	g.Proven = func(ctx context.Context, proven roster.Ordinals) error { return markApplied(ctx, s, g, proven) }
+	defer func() { g.Proven = nil }()
+	return g.Conclude(ctx, replaced, nil)
+}
+
+// markApplied closes the newest upgrade before its last transitions end. In the other order, a killed run would
+// leave a dead end: recover refuses an upgrade that is not applied, and upgrade replaces no pod without a transition.
+func markApplied(ctx context.Context, s *step.Session, g *gate.Gate, proven roster.Ordinals) error {
+	started := s.Network.Status.Upgrades
+	if len(started) == 0 || len(transitions(s.Network).Without(proven)) > 0 || g.Last.Height <= started[0].Height+1 {
+		return nil
+	}
+	record := started[0].DeepCopy()
+	if err := confirmApplied(ctx, s, g.Last, record); err != nil {
 		return err
 	}
-	// recover refuses an upgrade that is not applied, and upgrade replaces no pod without a transition.
-	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
-		if started := n.Status.Upgrades; len(started) > 0 && g.Last.Height > started[0].Height+1 {
-			started[0].Applied = true
-		}
-	})
+	record.Applied = true
+	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetUpgradeRecord(n, *record) })
 }

@@ -1,0 +1,111 @@
+package restartcheck
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+)
+
+// ConsentAnnotation of a ValidatorNetwork lists the nodes whose chain data a restart may lose.
+const ConsentAnnotation = "rollcall.dev/accept-data-loss"
+
+// Consents reports whether a user has accepted that a node loses its data.
+func Consents(n *v1alpha1.ValidatorNetwork, name string) bool {
+	return slices.Contains(strings.Fields(strings.ReplaceAll(strings.ToLower(n.Annotations[ConsentAnnotation]), ",", " ")), name)
+}
+
+// ConsentCommand returns the command that accepts the loss of a node's data.
+func ConsentCommand(n *v1alpha1.ValidatorNetwork, name string) string {
+	return fmt.Sprintf("kubectl -n %s annotate --overwrite vnet %s %s=%s", n.Namespace, n.Name, ConsentAnnotation, name)
+}
+
+// DataAdvice is the remedy for a node whose data does not outlive its pod.
+func DataAdvice(n *v1alpha1.ValidatorNetwork, name string) string {
+	return "mount the volume at the node's home directory; then copy the data to it or let the node sync again, and allow the restart of one node at a time: " + ConsentCommand(n, name)
+}
+
+// move is where the data is before a restart, and where the new pod expects it.
+type move struct{ from, to storage }
+
+// evident reports whether the specs alone show that the new pod finds the data.
+func (m move) evident() bool {
+	return m.from.persistence == persistent && m.to.persistence == persistent && m.from.layout == m.to.layout
+}
+
+func (c Checker) moveOf(ctx context.Context, ordinal int, from, to string) (move, error) {
+	before, err := c.Template(ctx, ordinal, cmp.Or(from, to))
+	if err != nil {
+		return move{}, err
+	}
+	after, err := c.Template(ctx, ordinal, to)
+	if err != nil {
+		return move{}, err
+	}
+	claims := c.Units.Each[ordinal].Claims
+	return move{storageOf(before, claims), storageOf(after, claims)}, nil
+}
+
+func (c Checker) recordOf(m move) v1alpha1.StorageStatus {
+	if m.evident() && m.from.managed && m.to.managed {
+		return v1alpha1.StorageStatus{}
+	}
+	layout := fmt.Sprintf("%.8x", sha256.Sum256([]byte(m.from.layout+"\x00"+m.to.layout)))
+	for _, record := range c.Network.Status.Storage {
+		if record.Layout == layout {
+			return record
+		}
+	}
+	record, _ := load(c.Cache, &c.Cache.storage, layout)
+	record.Layout = layout
+	return record
+}
+
+// Record returns what earlier restarts from one revision to another have shown. Its layout is empty
+// if the restart of one node is no evidence about other nodes. settled is true if a further survival adds nothing.
+func (c Checker) Record(ctx context.Context, ordinal int, from, to string) (record v1alpha1.StorageStatus, settled bool, err error) {
+	m, err := c.moveOf(ctx, ordinal, from, to)
+	if err != nil {
+		return record, true, err
+	}
+	record = c.recordOf(m)
+	return record, record.KeptSince != nil || m.evident() && record.LostBy == "", nil
+}
+
+// data checks that the new pod finds the chain data and the signing state. Evidence from a restart
+// outweighs the spec, which shows neither symbolic links nor what a start script deletes.
+func (s *subject) data(ctx context.Context) (Result, error) {
+	if s.unit.Pod == nil {
+		return Result{}, nil
+	}
+	m, err := s.moveOf(ctx, s.Ordinal, s.unit.Revision, s.Revision)
+	if err != nil {
+		return Result{}, err
+	}
+	name, record := s.Units.Order.Name(s.Ordinal), s.recordOf(m)
+	r := Result{Verdict: Refused, Fix: DataAdvice(s.Network, name)}
+	switch {
+	case record.KeptSince != nil && (record.LostBy == "" || m.evident() || !s.unit.Pod.CreationTimestamp.Before(record.KeptSince)):
+		return Result{}, nil
+	case m.from.persistence == ephemeral:
+		r.Message = m.from.problem + ", so a new pod loses the chain data and the signing state"
+	case m.to.persistence == ephemeral:
+		r.Message = "in the pending pod template, " + m.to.problem
+		r.Fix = "correct the mount or --home in the pod template, or accept the loss of the data: " + ConsentCommand(s.Network, name)
+	case record.LostBy != "":
+		r.Message = record.LostBy + " has lost its chain data in a restart with the same mounts"
+	case m.evident():
+		return Result{}, nil
+	default:
+		r = Result{Verdict: Unknown, Fix: "one node restarts alone until its data has survived",
+			Message: "the pod's spec does not show that the node keeps its data directory, and Rollcall has not seen its data survive a restart"}
+	}
+	if Consents(s.Network, name) {
+		r.Verdict, r.Message, r.Fix = Warning, r.Message+"; the annotation "+ConsentAnnotation+" accepts a loss", "remove the annotation after the restart"
+	}
+	return r, nil
+}

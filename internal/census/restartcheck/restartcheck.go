@@ -1,0 +1,210 @@
+// Package restartcheck decides whether a node would return after the deletion of its pod.
+//
+// It has one list of named checks. adopt, doctor, dry runs, reconcile and the restart gate all use
+// that list, so they cannot disagree. Whether the chain can spare the node is decided in package plan.
+package restartcheck
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// Name identifies a check. doctor prints it.
+type Name string
+
+// The checks.
+const (
+	Data       Name = "data directory"
+	Owner      Name = "workload owner"
+	References Name = "references"
+	Scheduling Name = "scheduling"
+	Rollback   Name = "rollback"
+	Liveness   Name = "liveness probe"
+	Digests    Name = "image digests"
+)
+
+var checks = []struct {
+	name Name
+	run  func(*subject, context.Context) (Result, error)
+	// passed is what the check has established if it finds nothing.
+	passed string
+	// refuses is false for a check that only warns.
+	refuses bool
+}{
+	{Data, (*subject).data, "the chain data outlives the pods", true},
+	{Owner, (*subject).owner, "no operator controls the StatefulSets", true},
+	{References, (*subject).references, "the objects that new pods need exist", true},
+	{Scheduling, (*subject).scheduling, "a Kubernetes node would accept each new pod", true},
+	{Rollback, (*subject).rollback, "nothing prevents a rollback", true},
+	{Liveness, (*subject).liveness, "no probe would interrupt a migration", false},
+	{Digests, (*subject).digests, "nodes with the same image have the same digest", false},
+}
+
+// Verdict is the answer of a check.
+type Verdict int
+
+// The verdicts.
+const (
+	OK      Verdict = iota
+	Unknown         // the pod's spec or the permissions do not allow an answer
+	Warning
+	Refused
+)
+
+// Result is the answer of one check, with its reason and its remedy.
+type Result struct {
+	Check        Name
+	Verdict      Verdict
+	Message, Fix string
+	// Nodes are the names of the nodes with this result.
+	Nodes []string
+}
+
+// Text returns the message with the nodes that it applies to.
+func (r Result) Text() string {
+	const most = 4
+	nodes := strings.Join(r.Nodes[:min(len(r.Nodes), most)], ", ")
+	if len(r.Nodes) > most {
+		nodes += fmt.Sprintf(" and %d more", len(r.Nodes)-most)
+	}
+	return nodes + ": " + r.Message
+}
+
+// Err returns a fault.Refused for the verdict Refused, and otherwise nil.
+func (r Result) Err() error {
+	if r.Verdict != Refused {
+		return nil
+	}
+	return fault.New(fault.Refused, "%s is not restarted, because the check %q has failed", r.Nodes[0], r.Check).Because("%s", r.Message).Hint("%s", r.Fix)
+}
+
+// Restart is the replacement of one node's pod.
+type Restart struct {
+	Ordinal int
+	// Revision is the revision of the new pod; empty for the pod template.
+	Revision string
+	// Fallback is the revision to which a failed trial returns; empty if there is no rollback.
+	Fallback string
+	// Edits is true if the operation changes the pod template or the replicas.
+	Edits bool
+	// Skip lists the checks whose answers do not matter to the operation.
+	Skip []Name
+}
+
+// Possible returns the restarts that can happen to nodes without a further edit: a pod is lost, or a
+// roll deploys the pending template.
+func Possible(u *workload.Units, ordinals roster.Ordinals) (all []Restart) {
+	for _, o := range ordinals {
+		unit := u.Each[o]
+		all = append(all, Restart{Ordinal: o, Revision: unit.Next})
+		if unit.Next != unit.Template {
+			all = append(all, Restart{Ordinal: o, Revision: unit.Template})
+		}
+	}
+	return all
+}
+
+// Checker checks the nodes of a network.
+type Checker struct {
+	Clients *kube.Clients
+	Network *v1alpha1.ValidatorNetwork
+	Units   *workload.Units
+	Now     time.Time
+	Cache   *Cache
+}
+
+// subject is the input of the checks for one restart.
+type subject struct {
+	Checker
+	Restart
+	unit workload.Unit
+}
+
+// Refuse returns the first refusal of the restarts, or the error of a request that may succeed later.
+func (c Checker) Refuse(ctx context.Context, restarts ...Restart) error {
+	for _, restart := range restarts {
+		for _, check := range checks {
+			if !check.refuses {
+				continue
+			}
+			result, err := c.Check(ctx, check.name, restart)
+			if err := cmp.Or(err, result.Err()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Check runs one check. A node without a StatefulSet passes, because Rollcall never deletes its pod.
+func (c Checker) Check(ctx context.Context, name Name, restart Restart) (result Result, err error) {
+	for _, check := range checks {
+		if check.name == name && c.covers(restart) && !slices.Contains(restart.Skip, name) {
+			result, err = check.run(&subject{c, restart, c.Units.Each[restart.Ordinal]}, ctx)
+		}
+	}
+	if fault.Is(err, fault.Config) { // a permission or a ControllerRevision is missing
+		result, err = unanswered(err), nil
+	}
+	result.Check, result.Nodes = name, []string{c.Units.Order.Name(restart.Ordinal)}
+	return result, err
+}
+
+func (c Checker) covers(r Restart) bool { return c.Units.Each[r.Ordinal].Template != "" }
+
+func unanswered(err error) Result {
+	return Result{Verdict: Unknown, Message: "not checked: " + fault.Message(err)}
+}
+
+// Report runs all checks, and merges the equal results of several nodes. A check that every node has
+// passed has one result, with the verdict OK.
+func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) {
+	if !slices.ContainsFunc(restarts, c.covers) {
+		return nil
+	}
+	for _, check := range checks {
+		found := map[string]int{} // the index of each message
+		for _, restart := range restarts {
+			r, err := c.Check(ctx, check.name, restart)
+			if err != nil {
+				r.Verdict, r.Message = Unknown, unanswered(err).Message
+			}
+			switch i, repeated := found[r.Message]; {
+			case r.Verdict == OK:
+			case repeated:
+				all[i].Nodes = slices.Compact(append(all[i].Nodes, r.Nodes...))
+			default:
+				found[r.Message], all = len(all), append(all, r)
+			}
+		}
+		if len(found) == 0 {
+			all = append(all, Result{Check: check.name, Message: check.passed})
+		}
+	}
+	return all
+}
+
+// Warnings returns the lines that a plan prints about its restarts. It omits Scheduling, which only
+// refuses, and whose permission most installations lack.
+func (c Checker) Warnings(ctx context.Context, restarts []Restart, skip ...Name) (lines []string) {
+	restarts = slices.Clone(restarts)
+	for i := range restarts {
+		restarts[i].Skip = slices.Concat(restarts[i].Skip, skip, []Name{Scheduling})
+	}
+	for _, r := range c.Report(ctx, restarts) {
+		if r.Verdict != OK {
+			lines = append(lines, strings.TrimSuffix(r.Text()+"; "+r.Fix, "; "))
+		}
+	}
+	return lines
+}

@@ -1,0 +1,214 @@
+package restartcheck
+
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
+	"sigs.k8s.io/yaml"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// podWith returns a pod whose only container has these fields, and by default a claim at /chain.
+func podWith(t *testing.T, fields string) *corev1.Pod {
+	t.Helper()
+	if !strings.Contains(fields, "volumeMounts") {
+		fields += ", volumeMounts: [{name: data, mountPath: /chain}]"
+	}
+	pod := &corev1.Pod{}
+	require.NoError(t, yaml.UnmarshalStrict([]byte(`{nodeName: worker, containers: [{name: node, `+fields+`}], volumes: [
+    {name: scratch, emptyDir: {}}, {name: host, hostPath: {path: /srv}}, {name: gone, configMap: {name: gone}},
+    {name: optional, secret: {secretName: gone, optional: true}}, {name: claim, persistentVolumeClaim: {claimName: gone}}]}`), &pod.Spec))
+	return pod
+}
+
+const visibleHome = "args: [start, --home, /chain]"
+
+// checkerOf returns a checker on a fake API server, for two nodes that run the revision "old" while "new" is pending.
+func checkerOf(t *testing.T, running, pending string) (Checker, *fake.Clientset) {
+	t.Helper()
+	client := fake.NewClientset(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "env"}, Data: map[string]string{"GAS": "1"}})
+	for name, fields := range map[string]string{"old": running, "new": pending} {
+		raw, err := json.Marshal(appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: podWith(t, fields).Spec}}})
+		require.NoError(t, err)
+		require.NoError(t, client.Tracker().Add(&appsv1.ControllerRevision{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: runtime.RawExtension{Raw: raw}}))
+	}
+	n := &v1alpha1.ValidatorNetwork{Spec: v1alpha1.ValidatorNetworkSpec{Workload: v1alpha1.WorkloadSpec{StatefulSet: "v"}}}
+	u := &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{}}
+	for o := range 2 {
+		pod := podWith(t, running)
+		pod.CreationTimestamp = metav1.Unix(int64(100+o), 0)
+		u.Each[o] = workload.Unit{Asked: true, Pod: pod, Revision: "old", Next: "old", Template: "new", SetSettings: workload.SetSettings{Claims: []string{"data"}}}
+	}
+	return Checker{Clients: &kube.Clients{Kube: client}, Network: n, Units: u, Cache: &Cache{}}, client
+}
+
+func verdict(t *testing.T, c Checker, name Name, r Restart) Verdict {
+	t.Helper()
+	result, err := c.Check(t.Context(), name, r)
+	require.NoError(t, err)
+	require.Equal(t, result.Verdict == Refused, fault.Is(result.Err(), fault.Refused))
+	return result.Verdict
+}
+
+func TestWhereTheDataIs(t *testing.T) {
+	t.Parallel()
+	for fields, want := range map[string]Verdict{
+		visibleHome:                       OK,
+		"args: [start, --home=/chain/a/]": OK,
+		"args: [--home, /chain, start]":   OK,
+		"args: [start, --home, $(DIR)/a], env: [{name: DIR, value: /chain}]":                            OK,
+		"args: [start, --home, /a], volumeMounts: [{name: data, mountPath: /a/data}]":                   OK,
+		"args: [start, --home, /a], volumeMounts: [{name: host, mountPath: /a}]":                        OK,
+		"command: [rollcall-node], volumeMounts: [{name: data, mountPath: /data}]":                      OK,
+		`command: [sh, -c, "d init --home /tmp\n# start --home /a\nexec d start \\\n --home '/chain'"]`: OK,
+
+		"args: [start, --home, /root/.demo]":                                                                       Refused,
+		"args: [start, --home, /chain2]":                                                                           Refused,
+		"command: [rollcall-node]":                                                                                 Refused,
+		"command: [/start.sh], volumeMounts: [{name: scratch, mountPath: /chain}]":                                 Refused,
+		"command: [/start.sh], volumeMounts: [{name: host, mountPath: /etc/ssl, readOnly: true}]":                  Refused,
+		visibleHome + ", volumeMounts: [{name: data, mountPath: /chain}, {name: scratch, mountPath: /chain/data}]": Refused,
+
+		"command: [/start.sh]":                                                          Unknown,
+		"args: [start]":                                                                 Unknown,
+		"args: [start, --home, $(FROM_A_CONFIGMAP)]":                                    Unknown,
+		"args: [start, --home, /a, --db_dir, /chain]":                                   Unknown,
+		`command: [sh, -c, "d init --home /a && d start"]`:                              Unknown,
+		`command: [sh, -c, "ln -s /chain /a/data; d start --home /a"]`:                  Unknown,
+		`command: [sh, -c, "H=/a; d start --home $H"], env: [{name: H, value: /chain}]`: Unknown,
+	} {
+		c, _ := checkerOf(t, fields, fields)
+		require.Equal(t, want, verdict(t, c, Data, Restart{Revision: "old"}), fields)
+	}
+}
+
+func TestATemplateThatMovesTheData(t *testing.T) {
+	t.Parallel()
+	for pending, want := range map[string]Verdict{
+		"args: [start, --home, /a], volumeMounts: [{name: data, mountPath: /a}]": OK,
+		"args: [start, --home, /a]": Refused,
+		visibleHome + ", volumeMounts: [{name: data, mountPath: /chain, subPath: a}]": Unknown,
+	} {
+		c, _ := checkerOf(t, visibleHome, pending)
+		require.Equal(t, want, verdict(t, c, Data, Restart{Revision: "new"}), pending)
+	}
+}
+
+func TestEvidenceAndConsent(t *testing.T) {
+	t.Parallel()
+	second := new(metav1.Unix(101, 0))
+	for name, x := range map[string]struct {
+		record  v1alpha1.StorageStatus
+		consent string
+		want    [2]Verdict
+	}{
+		"one survival counts for all nodes":           {record: v1alpha1.StorageStatus{KeptSince: second}},
+		"so does one loss":                            {record: v1alpha1.StorageStatus{LostBy: "v-1"}, want: [2]Verdict{Refused, Refused}},
+		"a fixed script has not reached an older pod": {record: v1alpha1.StorageStatus{LostBy: "v-1", KeptSince: second}, want: [2]Verdict{Refused, OK}},
+		"consent is for the named nodes":              {v1alpha1.StorageStatus{LostBy: "v-1"}, " v-00, V-1\r\n", [2]Verdict{Refused, Warning}},
+	} {
+		c, _ := checkerOf(t, "command: [/start.sh]", "command: [/start.sh], image: v2")
+		known, _, err := c.Record(t.Context(), 0, "old", "old")
+		require.NoError(t, err)
+		x.record.Layout, c.Network.Annotations = known.Layout, map[string]string{ConsentAnnotation: x.consent}
+		c.Network.Status.Storage = []v1alpha1.StorageStatus{x.record}
+		require.Equal(t, x.want[0], verdict(t, c, Data, Restart{Revision: "new"}), name)
+		c.Network.Status.Storage = nil // as an older CRD leaves it
+		c.Cache.Remember(x.record)
+		require.Equal(t, x.want[1], verdict(t, c, Data, Restart{Ordinal: 1, Revision: "new"}), name)
+	}
+}
+
+func fail(client *fake.Clientset, resource string, err error) {
+	client.PrependReactor("get", resource, func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, err })
+}
+
+func TestReferences(t *testing.T) {
+	t.Parallel()
+	for fields, want := range map[string]Verdict{
+		"envFrom: [{configMapRef: {name: env}}]":                                 OK,
+		"volumeMounts: [{name: optional, mountPath: /a}]":                        OK,
+		"envFrom: [{secretRef: {name: gone}}]":                                   Refused,
+		"volumeMounts: [{name: gone, mountPath: /a}]":                            Refused,
+		"volumeMounts: [{name: claim, mountPath: /a}]":                           Refused,
+		"env: [{name: A, valueFrom: {configMapKeyRef: {name: env, key: GAS}}}]":  OK,
+		"env: [{name: A, valueFrom: {configMapKeyRef: {name: env, key: FEES}}}]": Refused,
+	} {
+		c, _ := checkerOf(t, visibleHome, fields)
+		require.Equal(t, want, verdict(t, c, References, Restart{Revision: "new"}), fields)
+	}
+}
+
+func TestARollIsTheRemedyForAPrunedConfigMap(t *testing.T) {
+	t.Parallel()
+	c, _ := checkerOf(t, visibleHome+", envFrom: [{configMapRef: {name: pruned}}]", visibleHome)
+	require.ErrorContains(t, c.Refuse(t.Context(), Restart{Revision: "old"}), "ConfigMap pruned does not exist")
+	roll := []Restart{{Revision: "new", Fallback: "old"}, {Ordinal: 1, Revision: "new", Fallback: "old"}}
+	require.NoError(t, c.Refuse(t.Context(), roll...))
+	warnings := c.Warnings(t.Context(), roll, Digests)
+	require.Len(t, warnings, 1)
+	require.Contains(t, warnings[0], "v-0, v-1: the running revision cannot be restored")
+}
+
+func TestOnlyAMissingPermissionPermitsAnUncheckedRestart(t *testing.T) {
+	t.Parallel()
+	for resource, name := range map[string]Name{"nodes": Scheduling, "configmaps": References, "controllerrevisions": Data} {
+		c, client := checkerOf(t, visibleHome, visibleHome+", envFrom: [{configMapRef: {name: env}}]")
+		fail(client, resource, apierrors.NewServiceUnavailable("the API server is restarting"))
+		require.Equal(t, fault.Transient, fault.CodeOf(c.Refuse(t.Context(), Restart{Revision: "new"})), resource)
+		fail(client, resource, apierrors.NewForbidden(corev1.Resource(resource), "", errors.New("denied")))
+		require.NoError(t, c.Refuse(t.Context(), Restart{Revision: "new"}), resource)
+		require.Equal(t, Unknown, verdict(t, c, name, Restart{Revision: "new"}), resource)
+	}
+}
+
+func TestSettingsOfTheStatefulSet(t *testing.T) {
+	t.Parallel()
+	c, _ := checkerOf(t, visibleHome, visibleHome)
+	unit := c.Units.Each[0]
+	unit.Controller, unit.PrunesRevisions = "ChainNode a", true
+	c.Units.Each[0] = unit
+	require.NoError(t, c.Refuse(t.Context(), Restart{Revision: "old"}, Restart{Revision: "new"}))
+	require.ErrorContains(t, c.Refuse(t.Context(), Restart{Revision: "new", Edits: true}), "ChainNode a controls")
+	require.ErrorContains(t, c.Refuse(t.Context(), Restart{Revision: "new", Fallback: "old"}), "revisionHistoryLimit")
+}
+
+func TestProbes(t *testing.T) {
+	t.Parallel()
+	const short = "livenessProbe: {initialDelaySeconds: 120}"
+	for fields, want := range map[string]Verdict{
+		"readinessProbe: {}": OK, short: Warning, "startupProbe: {failureThreshold: 30}": Warning, short + ", startupProbe: {failureThreshold: 360}": OK,
+	} {
+		c, _ := checkerOf(t, fields, fields)
+		require.Equal(t, want, verdict(t, c, Liveness, Restart{Revision: "new"}), fields)
+	}
+	require.Equal(t, 150*time.Second, ProbeTime(podWith(t, visibleHome), podWith(t, short)))
+	require.Zero(t, ProbeTime(podWith(t, short), podWith(t, short+", image: v2")))
+}
+
+func TestDigests(t *testing.T) {
+	t.Parallel()
+	for id, want := range map[string]Verdict{"mirror/chain@sha256:a": OK, "sha256:local": OK, "chain@sha256:b": Warning, "": Unknown} {
+		c, _ := checkerOf(t, visibleHome, visibleHome)
+		for o, imageID := range []string{id, "docker-pullable://chain@sha256:a"} {
+			c.Units.Each[o].Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "node", ImageID: imageID}}
+		}
+		require.Equal(t, want, verdict(t, c, Digests, Restart{}), id)
+	}
+}

@@ -1,0 +1,36 @@
+package restartcheck
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+)
+
+// owner checks that no operator would revert what the operation writes.
+func (s *subject) owner(context.Context) (Result, error) {
+	if s.unit.Controller == "" {
+		return Result{}, nil
+	}
+	refusal := workload.RefuseEdit(s.Units.Order.StatefulSet(s.Ordinal), s.unit.Controller)
+	r := Result{Verdict: Warning, Message: refusal.Err.Error(), Fix: refusal.Advice}
+	if s.Edits {
+		r.Verdict = Refused
+	}
+	return r, nil
+}
+
+// digests checks that a tag stands for one image in the whole network.
+func (s *subject) digests(context.Context) (Result, error) {
+	name, own := workload.NodeContainer(s.unit.Pod).Image, workload.ImageID(s.unit.Pod)
+	if own == "" {
+		return Result{Verdict: Unknown, Message: "the pod has not reported the digest of its image"}, nil
+	}
+	for _, other := range s.Units.Each {
+		if workload.OtherDigest(own, workload.ImageID(other.Pod)) && workload.NodeContainer(other.Pod).Image == name {
+			return Result{Verdict: Warning, Message: fmt.Sprintf("the tag of image %s has moved: it is %s here, and another digest on other nodes", name, workload.Digest(own)),
+				Fix: "put the intended digest into the pod template, then run: kubectl rollcall roll"}, nil
+		}
+	}
+	return Result{}, nil
+}

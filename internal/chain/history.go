@@ -1,0 +1,13 @@
+package chain
+
+import (
+	"context"
+	"time"
+)
+
+// Historian is an Observer that can distinguish two histories with the same chain ID.
+type Historian interface {
+	// BlockHash returns the hash and the time of a block below the node's latest height. It never
+	// answers from a cache. The error is ErrPruned if the node lacks the block.
+	BlockHash(ctx context.Context, e Endpoint, height int64) (hash string, at time.Time, err error)
+}

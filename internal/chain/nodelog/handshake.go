@@ -1,0 +1,25 @@
+package nodelog
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// storeHeight matches the plain, the colored and the JSON form of the line that CometBFT logs at the
+// level info before it replays a block.
+var storeHeight = regexp.MustCompile(`storeHeight(?:\x1b\[[0-9;]*m|[":= ])+(\d+)`)
+
+// StartHeight returns the last block that a node had in its block store when it started.
+func StartHeight(log string) (height int64, found bool) {
+	for line := range strings.Lines(log) {
+		if !strings.Contains(line, "ABCI Replay Blocks") {
+			continue
+		}
+		if m := storeHeight.FindStringSubmatch(line); m != nil {
+			height, err := strconv.ParseInt(m[1], 10, 64)
+			return height, err == nil
+		}
+	}
+	return 0, false
+}

@@ -1,0 +1,28 @@
+package drift
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+)
+
+// RestartRefused is the kind for a node that would not return after the loss or the roll of its pod.
+const RestartRefused Kind = v1alpha1.ReasonRestartRefused
+
+// Restarts are the refusals of the restart checks for the nodes with a pending pod template.
+type Restarts struct {
+	// Lost concerns the revision that a lost pod would get, and Roll the pending template.
+	Lost, Roll []restartcheck.Result
+}
+
+func (f *finder) restarts() {
+	reported := map[string]bool{}
+	for _, r := range slices.Concat(f.o.Restarts.Lost, f.o.Restarts.Roll) {
+		if !reported[r.Message] {
+			reported[r.Message] = true
+			f.add(RestartRefused, strings.Join(r.Nodes, ", "), "cannot be restarted: "+r.Message, "not repaired: "+r.Fix)
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// This file compares a restarted node with what it was: the same data, chain and image.
+
+// Baselines records what nodes were before their restart, and compares their new pods with that.
+type Baselines struct {
+	g *Gate
+	// anchor has the block that identifies the chain's history for this run.
+	anchor v1alpha1.Baseline
+	// returned are the new pods that have their node's chain data, and continued those on the same chain.
+	returned, continued map[types.UID]bool
+}
+
+// errOtherHistory is in the error of a proof whose chain does not continue the recorded block.
+var errOtherHistory = errors.New("is on another history of the chain")
+
+// anchorDepth is how far the recorded block is below the head. A rollback of the last block, which
+// is a remedy for a wrong app hash, does not change the history.
+const anchorDepth = 3
+
+// Anchor notes a block of a node that has reached a height, unless this run has noted one. Nodes
+// that exit at a halt cannot report a block later.
+func (b *Baselines) Anchor(ctx context.Context, e chain.Endpoint, head int64) {
+	historian, ok := b.g.s.Adapter.(chain.Historian)
+	if !ok || b.anchor.BlockHash != "" || head <= anchorDepth+1 { // two histories share their first block
+		return
+	}
+	if hash, _, err := historian.BlockHash(ctx, e, head-anchorDepth); err == nil { // otherwise the next node supplies it
+		b.anchor = v1alpha1.Baseline{BlockHeight: head - anchorDepth, BlockHash: hash}
+	}
+}
+
+// Take adds the baseline to a transition that has none. dataHeight is a height that the node is known
+// to have reached; 0 for none.
+func (b *Baselines) Take(ordinal int, t *v1alpha1.Transition, pod *corev1.Pod, dataHeight int64) {
+	if t.Before == nil && pod != nil {
+		before := b.anchor
+		before.DataHeight, before.PodCreated = dataHeight, new(pod.CreationTimestamp)
+		before.Image, before.ImageID = workload.NodeContainer(pod).Image, workload.ImageID(pod)
+		t.Before = &before
+	}
+	b.g.begun[ordinal] = t.DeepCopy()
+}
+
+// takeFromCensus is Take for a transition that was decided on the gate's latest census.
+func (b *Baselines) takeFromCensus(ctx context.Context, ordinal int, t *v1alpha1.Transition) {
+	c := b.g.Last
+	otherData := t.Kind == v1alpha1.TransitionResync || t.Kind == v1alpha1.TransitionRollback || t.ToCluster != ""
+	if c == nil || t.Before != nil || otherData || !Untouched(c.Units.Each[ordinal], t) {
+		b.Take(ordinal, t, nil, 0)
+		return
+	}
+	for _, source := range b.g.s.Sources(c) {
+		b.Anchor(ctx, source.Endpoint, c.Height)
+	}
+	b.Take(ordinal, t, c.Units.Each[ordinal].Pod, b.g.NodesOf(ctx, c, roster.Ordinals{ordinal})[ordinal].Height)
+}
+
+// CompareChain returns an error unless the chain on which a restarted node signs has the block from
+// before its restart. A pruned node may lack that block, so other nodes can supply it.
+func (b *Baselines) CompareChain(ctx context.Context, c *census.Census, ordinal int) error {
+	s, t, pod := b.g.s, b.g.Pending(ordinal), c.Units.Each[ordinal].Pod
+	historian, ok := s.Adapter.(chain.Historian)
+	if !ok || t == nil || t.Before == nil || t.Before.BlockHash == "" || pod == nil || b.continued[pod.UID] {
+		return nil
+	}
+	var endpoints []chain.Endpoint
+	if v := c.Get(ordinal); v != nil && v.Node != nil {
+		endpoints = append(endpoints, census.Endpoint(s.Network, ordinal))
+	}
+	for _, source := range s.Sources(c) {
+		endpoints = append(endpoints, source.Endpoint)
+	}
+	var unknown error
+	for _, e := range endpoints {
+		switch hash, _, err := historian.BlockHash(ctx, e, t.Before.BlockHeight); {
+		case errors.Is(err, chain.ErrPruned):
+		case err != nil:
+			unknown = fault.New(fault.Transient, "cannot compare block %d with the block from before the restart: %w", t.Before.BlockHeight, err)
+		case hash != t.Before.BlockHash:
+			return fault.New(fault.TimedOut, "%s %w: block %d had hash %.16s before the restart, and now has %.16s", c.Title(ordinal), errOtherHistory, t.Before.BlockHeight, t.Before.BlockHash, hash)
+		default:
+			b.continued[pod.UID] = true
+			return nil
+		}
+	}
+	return unknown
+}
+
+// movedTag describes a new pod whose image has the previous name and another digest; otherwise it is empty.
+func movedTag(t *v1alpha1.Transition, pod *corev1.Pod) string {
+	if t.Before == nil || workload.NodeContainer(pod).Image != t.Before.Image || !workload.OtherDigest(t.Before.ImageID, workload.ImageID(pod)) {
+		return ""
+	}
+	return fmt.Sprintf("the tag of image %s has moved from %s to %s", t.Before.Image, workload.Digest(t.Before.ImageID), workload.Digest(workload.ImageID(pod)))
+}
+
+// OtherHistoryAdvice is the remedy for nodes that have started another history.
+const OtherHistoryAdvice = "stop the restarted nodes, because their keys sign a second history; restore their data and signing state from the volumes or a backup, and check their mounts: kubectl rollcall doctor"
+
+// Remedy returns the hint for an error of a comparison with a baseline; empty for any other error.
+func (b *Baselines) Remedy(err error) string {
+	var data *dataError
+	switch {
+	case errors.Is(err, errOtherHistory):
+		return OtherHistoryAdvice
+	case errors.As(err, &data):
+		return data.remedy
+	}
+	return ""
+}

@@ -1,0 +1,119 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// This file explains a restart that has failed.
+
+// remedy is the hint for restarts that stall with an error.
+func (g *Gate) remedy(ctx context.Context, ordinals roster.Ordinals, err error) string {
+	first, names := ordinals[0], strings.Join(g.s.Order.Names(ordinals), " ")
+	t := g.Pending(first)
+	var unit workload.Unit
+	u, unlisted := g.s.Workload.List(ctx)
+	if unlisted == nil {
+		unit = u.Each[first]
+	}
+	switch {
+	case g.Baselines.Remedy(err) != "":
+		return g.Baselines.Remedy(err)
+	case errors.Is(err, errKeyless) && plan.ChangesKey(t):
+		return "restore the private key of the rotation in the Secret, and run: kubectl rollcall roll " + names
+	case errors.Is(err, errKeyless):
+		return fmt.Sprintf("restore the private key and run kubectl rollcall roll %s, or move the key: kubectl rollcall handover %s", names, names)
+	case len(ordinals.Without(g.unscheduled)) == 0:
+		return "make a Kubernetes node available for the pod, for example with kubectl uncordon; reconcile then completes the restart"
+	case census.ExitedDiverged(unit.Pod): // no restart undoes that
+		return "its app hash differs from the chain's; check its binary and settings, then replace its data: kubectl rollcall resync " + g.s.Order.Name(first)
+	case g.missedUpgrade(unit.Pod):
+		return g.upgradeHint(unit)
+	case movedTag(t, unit.Pod) != "":
+		return fmt.Sprintf("%s; %s, then run: kubectl rollcall roll %s", movedTag(t, unit.Pod), restoreImage(g.s, first, t, unit.Pod), names)
+	}
+	broken := "the cause"
+	if worked := t.Kind == v1alpha1.TransitionRollback || t.FromRevision == t.ToRevision; worked && unit.Revision == t.ToRevision && unit.Pod != nil {
+		broken += settingsOf(ctx, g.s, u, first)
+	} else if t.Kind == v1alpha1.TransitionRollback {
+		broken = "the pod template"
+	}
+	return fmt.Sprintf("if the chain data is damaged, run kubectl rollcall resync %s; otherwise fix %s, then run: kubectl rollcall roll %s%s", g.s.Order.Name(first), broken, names, g.unjailHint(ordinals))
+}
+
+// restoreImage returns the advice that gives a node the image from before its restart.
+func restoreImage(s *step.Session, ordinal int, t *v1alpha1.Transition, pod *corev1.Pod) string {
+	if !strings.Contains(t.Before.ImageID, "@") { // an image that was imported has no digest in a registry
+		return "give the tag to the previous image again"
+	}
+	return fmt.Sprintf("return to the previous image with kubectl -n %s set image statefulset/%s %s=%s", s.Network.Namespace, s.Order.StatefulSet(ordinal), workload.NodeContainer(pod).Name, t.Before.ImageID)
+}
+
+// settingsOf names what a pod reads besides its revision, for a node that fails although it ran that revision before.
+func settingsOf(ctx context.Context, s *step.Session, u *workload.Units, ordinal int) string {
+	const most = 5
+	pod, err := s.Checks(u).Template(ctx, ordinal, u.Each[ordinal].Revision)
+	if err != nil {
+		return ""
+	}
+	var all []string
+	for _, kind := range []string{workload.KindConfigMap, workload.KindSecret} {
+		names := workload.ReferencedNames(&pod.Spec, kind)
+		if len(names) > most {
+			names = append(names[:most], "...")
+		}
+		if len(names) > 0 {
+			all = append(all, kind+" "+strings.Join(names, ", "))
+		}
+	}
+	if len(all) == 0 {
+		return ""
+	}
+	return " (the revision ran before, so check " + strings.Join(all, " and ") + ")"
+}
+
+// jailed reports whether the latest census shows a validator as jailed.
+func (g *Gate) jailed(ordinal int) bool {
+	return g.Last != nil && g.Last.Get(ordinal) != nil && g.Last.Get(ordinal).Record.Status == chain.Jailed
+}
+
+// standing states how close a validator in transition is to being jailed; empty if that is unknown.
+func (g *Gate) standing(ordinal int) string {
+	switch t := g.Pending(ordinal); {
+	case g.jailed(ordinal):
+		return " (the chain has jailed it)"
+	case t == nil || g.Last == nil:
+		return ""
+	default:
+		return Remaining(t, g.Last.Height)
+	}
+}
+
+// unjailHint is the last step of a remedy if the chain has jailed one of the validators.
+func (g *Gate) unjailHint(ordinals roster.Ordinals) string {
+	if i := slices.IndexFunc(ordinals, g.jailed); i >= 0 {
+		return "; after the jail period, run: kubectl rollcall unjail " + g.s.Order.Name(g.s.Order.ValidatorOf(ordinals[i]))
+	}
+	return ""
+}
+
+// symptom summarizes the failure of a proof.
+func (g *Gate) symptom(cause error) string {
+	if errors.Is(cause, errTrialFailed) || g.Baselines.Remedy(cause) != "" {
+		return "failed"
+	}
+	return "did not sign"
+}

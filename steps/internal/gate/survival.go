@@ -1,0 +1,146 @@
+package gate
+
+import (
+	"context"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// This file finds out whether the chain data has survived a restart, and lets only one node restart
+// while that is unknown.
+
+// dataError is a loss of chain data, or a failure to rule one out.
+type dataError struct {
+	error
+	remedy string
+}
+
+func (e *dataError) Unwrap() error { return e.error }
+
+// survival is what a new pod has shown about its data.
+type survival int
+
+const (
+	notStarted survival = iota
+	kept
+	lost
+	caughtUp // the node has the blocks, but it had the time to download them
+)
+
+// maxSyncRate is more blocks than any node downloads and executes in a second.
+const maxSyncRate = 2000
+
+// judgeSurvival compares the start of a new pod with the height that its data had. log is the beginning
+// of its log, and status is nil while the node does not respond.
+func judgeSurvival(before int64, log string, status *chain.Node, age time.Duration) (_ survival, start int64) {
+	start, logged := nodelog.StartHeight(log)
+	if !logged && status != nil {
+		start = status.Height
+	}
+	switch {
+	case !logged && status == nil:
+		return notStarted, 0
+	case start == 0 || start < before-census.Window:
+		return lost, start
+	case logged || float64(start-status.Earliest) > maxSyncRate*max(1, age.Seconds()):
+		return kept, start
+	}
+	return caughtUp, start
+}
+
+// awaited reports whether a node's pod was deleted, and its successor has yet to show the data.
+func (b *Baselines) awaited(ordinal int, unit workload.Unit) bool {
+	t := b.g.Pending(ordinal)
+	return t != nil && t.Before != nil && t.Before.DataHeight > 0 && t.Kind != v1alpha1.TransitionRollback &&
+		unit.Asked && !Untouched(unit, t) && (unit.Pod == nil || !b.returned[unit.Pod.UID])
+}
+
+// CompareData is one poll of a wait for new pods. It returns a fault.TimedOut if one of them has started
+// without its data. nodes must have been queried after u was listed.
+func (b *Baselines) CompareData(ctx context.Context, u *workload.Units, nodes map[int]chain.Node, ordinals roster.Ordinals) error {
+	for _, o := range ordinals {
+		if pod := u.Each[o].Pod; !b.awaited(o, u.Each[o]) || pod == nil || pod.DeletionTimestamp != nil {
+			continue
+		}
+		var status *chain.Node
+		if n, responds := nodes[o]; responds {
+			status = &n
+		}
+		if err := b.compareData(ctx, u, o, status); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *Baselines) compareData(ctx context.Context, u *workload.Units, ordinal int, status *chain.Node) error {
+	s, t, unit := b.g.s, b.g.Pending(ordinal), u.Each[ordinal]
+	record, settled, err := s.Checks(u).Record(ctx, ordinal, t.FromRevision, unit.Revision)
+	if err != nil && !fault.Is(err, fault.Config) {
+		return err
+	}
+	var head string
+	if record.Layout != "" && !workload.Creating(unit.Pod) {
+		head, _ = workload.LogHead(ctx, s.Clients, unit.Pod) // without the log, the node's height is the evidence
+	}
+	result, start := judgeSurvival(t.Before.DataHeight, head, status, s.Now().Sub(unit.Pod.CreationTimestamp.Time))
+	switch {
+	case result == lost:
+		return b.reportLoss(ctx, ordinal, record, start)
+	case result == kept && !settled:
+		record.KeptSince = t.Before.PodCreated
+		if err := b.store(ctx, record, func(*v1alpha1.ValidatorNetwork) {}); err != nil {
+			return err
+		}
+		s.Log.Info("the chain data of " + u.Order.Name(ordinal) + " has survived the restart")
+	}
+	b.returned[unit.Pod.UID] = result != notStarted
+	return nil
+}
+
+// reportLoss records a loss once, so that a later run can prove the node after it has synced again.
+func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1.StorageStatus, start int64) error {
+	s, t, name := b.g.s, b.g.Pending(ordinal), b.g.s.Order.Name(ordinal)
+	loss := fault.New(fault.TimedOut, "%s has lost its chain data in the restart: its node started again at height %d", name, start)
+	remedy := "delete no other pod; check that the start script keeps the data, and " + restartcheck.DataAdvice(s.Network, name)
+	if record.Layout == "" {
+		remedy = "find out why its volume was empty; reconcile completes the restart once the node has synced, or run: kubectl rollcall resync " + name
+	}
+	accepted := restartcheck.Consents(s.Network, name)
+	if !accepted && !Revertible(t) { // in the same write, because no later run would find the loss again
+		t.Stalled = loss.Error() + "; " + remedy
+	}
+	record.LostBy, record.KeptSince, t.Before.DataHeight = name, nil, 0
+	if err := b.store(ctx, record, func(n *v1alpha1.ValidatorNetwork) { network.SetTransition(n, ordinal, t) }); err != nil {
+		return err
+	}
+	b.g.begun[ordinal] = t
+	if s.Event(ctx, network.Warning, v1alpha1.EventDataLost, loss.Error()); accepted {
+		s.Log.Warn(loss.Error())
+		return nil
+	}
+	return &dataError{loss, remedy}
+}
+
+// store writes a record together with another change.
+func (b *Baselines) store(ctx context.Context, record v1alpha1.StorageStatus, change func(*v1alpha1.ValidatorNetwork)) error {
+	err := b.g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
+		if change(n); record.Layout != "" {
+			network.SetStorage(n, record)
+		}
+	})
+	if s := b.g.s; err == nil && record.Layout != "" && len(s.Network.Status.Storage) == 0 {
+		s.Checks(nil).Cache.Remember(record)
+		s.Log.Warn("the ValidatorNetwork CRD lacks status.storage, so only this run knows whether the data survives a restart; " + updateCRDs)
+	}
+	return err
+}

@@ -1,0 +1,146 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// This file keeps a restarted node on trial after its first signatures.
+
+// statusDelay is how long the kubelet may take to report a container that has ended.
+const statusDelay = 5 * time.Second
+
+// SetTrial sets how long the new pod of a restart must stay ready. first is true until a validator has
+// passed the roll's trial.
+func SetTrial(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, t *v1alpha1.Transition, first bool) error {
+	if t.TrialSeconds = u.Each[ordinal].MinReadySeconds; !first || control.Disabled("trial") {
+		return nil
+	}
+	if t.TrialSeconds = max(t.TrialSeconds, s.Network.Spec.Safety.TrialSeconds); t.FromRevision == t.ToRevision {
+		return nil
+	}
+	previous, previousErr := s.Checks(u).Template(ctx, ordinal, t.FromRevision)
+	next, nextErr := s.Checks(u).Template(ctx, ordinal, t.ToRevision)
+	if err := cmp.Or(previousErr, nextErr); fault.Is(err, fault.Config) {
+		s.Log.Warn("whether the pod template changes a probe is unknown", "error", step.Line(err))
+		return nil
+	} else if err != nil {
+		return err
+	}
+	// A shell that ignores SIGTERM keeps its node signing for the whole grace period.
+	if probes := restartcheck.ProbeTime(previous, next); probes > 0 {
+		t.TrialSeconds = max(t.TrialSeconds, int32(min((probes+plan.OwnGrace(next)+statusDelay).Seconds(), math.MaxInt32)))
+	}
+	return nil
+}
+
+// exits counts how often the containers of a pod have ended, apart from init containers that have completed.
+func exits(p *corev1.Pod) int32 {
+	n := workload.RestartCount(p)
+	for _, c := range p.Status.ContainerStatuses {
+		if c.State.Terminated != nil || c.State.Waiting != nil && c.LastTerminationState.Terminated != nil {
+			n++
+		}
+	}
+	return n
+}
+
+// working is a new pod whose node has synced.
+type working struct {
+	pod   types.UID
+	exits int32 // until then; a node may exit while its peers or its signer are not up yet
+	// trial is its transition, which outlasts the proof here.
+	trial *v1alpha1.Transition
+}
+
+// checkProcess returns an error if a container has ended in a pod on trial, after its node had synced.
+func (g *Gate) checkProcess(ctx context.Context, c *census.Census, ordinal int, t *v1alpha1.Transition) error {
+	pod := c.Units.Each[ordinal].Pod
+	onTrial := t.Kind == v1alpha1.TransitionRestart && (t.FromRevision != t.ToRevision || t.TrialSeconds > 0)
+	if !onTrial || pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == t.Pod || RejectedSettings(c.Units, ordinal) != nil {
+		return nil
+	}
+	was := g.working[ordinal]
+	if synced, _ := c.Synced(c.Get(ordinal)); was.pod != pod.UID && workload.Ready(pod) && (synced || !neverSigned(c, ordinal) && !g.outsideSet(ordinal)) {
+		g.working[ordinal] = working{pod.UID, exits(pod), t}
+	}
+	if was.pod != pod.UID || exits(pod) <= was.exits {
+		return nil
+	}
+	return fault.New(fault.TimedOut, "%s %w: %s", c.Title(ordinal), errTrialFailed, workload.ExplainExit(ctx, g.s.Clients, pod))
+}
+
+// errTrialFailed is in the error of a pod that worked at first.
+var errTrialFailed = errors.New("failed after it had started")
+
+// RecheckTrials returns an error if a node that this run has proven has failed since. Its revision then
+// counts as failed, so that reconcile does not continue the roll.
+func (g *Gate) RecheckTrials(ctx context.Context, c *census.Census) error {
+	for _, o := range slices.Sorted(maps.Keys(g.working)) {
+		t := g.working[o].trial
+		failure := g.checkProcess(ctx, c, o, t)
+		if failure == nil || g.awaitsUpgrade(c.Units.Each[o].Pod) {
+			continue
+		}
+		if t.FromRevision != t.ToRevision {
+			failed := append([]string{t.ToRevision}, waitingTemplates(c.Units, o)...)
+			if err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.NoteFailedRevisions(n, failed...) }); err != nil {
+				return err
+			}
+		}
+		return fault.New(fault.Refused, "no further validator is restarted").Because("%w", failure).
+			Hint("if the change is the cause, fix or revert it; then run: kubectl rollcall roll")
+	}
+	return nil
+}
+
+// followTrial returns what a node lacks, given what the proof of its signatures lacks. While it signs on
+// trial, it has no jail deadline; it gets a new one when it falls silent.
+func (p *prover) followTrial(ctx context.Context, c *census.Census, ordinal int, missing string) (string, error) {
+	t, v, pod := p.Pending(ordinal), c.Get(ordinal), c.Units.Each[ordinal].Pod
+	if t.Kind != v1alpha1.TransitionRestart || t.TrialSeconds == 0 || v == nil {
+		return missing, nil
+	}
+	one := roster.Ordinals{ordinal}
+	if missing != "" {
+		if !p.tried.Has(ordinal) || t.JailHeight > 0 || c.Streak(v.Identity.Address) > 0 {
+			return missing, nil
+		}
+		if blocks := MayMiss(ctx, p.s, v); blocks >= 0 {
+			return missing, p.Edit(ctx, one, func(t *v1alpha1.Transition) { t.Height, t.JailHeight = c.Height, c.Height+blocks })
+		}
+		return missing, nil
+	}
+	length := time.Duration(t.TrialSeconds) * time.Second
+	if !workload.Ready(pod) || p.s.Now().Sub(workload.Readiness(pod).LastTransitionTime.Time) >= length {
+		return "", nil
+	}
+	// A pod whose readiness keeps changing must not extend the wait forever.
+	if !p.tried.Has(ordinal) {
+		p.tried, p.trialEnd = p.tried.And(one), time.Now().Add(length)
+	}
+	if missing = "to stay ready for its trial of " + length.String(); t.JailHeight == 0 {
+		return missing, nil
+	}
+	p.noteOutage(c, v, t)
+	return missing, p.Edit(ctx, one, func(t *v1alpha1.Transition) { t.JailHeight = 0 })
+}

@@ -1,0 +1,69 @@
+package roll
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+)
+
+// admitRestarts refuses a roll shortly before an upgrade, and a restart that the gate would refuse. It
+// returns the transitions that the roll would record now.
+func admitRestarts(ctx context.Context, s *step.Session, c *census.Census, r plan.Rolling, change plan.HaltHeightChange) (map[int]*v1alpha1.Transition, error) {
+	left := r.Left(c)
+	if len(left) == 0 {
+		return nil, nil
+	}
+	planned, err := upgrade.RefuseNear(ctx, s, c)
+	if fault.Is(err, fault.Refused) && len(change.Pods) > 0 && planned.Height == change.Height {
+		err = nil // that upgrade needs this roll first
+	}
+	if err != nil {
+		return nil, err
+	}
+	var checks []func() error
+	var mutex sync.Mutex
+	transitions := map[int]*v1alpha1.Transition{}
+	for _, o := range slices.DeleteFunc(left, func(o int) bool { return c.Get(o) == nil }) {
+		checks = append(checks, func() error {
+			t, err := gate.PlanRestart(ctx, s, c, *c.Get(o), gate.Intent{Fresh: r.Fresh, NoRollback: r.NoRollback, Planned: planned})
+			mutex.Lock()
+			defer mutex.Unlock()
+			transitions[o] = t
+			return err
+		})
+	}
+	return transitions, s.Overlap(checks...)
+}
+
+// preview adds the warnings and the trial to a plan. A dry run also gets the check that a run makes
+// right before its first restart.
+func preview(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, p *plan.Plan, transitions map[int]*v1alpha1.Transition) error {
+	if s.Common.Resume || len(p.Changes) == 0 {
+		return nil
+	}
+	var restarts []restartcheck.Restart
+	for _, o := range slices.Sorted(maps.Keys(transitions)) {
+		restarts = append(restarts, gate.RestartOf(o, transitions[o]))
+	}
+	p.Warnings = s.Checks(c.Units).Warnings(ctx, restarts, restartcheck.Liveness, restartcheck.Digests)
+	first := p.Changes[0].Ordinal
+	t := transitions[first]
+	if t == nil || c.Halted() {
+		return nil
+	}
+	err := gate.SetTrial(ctx, s, c.Units, first, t, true)
+	if p.TrialSeconds = t.TrialSeconds; err != nil || s.Held != nil {
+		return err
+	}
+	return g.PreviewJailRisk(ctx, c, *c.Get(first), t)
+}

@@ -1,0 +1,31 @@
+package reconciler
+
+import (
+	"context"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// maxChecked bounds the requests of a reconciliation. StatefulSets with a pending template usually have the same change.
+const maxChecked = 16
+
+// checkRestarts runs the restart checks for the nodes with a pending pod template. The tool that has
+// written it may have pruned what the running revision needs. Other nodes cost no request.
+func checkRestarts(ctx context.Context, s *step.Session, u *workload.Units) drift.Restarts {
+	var lost, rolled []restartcheck.Restart
+	skip := []restartcheck.Name{restartcheck.Scheduling, restartcheck.Liveness, restartcheck.Digests} // a cordon passes, and the others never refuse
+	for _, o := range s.WantedNodes() {
+		if unit := u.Each[o]; unit.Old && !unit.Unobserved && len(lost) < maxChecked {
+			lost = append(lost, restartcheck.Restart{Ordinal: o, Revision: unit.Next, Skip: skip})
+			rolled = append(rolled, restartcheck.Restart{Ordinal: o, Revision: unit.Template, Fallback: unit.Revision, Skip: skip})
+		}
+	}
+	refusals := func(restarts []restartcheck.Restart) []restartcheck.Result {
+		return slices.DeleteFunc(s.Checks(u).Report(ctx, restarts), func(r restartcheck.Result) bool { return r.Verdict != restartcheck.Refused })
+	}
+	return drift.Restarts{Lost: refusals(lost), Roll: refusals(rolled)}
+}
