@@ -3,9 +3,10 @@
 package interactions
 
 import (
-	"bytes"
 	"encoding/json"
 	"maps"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -60,9 +61,13 @@ func clustersReturnedKey(t *testing.T, s *clustersSite) {
 	})
 	require.False(t, scheduled, "whether a pod of the source was scheduled")
 	s.until(t, "the watcher's metric", func() bool {
-		leader := s.kubectl(t, "get", "lease", "rollcall-watch-"+s.namespace, "-o", "jsonpath={.spec.holderIdentity}")
-		metrics, err := s.in["a"].node(leader)(t.Context(), "8080", "metrics", nil)
-		return err == nil && bytes.Contains(metrics, []byte("rollcall_key_returned 1\n"))
+		return slices.ContainsFunc(s.in["a"].listPods(t, ""), func(p corev1.Pod) bool {
+			if !strings.HasPrefix(p.Name, "rollcall-watch-") {
+				return false
+			}
+			metrics, err := s.in["a"].node(p.Name)(t.Context(), "8080", "metrics", nil)
+			return err == nil && strings.Contains(string(metrics), "rollcall_key_returned 1\n")
+		})
 	})
 	doctor := s.submit(t, "doctor")
 	require.NotEqual(t, fault.OK, s.exitCode(t, doctor))
