@@ -18,8 +18,11 @@ func (s *subject) references(ctx context.Context) (Result, error) {
 	case err != nil:
 		return Result{}, err
 	case missing != "" && s.Revision != "" && s.Revision != s.unit.Template:
-		return Result{Verdict: Refused, Message: fmt.Sprintf("a new pod of revision %s cannot start, because %s", s.Revision, missing),
-			Fix: "restore it, or deploy the pending pod template first: kubectl rollcall roll"}, nil
+		fix := "restore it, or deploy the pending pod template first: kubectl rollcall roll"
+		if s.Edits { // no roll starts shortly before an upgrade
+			fix += "; if the height is too near for that, put the new image into the pod template, and run the command again"
+		}
+		return Result{Verdict: Refused, Message: fmt.Sprintf("a new pod of revision %s cannot start, because %s", s.Revision, missing), Fix: fix}, nil
 	case missing != "":
 		return Result{Verdict: Refused, Message: "a new pod with the current template cannot start, because " + missing,
 			Fix: "restore it or correct the pod template, then run the command again"}, nil
