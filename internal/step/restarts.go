@@ -44,7 +44,7 @@ func (s *Session) MayPause() bool { return s.Common.AllowPause && !s.Common.Repa
 
 // Checks returns the restart checks for the workloads.
 func (s *Session) Checks(u *workload.Units) restartcheck.Checker {
-	return restartcheck.Checker{Clients: s.Clients, Network: s.Network, Units: u, Now: s.Now(), Cache: &s.checked}
+	return restartcheck.Checker{Clients: s.Clients, Network: s.Network, Units: u, Now: s.Now(), Cache: cmp.Or(s.checked, &restartcheck.Cache{})}
 }
 
 // HasRunAccount reports whether this process has the permissions of a run. The plugin, which sets Way,

@@ -65,7 +65,7 @@ type Session struct {
 	passed  *passed          // nil for a step on its own
 	part    Operation        // that the step works for; empty for the run's own
 	focus   *roster.Ordinals // see Focus
-	checked restartcheck.Cache
+	checked *restartcheck.Cache
 
 	joined      map[string]*kube.Clients // the members, after Join
 	substitutes *Substitutes             // nil outside of the simulator
@@ -92,7 +92,7 @@ func Connect(step string, c Common, config *rest.Config, ns string, log *slog.Lo
 	if err != nil {
 		return nil, err
 	}
-	s := &Session{Step: step, Common: c, Config: config, Now: time.Now, Out: tableOutput(), Taker: census.Taker{Clients: clients}, log: log}
+	s := &Session{checked: &restartcheck.Cache{}, Step: step, Common: c, Config: config, Now: time.Now, Out: tableOutput(), Taker: census.Taker{Clients: clients}, log: log}
 	clients.Cluster = c.Cluster
 	clients.Members = sync.OnceValues(func() (map[string]*kube.Clients, error) { return kube.Contexts(c.ClustersKubeconfig, ns) })
 	s.LogTo(log)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
@@ -27,7 +28,7 @@ type Substitutes struct {
 
 // Open returns a session that uses the substitutes. config is for clients of other kinds.
 func (u *Substitutes) Open(step string, c Common, config *rest.Config, log *slog.Logger) *Session {
-	s := &Session{Step: step, Common: c, Config: config, Now: time.Now, Out: os.Stdout, Taker: census.Taker{Clients: u.Clients}, substitutes: u}
+	s := &Session{checked: &restartcheck.Cache{}, Step: step, Common: c, Config: config, Now: time.Now, Out: os.Stdout, Taker: census.Taker{Clients: u.Clients}, substitutes: u}
 	s.LogTo(log)
 	return s
 }
