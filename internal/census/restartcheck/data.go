@@ -98,6 +98,7 @@ func (s *subject) data(ctx context.Context) (Result, error) {
 		r.Fix = "correct the mount or --home in the pod template, or accept the loss of the data: " + ConsentCommand(s.Network, name)
 	case record.LostBy != "":
 		r.Message = record.LostBy + " has lost its chain data in a restart with the same mounts"
+		r.Fix = "if that node was reset on purpose, only annotate and roll; otherwise " + r.Fix
 	case m.evident():
 		return Result{}, nil
 	default:

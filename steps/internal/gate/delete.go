@@ -96,11 +96,15 @@ func (g *Gate) sortByData(ctx context.Context, u *workload.Units, pods []workloa
 // that is repeated risks no second node. Otherwise it is the weakest of the nodes whose height is known.
 func (b *Baselines) firstToGo(u *workload.Units, unknown []deletion) int {
 	n := b.g.s.Network
-	if own := b.g.Pending(unknown[0].ordinal); own != nil && (own.Kind == v1alpha1.TransitionUpgrade || own.Kind == v1alpha1.TransitionRecover) {
+	together := func(o int) bool {
+		t := b.g.Pending(o)
+		return t != nil && (t.Kind == v1alpha1.TransitionUpgrade || t.Kind == v1alpha1.TransitionRecover)
+	}
+	if slices.ContainsFunc(unknown, func(d deletion) bool { return together(d.ordinal) }) {
 		for _, o := range network.InTransition(n) {
-			t, pod := b.g.Pending(o), u.Each[o].Pod
-			again := t.Before != nil && pod != nil && !pod.CreationTimestamp.Equal(t.Before.PodCreated) && slices.ContainsFunc(unknown, func(d deletion) bool { return d.ordinal == o })
-			if t.Kind == own.Kind && (again || b.awaited(o, u.Each[o])) && !restartcheck.Consents(n, u.Order.Name(o)) {
+			before := b.g.Pending(o).Before
+			again := before != nil && slices.ContainsFunc(unknown, func(d deletion) bool { return d.ordinal == o && !d.Pod.CreationTimestamp.Equal(before.PodCreated) })
+			if together(o) && (again || b.awaited(o, u.Each[o])) && !restartcheck.Consents(n, u.Order.Name(o)) {
 				return o
 			}
 		}

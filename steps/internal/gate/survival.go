@@ -94,6 +94,8 @@ func (b *Baselines) compareData(ctx context.Context, u *workload.Units, ordinal 
 	}
 	result, start := judgeSurvival(t.Before.DataHeight, head, status, s.Now().Sub(unit.Pod.CreationTimestamp.Time))
 	switch {
+	case result == lost && settled && restartcheck.Consents(s.Network, u.Order.Name(ordinal)): // a user has reset this node on purpose
+		return b.reportLoss(ctx, ordinal, v1alpha1.StorageStatus{}, start)
 	case result == lost:
 		return b.reportLoss(ctx, ordinal, record, start)
 	case result == kept && !settled:

@@ -178,6 +178,9 @@ func (f Finishers) finishBatch(ctx context.Context, s *step.Session, g *gate.Gat
 // reopen prepares a stalled transition whose validator works again for its proof.
 func reopen(t *v1alpha1.Transition) {
 	t.Stalled, t.JailHeight = "", 0
+	if t.Before != nil { // a user may have replaced the data, which is no evidence about restarts
+		t.Before.DataHeight = 0
+	}
 	switch t.Kind {
 	case v1alpha1.TransitionRollback: // a user has chosen what runs
 		t.Kind, t.NoRollback = v1alpha1.TransitionRestart, true
