@@ -45,7 +45,7 @@ func unknownHome(t *testing.T, s *scriptedSite) {
 }
 
 func dataLossInRoll(t *testing.T, s *scriptedSite) {
-	loseData(t, s, "roll")
+	loseData(t, s, fault.TimedOut, "roll")
 	s.awaitHealthy(t)
 }
 
@@ -53,18 +53,18 @@ func dataLossInRoll(t *testing.T, s *scriptedSite) {
 func dataLossInUpgrade(t *testing.T, s *scriptedSite) {
 	name, image := s.nextUpgrade(t)
 	s.planHalt(t, name)
-	loseData(t, s, "upgrade", image)
+	loseData(t, s, fault.Refused, "upgrade", image) // the Job of an upgrade is retried, and must risk no second node
 	for _, u := range s.resource(t).Status.Upgrades {
 		assert.False(t, u.Applied, "upgrade %s is recorded as applied", u.Name)
 	}
 }
 
 // loseData requires that an operation stops at the first node, which starts again from the genesis.
-func loseData(t *testing.T, s *scriptedSite, operation ...string) {
+func loseData(t *testing.T, s *scriptedSite, code fault.Code, operation ...string) {
 	t.Helper()
 	pods := s.allowOneRestart(t)
 	assertDataUnknown(t, s, operation...)
-	assert.Contains(t, s.operate(t, fault.TimedOut, operation...), "lost its chain data")
+	assert.Contains(t, s.operate(t, code, operation...), "lost its chain data")
 	s.assertCheck(t, dataCheck, doctor.Failed)
 	s.requireRefused(t, []string{"roll"})
 	require.Len(t, s.replaced(t, pods), 1)
