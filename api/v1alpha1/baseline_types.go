@@ -37,7 +37,7 @@ type StorageStatus struct {
 	// +kubebuilder:validation:MaxLength=63
 	// +optional
 	LostBy string `json:"lostBy,omitempty"`
-	// KeptSince is the creation time of a pod whose data has survived its deletion. After a loss, this
+	// KeptSince is the creation time of a pod that has started with its predecessor's data. After a loss, this
 	// evidence does not apply to older pods.
 	// +optional
 	KeptSince *metav1.Time `json:"keptSince,omitempty"`

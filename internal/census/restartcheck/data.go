@@ -86,19 +86,23 @@ func (s *subject) data(ctx context.Context) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	name, record := s.Units.Order.Name(s.Ordinal), s.recordOf(m)
+	name, stay := s.Units.Order.Name(s.Ordinal), move{m.from, m.from}
+	// A user may have copied one node's data to a corrected mount, which shows nothing about the other nodes.
+	if !s.survives(stay) && (m.from.persistence == ephemeral || s.recordOf(stay).LostBy != "") {
+		m = stay
+	}
 	r := Result{Verdict: Refused, Fix: DataAdvice(s.Network, name)}
-	switch {
-	case record.KeptSince != nil && (record.LostBy == "" || m.evident() || !s.unit.Pod.CreationTimestamp.Before(record.KeptSince)):
+	switch lostBy := s.recordOf(m).LostBy; {
+	case s.survives(m):
 		return Result{}, nil
 	case m.from.persistence == ephemeral:
 		r.Message = m.from.problem + ", so a new pod loses the chain data and the signing state"
 	case m.to.persistence == ephemeral:
 		r.Message = "in the pending pod template, " + m.to.problem
 		r.Fix = "correct the mount or --home in the pod template, or accept the loss of the data: " + ConsentCommand(s.Network, name)
-	case record.LostBy != "":
-		r.Message = record.LostBy + " has lost its chain data in a restart with the same mounts"
-		r.Fix = "if that node was reset on purpose, only annotate and roll; otherwise " + r.Fix
+	case lostBy != "":
+		r.Message = lostBy + " has lost its chain data in a restart with the same mounts"
+		r.Fix = "if that node was reset on purpose, only set the annotation; otherwise " + r.Fix
 	case m.evident():
 		return Result{}, nil
 	default:
@@ -109,4 +113,10 @@ func (s *subject) data(ctx context.Context) (Result, error) {
 		r.Verdict, r.Message, r.Fix = Warning, r.Message+"; the annotation "+ConsentAnnotation+" accepts a loss", "remove the annotation after the restart"
 	}
 	return r, nil
+}
+
+// survives reports whether an earlier restart shows that this pod's data survives a move.
+func (s *subject) survives(m move) bool {
+	record := s.recordOf(m)
+	return record.KeptSince != nil && (record.LostBy == "" || m.evident() || !s.unit.Pod.CreationTimestamp.Before(record.KeptSince))
 }

@@ -135,6 +135,20 @@ func TestEvidenceAndConsent(t *testing.T) {
 	}
 }
 
+func TestDataThatWasCopiedForOneNodeReleasesNoOtherNode(t *testing.T) {
+	t.Parallel()
+	for running, lostBy := range map[string]string{"args: [start, --home, /a]": "", "command: [/start.sh]": "v-1"} {
+		c, _ := checkerOf(t, running, running+", volumeMounts: [{name: data, mountPath: /a}]")
+		wrong, _, err := c.Record(t.Context(), 1, "old", "old")
+		require.NoError(t, err)
+		corrected, _, err := c.Record(t.Context(), 1, "old", "new")
+		require.NoError(t, err)
+		wrong.LostBy, corrected.KeptSince = lostBy, new(metav1.Now())
+		c.Network.Status.Storage = []v1alpha1.StorageStatus{wrong, corrected}
+		require.Equal(t, Refused, verdict(t, c, Data, Restart{Revision: "new"}), running)
+	}
+}
+
 func fail(client *fake.Clientset, resource string, err error) {
 	client.PrependReactor("get", resource, func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, err })
 }

@@ -1680,7 +1680,7 @@ spec:
                   properties:
                     keptSince:
                       description: |-
-                        KeptSince is the creation time of a pod whose data has survived its deletion. After a loss, this
+                        KeptSince is the creation time of a pod that has started with its predecessor's data. After a loss, this
                         evidence does not apply to older pods.
                       format: date-time
                       type: string

@@ -99,7 +99,7 @@ func (b *Baselines) compareData(ctx context.Context, u *workload.Units, ordinal 
 	case result == lost:
 		return b.reportLoss(ctx, ordinal, record, start)
 	case result == kept && !settled:
-		record.KeptSince = t.Before.PodCreated
+		record.KeptSince = new(unit.Pod.CreationTimestamp)
 		if err := b.store(ctx, record, func(*v1alpha1.ValidatorNetwork) {}); err != nil {
 			return err
 		}
