@@ -36,7 +36,7 @@ type storage struct {
 
 var (
 	// startCommand matches the whole command of a script that starts the node.
-	startCommand = regexp.MustCompile(`(?m)[^\n;&|]*(?:^|[ \t])start(?:$|[ \t][^\n;&|]*)`)
+	startCommand = regexp.MustCompile(`(?m)[^\n;&|]*[ \t]start(?:$|[ \t][^\n;&|]*)`)
 	// movesData matches the ways to keep the data outside the home directory.
 	movesData = regexp.MustCompile(`(?i)\bln\s+-\w*s|db[_-]dir`)
 )
@@ -51,7 +51,7 @@ func homeOf(c corev1.Container) string {
 		return nodeapi.DefaultHome
 	}
 	var homes []string
-	for _, command := range startCommand.FindAllString(line, -1) {
+	for _, command := range startCommand.FindAllString(" "+line, -1) {
 		home, _ := nodepod.HomeFlag(c, command)
 		homes = append(homes, home)
 	}

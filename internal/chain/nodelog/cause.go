@@ -17,7 +17,7 @@ var (
 	// noise matches what else is never a cause: usage text, a wrapper's report of the exit, and informational logs.
 	noise = regexp.MustCompile(`^(Usage|Flags|Global Flags|Aliases):$|^(Use|Run) ["'].*--help["']|^(Error: )?exit status \d+$|\b(INF|DBG)\b|^[ID]\[|(?i:"level":"(info|debug)")`)
 	// usageHead matches the part of cobra's usage text that may have lines without indentation.
-	usageHead = regexp.MustCompile(`(?ms)^Usage:$.*?^Flags:$`)
+	usageHead = regexp.MustCompile(`(?ms)^Usage:$.*?\nFlags:$`)
 )
 
 // fatalKinds name the cause of a crash wherever they are in the log, the most specific first.

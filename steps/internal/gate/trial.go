@@ -77,7 +77,7 @@ func (g *Gate) checkProcess(ctx context.Context, c *census.Census, ordinal int, 
 	pod := c.Units.Each[ordinal].Pod
 	onTrial := t.Kind == v1alpha1.TransitionRestart && (t.FromRevision != t.ToRevision || t.TrialSeconds > 0)
 	if !onTrial || pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == t.Pod || RejectedSettings(c.Units, ordinal) != nil {
-		return nil
+		return nil //nolint:nilerr // the proof reports rejected settings once the node signs with the previous ones
 	}
 	was := g.working[ordinal]
 	if synced, _ := c.Synced(c.Get(ordinal)); was.pod != pod.UID && workload.Ready(pod) && (synced || !neverSigned(c, ordinal) && !g.outsideSet(ordinal)) {
