@@ -21,10 +21,12 @@ type Message struct {
 	// Text is the result or the whole error, in one line.
 	Text string `json:"message"`
 	// Next repeats the hints in Text, one on each line.
-	Next    string            `json:"next,omitempty"`
-	Outputs map[string]string `json:"outputs,omitempty"`
-	Reason  string            `json:"reason,omitempty"`
-	Step    string            `json:"step"`
+	Next string `json:"next,omitempty"`
+	// NextLength replaces Next in a long message: the hint is that many bytes at the end of Text.
+	NextLength int               `json:"nextLength,omitempty"`
+	Outputs    map[string]string `json:"outputs,omitempty"`
+	Reason     string            `json:"reason,omitempty"`
+	Step       string            `json:"step"`
 	// Summary repeats the beginning of Text, up to the cause.
 	Summary string `json:"summary,omitempty"`
 }
@@ -63,7 +65,12 @@ func (m Message) Encode() (encoded []byte, complete bool, err error) {
 		func() {},
 		func() { m.Outputs = nil },
 		func() { m.Summary = "" },
-		func() { m.Next = "" },
+		func() {
+			if m.Next = ""; strings.HasSuffix(text, next) {
+				m.NextLength = len(next)
+			}
+		},
+		func() { m.NextLength = 0 },
 	} {
 		if shorten(); fits() {
 			return encoded, true, err
@@ -86,6 +93,9 @@ func clip(text string, size int) string {
 // Decode parses a container's termination message. It returns false for any other text.
 func Decode(text string) (m Message, ok bool) {
 	err := json.Unmarshal([]byte(text), &m)
+	if m.NextLength > 0 && m.NextLength <= len(m.Text) {
+		m.Next = m.Text[len(m.Text)-m.NextLength:]
+	}
 	return m, err == nil
 }
 
