@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,22 +32,24 @@ func openWhole[T v1alpha1.ValidatorNetwork | v1alpha1.DeploymentLock](t *testing
 	}
 }
 
-// Release e28d76e left these networks on a cluster when its run was killed in the middle of an operation.
-func TestUnfinishedOperationsOfReleaseE28d76eOpenWhole(t *testing.T) {
+// The releases in their names stored these networks on a cluster, in the middle of an operation.
+func TestUnfinishedOperationsOfEarlierReleasesOpenWhole(t *testing.T) {
 	t.Parallel()
 	for name, kind := range map[string]v1alpha1.TransitionKind{
-		"roll": v1alpha1.TransitionRestart, "resync": v1alpha1.TransitionResync, "upgrade": v1alpha1.TransitionUpgrade,
+		"e28d76e-roll": v1alpha1.TransitionRestart, "e28d76e-resync": v1alpha1.TransitionResync, "e28d76e-upgrade": v1alpha1.TransitionUpgrade,
+		"149a465-roll": v1alpha1.TransitionRestart, "149a465-resync": v1alpha1.TransitionResync, "149a465-upgrade": v1alpha1.TransitionUpgrade,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := &v1alpha1.ValidatorNetwork{}
-			openWhole(t, "stored-e28d76e-"+name+".yaml", n)
+			openWhole(t, "stored-"+name+".yaml", n)
 			pending := network.InTransition(n)
 			require.NotEmpty(t, pending)
 			require.Equal(t, kind, network.Transition(n, pending[0]).Kind)
 			p, err := plan.Recorded(n.Status.LastOperation)
 			require.NoError(t, err)
-			require.Equal(t, name, p.Operation)
+			_, operation, _ := strings.Cut(name, "-")
+			require.Equal(t, operation, p.Operation)
 			require.Equal(t, pending[0], p.Changes[0].Ordinal)
 			require.Nil(t, network.DesiredFor(n, network.Facts{}).New)
 		})
