@@ -42,6 +42,7 @@ func TestOrdinaryMistakes(t *testing.T) {
 	}{
 		"a roll with a hidden home":       {History: scenario(hidden, on(history.RollTemplate, 0))},
 		"an upgrade with a hidden home":   {History: scenario(hidden, on(history.Upgrade, 0))},
+		"a retired node without keys":     {History: scenario(hidden, on(history.Remove, 2), on(history.DeleteSecret, 2), on(history.Upgrade, 0))},
 		"a recovery with a hidden home":   {History: scenario(hidden, panics, deploysFix)},
 		"a roll that loses data":          {scenario(wrong, on(history.Roll, 0)), fault.TimedOut, lost},
 		"a roll after that loss":          {scenario(wrong, on(history.Roll, 0), on(history.Roll, 0).after(time.Minute)), fault.Refused, lost},

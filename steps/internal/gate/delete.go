@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -93,7 +94,7 @@ func (g *Gate) sortByData(ctx context.Context, u *workload.Units, pods []workloa
 }
 
 // firstToGo returns the node whose return answers whether the data survives. An upgrade or a recovery
-// that is repeated risks no second node. Otherwise it is the weakest of the nodes whose height is known.
+// that is repeated risks no second node. Otherwise it is the weakest of the most advanced validators.
 func (b *Baselines) firstToGo(u *workload.Units, unknown []deletion) int {
 	n := b.g.s.Network
 	together := func(o int) bool {
@@ -111,7 +112,7 @@ func (b *Baselines) firstToGo(u *workload.Units, unknown []deletion) int {
 	}
 	rank := func(d deletion) []int64 {
 		t, e := b.g.Pending(d.ordinal), network.Entry(n, d.ordinal)
-		if t == nil || t.Before == nil || workload.NodeLost(d.Pod) {
+		if t == nil || t.Before == nil || e.Power == 0 || workload.NodeLost(d.Pod) { // a retired node may have no keys to start with
 			return []int64{1}
 		}
 		return []int64{-t.Before.DataHeight, e.Power}
@@ -150,8 +151,12 @@ func (b *Baselines) awaitReturn(ctx context.Context, ordinal int) (resumed bool,
 	if err = cmp.Or(failure, err); !fault.Is(err, fault.TimedOut) || b.Remedy(err) != "" {
 		return resumed, err
 	}
+	kind := v1alpha1.TransitionRestart
+	if t := b.g.Pending(ordinal); t != nil {
+		kind = t.Kind
+	}
 	return false, &dataError{
 		fault.New(fault.TimedOut, "no further pod was deleted, because %s has not started with its chain data: %w", name, err),
-		"fix the cause, and run the command again; to try another node instead, first run: " + restartcheck.ConsentCommand(s.Network, name),
+		"fix the cause, and run kubectl rollcall " + plan.Finisher(kind) + "; to try another node instead, first run: " + restartcheck.ConsentCommand(s.Network, name),
 	}
 }
