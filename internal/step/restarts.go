@@ -47,6 +47,8 @@ func (s *Session) Checks(u *workload.Units) restartcheck.Checker {
 	return restartcheck.Checker{Clients: s.Clients, Network: s.Network, Units: u, Now: s.Now(), Cache: cmp.Or(s.checked, &restartcheck.Cache{})}
 }
 
-// HasRunAccount reports whether this process has the permissions of a run. The plugin, which sets Way,
-// plans with those of its user.
-func (s *Session) HasRunAccount() bool { return s.Held != nil || s.Way == nil }
+// HasRunAccount reports whether this process has the permissions of a run. A dry run outside a Job or
+// a Workflow, such as the plugin's, has those of its user, who may only be allowed to read.
+func (s *Session) HasRunAccount() bool {
+	return !s.Common.DryRun || s.Common.RunKind == "Job" || s.Common.RunKind == "Workflow"
+}
