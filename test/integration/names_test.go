@@ -28,14 +28,14 @@ var people = []string{"alice", "bob", "carol", "dave", "erin", "frank", "grace"}
 // createNode makes a validator's workload, as a chart would.
 func (w *world) createNode(t *testing.T, name string) {
 	t.Helper()
-	w.CreateStatefulSet(t, name+"-node", 1, map[string]string{"app": name}, withHome, func(set *appsv1.StatefulSetSpec) {
+	w.CreateStatefulSet(t, name+"-node", 1, map[string]string{"app": name}, func(set *appsv1.StatefulSetSpec) {
 		set.Template.Spec.SchedulerName = "nobody"
 		set.Template.Spec.Volumes = []corev1.Volume{{Name: "keys", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name + "-keys"}}}}
 		set.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}, Spec: corev1.PersistentVolumeClaimSpec{
 			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 			Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
 		}}}
-	})
+	}, withHome)
 }
 
 // readSecrets lets Rollcall read the keys of validators with names, and restart them, as
