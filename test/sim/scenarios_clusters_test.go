@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -85,7 +86,7 @@ var clusterOutcomes = map[string]struct {
 	},
 	"clusters-edit-moves-nothing": {
 		scenario(inClusters(4, true), action{Kind: history.Reassign, Validator: 1, Other: 2}, on(history.RollOne, 1)),
-		fault.Refused, []string{"runs in cluster b, but the spec specifies c"},
+		fault.Refused, []string{"event KeyReturned", "runs in cluster b, but the spec specifies c"},
 	},
 	"clusters-scale": {scenario(inClusters(4, false), scaleTo(5).inCluster(2), on(history.Remove, 1).inCluster(3)), fault.OK, nil},
 	"clusters-unjail": {
@@ -117,6 +118,11 @@ func TestClusterOutcomes(t *testing.T) {
 				var found bool
 				_, rest, found = strings.Cut(rest, text)
 				require.True(t, found, "%q is missing; %s", text, replay)
+			}
+			// A copied key keeps Ready false until the user removes it, as advised.
+			if slices.Contains(want.texts, "event KeyReturned") {
+				require.False(t, r.Ready, replay)
+				r = judge(t, want.history)
 			}
 			require.True(t, r.Ready, replay)
 		})

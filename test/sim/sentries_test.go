@@ -65,7 +65,7 @@ func TestThreeNodesOfOneSigner(t *testing.T) {
 				trace := strings.Join(r.Trace, "\n")
 				require.Nil(t, r.Violation, trace)
 				require.Equal(t, c.code, fault.CodeOf(r.Commands[0].Err), trace)
-				require.True(t, r.Ready, trace)
+				require.Equal(t, c.actions[0].Kind != restorePrivateKey, r.Ready, "only a returned key keeps Ready false\n%s", trace)
 				require.True(t, c.created < 0 || c.created == strings.Count(trace, "is created"), trace)
 				require.True(t, c.mayMiss || r.Missed[validatorName(0)] == 0, trace)
 			})
