@@ -22,7 +22,10 @@ type Adapter struct {
 	changing sync.Map // by consensus address, a *sync.Mutex: one change of a validator at a time
 }
 
-var _ chain.Adapter = (*Adapter)(nil)
+var (
+	_ chain.Adapter   = (*Adapter)(nil)
+	_ chain.Historian = (*Adapter)(nil)
+)
 
 // New makes an adapter for the chain chainID, whose nodes' RPC is at endpoints.
 // The options, which may be left out, are haltAfter, without a block for this long

@@ -21,7 +21,10 @@ type Adapter struct {
 	operators map[string]operator // by their validators' consensus addresses
 }
 
-var _ chain.Adapter = (*Adapter)(nil)
+var (
+	_ chain.Adapter   = (*Adapter)(nil)
+	_ chain.Historian = (*Adapter)(nil)
+)
 
 // New makes an adapter for the chain chainID, whose nodes' RPC is at endpoints;
 // the first that answers is used. The options are those of the package's

@@ -77,7 +77,15 @@ func (b *Baselines) takeFromCensus(ctx context.Context, ordinal int, t *v1alpha1
 func (b *Baselines) CompareChain(ctx context.Context, c *census.Census, ordinal int) error {
 	s, t, pod := b.g.s, b.g.Pending(ordinal), c.Units.Each[ordinal].Pod
 	historian, ok := s.Adapter.(chain.Historian)
-	if !ok || t == nil || t.Before == nil || t.Before.BlockHash == "" || pod == nil || b.continued[pod.UID] {
+	if !ok || t == nil || t.Before == nil || pod == nil || b.continued[pod.UID] {
+		return nil
+	}
+	unchecked := func(cause string) {
+		b.continued[pod.UID] = true
+		s.Log.Warn("cannot check that " + c.Title(ordinal) + " continues the same history: " + cause)
+	}
+	if t.Before.BlockHash == "" {
+		unchecked("no node reported a block before the restart")
 		return nil
 	}
 	var endpoints []chain.Endpoint
@@ -99,6 +107,9 @@ func (b *Baselines) CompareChain(ctx context.Context, c *census.Census, ordinal 
 			b.continued[pod.UID] = true
 			return nil
 		}
+	}
+	if unknown == nil {
+		unchecked(fmt.Sprintf("no node still has block %d", t.Before.BlockHeight))
 	}
 	return unknown
 }

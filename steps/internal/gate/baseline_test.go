@@ -3,6 +3,8 @@ package gate
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -71,9 +73,11 @@ func TestOnlyTheSameHistoryProvesARestart(t *testing.T) {
 			restarted(f, 0).Before = &v1alpha1.Baseline{BlockHeight: 10, BlockHash: "AA"}
 			g := gateOn(t, f)
 			c.history.Adapter, c.history.pruned = g.s.Adapter, census.Endpoint(f.Network, 0)
-			g.s.Adapter = c.history
+			var log strings.Builder
+			g.s.Adapter, g.s.Log = c.history, slog.New(slog.NewTextHandler(&log, nil))
 			proven, _, err := g.Prove(t.Context(), roster.Ordinals{0}, ProofOptions{})
 			require.Equal(t, c.proven, len(proven) == 1, err)
+			require.Equal(t, c.proven && c.history.hash == "", strings.Contains(log.String(), "cannot check"), log.String())
 			require.Equal(t, c.history.hash == "BB", errors.Is(err, errOtherHistory), err)
 		})
 	}
