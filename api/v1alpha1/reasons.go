@@ -87,6 +87,8 @@ const (
 	ReasonHaltHeightRefused = "HaltHeightRefused"
 	ReasonProposalInVoting  = "ProposalInVoting"
 	ReasonCosmovisor        = "Cosmovisor" // the condition is false
+
+	ReasonCosmovisorUnconfirmed = "CosmovisorUnconfirmed"
 )
 
 // The values of BondState.

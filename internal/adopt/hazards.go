@@ -75,7 +75,7 @@ func (a *adoption) checkRestarts(ctx context.Context) {
 		}
 	}
 	if u.MayHideCosmovisor(u.Asked()) {
-		a.warn("a node sets DAEMON_NAME, but its command does not show Cosmovisor, so Rollcall assumes that an upgrade needs a new image",
+		a.warn("a node sets DAEMON_NAME, but its command does not show Cosmovisor, so an upgrade without a new image raises an alert",
 			"if a script starts Cosmovisor, set spec.workload.cosmovisor to true after the adoption")
 	}
 	checker := restartcheck.Checker{Clients: a.clients, Network: a.network, Units: u, Now: time.Now(), Cache: &restartcheck.Cache{}}

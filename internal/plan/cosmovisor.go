@@ -10,6 +10,9 @@ import (
 // CosmovisorAdvice is the check that is left to the user, because Rollcall cannot read Cosmovisor's directory.
 const CosmovisorAdvice = "make sure that Cosmovisor has the new binary on every node"
 
+// UnconfirmedCosmovisor is the warning for an upgrade that deploys nothing, and that only DAEMON_NAME justifies.
+const UnconfirmedCosmovisor = "the upgrade has no new image, and only DAEMON_NAME suggests that Cosmovisor runs; if it does, set spec.workload.cosmovisor to true; otherwise specify the image, or the nodes stay halted"
+
 // CosmovisorWarnings returns the warning for a plan that gives these nodes a new binary; none if no
 // node runs Cosmovisor. Charts often copy the image's binary to the volume only at the first start.
 func CosmovisorWarnings(u *workload.Units, nodes roster.Ordinals) []string {

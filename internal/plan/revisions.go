@@ -90,7 +90,7 @@ func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 			Hint("put the upgraded image into the manifest of StatefulSet %s, apply it, and run the command again", units.Order.StatefulSet(ordinal))
 	}
 	for _, entry := range FutureUpgrades(n) {
-		staged := entry.Image == "" && entry.Name == planned.Name && !u.Switches
+		staged := entry.Image == "" && entry.Name == planned.Name && !u.MaySwitch()
 		if staged || entry.Image == u.Image && entry.Image != workload.NodeContainer(u.Pod).Image {
 			return fault.New(fault.Refused, "the pod template of %s, with image %s, belongs to upgrade %q and cannot run before its height", title, u.Image, entry.Name).
 				Hint("to restart before that height, restore the running image in the pod template; if the upgrade was cancelled, then also remove its entry from spec.upgrades: kubectl -n %s edit vnet %s", n.Namespace, n.Name)

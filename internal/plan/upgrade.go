@@ -89,7 +89,7 @@ func MakeUpgrade(c *census.Census, scope roster.Ordinals, u chain.Upgrade, begun
 		switch {
 		case !unit.Asked:
 		case !lacks && !unit.Old:
-			if unit.Switches && c.Height <= u.Height {
+			if unit.MaySwitch() && c.Height <= u.Height {
 				itself = append(itself, v)
 			}
 		case v.Node == nil || v.Node.Height <= u.Height:
@@ -101,6 +101,9 @@ func MakeUpgrade(c *census.Census, scope roster.Ordinals, u chain.Upgrade, begun
 	}
 	if p.Empty() && len(itself) > 0 {
 		p.Rolling.Upgrade.Itself = true
+		if c.Units.MayHideCosmovisor(c.Units.Order.ValidatorsOf(scope)) {
+			up.cosmovisor = append(up.cosmovisor, UnconfirmedCosmovisor)
+		}
 		for _, v := range itself {
 			p.change(c, v, "self-upgrade", v.Power())
 		}

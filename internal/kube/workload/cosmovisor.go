@@ -54,11 +54,16 @@ func showsCosmovisor(c corev1.Container) bool {
 // MayHideCosmovisor reports whether a pod of these validators sets DAEMON_NAME, while neither its
 // command nor spec.workload.cosmovisor shows whether Cosmovisor runs.
 func (u *Units) MayHideCosmovisor(ordinals roster.Ordinals) bool {
-	return u.Order.Cosmovisor() == nil && slices.ContainsFunc(u.NodesOf(ordinals), func(o int) bool {
-		node := NodeContainer(u.Each[o].Pod)
-		return setsVariable(node, daemonVariable) && !showsCosmovisor(node)
-	})
+	return slices.ContainsFunc(u.NodesOf(ordinals), func(o int) bool { return suggestsCosmovisor(u.Order, NodeContainer(u.Each[o].Pod)) })
 }
+
+func suggestsCosmovisor(o roster.Order, c corev1.Container) bool {
+	return o.Cosmovisor() == nil && setsVariable(c, daemonVariable) && !showsCosmovisor(c)
+}
+
+// MaySwitch reports whether the node may change its binary without a new pod. That is enough to
+// permit an operation, because a script can hide Cosmovisor. Only Switches silences an alert.
+func (u Unit) MaySwitch() bool { return u.Switches || u.SuggestsCosmovisor }
 
 // RunCosmovisor reports whether Cosmovisor runs in the pods of all these validators, and in the pods
 // that would replace them.

@@ -37,6 +37,7 @@ func TestCosmovisorIsDetectedOrSpecified(t *testing.T) {
 		u := UnitsOf(roster.OrderOf(n), set)
 		u.has(0, &corev1.Pod{Spec: abridged(&corev1.Pod{Spec: set.Spec.Template.Spec})})
 		require.Equal(t, c.want, u.RunCosmovisor(roster.Ordinals{0}), name)
+		require.Equal(t, c.want || c.hidden, u.Each[0].MaySwitch(), name)
 		require.Equal(t, c.hidden, u.MayHideCosmovisor(roster.Ordinals{0}), name)
 	}
 }

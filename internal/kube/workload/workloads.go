@@ -133,6 +133,8 @@ type Unit struct {
 	Unpinnable bool
 	// Switches is true when cosmovisor changes the binary at an upgrade.
 	Switches bool
+	// SuggestsCosmovisor is true when only DAEMON_NAME indicates Cosmovisor.
+	SuggestsCosmovisor bool
 	// HaltHeight is the one that Rollcall has set in the pod template; 0 if there is none.
 	HaltHeight int64
 
@@ -148,7 +150,7 @@ func unitOf(o roster.Order, s *appsv1.StatefulSet, index int) Unit {
 	u := Unit{
 		Asked: index < Replicas(s), Template: s.Status.UpdateRevision, Next: nextRevision(s, index), Image: node.Image,
 		Unobserved: !observed(s), Paused: paused(s), Override: override(s), Switches: runsCosmovisor(o, node), HaltHeight: HaltHeight(node),
-		Images: Images(&s.Spec.Template.Spec), SetSettings: settingsOf(s),
+		Images: Images(&s.Spec.Template.Spec), SetSettings: settingsOf(s), SuggestsCosmovisor: suggestsCosmovisor(o, node),
 	}
 	u.Unpinnable = u.Override == OverridePinned && (rolledOut(s) || passedPin(s))
 	if !onDelete(s) || u.Override != "" {

@@ -33,7 +33,7 @@ func refuseWithoutSync(ctx context.Context, s *step.Session, c *census.Census) e
 	var ready []*corev1.Pod
 	for _, o := range c.Units.Asked() {
 		switch u := c.Units.Each[o]; {
-		case u.Switches: // cosmovisor has every binary
+		case u.MaySwitch(): // cosmovisor has every binary
 			return nil
 		case workload.Ready(u.Pod):
 			ready = append(ready, u.Pod)

@@ -22,6 +22,8 @@ const (
 	ReasonNoChange   = "NothingToDeploy"
 	ReasonPreflight  = "PreflightFailed"
 	ReasonHaltHeight = "HaltHeightRefused"
+	// ReasonUnconfirmed raises the alert, but reconcile still follows the upgrade.
+	ReasonUnconfirmed = v1alpha1.ReasonCosmovisorUnconfirmed
 )
 
 // Admit refuses an upgrade that has not started and would fail at its height. The command, resumed

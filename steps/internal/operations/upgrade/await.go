@@ -331,12 +331,12 @@ func (w *waiter) beforeStart(ctx context.Context, f *Facts, behind roster.Ordina
 		return fault.Several(w.describe(f, behind))
 	}
 	for _, o := range w.scope {
-		if unit := f.Units.Each[o]; unit.Pod != nil && !unit.Switches && f.halted(ctx, o, w.upgrade()) {
-			w.failure = fault.New(fault.Config, "the chain has halted for upgrade %q, but %w%s", w.record.Name, nothingStaged(f.Units, o), hiddenCosmovisor(w.s, f.Units)).
+		if unit := f.Units.Each[o]; unit.Pod != nil && !unit.MaySwitch() && f.halted(ctx, o, w.upgrade()) {
+			w.failure = fault.New(fault.Config, "the chain has halted for upgrade %q, but %w", w.record.Name, nothingStaged(f.Units, o)).
 				Hint("run: kubectl rollcall upgrade IMAGE")
 		}
 	}
-	return fmt.Sprintf("the validators to pass height %d by themselves", w.record.Height)
+	return fmt.Sprintf("the validators to pass height %d by themselves%s", w.record.Height, hiddenCosmovisor(w.s, f.Units))
 }
 
 // reverted reports whether a lost pod would get the previous binary, and that can be corrected.

@@ -91,7 +91,7 @@ func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain
 		if reason, message, err = checkPlanned(ctx, s, planned, away); err != nil {
 			return "", "", err
 		}
-		prepared = reason == "" || reason == v1alpha1.ReasonCosmovisor && network.UpgradeEntry(s.Network, planned.Name) != nil
+		prepared = reason == "" || reason == ReasonUnconfirmed || reason == v1alpha1.ReasonCosmovisor && network.UpgradeEntry(s.Network, planned.Name) != nil
 		u.Due = away <= upgradeLead && (prepared || reason == ReasonPreflight && away == 0)
 	}
 	if c == nil {
@@ -161,7 +161,7 @@ func checkPlanned(ctx context.Context, s *step.Session, planned chain.Upgrade, a
 		admitted = admitAtHeight(ctx, s, up)
 	}
 	if admitted == nil {
-		reason, message = remindOfCosmovisor(s, u, planned)
+		reason, message = remindOfCosmovisor(s, u, up)
 		return reason, message, nil
 	}
 	return Unprepared(planned.Name, planned.Height, admitted)

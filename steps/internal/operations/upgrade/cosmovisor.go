@@ -30,7 +30,10 @@ func underCosmovisor(s *step.Session, u *workload.Units, planned chain.Upgrade) 
 
 // remindOfCosmovisor returns the reason and the message of UpgradeUnprepared for an admitted entry of
 // spec.upgrades. Neither the entry nor its image shows that Cosmovisor has the binary.
-func remindOfCosmovisor(s *step.Session, u *workload.Units, planned chain.Upgrade) (reason, message string) {
+func remindOfCosmovisor(s *step.Session, u *workload.Units, planned *plan.Upgrading) (reason, message string) {
+	if planned.Itself && u.MayHideCosmovisor(s.Wanted) {
+		return ReasonUnconfirmed, "the chain plans " + Describe(planned.Name, planned.Height) + "; " + plan.UnconfirmedCosmovisor
+	}
 	if !slices.ContainsFunc(s.WantedNodes(), func(o int) bool { return u.Each[o].Switches }) {
 		return "", ""
 	}
@@ -49,5 +52,5 @@ func hiddenCosmovisor(s *step.Session, u *workload.Units) string {
 // reminded reports whether UpgradeUnprepared holds a reminder about Cosmovisor, which only reconcile clears.
 func reminded(n *v1alpha1.ValidatorNetwork) bool {
 	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
-	return c != nil && c.Reason == v1alpha1.ReasonCosmovisor
+	return c != nil && (c.Reason == v1alpha1.ReasonCosmovisor || c.Reason == ReasonUnconfirmed)
 }

@@ -18,11 +18,12 @@ func TestAPlannedUpgradeUnderCosmovisor(t *testing.T) {
 	t.Parallel()
 	planned := chain.Upgrade{Name: "v2", Height: steptest.Height + 60}
 	for name, c := range map[string]struct {
-		cosmovisor, entry bool
-		reason, message   string
+		cosmovisor, entry, noImage bool
+		reason, message            string
 	}{
 		"only DAEMON_NAME":                {reason: ReasonNoEntry, message: "set spec.workload.cosmovisor to true"},
 		"only DAEMON_NAME, with an entry": {entry: true},
+		"only DAEMON_NAME, and no image":  {entry: true, noImage: true, reason: ReasonUnconfirmed, message: plan.UnconfirmedCosmovisor},
 		"no entry":                        {cosmovisor: true, reason: v1alpha1.ReasonCosmovisor, message: plan.CosmovisorAdvice},
 		"an image keeps the reminder":     {cosmovisor: true, entry: true, reason: v1alpha1.ReasonCosmovisor, message: "an image alone may not install it"},
 	} {
@@ -30,12 +31,15 @@ func TestAPlannedUpgradeUnderCosmovisor(t *testing.T) {
 			for _, v := range f.Validators {
 				node := &v.Pod.Spec.Containers[0]
 				node.Env = []corev1.EnvVar{{Name: "DAEMON_NAME", Value: "simd"}}
-				if v.Switches = c.cosmovisor; v.Switches {
+				if v.Switches, v.SuggestsCosmovisor = c.cosmovisor, !c.cosmovisor; v.Switches {
 					node.Command = []string{"cosmovisor", "run", "start"}
 				}
 			}
 			if c.entry {
 				f.Network.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "v2", Image: "chain:v2"}}
+			}
+			if c.noImage {
+				f.Network.Spec.Upgrades[0].Image = ""
 			}
 			var u drift.Upgrades
 			s := f.Session(t)
