@@ -80,7 +80,7 @@ func TestRoll(t *testing.T) {
 // signed blocks which are still to come. It returns the height from which on it is silent.
 func (d *demo) silence(t *testing.T, ordinal int) int64 {
 	t.Helper()
-	const blocks = 40 // of silence; the chain jails after 60
+	const blocks = 28 // the chain jails after 60, and a roll reports a silent validator 22 blocks earlier
 	from := d.chain().heightNow(t)
 	node := nodesOf(roster.PodName(statefulSet, ordinal))
 	require.NotEmpty(t, node, "processes of validator %d", ordinal)
