@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -44,10 +45,14 @@ type Result struct {
 	Unread []error
 	// Denied has an error for each Secret that a workload references, and that is outside the network's Role.
 	Denied []error
+	// Keyless has, by ordinal, each validator's own Secret that was read and lacks its private key.
+	Keyless map[int]*corev1.Secret
 }
 
 func merge(parts []Result) (r Result) {
+	r.Keyless = map[int]*corev1.Secret{}
 	for _, p := range parts {
+		maps.Copy(r.Keyless, p.Keyless)
 		r.Copies, r.Unread, r.Denied = append(r.Copies, p.Copies...), append(r.Unread, p.Unread...), append(r.Denied, p.Denied...)
 	}
 	return r
@@ -126,9 +131,12 @@ func (s Search) inCluster(ctx context.Context, cluster string, addresses map[int
 			}
 			return Result{Unread: failure}
 		}
+		r.Keyless = map[int]*corev1.Secret{}
 		for _, o := range ordinals {
 			if entry := keys.PrivateEntry(secret.Data, addresses[o]); entry != "" {
 				r.Copies = append(r.Copies, Copy{Ordinal: o, Cluster: cluster, Secret: name, Entry: entry})
+			} else if s.Order.Cluster(o) == cluster && s.Order.Secret(o) == name {
+				r.Keyless[o] = secret
 			}
 		}
 		return r

@@ -121,6 +121,9 @@ type Checker struct {
 	Units   *workload.Units
 	Now     time.Time
 	Cache   *Cache
+
+	// images is set for a report, whose nodes are all compared with it.
+	images imageIDs
 }
 
 // subject is the input of the checks for one restart.
@@ -172,6 +175,7 @@ func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) 
 	if !slices.ContainsFunc(restarts, c.covers) {
 		return nil
 	}
+	c.images = c.runningImages()
 	for _, check := range checks {
 		found := map[string]int{} // the index of each message
 		for _, restart := range restarts {

@@ -26,11 +26,31 @@ func (s *subject) digests(context.Context) (Result, error) {
 	if own == "" {
 		return Result{Verdict: Unknown, Message: "the pod has not reported the digest of its image"}, nil
 	}
-	for _, other := range s.Units.Each {
-		if workload.OtherDigest(own, workload.ImageID(other.Pod)) && workload.NodeContainer(other.Pod).Image == name {
+	for other := range s.runningImages()[name] {
+		if workload.OtherDigest(own, other) {
 			return Result{Verdict: Warning, Message: fmt.Sprintf("the tag of image %s has moved: it is %s here, and another digest on other nodes", name, workload.Digest(own)),
 				Fix: "put the intended digest into the pod template, then run: kubectl rollcall roll"}, nil
 		}
 	}
 	return Result{}, nil
+}
+
+// imageIDs is the set of IDs that the pods report for each image name.
+type imageIDs map[string]map[string]bool
+
+func (c Checker) runningImages() imageIDs {
+	if c.images != nil {
+		return c.images
+	}
+	images := imageIDs{}
+	for _, unit := range c.Units.Each {
+		if id := workload.ImageID(unit.Pod); id != "" {
+			name := workload.NodeContainer(unit.Pod).Image
+			if images[name] == nil {
+				images[name] = map[string]bool{}
+			}
+			images[name][id] = true
+		}
+	}
+	return images
 }

@@ -20,15 +20,15 @@ import (
 // OfNetwork is Find for the validators of a network that have a pod or should have one. It fails
 // only if it cannot read their StatefulSets or pods.
 func OfNetwork(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork, units *workload.Units) (Report, error) {
-	nodes, err := Nodes(ctx, c, n, units)
+	nodes, err := readNodes(ctx, c, n, units)
 	if err != nil {
 		return Report{}, err
 	}
 	return Find(ctx, c, nodes), nil
 }
 
-// Nodes reads the workloads of the validators that have a pod or should have one.
-func Nodes(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork, units *workload.Units) (nodes []Node, _ error) {
+// readNodes reads the workloads of the validators that have a pod or should have one.
+func readNodes(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork, units *workload.Units) (nodes []Node, _ error) {
 	order := units.Order
 	for _, o := range slices.Sorted(maps.Keys(units.Each)) {
 		unit := units.Each[o]

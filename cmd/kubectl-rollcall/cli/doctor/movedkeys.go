@@ -2,9 +2,8 @@ package doctor
 
 import (
 	"context"
+	"maps"
 	"slices"
-
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/census/keycopy"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -22,21 +21,12 @@ func (x *examination) movedKeys(ctx context.Context) {
 	found, before := keycopy.Search{Clients: x.d.Clients, Order: order}.In(ctx, places), len(x.checks)
 	for _, c := range found.Copies {
 		x.add(check, Failed, keycopy.Remedy+": "+commandIn(c.Cluster, x.kubectl("edit secret %s", c.Secret)), "%s", c.Describe(x.n))
-		delete(places[c.Cluster], c.Ordinal)
 	}
 	if errs := slices.Concat(found.Unread, found.Denied); len(errs) > 0 {
 		x.add(check, Unknown, "", "the search for copies of consensus keys is incomplete: %s", step.Line(errs[0]))
 	}
-	for _, e := range x.n.Status.Roster {
-		o := int(e.Ordinal)
-		if places[order.Cluster(o)][o] == "" || x.unknown(o) {
-			continue
-		}
-		secret, err := x.clientsOf(o).Kube.CoreV1().Secrets(x.n.Namespace).Get(ctx, order.Secret(o), metav1.GetOptions{})
-		if err != nil { // the search has reported a Secret that cannot be read
-			continue
-		}
-		if err := keycopy.RefuseRestorable(x.n, o, secret); err != nil {
+	for _, o := range slices.Sorted(maps.Keys(found.Keyless)) {
+		if err := keycopy.RefuseRestorable(x.n, o, found.Keyless[o]); err != nil {
 			r := fault.Describe(err)
 			x.add(check, Warning, r.Next, "%s: %s", r.Summary, r.Cause)
 		}

@@ -37,24 +37,39 @@ func refuseRestorable(ctx context.Context, s *step.Session, ordinal int) error {
 		return keycopy.RefuseRestorable(s.Network, ordinal, secret)
 	}
 	if s.Held == nil {
-		s.Log.Warn("before the run, replace the private key in Secret " + secret.Name + " with the public key" + originAdvice(ctx, s, ordinal))
+		s.Log.Warn("before the run, replace the private key in Secret " + secret.Name + " with the public key" + deployerAdvice(secret))
 	}
 	return nil
 }
 
-// originAdvice continues the advice to edit a validator's Secret, if a tool is known to deploy it.
+// originAdvice is deployerAdvice for a validator's Secret; empty if that cannot be read.
 func originAdvice(ctx context.Context, s *step.Session, ordinal int) string {
 	secret, err := sourceSecret(ctx, s, ordinal)
-	if err != nil || fieldmanager.Deployer(secret) == "" {
+	if err != nil {
 		return ""
 	}
-	return fmt.Sprintf("; %s deploys the Secret, so make that change at its origin", fieldmanager.Deployer(secret))
+	return deployerAdvice(secret)
+}
+
+// deployerAdvice continues the advice to edit a Secret, if a tool is known to deploy it.
+func deployerAdvice(secret *corev1.Secret) string {
+	tool := fieldmanager.Deployer(secret)
+	if tool == "" {
+		return ""
+	}
+	return fmt.Sprintf("; %s deploys the Secret, so make that change at its origin", tool)
+}
+
+// holdsKey reports whether a validator's Secret has the private key of its roster entry.
+func holdsKey(ctx context.Context, s *step.Session, ordinal int) (bool, error) {
+	address, remote, err := gate.SecretKey(ctx, s, ordinal)
+	return err == nil && !remote && address == network.Entry(s.Network, ordinal).Address, err
 }
 
 // refuseKeyAtSource refuses a validator whose next pod in its present cluster would get the private key.
 func refuseKeyAtSource(ctx context.Context, s *step.Session, ordinal int) error {
-	address, remote, err := gate.SecretKey(ctx, s, ordinal)
-	if err != nil || remote || address != network.Entry(s.Network, ordinal).Address {
+	held, err := holdsKey(ctx, s, ordinal)
+	if !held {
 		return err
 	}
 	return fault.New(fault.Config, "Secret %s in cluster %s still holds the consensus key of %s", s.Order.Secret(ordinal), s.Order.Cluster(ordinal), s.Order.Title(ordinal)).
@@ -64,11 +79,11 @@ func refuseKeyAtSource(ctx context.Context, s *step.Session, ordinal int) error 
 
 // refuseRestored refuses to complete a release during which the private key has returned to the Secret.
 func refuseRestored(ctx context.Context, s *step.Session, ordinal int) error {
-	address, remote, err := gate.SecretKey(ctx, s, ordinal)
+	held, err := holdsKey(ctx, s, ordinal)
 	if fault.Is(err, fault.Config) { // a missing or invalid Secret gives a pod no key
 		return nil
 	}
-	if err != nil || remote || address != network.Entry(s.Network, ordinal).Address {
+	if !held {
 		return err
 	}
 	return fault.New(fault.Refused, "the private key of %s has returned to Secret %s, so its pod could double-sign", s.Order.Title(ordinal), s.Order.Secret(ordinal)).
