@@ -5,15 +5,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
+	eventsv1 "k8s.io/api/events/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
@@ -103,6 +107,28 @@ func TestAKeyReturnsToAnotherMember(t *testing.T) {
 			require.NoError(t, checkKeys(t.Context(), s, true))
 			require.Equal(t, !c.reported, readyAfterHealthyCensus(s))
 			requireStopped(t, c.stopped, source)
+		})
+	}
+}
+
+func TestNoEventClaimsTheDesiredStateBesideAReturnedKey(t *testing.T) {
+	t.Parallel()
+	for want, returned := range map[string]bool{v1alpha1.EventKeyReturned: true, v1alpha1.EventAsWanted: false} {
+		steptest.Run(t, want, func(t *testing.T, f *steptest.Fake) {
+			network.Entry(f.Network, 0).RemoteSigner = returned
+			network.SetDrifted(f.Network, true, string(drift.PodMissing), "has no pod")
+			s := f.Session(t)
+			require.NoError(t, checkKeys(t.Context(), s, false))
+			found, err := s.Take(t.Context(), census.Options{Wanted: s.Wanted})
+			require.NoError(t, err)
+			require.NoError(t, recordDrift(t.Context(), s, found, drift.Report{}, 0))
+			var reasons []string
+			for _, action := range f.Kube.Actions() {
+				if action.Matches("create", "events") {
+					reasons = append(reasons, action.(clienttesting.CreateAction).GetObject().(*eventsv1.Event).Reason)
+				}
+			}
+			require.Equal(t, []string{want}, reasons)
 		})
 	}
 }

@@ -46,7 +46,7 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 	}
 	if drifted {
 		s.Event(ctx, network.Warning, "Drifted", r.Summary())
-	} else {
+	} else if network.KeyReturned(n) == "" { // the stop of a key's source can end a drift, but not the danger
 		s.Event(ctx, network.Normal, "AsWanted", r.Summary())
 	}
 	return nil
