@@ -1,0 +1,45 @@
+package node
+
+import (
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+)
+
+// siteWithFixedKeys has the keys that the stored volume belongs to.
+func siteWithFixedKeys(t *testing.T) Config {
+	t.Helper()
+	c := site(t)
+	made, err := genesis.NewKeys(rand.NewChaCha8([32]byte{}))
+	require.NoError(t, err)
+	write(t, filepath.Join(c.Secrets, genesis.ConsensusEntry), string(made[genesis.ConsensusEntry]))
+	return c
+}
+
+// Release 149a465 wrote this volume around a placeholder database and a signing state: it refused the
+// resync "first", released the key, and was interrupted in the state sync "second".
+func TestAVolumeOfRelease149a465(t *testing.T) {
+	t.Parallel()
+	const stored = "testdata/volume-149a465"
+	c := siteWithFixedKeys(t)
+	require.NoError(t, os.CopyFS(c.Home, os.DirFS(stored)))
+	_, err := run(t, c)
+	require.ErrorContains(t, err, "was handed over after height 50")
+
+	takeKey(t, c)
+	request(t, c, nodeapi.Resync{ID: "first"})
+	log, err := runAndRead(t, c)
+	require.NoError(t, err)
+	require.FileExists(t, c.Home+"/saw-config.toml", "the chain binary has started")
+	require.Contains(t, log.Sync.Detail, "no synced peer reports", "the stored result of the request")
+	require.Equal(t, "previous\n", string(read(t, c.Home, "data/application.db/mark")))
+	for _, file := range []func(string) string{identityFile, stateFile, releaseFile} {
+		require.Equal(t, read(t, file(stored)), read(t, file(c.Home)))
+	}
+}
