@@ -447,6 +447,9 @@ type Operation struct {
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	Message string `json:"message,omitempty"`
+	// Failure classifies the failure that Message describes.
+	// +optional
+	Failure *Failure `json:"failure,omitempty"`
 	// Retries is the number of earlier attempts of the same run.
 	// +optional
 	Retries int32 `json:"retries,omitempty"`
@@ -575,6 +578,11 @@ type ValidatorNetworkStatus struct {
 	// +listMapKey=type
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
+	// Remedies are the commands and edits in the messages of the conditions and of the stalled transitions.
+	// +kubebuilder:validation:MaxItems=32
+	// +listType=atomic
+	// +optional
+	Remedies []Remedy `json:"remedies,omitempty"`
 }
 
 // Condition types of a ValidatorNetwork. They follow the kstatus conventions.

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -73,7 +74,7 @@ func (a *adoption) readExisting(ctx context.Context) (err error) {
 	for _, cluster := range a.clusters() {
 		if own := a.in(cluster).networkNamed(n.Name); own != nil && (own.Spec.Clusters == nil || own.Spec.Clusters.Default == "") {
 			return fault.New(fault.Config, "ValidatorNetwork %s%s has no spec.clusters.default, so the clusters of its validators are unknown", n.Name, kube.InCluster(cluster)).
-				Hint("set spec.clusters.names and spec.clusters.default, and run the command with --clusters: kubectl -n %s edit vnet %s", a.namespace, n.Name)
+				Hint("set spec.clusters.names and spec.clusters.default, and run the command with --clusters: %s", edit.Network(n))
 		}
 	}
 	if names := n.Spec.Clusters.Names; !slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(a.Clusters))) {

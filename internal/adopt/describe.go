@@ -9,6 +9,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -125,9 +127,9 @@ func (a *adoption) count(before []string) error {
 func (a *adoption) outOfOrder(candidate string, staked []string) error {
 	err := fault.New(fault.Refused, "cannot add %s: %s has no stake and comes first in the order of joining, so the next run would stake it", strings.Join(staked, ", "), candidate)
 	if a.existing == nil {
-		return err.Hint("omit --spare %[1]s; after the adoption, stake it with: kubectl rollcall reinstate %[1]s", candidate)
+		return err.Hint("omit --spare %s; after the adoption, stake it with: %s", candidate, remedy.Reinstate(candidate))
 	}
-	return err.Hint("add %s to spec.retired, and run the command again: kubectl -n %s edit vnet %s", candidate, a.namespace, a.Network)
+	return err.Hint("add %s to spec.retired, and run the command again: %s", candidate, edit.Network(a.existing))
 }
 
 // sharedLimit raises safety.maxValidators to the last spare of a shared StatefulSet. Every further

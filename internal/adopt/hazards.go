@@ -15,12 +15,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Hazard is a risk that the adoption does not remove.
 type Hazard = hazard.Finding
 
-func (a *adoption) warn(message, fix string) {
+func (a *adoption) warn(message string, fix remedy.Advice) {
 	if h := (Hazard{Message: message, Fix: fix}); !slices.Contains(a.hazards, h) {
 		a.hazards = append(a.hazards, h)
 	}
@@ -29,7 +30,7 @@ func (a *adoption) warn(message, fix string) {
 func (a *adoption) findHazards(ctx context.Context) error {
 	// A user who may not read the account cannot be warned.
 	if _, err := a.clients.Kube.CoreV1().ServiceAccounts(a.namespace).Get(ctx, "rollcall", metav1.GetOptions{}); apierrors.IsNotFound(err) {
-		a.warn("Rollcall is not installed in namespace "+a.namespace+", so no operation can run", "install it: docs/guides/install.md")
+		a.warn("Rollcall is not installed in namespace "+a.namespace+", so no operation can run", remedy.Text("install it: docs/guides/install.md"))
 	}
 	for _, v := range a.managedNodes() {
 		if v.absent {
@@ -45,9 +46,9 @@ func (a *adoption) findHazards(ctx context.Context) error {
 	a.checkRestarts(ctx)
 	for _, v := range a.with(Validator) {
 		if v.record.Status != chain.Bonded {
-			a.warn(fmt.Sprintf("%s is %s, so it does not sign and verify fails", v.name, v.record.Status), "after the adoption: kubectl rollcall doctor")
+			a.warn(fmt.Sprintf("%s is %s, so it does not sign and verify fails", v.name, v.record.Status), remedy.New("after the adoption: %s", remedy.Doctor()))
 		} else if v.status.VotingPower == 0 && !v.status.CatchingUp {
-			a.warn(v.name+" is bonded but not in the consensus set, which may have fewer places than x/staking has bonded validators", "after the adoption: kubectl rollcall status")
+			a.warn(v.name+" is bonded but not in the consensus set, which may have fewer places than x/staking has bonded validators", remedy.New("after the adoption: %s", remedy.Status()))
 		}
 	}
 	return nil
@@ -60,7 +61,7 @@ func (a *adoption) checkEmergencies(ctx context.Context) {
 		a.warn(f.Message, f.Fix)
 	}
 	for _, f := range r.Unchecked {
-		a.warn(f.Message, "after the adoption, run as an administrator of the namespace: kubectl rollcall doctor")
+		a.warn(f.Message, remedy.New("after the adoption, run as an administrator of the namespace: %s", remedy.Doctor()))
 	}
 }
 
@@ -76,7 +77,7 @@ func (a *adoption) checkRestarts(ctx context.Context) {
 	}
 	if u.MayHideCosmovisor(u.Asked()) {
 		a.warn("a node sets DAEMON_NAME, but its command does not show Cosmovisor, so an upgrade without a new image raises an alert",
-			"if a script starts Cosmovisor, set spec.workload.cosmovisor to true after the adoption")
+			remedy.Text("if a script starts Cosmovisor, set spec.workload.cosmovisor to true after the adoption"))
 	}
 	checker := restartcheck.Checker{Clients: a.clients, Network: a.network, Units: u, Now: time.Now(), Cache: &restartcheck.Cache{}}
 	for _, r := range checker.Report(ctx, restartcheck.Possible(u, u.AskedNodes())) {
@@ -109,14 +110,14 @@ func (a *adoption) checkWorkload(v *node) {
 	}
 	if d := v.deployment; d != nil && d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType {
 		a.warn(fmt.Sprintf("Deployment %s may start a new pod before the old pod stops, and the two would double-sign", d.Name),
-			"set strategy.type: Recreate in its manifest or values")
+			remedy.Text("set strategy.type: Recreate in its manifest or values"))
 	}
 	if !v.persistent() {
 		a.warn(fmt.Sprintf("%s has no persistent volume, so a new pod loses the signing state and may double-sign", v.workload()),
-			"store the node's data directory on a PersistentVolumeClaim")
+			remedy.Text("store the node's data directory on a PersistentVolumeClaim"))
 	}
 	if name := v.source.configMap; name != "" {
-		a.warn(fmt.Sprintf("ConfigMap %s holds a private consensus key, which every user with the view role can read", name), "move the key to a Secret")
+		a.warn(fmt.Sprintf("ConfigMap %s holds a private consensus key, which every user with the view role can read", name), remedy.Text("move the key to a Secret"))
 	}
 }
 
@@ -144,16 +145,16 @@ func (a *adoption) checkSharedSet() {
 	}
 	if release := a.shared.Annotations[releaseAnnotation]; release != "" {
 		a.warn(fmt.Sprintf("Rollcall scales StatefulSet %s, and an upgrade of release %s may reset its replicas and stop validators", a.shared.Name, release),
-			"after each change of the count, put the same number of replicas into the release's values (docs/guides/gitops.md)")
+			remedy.Text("after each change of the count, put the same number of replicas into the release's values (docs/guides/gitops.md)"))
 	}
 	for _, v := range a.nodes {
 		switch {
 		case a.idles(v):
 			a.warn(fmt.Sprintf("%s has no stake and is recorded as retired: a roll restarts it, and a scale-down may stop it", v.name),
-				"to stake it instead, add --spare "+v.name)
+				remedy.Text("to stake it instead, add --spare "+v.name))
 		case v.role == Spare && !v.absent:
 			a.warn(fmt.Sprintf("spare %s runs in the validators' StatefulSet, so the network reports drift and is not Ready until it is staked", v.name),
-				"after the adoption: kubectl rollcall scale N")
+				remedy.New("after the adoption: %s", remedy.ScaleN()))
 		}
 	}
 }

@@ -99,7 +99,7 @@ const networkResource = "validatornetworks.rollcall.dev"
 
 // missingPermission returns the API server's error in err if RBAC has denied a request; else nil.
 func missingPermission(err error) error {
-	if status, ok := errors.AsType[*apierrors.StatusError](err); ok && apierrors.IsForbidden(status) && kube.Refusal(status.Error()) == "" {
+	if status, ok := errors.AsType[*apierrors.StatusError](err); ok && apierrors.IsForbidden(status) && kube.Refusal(status.Error()).Empty() {
 		return status
 	}
 	return nil

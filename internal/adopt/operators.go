@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -56,7 +57,7 @@ func (a *adoption) checkOperatorKeys(ctx context.Context) error {
 	}
 	err := a.adapter.Check(ctx, ids)
 	if fault.Is(err, fault.Config) && a.existing == nil {
-		return fault.RewriteHints(err, func(string) string { return "correct --operator-key, or set the option with --chain-option NAME=VALUE" })
+		return fault.ReplaceHints(err, "correct --operator-key, or set the option with --chain-option NAME=VALUE")
 	}
 	return err
 }
@@ -105,7 +106,7 @@ func (a *adoption) keysOf(ctx context.Context, v *node) (keys.Validator, error) 
 			return k, fault.New(fault.Refused, "Secret %s exists and does not hold the given operator key of %s, and adoption never overwrites a Secret", name, v.name).
 				Hint("omit --operator-key for %s, or back up the Secret and correct its entry %s", v.name, entry)
 		case err != nil:
-			return k, fault.New(fault.Config, "entry %s of Secret %s: %w", entry, name, err).Hint("correct or remove the entry")
+			return k, fault.New(fault.Config, "entry %s of Secret %s", entry, name).Wrap(err).Hint("correct or remove the entry")
 		}
 		k.Operator, k.Source = stored, "Secret "+name
 		return k, nil
@@ -136,7 +137,7 @@ func (a *adoption) checkCandidate(ctx context.Context, v *node, k keys.Validator
 		return nil
 	}
 	if err := a.adapter.Preflight(ctx, chain.StakeRequest{Keys: k, Moniker: v.name, Amount: a.network.Spec.Stake.Amount}); err != nil {
-		a.warn(v.name+" cannot be staked yet: "+step.Line(err), "if "+id.Account+" is not the expected account, check the chain options coinType and operatorIndex")
+		a.warn(v.name+" cannot be staked yet: "+step.Line(err), remedy.Text("if "+id.Account+" is not the expected account, check the chain options coinType and operatorIndex"))
 	}
 	return nil
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -289,7 +290,7 @@ func (p *Proposal) explainNetwork(err error, verb string) error {
 		return fault.New(fault.Transient, "another client changed ValidatorNetwork %s during the adoption", p.Network.Name).Hint("run the command again")
 	case apierrors.IsBadRequest(err): // strict decoding
 		return fault.New(fault.Config, "the API server rejects ValidatorNetwork %s", p.Network.Name).Because("%w", err).
-			Hint("if a field is unknown, update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -")
+			Hint("if a field is unknown, update the CRDs: %s", remedy.UpdateCRDs())
 	}
 	return explain(err, verb, networkResource, p.clients.Namespace, p.Network.Name)
 }

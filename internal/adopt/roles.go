@@ -11,6 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -96,10 +98,10 @@ func (a *adoption) chooseNetwork(same []*v1alpha1.ValidatorNetwork) error {
 		return fault.New(fault.Config, "ValidatorNetwork %s manages chain %s, not %s", n.Name, n.Spec.Chain.ChainID, a.chainID()).Hint("add --network with another name")
 	case n.Spec.Chain.Adapter != cosmosAdapter:
 		return fault.New(fault.Config, "adopt extends only networks with the cosmos adapter, which %s does not use", n.Name).
-			Hint("add the validators manually: kubectl -n %s edit vnet %s", a.namespace, n.Name)
+			Hint("add the validators manually: %s", edit.Network(a.existing))
 	case a.Stake != "" || len(a.ChainOptions) > 0:
 		return fault.New(fault.Config, "--stake and --chain-option apply only to a new network, but ValidatorNetwork %s exists", n.Name).
-			Hint("kubectl -n %s edit vnet %s", a.namespace, n.Name)
+			Hint("%s", edit.Network(a.existing))
 	}
 	return nil
 }
@@ -166,7 +168,7 @@ func (a *adoption) assignRoles(context.Context) (err error) {
 func (a *adoption) makeSpare(v *node) error {
 	switch {
 	case a.existing != nil && v.role == Listed && slices.Contains(roster.Retired(a.existing), v.name):
-		return fault.New(fault.Config, "%s is retired, so it cannot be a spare", v.name).Hint("to stake it: kubectl rollcall reinstate %s", v.name)
+		return fault.New(fault.Config, "%s is retired, so it cannot be a spare", v.name).Hint("to stake it: %s", remedy.Reinstate(v.name))
 	case v.role == Listed:
 		return nil
 	case v.role == Validator:
@@ -217,7 +219,7 @@ func (a *adoption) refuseConflicts() error {
 		for _, e := range entries {
 			if name := roster.OrderOf(a.existing).Name(int(e.Ordinal)); e.Address == v.status.Address && e.Address != "" && name != v.name {
 				return fault.New(fault.Refused, "%s runs with the consensus key of validator %s, and would double-sign beside that validator's own pod", v.workload(), name).
-					Hint("if the validator has moved, correct its entry of spec.workload.nodes: kubectl -n %s edit vnet %s", a.namespace, a.Network)
+					Hint("if the validator has moved, correct its entry of spec.workload.nodes: %s", edit.Network(a.existing))
 			}
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
 // sharingKey returns the other nodes that report a node's consensus key.
@@ -60,7 +62,7 @@ func (a *adoption) groupSharedKeys(context.Context) error {
 		}
 		a.nodes = slices.DeleteFunc(a.nodes, func(other *node) bool { return slices.Contains(others, other) })
 		a.warn(fmt.Sprintf("%s get one consensus key from a remote signer, so Rollcall counts one validator", strings.Join(namesOf(v.siblings), ", ")),
-			"make sure that one signer serves all of them; two independent signers would double-sign")
+			remedy.Text("make sure that one signer serves all of them; two independent signers would double-sign"))
 	}
 	return nil
 }
@@ -73,7 +75,7 @@ func (a *adoption) refuseGroup(v *node, others []*node) error {
 		case a.shared != nil && other.set != nil && other.set.Name == a.shared.Name:
 			return refusal.Hint("run the further nodes in another StatefulSet than %s", a.shared.Name)
 		case other.role == Listed:
-			return refusal.Hint("list only %s in spec.workload, and run the command again: kubectl -n %s edit vnet %s", v.name, a.namespace, a.Network)
+			return refusal.Hint("list only %s in spec.workload, and run the command again: %s", v.name, edit.Network(a.existing))
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -153,7 +154,7 @@ func (a *adoption) sharedSet(nodes []*node) (*appsv1.StatefulSet, error) {
 			return nil, nil
 		default:
 			return nil, fault.New(fault.Transient, "a node is unreachable, so its chain and its consensus key are unknown").
-				Because("StatefulSet %s has no pod %s", set.Name, name).Hint("kubectl -n %s describe statefulset %s", a.namespace, set.Name)
+				Because("StatefulSet %s has no pod %s", set.Name, name).Hint("%s", remedy.Kubectl("describe statefulset %s", set.Name).In(a.namespace))
 		}
 	}
 	return set, nil

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -28,7 +29,7 @@ func advise(f *Facts, r *roll, s state) (all []Advice) {
 		all = append(all, f.reconnect())
 	case empty:
 		return append(all, Advice{"Set the validator count", "Rollcall starts, stakes and records the validators, and verifies that they sign.",
-			fmt.Sprintf("%s scale %d", f.Plugin, max(f.Network.Spec.Safety.MinValidators, f.Network.Spec.Validators))})
+			f.Caller.Line(remedy.Scale(max(f.Network.Spec.Safety.MinValidators, f.Network.Spec.Validators)))})
 	case unheard:
 		all = append(all, f.ask())
 	case standsStill:
@@ -59,7 +60,7 @@ func (f *Facts) right(what, verb, resource string) Advice {
 		sub = " --subresource=" + sub
 	}
 	return Advice{what, fmt.Sprintf("The board needs permission to %s %s in namespace %s.", verb, resource, f.Network.Namespace),
-		fmt.Sprintf("%s auth can-i %s %s%s", f.Kubectl, verb, kind, sub)}
+		f.Caller.Line(remedy.Kubectl("auth can-i %s %s%s", verb, kind, sub))}
 }
 
 // reconnect is for a board that can't read any more.
@@ -69,20 +70,20 @@ func (f *Facts) reconnect() Advice {
 	case f.silence(f.NetworkAt) < old:
 		return f.ask()
 	case errors.Is(err, network.ErrNotFound):
-		return Advice{"Find the network", fmt.Sprintf("ValidatorNetwork %s was deleted.%s", f.Network.Name, again), "kubectl get validatornetworks --all-namespaces"}
+		return Advice{"Find the network", fmt.Sprintf("ValidatorNetwork %s was deleted.%s", f.Network.Name, again), f.Caller.Line(remedy.Kubectl("get validatornetworks --all-namespaces"))}
 	case apierrors.IsForbidden(err):
 		return f.right("The ValidatorNetwork cannot be read", "get", "validatornetworks.rollcall.dev")
 	case err != nil:
-		return Advice{"Check your connection to the cluster", text(err) + again, f.Kubectl + " get --raw /readyz"}
+		return Advice{"Check your connection to the cluster", text(err) + again, f.Caller.Line(remedy.Kubectl("get --raw /readyz"))}
 	}
-	return Advice{"Check your connection to the cluster", "The API server is not responding." + again, f.Kubectl + " get --raw /readyz"}
+	return Advice{"Check your connection to the cluster", "The API server is not responding." + again, f.Caller.Line(remedy.Kubectl("get --raw /readyz"))}
 }
 
 // ask is for nodes that give no sound answer.
 func (f *Facts) ask() Advice {
 	errs := f.Chain.Errs
 	if len(errs) == 0 {
-		return Advice{"Check the chain nodes", "The nodes are not responding.", f.Plugin + " doctor"}
+		return Advice{"Check the chain nodes", "The nodes are not responding.", f.Caller.Line(remedy.Doctor())}
 	}
 	if slices.ContainsFunc(errs, apierrors.IsForbidden) {
 		return f.right("The chain nodes cannot be queried", "create", "pods/proxy")
@@ -95,7 +96,7 @@ func (f *Facts) ask() Advice {
 	if errors.Is(errs[0], comet.ErrGarbage) || fault.Is(errs[0], fault.Config) {
 		what = "Fix spec.chain.rpc of the ValidatorNetwork"
 	}
-	return Advice{what, why, f.Plugin + " doctor"}
+	return Advice{what, why, f.Caller.Line(remedy.Doctor())}
 }
 
 // bringBack says who is enough to make blocks come again.
@@ -107,7 +108,7 @@ func (r *roll) bringBack(f *Facts) Advice {
 		}
 	}
 	if f.Pods == nil || r.power.OK() || len(missing) == 0 {
-		return Advice{"Check the logs of the chain nodes", "No validator can be staked or unstaked until the chain resumes.", f.Plugin + " doctor"}
+		return Advice{"Check the logs of the chain nodes", "No validator can be staked or unstaked until the chain resumes.", f.Caller.Line(remedy.Doctor())}
 	}
 	slices.SortStableFunc(missing, func(a, b member) int { return cmp.Compare(a.power, b.power) })
 	need, with := 0, r.power
@@ -148,7 +149,7 @@ func (r *roll) awaken(f *Facts) (all []Advice) {
 			is = "are"
 		}
 		if ms[0].place == out {
-			all = append(all, Advice{list(namesOf(ms), "and") + " " + is + " not in the consensus set", why, f.Plugin + " verify"})
+			all = append(all, Advice{list(namesOf(ms), "and") + " " + is + " not in the consensus set", why, f.Caller.Line(remedy.Verify())})
 			continue
 		}
 		all = append(all, Advice{list(namesOf(ms), "and") + " " + is + " not signing", why, f.inspect(ms)})
@@ -209,32 +210,31 @@ func (f *Facts) trouble(ms []member) string {
 	case reason == census.ReasonPodNotReady, reason == census.ReasonPodTerminating:
 		return "The pod is not ready."
 	default:
-		return strings.TrimSpace(capitalize(sentence(message)) + " " + capitalize(sentence(census.PodAdvice(f.Pods[m.ordinal], f.Now))))
+		return strings.TrimSpace(capitalize(sentence(message)) + " " + capitalize(sentence(f.Caller.Render(census.PodAdvice(f.Pods[m.ordinal], f.Now)))))
 	}
 }
 
 // inspect is the command that shows more about validators that do not sign.
 func (f *Facts) inspect(ms []member) string {
 	m, reason, _ := f.worst(ms)
-	kubectl := f.kubectlFor(m.ordinal)
 	switch {
 	case reason == census.ReasonClusterUnknown:
-		return kubectl + " get --raw /readyz"
+		return f.kubectlFor(m.ordinal, "get --raw /readyz")
 	case reason == census.ReasonPodMissing && roster.OrderOf(f.Network).WatchOnly(m.ordinal):
-		return kubectl + " events --types=Warning"
+		return f.kubectlFor(m.ordinal, "events --types=Warning")
 	case reason == census.ReasonPodMissing:
-		return kubectl + " describe statefulset " + roster.OrderOf(f.Network).StatefulSet(m.ordinal)
+		return f.kubectlFor(m.ordinal, "describe statefulset "+roster.OrderOf(f.Network).StatefulSet(m.ordinal))
 	case reason == census.ReasonPodCrashing:
-		return kubectl + " logs " + m.pod + " --previous"
+		return f.kubectlFor(m.ordinal, "logs "+m.pod+" --previous")
 	case reason == "" && f.Pods != nil:
-		return kubectl + " logs " + m.pod
+		return f.kubectlFor(m.ordinal, "logs "+m.pod)
 	}
 	ms = slices.DeleteFunc(slices.Clone(ms), func(other member) bool { return f.clusterOf(other.ordinal) != f.clusterOf(m.ordinal) })
-	command := kubectl + " describe pod"
+	command := "describe pod"
 	for _, m := range ms[:min(len(ms), 3)] {
 		command += " " + m.pod
 	}
-	return command
+	return f.kubectlFor(m.ordinal, command)
 }
 
 // resume is about a run that failed, if nobody is at work now.
@@ -243,13 +243,11 @@ func (f *Facts) resume() []Advice {
 	if op == nil || op.Phase != v1alpha1.OperationFailed || stalled == nil || stalled.Status != metav1.ConditionTrue || f.Lock != nil && f.Lock.Busy() {
 		return nil
 	}
-	a := Advice{"The " + plan.Title(op) + " failed", sentence(op.Message), f.Plugin + " history"}
+	a := Advice{"The " + plan.Title(op) + " failed", f.stored(op.Message), f.Caller.Line(remedy.History())}
 	// The condition's reason is the name of the exit code: after these, running again helps.
 	if slices.Contains([]string{fault.TimedOut.String(), fault.Transient.String(), fault.Unexpected.String()}, stalled.Reason) {
 		a.Why += " Run it again to resume."
-		if args := plan.RetryArgs(op, roster.OrderOf(f.Network)); args != "" {
-			a.Run = f.Plugin + " " + args
-		}
+		a.Run = cmp.Or(f.Caller.Line(plan.Retry(op, roster.OrderOf(f.Network))), a.Run)
 	}
 	return []Advice{a}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const (
@@ -47,18 +48,15 @@ type Board struct {
 
 // Options of a board.
 type Options struct {
-	// Kubectl and Plugin begin the commands that people are told: "kubectl" and "kubectl
-	// rollcall" with the namespace, when empty.
-	Kubectl, Plugin string
+	// Caller has the flags of the commands that the page shows. The board adds the namespace.
+	Caller remedy.Caller
 }
 
 // New returns the board of a network that has just been read. Nothing is asked yet.
 func New(s Source, n *v1alpha1.ValidatorNetwork, o Options) *Board {
-	if o.Kubectl == "" {
-		o.Kubectl, o.Plugin = "kubectl -n "+n.Namespace, "kubectl rollcall -n "+n.Namespace
-	}
+	o.Caller.Namespace, o.Caller.FlagsFirst = n.Namespace, true
 	return &Board{source: s, viewers: viewers{came: make(chan struct{})}, facts: Facts{
-		Network: n, NetworkAt: time.Now(), Kubectl: o.Kubectl, Plugin: o.Plugin,
+		Network: n, NetworkAt: time.Now(), Caller: o.Caller,
 	}}
 }
 

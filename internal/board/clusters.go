@@ -2,21 +2,18 @@ package board
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // clusterOf returns a node's member cluster; empty unless the network assigns clusters.
 func (f *Facts) clusterOf(ordinal int) string { return roster.OrderOf(f.Network).Cluster(ordinal) }
 
-// kubectlFor begins a command for the cluster of a node. The last --context takes precedence.
-func (f *Facts) kubectlFor(ordinal int) string {
-	if cluster := f.clusterOf(ordinal); cluster != "" {
-		return f.Kubectl + " --context '" + strings.ReplaceAll(plain(cluster), "'", `'\''`) + "'"
-	}
-	return f.Kubectl
+// kubectlFor returns a command for the cluster of a node.
+func (f *Facts) kubectlFor(ordinal int, args string) string {
+	return f.Caller.Line(remedy.Kubectl("%s", args).InCluster(plain(f.clusterOf(ordinal))))
 }
 
 // unknownClusters returns the members that could not be read.
@@ -32,7 +29,7 @@ func (f *Facts) unknownClusters() (names []string) {
 // unreadable is the advice on those members.
 func (f *Facts) unreadable() (all []Advice) {
 	for _, name := range f.unknownClusters() {
-		all = append(all, Advice{"Cluster " + name + " cannot be read", "Its validators may still be signing. Do not start their keys elsewhere.", f.Plugin + " doctor"})
+		all = append(all, Advice{"Cluster " + name + " cannot be read", "Its validators may still be signing. Do not start their keys elsewhere.", f.Caller.Line(remedy.Doctor())})
 	}
 	return all
 }

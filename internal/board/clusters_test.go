@@ -39,5 +39,5 @@ func TestAPodInAnUnreadableClusterIsUnknown(t *testing.T) {
 	}
 	halted := Say(facts(many(4)).halted().withLostCluster())
 	require.Contains(t, halted.Detail, "The pods in cluster d are unknown.")
-	require.Equal(t, "kubectl -n ns --context 'c' describe pod carol-0", halted.Advice[0].Run)
+	require.Equal(t, "kubectl -n ns --context c describe pod carol-0", halted.Advice[0].Run)
 }

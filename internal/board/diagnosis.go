@@ -40,11 +40,7 @@ func (f *Facts) diagnosed(s state) []Advice {
 	for _, g := range d.Groups {
 		why = append(why, sentence(d.Describe(g)))
 	}
-	a := Advice{What: capitalize(d.Remedy), Why: strings.Join(why, " ")}
-	if d.Command != "" {
-		a.Run = f.Plugin + " " + d.Command
-	}
-	return []Advice{a}
+	return []Advice{{What: capitalize(f.Caller.Render(d.Remedy)), Why: strings.Join(why, " "), Run: f.Caller.Line(d.Command)}}
 }
 
 func diagnoseInside(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error) {

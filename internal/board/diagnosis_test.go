@@ -6,13 +6,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 func TestTheBoardAdvisesOnTheCauseOfAHalt(t *testing.T) {
 	t.Parallel()
 	f := facts([]string{all, all, all, all})
 	f.Diagnosis = &census.Diagnosis{
-		Cause: census.CauseBinaryFails, Message: "the chain binary fails", Remedy: "restart all nodes with a fixed image", Command: "recover --image IMAGE", Total: 400,
+		Cause: census.CauseBinaryFails, Message: "the chain binary fails", Remedy: remedy.Text("restart all nodes with a fixed image"), Command: remedy.RecoverWith("IMAGE"), Total: 400,
 		Groups: []census.Group{{NodeState: census.NodeState{Version: "image chain:v1"}, Names: []string{"validator-0"}, Power: 100}},
 	}
 	require.Empty(t, f.diagnosed(f.state()), "the chain has resumed")

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 )
@@ -41,8 +42,8 @@ type Facts struct {
 	Chain Chain
 	// Diagnosis is nil unless the chain is halted or no node responds.
 	Diagnosis *census.Diagnosis
-	// Kubectl and Plugin begin the commands that people are told, up to the namespace.
-	Kubectl, Plugin string
+	// Caller renders the commands that the page shows.
+	Caller remedy.Caller
 }
 
 // Chain is what the nodes have told.

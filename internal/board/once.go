@@ -9,11 +9,12 @@ import (
 
 // showFailureOnce leaves the error of the last operation only in the most prominent place that has
 // it: the advice, or else a condition.
-func (p *Picture) showFailureOnce(op *v1alpha1.Operation) {
+func (p *Picture) showFailureOnce(f *Facts) {
+	op := f.Network.Status.LastOperation
 	if op == nil || op.Phase != v1alpha1.OperationFailed || op.Message == "" {
 		return
 	}
-	failure := sentence(op.Message)
+	failure := f.stored(op.Message)
 	shown := slices.ContainsFunc(p.Advice, func(a Advice) bool { return strings.HasPrefix(a.Why, failure) })
 	for i := range p.Conditions {
 		switch c := &p.Conditions[i]; {

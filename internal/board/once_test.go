@@ -9,13 +9,14 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 func afterFailure(message string) *Facts {
 	f := facts(many(5))
 	network.Begin(f.Network, v1alpha1.Operation{Type: "scale-down", Validators: 4, Run: v1alpha1.RunReference{Kind: "Workflow", Name: "down", UID: "a"}}, noon)
-	network.Fail(f.Network, "a", "plan", fault.Transient.String(), message, noon)
+	network.Fail(f.Network, "a", "plan", fault.Transient.String(), remedy.Text(message), noon)
 	return f
 }
 

@@ -90,7 +90,7 @@ func held(f *Facts, i lock.Info) string {
 }
 
 // conditions are those of the record that say something now.
-func conditions(n *v1alpha1.ValidatorNetwork) (all []Condition) {
+func conditions(f *Facts) (all []Condition) {
 	for _, c := range []struct{ kind, yes, no string }{
 		{v1alpha1.ConditionReady, "Ready", "Not ready"},
 		{v1alpha1.ConditionReconciling, "Reconciling", ""},
@@ -99,7 +99,7 @@ func conditions(n *v1alpha1.ValidatorNetwork) (all []Condition) {
 		{v1alpha1.ConditionOverridden, "Overridden", ""},
 		{v1alpha1.ConditionUpgradeUnprepared, "Upgrade unprepared", ""},
 	} {
-		found := meta.FindStatusCondition(n.Status.Conditions, c.kind)
+		found := meta.FindStatusCondition(f.Network.Status.Conditions, c.kind)
 		if found == nil {
 			continue
 		}
@@ -108,10 +108,15 @@ func conditions(n *v1alpha1.ValidatorNetwork) (all []Condition) {
 			is = c.yes
 		}
 		if is != "" {
-			all = append(all, Condition{is, sentence(found.Message)})
+			all = append(all, Condition{is, f.stored(found.Message)})
 		}
 	}
 	return all
+}
+
+// stored renders a message of the network's status.
+func (f *Facts) stored(message string) string {
+	return sentence(f.Caller.Render(network.Advice(f.Network, message)))
 }
 
 // shown is how much of the history the page has; kubectl rollcall history has all.
@@ -129,7 +134,7 @@ func history(f *Facts) (all []Past) {
 		}
 		p := Past{What: plan.Title(&op), Who: plain(op.User), When: age(f.Now.Sub(op.FinishedAt.Time)) + " ago"}
 		if op.Phase == v1alpha1.OperationFailed {
-			p.Failed, p.Said = true, failedIn(&op)+": "+sentence(op.Message)
+			p.Failed, p.Said = true, failedIn(&op)+": "+f.stored(op.Message)
 			all = append(all, p)
 			continue
 		}

@@ -22,9 +22,9 @@ func Say(f *Facts) Picture {
 	p := Picture{
 		Version: pageVersion, Where: fmt.Sprintf("%s in %s, chain %s", n.Name, n.Namespace, plain(n.Spec.Chain.ChainID)),
 		Severity: Unsure, Block: block(f, s),
-		Advice: advise(f, r, s), Work: work(f, r), Conditions: conditions(n), History: history(f),
+		Advice: advise(f, r, s), Work: work(f, r), Conditions: conditions(f), History: history(f),
 	}
-	p.showFailureOnce(n.Status.LastOperation)
+	p.showFailureOnce(f)
 	switch s {
 	case beginning:
 		p.Headline, p.Detail = "Loading", "Querying the chain nodes for signatures."

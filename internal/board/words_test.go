@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -36,7 +37,7 @@ func facts(lines []string, powers ...int64) *Facts {
 	n.Spec.Safety.SignedBlocks, n.Spec.Safety.MinValidators = 5, 4
 	n.Spec.Wanted, n.Status.Wanted, n.Status.Validators, n.Status.Height = int32(len(lines)), int32(len(lines)), int32(len(lines)), 180
 	f := &Facts{
-		Now: noon, Since: noon.Add(-time.Minute), Network: n, NetworkAt: noon, Kubectl: "kubectl -n ns", Plugin: "kubectl rollcall -n ns",
+		Now: noon, Since: noon.Add(-time.Minute), Network: n, NetworkAt: noon, Caller: remedy.Caller{Namespace: "ns", FlagsFirst: true},
 		Lock:  &lock.Standing{Info: lock.Info{ID: "demo-5", Token: 5}},
 		Chain: Chain{HeardAt: noon, Height: 187, GrewAt: noon, Interval: 1200 * time.Millisecond},
 	}

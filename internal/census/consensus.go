@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // interviewees are those of the ordinals whose nodes are asked first: all that aren't
@@ -48,11 +49,11 @@ func (t *Taker) consensus(ctx context.Context, c *Census, o Options) error {
 		}
 	}
 	if c.Height == 0 {
-		return fault.New(fault.Transient, "the chain has no block yet").Hint("if the chain has produced blocks, the nodes that have them are down; check them with: kubectl rollcall doctor")
+		return fault.New(fault.Transient, "the chain has no block yet").Hint("if the chain has produced blocks, the nodes that have them are down; check them with: %s", remedy.Doctor())
 	}
 	sources := t.sourcesFor(ctx, c, o.Subjects)
 	if len(sources) == 0 {
-		return fault.New(fault.Transient, "no validator's node has caught up with the chain at height %d", c.Height).Hint("find the cause with: kubectl rollcall doctor")
+		return fault.New(fault.Transient, "no validator's node has caught up with the chain at height %d", c.Height).Hint("find the cause with: %s", remedy.Doctor())
 	}
 	if err := t.testify(ctx, c, sources, o.Next); err != nil {
 		return err
@@ -126,7 +127,7 @@ func (t *Taker) testify(ctx context.Context, c *Census, sources []Source, next b
 		}
 		if s.Witness > 0 && failed != nil { // whatever a provider answers, a later attempt may succeed
 			c.Witnesses[s.Witness-1].reject(failed)
-			failed = fault.New(fault.Transient, "witness %d is unavailable: %w", s.Witness, failed)
+			failed = fault.New(fault.Transient, "witness %d is unavailable", s.Witness).Wrap(failed)
 		}
 		if failed != nil {
 			err = cmp.Or(err, failed)
@@ -193,7 +194,7 @@ func (t *Taker) sameChain(c *Census) error {
 	}
 	if !complete { // the recorded height may be that of a node which is unavailable now
 		return fault.New(fault.Transient, "the nodes that respond are behind the chain: the best is at height %d, but the ValidatorNetwork's status records height %d", height, t.Network.Status.Height).
-			Hint("check the validators' nodes and spec.chain.witnesses: kubectl rollcall doctor")
+			Hint("check the validators' nodes and spec.chain.witnesses: %s", remedy.Doctor())
 	}
 	return ResetError(t.Network, height)
 }
@@ -215,7 +216,8 @@ func mostRespond(c *Census) bool {
 // ResetError is the error for a chain that is far below the height in the network's status.
 func ResetError(n *v1alpha1.ValidatorNetwork, height int64) error {
 	return fault.New(fault.Refused, "chain %s is at height %d, but the ValidatorNetwork's status records height %d: the chain was restarted with the same chain ID, or rolled back", n.Spec.Chain.ChainID, height, n.Status.Height).
-		Hint(`if this is intended, clear the recorded height and roster, then run the command again: kubectl -n %s patch validatornetwork %s --subresource=status --type=merge -p '{"status":{"height":null,"roster":null}}'`, n.Namespace, n.Name)
+		Hint("if this is intended, clear the recorded height and roster, then %s: %s",
+			remedy.CommandAgain, remedy.Kubectl(`patch validatornetwork %s --subresource=status --type=merge -p '{"status":{"height":null,"roster":null}}'`, n.Name).In(n.Namespace))
 }
 
 // confirm checks that a second node tells the same about the newest canonical

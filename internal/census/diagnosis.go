@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Cause is the likely cause of a halt.
@@ -40,9 +41,9 @@ type Diagnosis struct {
 	Cause Cause
 	// Message names the cause and the validators that it affects.
 	Message string
-	// Remedy is what a user must do. Command, unless it is empty, has the arguments of kubectl
-	// rollcall that complete the remedy.
-	Remedy, Command string
+	// Remedy is what a user must do. Command, unless it is empty, completes the remedy.
+	Remedy  remedy.Advice
+	Command remedy.Command
 	// Groups are the nodes with equal state, the most voting power first.
 	Groups []Group
 	Total  int64 // voting power of the consensus set
@@ -53,12 +54,7 @@ type Diagnosis struct {
 }
 
 // Next is the remedy with its command.
-func (d *Diagnosis) Next() string {
-	if d.Command == "" {
-		return d.Remedy
-	}
-	return d.Remedy + ": kubectl rollcall " + d.Command
-}
+func (d *Diagnosis) Next() remedy.Advice { return remedy.Join(": ", d.Remedy, d.Command.Advice()) }
 
 // Group is the validators whose nodes report the same state.
 type Group struct {
@@ -215,11 +211,11 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 	case starting.power > 0 && (!(quorum.Power{Total: total, Live: able.Live - starting.power}).OK() || ours < total):
 		d.explain(CauseStarting, starting)
 	case !(quorum.Power{Total: total, Live: ours}).OK() && ours > 0:
-		d.Cause, d.Remedy = CauseTooLittlePower, "contact the operators of the other validators"
+		d.Cause, d.Remedy = CauseTooLittlePower, remedy.Text("contact the operators of the other validators")
 		d.Message = fmt.Sprintf("this network's nodes show no fault, but have only %d of %d voting power", ours, total)
 	default:
 		d.Cause, d.Message = CauseUnknown, "the nodes with more than two thirds of the voting power show no fault"
-		d.Remedy, d.Command = "read the nodes' logs, revert a pod template that has not produced a block yet, then restart the nodes together", "recover"
+		d.Remedy, d.Command = remedy.Text("read the nodes' logs, revert a pod template that has not produced a block yet, then restart the nodes together"), remedy.Recover()
 	}
 	return d
 }
@@ -229,40 +225,40 @@ func (d *Diagnosis) explain(cause Cause, f finding) {
 	switch d.Cause, d.blamed = cause, f; cause {
 	case CauseMissedUpgrade:
 		what, detail = fmt.Sprintf("the binary for upgrade %q is missing", detail), ""
-		d.Remedy, d.Command = "deploy the upgrade's image", "upgrade IMAGE"
+		d.Remedy, d.Command = remedy.Text("deploy the upgrade's image"), remedy.UpgradeTo("IMAGE")
 	case CauseHaltHeight:
 		what = "the configured halt height or halt time is reached"
-		d.Remedy, d.Command = "unless spec.upgrades has an entry for this height, remove the setting and restart the nodes with the next release", "recover --image IMAGE"
+		d.Remedy, d.Command = remedy.Text("unless spec.upgrades has an entry for this height, remove the setting and restart the nodes with the next release"), remedy.RecoverWith("IMAGE")
 	case CauseAppHash:
 		what = "the app hash differs"
-		d.Remedy, d.Command = "find out which side is right, give all nodes its binary, and replace the data of the other side", "resync NAME"
+		d.Remedy, d.Command = remedy.Text("find out which side is right, give all nodes its binary, and replace the data of the other side"), remedy.Resync("NAME")
 	case CauseBinaryFails:
 		what = "the chain binary fails"
-		d.Remedy, d.Command = "correct the pod template, and restart all nodes with a fixed image", "recover --image IMAGE"
+		d.Remedy, d.Command = remedy.Text("correct the pod template, and restart all nodes with a fixed image"), remedy.RecoverWith("IMAGE")
 	case CauseProbeFailed:
 		what = "a failing probe restarts the container"
-		d.Remedy, d.Command = "correct or remove the probe in the pod template, then restart the nodes", "recover"
+		d.Remedy, d.Command = remedy.Text("correct or remove the probe in the pod template, then restart the nodes"), remedy.Recover()
 	case CauseOOMKilled:
 		what = "the container runs out of memory"
-		d.Remedy, d.Command = "give the container more memory in the pod template, then restart the nodes", "recover"
+		d.Remedy, d.Command = remedy.Text("give the container more memory in the pod template, then restart the nodes"), remedy.Recover()
 	case CauseDiskFull:
 		what = "the disk is full"
-		d.Remedy, d.Command = "expand the volumes or free space on them, then restart the nodes", "recover"
+		d.Remedy, d.Command = remedy.Text("expand the volumes or free space on them, then restart the nodes"), remedy.Recover()
 	case CauseTooLittlePower:
 		what = "too little voting power is online, because no node is running"
-		d.Remedy, d.Command = "fix the pods that cannot start, and bring back the missing pods", "recover"
+		d.Remedy, d.Command = remedy.Text("fix the pods that cannot start, and bring back the missing pods"), remedy.Recover()
 	case CauseDoubleSignCheck:
 		what = "double_sign_check_height stops the node at its own signature"
-		d.Remedy, d.Command = hazard.DoubleSignAdvice+", then restart the nodes", "recover"
+		d.Remedy, d.Command = remedy.Text(hazard.DoubleSignAdvice+", then restart the nodes"), remedy.Recover()
 	case CauseStarting:
 		what = "the node runs without RPC, so it is starting or migrating"
-		d.Remedy = "wait, and follow the logs with kubectl logs -f POD; only if a node makes no progress, restart it with kubectl delete pod POD"
+		d.Remedy = remedy.New("wait, and follow the logs with %s; only if a node makes no progress, restart it with %s", remedy.Kubectl("logs -f POD"), remedy.Kubectl("delete pod POD"))
 	case CauseStuckRound:
 		what = "consensus does not leave the prevote step"
-		d.Remedy, d.Command = "restart the nodes", "recover"
+		d.Remedy, d.Command = remedy.Text("restart the nodes"), remedy.Recover()
 	case CauseNoPeers:
 		what = "no peer is connected"
-		d.Remedy, d.Command = "check the NetworkPolicies and the peer settings, then restart the nodes together", "recover"
+		d.Remedy, d.Command = remedy.Text("check the NetworkPolicies and the peer settings, then restart the nodes together"), remedy.Recover()
 	}
 	d.Message = strings.TrimSuffix(fmt.Sprintf("%s on %s (power %d of %d): %s", what, listNames(f.names), f.power, d.Total, detail), ": ")
 }

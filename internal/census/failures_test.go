@@ -1,6 +1,7 @@
 package census
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -35,7 +36,7 @@ func TestADiagnosisNamesTheFailureOfTheContainers(t *testing.T) {
 		require.Equal(t, cause, d.Cause, d.Message)
 		require.Contains(t, d.Message, "(power 20 of 20): pod v-0, container node")
 		require.Contains(t, d.Message, c.message)
-		require.Equal(t, c.command, d.Command)
+		require.Equal(t, c.command, strings.TrimPrefix(d.Command.String(), "kubectl rollcall "))
 	}
 }
 

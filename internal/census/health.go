@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // State is the summary of a health verdict.
@@ -182,11 +183,11 @@ func PodProblem(p *corev1.Pod, now time.Time) (Reason, string) {
 
 // PodAdvice is the safe next step for a pod that may still run on an unreachable Kubernetes node;
 // empty for any other pod.
-func PodAdvice(p *corev1.Pod, now time.Time) string {
+func PodAdvice(p *corev1.Pod, now time.Time) remedy.Advice {
 	if reason, _ := PodProblem(p, now); reason == ReasonNodeLost || reason == ReasonPodOverdue {
 		return workload.LostNodeAdvice(p)
 	}
-	return ""
+	return remedy.None
 }
 
 // ChainHealth is the verdict on the chain.

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -80,7 +81,7 @@ func unreachable(c *Census) error {
 		witnesses = "; no witness is available: " + fault.Several(c.WitnessProblems())
 	}
 	if len(errs) == 0 {
-		return fault.New(fault.Transient, "cannot query the chain: no validator pod is running%s", witnesses).Hint("check the workloads: kubectl get statefulsets,pods")
+		return fault.New(fault.Transient, "cannot query the chain: no validator pod is running%s", witnesses).Hint("check the workloads: %s", remedy.Kubectl("get statefulsets,pods"))
 	}
 	// Garbage from every one of them: not the nodes' trouble, and no retry helps.
 	code := fault.Chain
@@ -94,7 +95,7 @@ func unreachable(c *Census) error {
 		lines = append(lines, fmt.Sprintf("%s: %v", c.Title(o), errs[o]))
 	}
 	return fault.New(code, "no validator's RPC endpoint responded: %s%s", fault.Several(lines), witnesses).
-		Hint("check the pods and spec.chain.rpc of the ValidatorNetwork: kubectl rollcall doctor")
+		Hint("check the pods and spec.chain.rpc of the ValidatorNetwork: %s", remedy.Doctor())
 }
 
 // Lone reports whether a validator's node produces blocks without a peer, and returns the consensus set.

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Mesh asks the nodes of the ordinals for their peers. It needs no synced node, and does not query those
@@ -61,8 +62,10 @@ func DuplicateID(u *workload.Units, m mesh.Mesh, ordinal int) string {
 	if len(stale) == 0 || stale[0].IP == "" || stale[0].IP == u.Each[ordinal].Pod.Status.PodIP {
 		return ""
 	}
+	// A verdict has only text, so the command is rendered here.
+	restart := remedy.Kubectl("delete pod %s", u.Each[stale[0].Holder].Pod.Name).InCluster(u.Each[stale[0].Holder].Cluster)
 	return fmt.Sprintf("its peers reject it as a duplicate ID for up to 15 minutes, because they keep a dead connection to %s; "+
-		"to end that, restart one of them, which pauses a chain that cannot spare both: kubectl delete pod %s", stale[0].IP, u.Each[stale[0].Holder].Pod.Name)
+		"to end that, restart one of them, which pauses a chain that cannot spare both: %s", stale[0].IP, remedy.Caller{Namespace: u.Order.Namespace()}.Line(restart))
 }
 
 // whyIsolated returns the known cause of a node's lack of peers, to be appended to a message.

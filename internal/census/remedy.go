@@ -1,41 +1,41 @@
 package census
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // admit replaces a command that would be refused in the network's state, or that could not help.
 func (d *Diagnosis) admit(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int, reports []nodeReport) {
-	if d.Command != "" && len(ordinals) > 0 && !slices.ContainsFunc(ordinals, func(o int) bool { return !order.WatchOnly(o) }) {
-		d.Remedy, d.Command = d.Remedy+", with the tool that manages the validators' workloads", ""
+	if !d.Command.Empty() && len(ordinals) > 0 && !slices.ContainsFunc(ordinals, func(o int) bool { return !order.WatchOnly(o) }) {
+		d.Remedy, d.Command = remedy.New("%s, with the tool that manages the validators' workloads", d.Remedy), remedy.Command{}
 	}
-	if !strings.HasPrefix(d.Command, "recover") {
+	if !d.Command.Is(remedy.Recover()) {
 		return
 	}
 	var height int64
 	for _, r := range reports {
 		height = max(height, r.state().Height)
 		// Kubernetes replaces no pod that may still run.
-		if advice := PodAdvice(r.pod, time.Now()); advice != "" && r.power > 0 && d.Cause == CauseTooLittlePower {
-			d.Remedy, d.Command = advice, ""
+		if advice := PodAdvice(r.pod, time.Now()); !advice.Empty() && r.power > 0 && d.Cause == CauseTooLittlePower {
+			d.Remedy, d.Command = advice, remedy.Command{}
 			return
 		}
 	}
 	switch upgrades := n.Status.Upgrades; {
 	case len(upgrades) > 0 && !upgrades[0].Applied:
 		// An upgrade also records which binaries must not run again, so only an upgrade ends this halt.
-		d.Command = "upgrade"
+		d.Command = remedy.Upgrade()
 		if d.Cause == CauseBinaryFails || d.Cause == CauseHaltHeight {
-			d.Command = "upgrade IMAGE"
+			d.Command = remedy.UpgradeTo("IMAGE")
 		}
 	case d.Cause == CauseHaltHeight && declaresHalt(n, height):
-		d.Remedy, d.Command = "deploy the image that spec.upgrades has for this height", "upgrade"
+		d.Remedy, d.Command = remedy.Text("deploy the image that spec.upgrades has for this height"), remedy.Upgrade()
 	}
 }
 
@@ -61,8 +61,8 @@ func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
 	for _, r := range reports {
 		rival := r.inspection.Height == source.inspection.Height && r.inspection.AppHash != source.inspection.AppHash
 		if slices.Contains(diverged, r.name) && (rival || sound >= 0) {
-			d.Remedy = fmt.Sprintf("if the state of %s is the right one, copy it to %s (otherwise swap the names), and then run doctor again", source.name, r.name)
-			d.Command = fmt.Sprintf("resync %s --from %s --keep-old", r.name, source.name)
+			d.Remedy = remedy.New("if the state of %s is the right one, copy it to %s (otherwise swap the names), and then run doctor again", source.name, r.name)
+			d.Command = remedy.Resync(r.name).With(operation.ParamFrom, source.name).With(operation.ParamKeepOld, true)
 			return
 		}
 	}
@@ -71,16 +71,16 @@ func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
 // adviseRepair adds the remedy for damaged data, which fails like a faulty binary. Only the log
 // distinguishes the two.
 func (d *Diagnosis) adviseRepair(reports []nodeReport, failing []string) {
-	repair := "use a backup of its volume"
+	repair := remedy.Text("use a backup of its volume")
 	if i := slices.IndexFunc(reports, func(r nodeReport) bool { return r.node != nil && !slices.Contains(failing, r.name) }); i >= 0 {
-		repair = fmt.Sprintf("run kubectl rollcall resync %s --from %s", failing[0], reports[i].name)
+		repair = remedy.New("run %s", remedy.Resync(failing[0]).With(operation.ParamFrom, reports[i].name))
 	}
-	d.Remedy = fmt.Sprintf("if the log of %s shows damaged data, %s; otherwise %s", failing[0], repair, d.Remedy)
+	d.Remedy = remedy.New("if the log of %s shows damaged data, %s; otherwise %s", failing[0], repair, d.Remedy)
 }
 
 // adviseHub adds the remedy for nodes whose only peer fails. No restart connects them.
 func (d *Diagnosis) adviseHub(failing []string) {
 	if len(failing) > 0 {
-		d.Remedy = fmt.Sprintf("if their only peer is %s, fix that failing node first; otherwise %s", failing[0], d.Remedy)
+		d.Remedy = remedy.New("if their only peer is %s, fix that failing node first; otherwise %s", failing[0], d.Remedy)
 	}
 }

@@ -3,6 +3,7 @@ package census
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -94,8 +96,8 @@ func TestTheAdviceFitsTheStateOfTheNetwork(t *testing.T) {
 			d, err := k.Diagnose(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, c.cause, d.Cause, d.Message)
-			require.Contains(t, d.Remedy, c.remedy)
-			require.Equal(t, c.command, d.Command)
+			require.Contains(t, d.Remedy.String(), c.remedy)
+			require.Equal(t, c.command, strings.TrimPrefix(d.Command.String(), "kubectl rollcall "))
 		})
 	}
 }
@@ -136,11 +138,11 @@ func TestNoCommandIsAdvisedForWorkloadsThatRollcallCannotRestart(t *testing.T) {
 	t.Parallel()
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"a"}, Nodes: []v1alpha1.NodeSpec{{Name: "a", Selector: "app=a"}}}
-	for _, command := range []string{"recover", "upgrade IMAGE"} {
+	for _, command := range []remedy.Command{remedy.Recover(), remedy.UpgradeTo("IMAGE")} {
 		d := &Diagnosis{Command: command}
 		d.admit(n, roster.OrderOf(n), []int{0}, nil)
-		require.Empty(t, d.Command)
-		require.Contains(t, d.Remedy, "the tool that manages")
+		require.Empty(t, d.Command.String())
+		require.Contains(t, d.Remedy.String(), "the tool that manages")
 	}
 }
 
@@ -155,6 +157,6 @@ func TestAnAppHashSplitIsRepairedByACopy(t *testing.T) {
 		"resync validator-0 --from validator-1 --keep-old": reportsOf(1, diverges)[:3],
 		"resync NAME": reportsOf(4, diverges),
 	} {
-		require.Equal(t, want, diagnose(reports, 100*int64(len(reports))).Command)
+		require.Equal(t, "kubectl rollcall "+want, diagnose(reports, 100*int64(len(reports))).Command.String())
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // RefuseStaleKey returns a fault.Refused error if the validator's next pod could get an earlier
@@ -58,8 +59,8 @@ func (t *Taker) RefuseStaleKey(ctx context.Context, ordinal int) error {
 		}
 		if wasImmutable(s) {
 			return fault.New(fault.Refused, "the next pod of %s could get its previous key: several pods mount Secret %s, Secret %s is or was immutable, and a kubelet never refreshes its copy of an immutable Secret", t.Order.Title(ordinal), own, name).
-				Hint("migrate first: copy the data of every validator's Secret, with the key that its node runs now, to a mutable Secret with a new name; "+
-					"use the new names in StatefulSet %s and spec.keys.secret; run kubectl rollcall rbac --apply and kubectl rollcall roll; then change the key and run this command again", setName)
+				Hint("migrate first: copy the data of every validator's Secret, with the key that its node runs now, to a mutable Secret with a new name; use the new names in StatefulSet %s and spec.keys.secret; run %s and %s; then change the key and run this command again",
+					setName, remedy.ApplyRBAC(), remedy.Roll())
 		}
 	}
 	return t.refuseUnmounted(ctx, ordinal, own)
@@ -81,7 +82,7 @@ func (t *Taker) refuseUnmounted(ctx context.Context, ordinal int, secret string)
 		return nil
 	}
 	return fault.New(fault.Refused, "the next pod of %s could get its previous key: pod %s has an older revision, which does not mount Secret %s", t.Order.Title(ordinal), name, secret).
-		Hint("with the key that the node runs now in that Secret, run kubectl rollcall roll; then change the key and run this command again")
+		Hint("with the key that the node runs now in that Secret, run %s; then change the key and run this command again", remedy.Roll())
 }
 
 // wasImmutable reports whether a Secret is immutable, or was recreated from the manifest of an

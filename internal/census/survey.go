@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -13,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -74,8 +74,8 @@ func (t *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
 		}
 	}
 	d.admit(t.Network, units.Order, ordinals, reports)
-	if nodes := units.Unknown(); len(nodes) > 0 && !strings.HasPrefix(d.Command, "upgrade") { // any other command would stop
-		d.Remedy, d.Command = "restore access to cluster "+units.Each[nodes[0]].Cluster+", whose validators may still be signing, then run doctor again", ""
+	if nodes := units.Unknown(); len(nodes) > 0 && !d.Command.Is(remedy.Upgrade()) { // any other command would stop
+		d.Remedy, d.Command = remedy.Text("restore access to cluster "+units.Each[nodes[0]].Cluster+", whose validators may still be signing, then run doctor again"), remedy.Command{}
 	}
 	return d, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/halt"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const (
@@ -102,7 +103,7 @@ func (t *Taker) AskWitnesses(ctx context.Context) ([]Witness, error) {
 }
 
 func misconfigured(w Witness, cause error) error {
-	return fault.New(fault.Config, "witness %d of spec.chain.witnesses is unusable: %w", w.Number, cause)
+	return fault.New(fault.Config, "witness %d of spec.chain.witnesses is unusable", w.Number).Wrap(cause)
 }
 
 // rejectOwnWitnesses discards witnesses that are validators of this network, such as a Service in
@@ -155,10 +156,10 @@ func (c *Census) RefuseUnobserved(ordinal int, proof string) error {
 		return nil
 	case len(c.Witnesses) > 0:
 		return fault.New(fault.Refused, "no witness and no other synced node of this network can verify that %s", proof).
-			Because("%s", fault.Several(c.WitnessProblems())).Hint("fix or replace the entries of spec.chain.witnesses, and run again")
+			Because("%s", fault.Several(c.WitnessProblems())).Hint("fix or replace the entries of spec.chain.witnesses, and %s", remedy.Again)
 	}
 	return fault.New(fault.Refused, "no other synced node of this network can verify that %s", proof).
-		Hint("list sentries or other RPC nodes of the chain in spec.chain.witnesses, and run again")
+		Hint("list sentries or other RPC nodes of the chain in spec.chain.witnesses, and %s", remedy.Again)
 }
 
 // crossCheck compares the reference with every other witness, at the newest canonical commit that

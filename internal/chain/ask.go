@@ -97,5 +97,5 @@ func NoAnswer(chainID string, failures []error) error {
 			break
 		}
 	}
-	return fault.New(code, "no node of chain %s responded: %w", chainID, answers(failures))
+	return fault.New(code, "no node of chain %s responded", chainID).Wrap(answers(failures))
 }

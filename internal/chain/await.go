@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const (
@@ -91,10 +92,10 @@ func await(ctx context.Context, nodes Nodes, look func(w *watch) (over bool, err
 func (w *watch) halted(last error) error {
 	id, still := w.nodes.ChainID(), w.For(time.Now()).Round(time.Second)
 	if last != nil {
-		return fault.New(fault.TimedOut, "no node of chain %s responded for %s: %w", id, still, last)
+		return fault.New(fault.TimedOut, "no node of chain %s responded for %s", id, still).Wrap(last)
 	}
 	return fault.New(fault.TimedOut, "chain %s produced no block after height %d for %s", id, w.Height(), still).
-		Hint("find the cause with: kubectl rollcall doctor")
+		Hint("find the cause with: %s", remedy.Doctor())
 }
 
 // AwaitBlock waits until the chain is blocks further, or done, if there is one, says so. If

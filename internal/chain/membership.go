@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Capped is an Adapter of chains whose consensus set may omit bonded validators, as the Cosmos Hub's does.
@@ -22,6 +23,5 @@ type Ranked interface {
 // RefuseStakeless is the error for an action that needs a transaction where Record.Stakeless is true.
 func RefuseStakeless(action string) *fault.Error {
 	return fault.New(fault.Refused, "cannot %s: the chain's validator set does not come from x/staking", action).
-		Hint("change the set through the chain's authority or provider chain (add a key only once its node is synced), " +
-			"then run kubectl rollcall scale N or kubectl rollcall remove NAME")
+		Hint("change the set through the chain's authority or provider chain (add a key only once its node is synced), then run %s or %s", remedy.ScaleN(), remedy.Remove("NAME"))
 }

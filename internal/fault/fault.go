@@ -11,6 +11,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Code is a process exit code. The values are part of Rollcall's interface:
@@ -64,15 +66,15 @@ func (c Code) String() string {
 type Error struct {
 	Code   Code
 	Err    error
-	Advice string // what the reader can do, a full sentence or a command; may be empty
+	Advice remedy.Advice // what the reader can do, a full sentence or a command; may be empty
 }
 
 // Error returns the cause and the advice in one line.
 func (e *Error) Error() string {
-	if e.Advice == "" {
+	if e.Advice.Empty() {
 		return e.Err.Error()
 	}
-	return e.Err.Error() + "; " + e.Advice
+	return e.Err.Error() + "; " + e.Advice.String()
 }
 
 // Unwrap returns the cause.
@@ -80,17 +82,50 @@ func (e *Error) Unwrap() error { return e.Err }
 
 // New makes an Error; format may use %w.
 func New(c Code, format string, args ...any) *Error {
-	return &Error{Code: c, Err: fmt.Errorf(format, args...)}
+	return &Error{Code: c, Err: errorf(format, args...)}
 }
+
+func errorf(format string, args ...any) error {
+	err := fmt.Errorf(format, args...)
+	if commands := remedy.Among(args); commands != nil {
+		return &formattedError{err, commands}
+	}
+	return err
+}
+
+// formattedError keeps the commands that its text contains.
+type formattedError struct {
+	error
+	commands []remedy.Command
+}
+
+func (f *formattedError) Unwrap() error { return f.error }
 
 // Because adds the cause of the failure; format may use %w.
 func (e *Error) Because(format string, args ...any) *Error {
-	e.Err = &causedError{what: e.Err, cause: fmt.Errorf(format, args...)}
+	e.Err = &causedError{what: e.Err, cause: errorf(format, args...), separator: beforeCause}
 	return e
 }
 
+// Wrap adds an error as the cause. If that error has a cause from Because, a report shows that cause instead.
+func (e *Error) Wrap(err error) *Error {
+	e.Err = Wrap(err, "%w", e.Err)
+	return e
+}
+
+// Wrap is Error.Wrap for a failure that keeps the code of its cause.
+func Wrap(err error, format string, args ...any) error {
+	if err == nil {
+		return errorf(format, args...)
+	}
+	return &causedError{what: errorf(format, args...), cause: err, separator: beforeWrapped}
+}
+
 // causedError keeps a failure and its cause apart, so that Describe need not guess the boundary.
-type causedError struct{ what, cause error }
+type causedError struct {
+	what, cause error
+	separator   role
+}
 
 func (c *causedError) Error() string {
 	if c.cause.Error() == "" {
@@ -101,9 +136,18 @@ func (c *causedError) Error() string {
 
 func (c *causedError) Unwrap() []error { return []error{c.what, c.cause} }
 
-// Hint adds the user's next step: a command or an instruction.
+// Hint adds the user's next step: an instruction, with each command as an argument of type
+// remedy.Command or remedy.Advice.
 func (e *Error) Hint(format string, args ...any) *Error {
-	e.Advice = fmt.Sprintf(format, args...)
+	e.Advice = remedy.New(format, args...)
+	return e
+}
+
+var resumeHint = remedy.New("fix the cause, then %s", remedy.Resume)
+
+// DefaultHint is for code that knows no remedy. A caller's hint replaces it.
+func (e *Error) DefaultHint() *Error {
+	e.Advice = resumeHint
 	return e
 }
 

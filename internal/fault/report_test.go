@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 func TestDescribe(t *testing.T) {
@@ -26,9 +27,9 @@ func TestDescribe(t *testing.T) {
 		"an empty cause is omitted": {fault.New(fault.Config, "no").Because("").Hint("retry"), "error: no\nnext:  retry\n"},
 		"wrapping keeps all parts": {fmt.Errorf("the run has failed in wait-ready: %w", errors.Join(crashed)),
 			"error: the run has failed in wait-ready: validator-5 is not ready\ncause: container node: EOF\nnext:  kubectl logs validator-5\n"},
-		"a wrapped error after a statement is the cause": {fault.New(fault.Config, "cannot connect: %w", io.EOF), "error: cannot connect\ncause: EOF\n"},
-		"a wrapped error after a label is not":           {fmt.Errorf("--rpc: %w", missing("a")), "error: --rpc: Secret a does not exist\nnext:  restore it; then run again\n"},
-		"the innermost hint comes first": {fault.New(fault.Config, "cannot start: %w", missing("a")).Hint("see the guide"),
+		"Wrap marks the cause too": {fault.New(fault.Config, "cannot connect").Wrap(io.EOF), "error: cannot connect\ncause: EOF\n"},
+		"a label marks no cause":   {fmt.Errorf("--rpc: %w", missing("a")), "error: --rpc: Secret a does not exist\nnext:  restore it; then run again\n"},
+		"the innermost hint comes first": {fault.New(fault.Config, "cannot start").Wrap(missing("a")).Hint("see the guide"),
 			"error: cannot start\ncause: Secret a does not exist\nnext:  restore it; then run again\n       see the guide\n"},
 		"joined errors share a hint": {errors.Join(missing("a"), missing("b")),
 			"error: Secret a does not exist\n       Secret b does not exist\nnext:  restore it; then run again\n"},
@@ -47,14 +48,14 @@ func TestDescribe(t *testing.T) {
 
 func TestACallersHintReplacesTheDefault(t *testing.T) {
 	t.Parallel()
-	wait := fault.New(fault.TimedOut, "timed out").Hint(fault.DefaultHint)
-	require.Equal(t, fault.DefaultHint, fault.Describe(wait).Next)
-	require.Equal(t, wait.Error(), fault.Message(wait))
+	wait := fault.New(fault.TimedOut, "timed out").DefaultHint()
+	require.Equal(t, "fix the cause, then run again to resume", fault.Describe(wait).Next)
+	require.Equal(t, wait.Error(), fault.Message(wait).String())
 
-	rollback := fault.New(fault.TimedOut, "rolled back: %w", wait).Hint("kubectl rollcall roll")
-	repeated := fault.New(fault.Refused, "unfinished: %w", rollback).Hint("kubectl rollcall roll")
+	rollback := fault.New(fault.TimedOut, "rolled back: %w", wait).Hint("%s", remedy.Roll())
+	repeated := fault.New(fault.Refused, "unfinished: %w", rollback).Hint("%s", remedy.Roll())
 	require.Equal(t, "kubectl rollcall roll", fault.Describe(repeated).Next)
-	require.Equal(t, "unfinished: rolled back: timed out; kubectl rollcall roll", fault.Message(repeated))
+	require.Equal(t, "unfinished: rolled back: timed out; kubectl rollcall roll", fault.Message(repeated).String())
 }
 
 func TestBecauseKeepsOneLineAndTheChain(t *testing.T) {

@@ -87,3 +87,22 @@ func lastApplied(s *corev1.Secret, entry string) bool {
 	err := json.Unmarshal([]byte(s.Annotations[corev1.LastAppliedConfigAnnotation]), &manifest)
 	return err == nil && (len(manifest.Data[entry]) > 0 || manifest.StringData[entry] != "")
 }
+
+// GitOps returns "Flux" or "Argo CD" if that tool applies an object, also through a chart; otherwise it is empty.
+func GitOps(o metav1.Object) string {
+	var tools []string
+	for _, m := range marks {
+		if o.GetAnnotations()[m.key] != "" || o.GetLabels()[m.key] != "" {
+			tools = append(tools, m.tool)
+		}
+	}
+	for _, e := range o.GetManagedFields() {
+		tools = append(tools, toolsByManager[e.Manager])
+	}
+	for _, tool := range tools {
+		if tool == toolsByManager[Flux] || tool == toolsByManager[ArgoCD] {
+			return tool
+		}
+	}
+	return ""
+}

@@ -18,7 +18,7 @@ type denialsKey struct{}
 func TraceDenials(ctx context.Context) (_ context.Context, wasAllowed func(error) bool) {
 	flag := &atomic.Bool{}
 	return context.WithValue(ctx, denialsKey{}, flag), func(err error) bool {
-		return flag.Load() && (apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err) && Refusal(err.Error()) == "")
+		return flag.Load() && (apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err) && Refusal(err.Error()).Empty())
 	}
 }
 

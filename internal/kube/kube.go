@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // RequestTimeout bounds every single API request. It is far below the shortest
@@ -50,7 +51,7 @@ func Config(namespace string) (*rest.Config, string, error) {
 		if namespace == "" {
 			b, err := os.ReadFile(namespaceFile)
 			if err != nil {
-				return nil, "", fault.New(fault.Config, "read namespace: %w", err).Hint("set ROLLCALL_NAMESPACE")
+				return nil, "", fault.New(fault.Config, "read namespace: %w", err).Hint("set %s", remedy.NamespaceSetting)
 			}
 			namespace = strings.TrimSpace(string(b))
 		}
@@ -63,7 +64,7 @@ func Config(namespace string) (*rest.Config, string, error) {
 		}
 	}
 	if c, err = loader.ClientConfig(); err != nil {
-		return nil, "", fault.New(fault.Config, "load the cluster configuration: %w", err).Hint("run inside a cluster or set KUBECONFIG")
+		return nil, "", fault.New(fault.Config, "load the cluster configuration").Wrap(err).Hint("run inside a cluster or set KUBECONFIG")
 	}
 	return c, namespace, nil
 }
@@ -72,13 +73,13 @@ func Config(namespace string) (*rest.Config, string, error) {
 func Contexts(path, namespace string) (map[string]*Clients, error) {
 	raw, err := clientcmd.LoadFromFile(path)
 	if err != nil {
-		return nil, fault.New(fault.Config, "read the member clusters' kubeconfig: %w", err).Hint("mount the kubeconfig from its Secret, or set ROLLCALL_CLUSTERS_KUBECONFIG")
+		return nil, fault.New(fault.Config, "read the member clusters' kubeconfig").Wrap(err).Hint("mount the kubeconfig from its Secret, or set ROLLCALL_CLUSTERS_KUBECONFIG")
 	}
 	all := map[string]*Clients{}
 	for name := range raw.Contexts {
 		c, err := clientcmd.NewNonInteractiveClientConfig(*raw, name, nil, nil).ClientConfig()
 		if err != nil {
-			return nil, fault.New(fault.Config, "read cluster %s of %s: %w", name, path, err)
+			return nil, fault.New(fault.Config, "read cluster %s of %s", name, path).Wrap(err)
 		}
 		if p := c.ExecProvider; p != nil {
 			if _, err := exec.LookPath(p.Command); err != nil {
@@ -105,7 +106,7 @@ func New(c *rest.Config, namespace string) (*Clients, error) {
 	c.Wrap(func(next http.RoundTripper) http.RoundTripper { return &accessLog{next: repeatReads{next}} })
 	h, err := rest.HTTPClientFor(c)
 	if err != nil {
-		return nil, fault.New(fault.Config, "create the Kubernetes client: %w", err)
+		return nil, fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
 	return newFor(c, h, namespace)
 }
@@ -113,33 +114,36 @@ func New(c *rest.Config, namespace string) (*Clients, error) {
 func newFor(c *rest.Config, h *http.Client, namespace string) (*Clients, error) {
 	k, err := kubernetes.NewForConfigAndClient(c, h)
 	if err != nil {
-		return nil, fault.New(fault.Config, "create the Kubernetes client: %w", err)
+		return nil, fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
 	d, err := dynamic.NewForConfigAndClient(c, h)
 	if err != nil {
-		return nil, fault.New(fault.Config, "create the Kubernetes client: %w", err)
+		return nil, fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
 	return &Clients{Kube: k, Dynamic: d, Namespace: namespace}, nil
 }
 
 // refusals are what a cluster says with the status of a missing right, though no
 // right is missing: part of its words, and what to do.
-var refusals = []struct{ says, do string }{
-	{"because it is being terminated", "the namespace is being deleted: wait for the deletion to finish, then recreate it"},
-	{"failed quota: ", "a ResourceQuota in the namespace requires limits on every container: add a LimitRange with defaults (docs/guides/cluster-requirements.md#quotas-and-limit-ranges)"},
-	{"exceeded quota: ", "raise the ResourceQuota or free resources in the namespace: kubectl describe resourcequota"},
-	{"usage per Container", "a LimitRange in the namespace rejects the pod: change the LimitRange or Rollcall's resources (docs/guides/cluster-requirements.md#quotas-and-limit-ranges)"},
-	{"usage per Pod", "a LimitRange in the namespace rejects the pod: change the LimitRange or Rollcall's resources (docs/guides/cluster-requirements.md#quotas-and-limit-ranges)"},
-	{"unable to validate against any security context constraint", "on OpenShift, use the component manifests/components/openshift, or grant the nonroot-v2 SCC to the service accounts (docs/guides/cluster-requirements.md#openshift)"},
-	{"violates PodSecurity", "the namespace's Pod Security level rejects the pod: fix the listed violations or lower the level"},
-	{"denied the request", "an admission webhook rejected the request: follow its message or contact the cluster administrator"},
-	{"denied request", "an admission policy rejected the request: follow its message or contact the cluster administrator"},
+var refusals = []struct {
+	says string
+	do   remedy.Advice
+}{
+	{"because it is being terminated", remedy.Text("the namespace is being deleted: wait for the deletion to finish, then recreate it")},
+	{"failed quota: ", remedy.Text("a ResourceQuota in the namespace requires limits on every container: add a LimitRange with defaults (docs/guides/cluster-requirements.md#quotas-and-limit-ranges)")},
+	{"exceeded quota: ", remedy.New("raise the ResourceQuota or free resources in the namespace: %s", remedy.Kubectl("describe resourcequota"))},
+	{"usage per Container", remedy.Text("a LimitRange in the namespace rejects the pod: change the LimitRange or Rollcall's resources (docs/guides/cluster-requirements.md#quotas-and-limit-ranges)")},
+	{"usage per Pod", remedy.Text("a LimitRange in the namespace rejects the pod: change the LimitRange or Rollcall's resources (docs/guides/cluster-requirements.md#quotas-and-limit-ranges)")},
+	{"unable to validate against any security context constraint", remedy.Text("on OpenShift, use the component manifests/components/openshift, or grant the nonroot-v2 SCC to the service accounts (docs/guides/cluster-requirements.md#openshift)")},
+	{"violates PodSecurity", remedy.Text("the namespace's Pod Security level rejects the pod: fix the listed violations or lower the level")},
+	{"denied the request", remedy.Text("an admission webhook rejected the request: follow its message or contact the cluster administrator")},
+	{"denied request", remedy.Text("an admission policy rejected the request: follow its message or contact the cluster administrator")},
 }
 
 // Refusal returns what to do about a refusal that isn't for want of a right, by its
 // words: a quota, a limit range, Pod Security, or another rule of the cluster. It is
 // empty for a missing right.
-func Refusal(text string) string {
+func Refusal(text string) remedy.Advice {
 	for _, r := range refusals {
 		if strings.Contains(text, r.says) {
 			return r.do
@@ -147,9 +151,9 @@ func Refusal(text string) string {
 	}
 	// The authorizer's own words are: User "..." cannot get resource ...
 	if strings.Contains(text, "is forbidden: ") && !(strings.Contains(text, `User "`) && strings.Contains(text, " cannot ")) {
-		return "admission control rejected the request, not RBAC: follow its message or contact the cluster administrator"
+		return remedy.Text("admission control rejected the request, not RBAC: follow its message or contact the cluster administrator")
 	}
-	return ""
+	return remedy.None
 }
 
 // Explain classifies an API error. verb, resource and name say what was tried.
@@ -161,12 +165,12 @@ func Explain(err error, verb, resource, namespace, name string) error {
 	switch {
 	case apierrors.IsForbidden(err):
 		f := fault.New(fault.Config, "%s: %w", what, err)
-		if advice := Refusal(err.Error()); advice != "" {
+		if advice := Refusal(err.Error()); !advice.Empty() {
 			return f.Hint("%s", advice)
 		}
-		return f.Hint("grant this service account permission to %s %s in namespace %[3]s; kubectl rollcall -n %[3]s doctor prints the command", verb, resource, namespace)
+		return f.Hint("grant this service account permission to %s %s in namespace %s; %s prints the command", verb, resource, namespace, remedy.Doctor().In(namespace))
 	case apierrors.IsUnauthorized(err):
-		return fault.New(fault.Config, "%s: %w", what, err).Hint("the cluster rejected the credentials: renew them and run the command again")
+		return fault.New(fault.Config, "%s: %w", what, err).Hint("the cluster rejected the credentials: renew them and %s", remedy.CommandAgain)
 	case apierrors.IsNotFound(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
 		return fault.New(fault.Config, "%s: %w", what, err)
 	default:

@@ -106,8 +106,8 @@ func TestRefusalsAreToldByTheirWords(t *testing.T) {
 		`jobs.batch "a" is forbidden: unable to create new content in namespace net because it is being terminated`:                     "being deleted",
 		`pods is forbidden: User "ana" cannot list resource "pods" in API group "" in the namespace "net"`:                              "",
 	} {
-		require.Contains(t, kube.Refusal(words), advice, words)
-		require.Equal(t, advice == "", kube.Refusal(words) == "", words)
+		require.Contains(t, kube.Refusal(words).String(), advice, words)
+		require.Equal(t, advice == "", kube.Refusal(words).Empty(), words)
 	}
 }
 

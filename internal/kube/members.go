@@ -8,6 +8,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // In returns the clients of a member cluster; c itself for its own name or an empty name. If there are
@@ -37,7 +38,7 @@ func (c *Clients) member(cluster string) (*Clients, error) {
 			return all[cluster], err
 		}
 	}
-	return nil, fault.New(fault.Config, "there are no credentials for member cluster %s", cluster).Hint("run: kubectl rollcall clusters add %s", cluster)
+	return nil, fault.New(fault.Config, "there are no credentials for member cluster %s", cluster).Hint("run: %s", remedy.AddCluster(cluster))
 }
 
 // Failing returns clients whose every request fails with a cause.

@@ -80,7 +80,7 @@ var (
 // ParseResync decodes and validates a request. Errors are a fault.Config, and never quote the URL.
 func ParseResync(text string) (r Resync, err error) {
 	if err := json.Unmarshal([]byte(text), &r); err != nil {
-		return Resync{}, fault.New(fault.Config, "the resync request is not valid JSON: %w", err)
+		return Resync{}, fault.New(fault.Config, "the resync request is not valid JSON").Wrap(err)
 	}
 	if r.SHA256, err = ParseDigest(r.SHA256); err != nil {
 		return Resync{}, err

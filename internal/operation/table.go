@@ -22,6 +22,7 @@ const (
 	ParamValidators   = "validators"
 	ParamNames        = "names"
 	ParamImage        = "image"
+	ParamFrom         = "from"
 	ParamNoRollback   = "noRollback"
 	ParamAllowPause   = "allowPause"
 	ParamSide         = "side"

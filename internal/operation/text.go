@@ -1,11 +1,6 @@
 package operation
 
-import (
-	"regexp"
-	"strings"
-
-	"github.com/rollcall-dev/rollcall/internal/fault"
-)
+import "strings"
 
 // Argo has no escape sequence, and expands a parameter's value again after each substitution. An
 // invisible character after each opening brace hides the tags from Argo. A step of an earlier
@@ -22,13 +17,3 @@ func HideTags(value string) string {
 
 // RestoreTags is the inverse of HideTags.
 func RestoreTags(value string) string { return strings.ReplaceAll(value, hiddenBrace, brace) }
-
-var imageName = regexp.MustCompile(`^[a-zA-Z0-9[][-a-zA-Z0-9._/:@[\]]*$`)
-
-// CheckImage returns a fault.Config unless a text has only the characters of an image reference.
-func CheckImage(text string) error {
-	if imageName.MatchString(text) {
-		return nil
-	}
-	return fault.New(fault.Config, "%q is not a valid image name", text).Hint("use the form registry.example.com/chain:v1")
-}

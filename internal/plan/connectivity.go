@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -14,14 +13,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // The remedies that a restart and a removal share.
-const (
-	unknownPeersHint = "make the RPC method net_info of those nodes reachable, then run the command again; to check them: kubectl rollcall doctor"
-	dependentsHint   = "list the other validators in p2p.persistent_peers of those nodes, then restart them first: kubectl rollcall roll %s"
-)
+var unknownPeersHint = remedy.New("make the RPC method net_info of those nodes reachable, then %s; to check them: %s", remedy.CommandAgain, remedy.Doctor())
+
+const dependentsHint = "list the other validators in p2p.persistent_peers of those nodes, then restart them first: %s"
 
 // DependentsError is in the refusal of a restart that would disconnect validators which the quorum needs.
 type DependentsError struct {
@@ -207,16 +206,16 @@ func refuseDisconnect(c *census.Census, v census.Validator) error {
 	}
 	if len(unknown) > 0 {
 		return fault.New(fault.Refused, "%s is not restarted, because the peers of %s are unknown", c.Title(v.Ordinal), fault.Several(c.Units.Order.Names(unknown))).
-			Hint(unknownPeersHint)
+			Hint("%s", unknownPeersHint)
 	}
 	if len(dependents) == 0 {
-		return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected: %w", c.Title(v.Ordinal), left.Live, left.Total, errOnlyGateway).
-			Hint("list the external validators in p2p.persistent_peers of another node, then restart that node first: kubectl rollcall roll NAME")
+		return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected", c.Title(v.Ordinal), left.Live, left.Total).Wrap(errOnlyGateway).
+			Hint("list the external validators in p2p.persistent_peers of another node, then restart that node first: %s", remedy.Roll("NAME"))
 	}
 	names := c.Units.Order.Names(dependents)
 	cause := &DependentsError{dependents, "it is the only connection of " + fault.Several(names) + " to the other validators"}
-	return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected: %w", c.Title(v.Ordinal), left.Live, left.Total, cause).
-		Hint(dependentsHint, strings.Join(names, " "))
+	return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected", c.Title(v.Ordinal), left.Live, left.Total).Wrap(cause).
+		Hint(dependentsHint, remedy.Roll(names...))
 }
 
 // RefuseRelay refuses to restart a node without a key through which validators reach the quorum.
@@ -272,14 +271,14 @@ func RefuseCutOff(c *census.Census, leaving roster.Ordinals) error {
 	mayRelay := slices.ContainsFunc(leaving, func(o int) bool { return workload.Ready(c.Units.Each[o].Pod) })
 	if len(unknown) > 0 && mayRelay {
 		return fault.New(fault.Transient, "no pod is stopped, because the peers of %s are unknown", fault.Several(c.Units.Order.Names(unknown))).
-			Hint(unknownPeersHint)
+			Hint("%s", unknownPeersHint)
 	}
 	if len(cut) == 0 {
 		return nil
 	}
 	names := c.Units.Order.Names(cut)
 	return fault.New(fault.Refused, "without %s, %s would have no connection to the other validators", fault.Several(c.Units.Order.Names(leaving)), fault.Several(names)).
-		Hint(dependentsHint, strings.Join(names, " "))
+		Hint(dependentsHint, remedy.Roll(names...))
 }
 
 // reachAfterRemoval returns the strongest group without some nodes, and those of them whose ready pods have

@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -26,11 +27,11 @@ func RefuseCopy(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster
 		if image == "" {
 			if set, image = n.Spec.Workload.Template, u.CopyImage; FailedBefore(n, u, source) {
 				return fault.New(fault.Refused, "%s cannot be started: a validator did not sign with the pod template that it would get from StatefulSet %s", u.Order.Title(o), set).
-					Hint("fix or revert that pod template, then run the command again")
+					Hint("fix or revert that pod template, then %s", remedy.CommandAgain)
 			}
 			if r := Predates(n, "", image); r != nil && !u.Each[o].Asked {
 				return fault.New(fault.Refused, "%s cannot be started: image %s of StatefulSet %s predates upgrade %q", u.Order.Title(o), image, set, r.Name).
-					Hint("put the upgraded image into the manifest of that StatefulSet, apply it, and run the command again")
+					Hint("put the upgraded image into the manifest of that StatefulSet, apply it, and %s", remedy.CommandAgain)
 			}
 		}
 		for _, entry := range FutureUpgrades(n) {
@@ -51,5 +52,5 @@ func RefuseUntriedArrival(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordin
 		return nil
 	}
 	return fault.New(fault.Refused, "%s would get the pending pod template of StatefulSet %s, with which no validator has signed", u.Order.Title(ordinal), n.Spec.Workload.Template).
-		Hint("revert the pod template, or deploy it first: kubectl rollcall roll")
+		Hint("revert the pod template, or deploy it first: %s", remedy.Roll())
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Departure decides which validators may be unstaked together.
@@ -57,7 +58,7 @@ func (d Departure) Refusal() error {
 	who := fmt.Sprintf("unstaking %s (power %d)", c.Title(v.Ordinal), v.Power())
 	if 3*v.Power() > p.Total {
 		return fault.New(fault.Refused, "%s would remove more than a third of the total power of %d in one block, which light clients cannot follow", who, p.Total).
-			Hint("first raise the total power to %d with more validators (kubectl rollcall scale N), or undelegate a part of its stake", 3*v.Power())
+			Hint("first raise the total power to %d with more validators (%s), or undelegate a part of its stake", 3*v.Power(), remedy.ScaleN())
 	}
 	when, hint := "without it", "fix the validators that are not signing, or keep more validators"
 	if d.budget > 0 {

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -127,7 +128,7 @@ func refuseRevisionChange(c *census.Census, now *workload.Units, members []censu
 		case u.Unobserved:
 			return fmt.Sprintf("the StatefulSet of %s has changed, and its controller has not observed the change yet", c.Title(v.Ordinal))
 		case u.Next != u.Revision:
-			return fmt.Sprintf("an eviction would change the revision of %s from %s to %s: run kubectl rollcall roll, or revert the template", c.Title(v.Ordinal), u.Revision, u.Next)
+			return fmt.Sprintf("an eviction would change the revision of %s from %s to %s: run %s, or revert the template", c.Title(v.Ordinal), u.Revision, u.Next, remedy.Roll())
 		}
 	}
 	return ""

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const (
@@ -57,6 +58,6 @@ func describeCut(c *census.Census, evicted []census.Validator) string {
 			return fmt.Sprintf("the peers of %s are unknown: make the RPC method net_info of its node reachable", c.Title(v.Ordinal))
 		}
 	}
-	return fmt.Sprintf("no quorum would be connected without %s: list more validators in p2p.persistent_peers of the other nodes, and restart those with kubectl rollcall roll NAME",
-		fault.Several(c.Units.Order.Names(ordinals)))
+	return fmt.Sprintf("no quorum would be connected without %s: list more validators in p2p.persistent_peers of the other nodes, and restart those with %s",
+		fault.Several(c.Units.Order.Names(ordinals)), remedy.Roll("NAME"))
 }

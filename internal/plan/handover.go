@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -65,7 +66,7 @@ func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old 
 	t := network.Transition(n, m.Ordinal)
 	if begun := t != nil && t.Kind == v1alpha1.TransitionHandover; v == nil || v.Member == nil && !v.Elsewhere() && !begun {
 		return nil, fault.New(fault.Refused, "%s is not in consensus, so it has no active key to hand over", c.Title(m.Ordinal)).
-			Hint("start the new signer, then restart the validator: kubectl rollcall roll %s", c.Units.Order.Name(m.Ordinal))
+			Hint("start the new signer, then restart the validator: %s", remedy.Roll(c.Units.Order.Name(m.Ordinal)))
 	}
 	after, signs := c.Power, m.Floor == 0 && c.Alive(v.Identity.Address)
 	// The last votes of a signer that a user has just stopped are no reason to refuse.
@@ -114,7 +115,7 @@ func MakeArrival(order roster.Order, m Moving, id chain.Identity, wanted, runnin
 func mayBeSilent(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Validator, mayMiss, need int64, what string) error {
 	if c.Halted() {
 		return fault.New(fault.Refused, "%s for %s cannot start while the chain is halted at height %d", what, c.Title(v.Ordinal), c.Height).
-			Hint("find the cause with: kubectl rollcall doctor")
+			Hint("find the cause with: %s", remedy.Doctor())
 	}
 	_, waitFor, err := NextRestart(n, c, roster.Ordinals{v.Ordinal}, 1)
 	if err != nil {
@@ -122,11 +123,11 @@ func mayBeSilent(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Valid
 	}
 	if waitFor != "" {
 		return fault.New(fault.Refused, "%s for %s cannot start while other validators are not signing: waiting for %s", what, c.Title(v.Ordinal), waitFor).
-			Hint("fix the validator that is not signing, then run again")
+			Hint("fix the validator that is not signing, then %s", remedy.Again)
 	}
 	if mayMiss >= 0 && mayMiss < need {
 		return fault.New(fault.Refused, "%s would be jailed: it may miss %d more blocks, and %s takes at least %d", c.Title(v.Ordinal), mayMiss, what, need).
-			Hint("wait until it has signed more blocks; if the chain never allows that many missed blocks, replace the validator: kubectl rollcall replace %s", c.Units.Order.Name(v.Ordinal))
+			Hint("wait until it has signed more blocks; if the chain never allows that many missed blocks, replace the validator: %s", remedy.Replace(c.Units.Order.Name(v.Ordinal)))
 	}
 	return nil
 }

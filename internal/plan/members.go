@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -44,7 +45,7 @@ func Contradiction(c *census.Census) *fault.Error {
 	if order.Named() {
 		fix = "move " + names + " after " + order.Name(last) + " in spec.workload.names and set the count to"
 	}
-	return err.Hint("%s %d; or stake all of them with: kubectl rollcall scale %d", fix, len(holders), len(holders)+len(unstaked))
+	return err.Hint("%s %d; or stake all of them with: %s", fix, len(holders), remedy.Scale(len(holders)+len(unstaked)))
 }
 
 // CheckFirstPlan refuses a plan for a network without accepted members that would move the stake
@@ -61,7 +62,7 @@ func CheckFirstPlan(c *census.Census, order roster.Order, wanted roster.Ordinals
 	}
 	if !explicit && len(dropped) > 0 && slices.ContainsFunc(holders, order.IsRetired) {
 		return fault.New(fault.Refused, "this run would also unstake %s: %d validators have a stake, more than the network's count", strings.Join(order.Names(dropped), ", "), len(holders)).
-			Hint("accept the current validators first with: kubectl rollcall scale %d", len(holders))
+			Hint("accept the current validators first with: %s", remedy.Scale(len(holders)))
 	}
 	return nil
 }

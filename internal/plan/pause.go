@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -70,14 +71,13 @@ func refusePause(c *census.Census, v census.Validator) *fault.Error {
 	return fault.New(fault.Refused, "%s", wouldHalt(c, v)).Because("%w", &pauseError{v.Ordinal, c.Title(v.Ordinal)})
 }
 
-// RefuseIndispensable refuses to start restarts of which one would pause the chain. command has the
-// arguments of kubectl rollcall that give the consent.
-func RefuseIndispensable(c *census.Census, ordinals roster.Ordinals, command string) error {
+// RefuseIndispensable refuses to start restarts of which one would pause the chain. command gives the consent.
+func RefuseIndispensable(c *census.Census, ordinals roster.Ordinals, command remedy.Command) error {
 	needed := Indispensable(c, ordinals)
 	if len(needed) == 0 {
 		return nil
 	}
-	return refusePause(c, needed[0]).Hint("to accept that blocks pause during its restart, run: kubectl rollcall %s", command)
+	return refusePause(c, needed[0]).Hint("to accept that blocks pause during its restart, run: %s", command)
 }
 
 // Next is NextRestart for this roll. With the consent to a pause, a validator that the chain cannot
@@ -95,7 +95,7 @@ func (r Rolling) Next(n *v1alpha1.ValidatorNetwork, c *census.Census, left roste
 }
 
 // withConsent returns the command that restarts exactly the validators that are left, with pauses.
-func (r Rolling) withConsent(c *census.Census, left roster.Ordinals) string {
+func (r Rolling) withConsent(c *census.Census, left roster.Ordinals) remedy.Command {
 	values := operation.Values{operation.ParamAllowPause: "true", operation.ParamNoRollback: strconv.FormatBool(r.NoRollback)}
 	for _, v := range c.Nodes() {
 		if v.Pod != nil && !left.Has(v.Ordinal) && (c.Units.Each[v.Ordinal].Old || !r.Fresh) { // a roll without names could include it
@@ -103,5 +103,5 @@ func (r Rolling) withConsent(c *census.Census, left roster.Ordinals) string {
 			break
 		}
 	}
-	return operation.Of(operation.Roll).CommandLine(values)
+	return remedy.Run(operation.Roll, values)
 }

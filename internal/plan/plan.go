@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -201,11 +202,11 @@ func RefuseUnreplaced(op string, c *census.Census, wanted roster.Ordinals, named
 		name := c.Units.Order.Name(v.Ordinal)
 		if len(named) == 0 && c.Units.Order.IsRetired(v.Ordinal) {
 			return fault.New(fault.Refused, "this scale-down would unstake %s, whose replacement has no stake yet", name).
-				Hint("to accept that, run kubectl rollcall remove %[1]s; otherwise finish the replacement first: kubectl rollcall replace %[1]s", name)
+				Hint("to accept that, run %s; otherwise finish the replacement first: %s", remedy.Remove(name), remedy.Replace(name))
 		}
 		if len(named) > 0 && v.Member != nil && !slices.Contains(named, name) {
 			return fault.New(fault.Refused, "this removal would also unstake %s, whose replacement has no stake yet", name).
-				Hint("to accept that, name %[1]s too; otherwise finish the replacement first: kubectl rollcall replace %[1]s", name)
+				Hint("to accept that, name %s too; otherwise finish the replacement first: %s", name, remedy.Replace(name))
 		}
 	}
 	return nil
@@ -217,10 +218,10 @@ func Direction(op string, c *census.Census, wanted roster.Ordinals) error {
 	switch count, running := len(wanted), c.Running(); {
 	case operation.Of(op).OnlyStakes() && count < running && !Replacing(c, wanted):
 		return fault.New(fault.Config, "scale-up to %d: %d validators are already running", count, running).
-			Hint("use scale-down to lower the number: kubectl rollcall scale %d", count)
+			Hint("use scale-down to lower the number: %s", remedy.Scale(count))
 	case operation.Of(op).ScalesDown() && count > running:
 		return fault.New(fault.Config, "scale-down to %d: only %d validators are running", count, running).
-			Hint("use scale-up to raise the number: kubectl rollcall scale %d", count)
+			Hint("use scale-up to raise the number: %s", remedy.Scale(count))
 	}
 	return nil
 }
@@ -279,7 +280,7 @@ func listed(c *census.Census) error {
 	for _, v := range c.Validators {
 		if c.Units.Order.Unlisted(v.Ordinal) && v.Staked() {
 			return fault.New(fault.Config, "%s is staked, but not listed in spec.workload.names", c.Title(v.Ordinal)).
-				Hint("add the name to the list again, then run: kubectl rollcall remove %s", c.Units.Order.Name(v.Ordinal))
+				Hint("add the name to the list again, then run: %s", remedy.Remove(c.Units.Order.Name(v.Ordinal)))
 		}
 	}
 	return nil
@@ -336,11 +337,11 @@ func Admit(n *v1alpha1.ValidatorNetwork, v census.Validator) (string, error) {
 		return "", refuseTombstoned(roster.OrderOf(n), v.Ordinal)
 	case chain.Jailed:
 		if !n.Spec.Safety.Unjail && v.Pod == nil { // the command unjail starts no pod
-			return "", fault.New(fault.Refused, "%s is jailed", title).Hint("to start its pod and unjail it, set spec.safety.unjail: true, and run the command again")
+			return "", fault.New(fault.Refused, "%s is jailed", title).Hint("to start its pod and unjail it, set spec.safety.unjail: true, and %s", remedy.CommandAgain)
 		}
 		if !n.Spec.Safety.Unjail {
 			return "", fault.New(fault.Refused, "%s is jailed", title).
-				Hint("fix the cause, then run kubectl rollcall unjail %s, or set spec.safety.unjail: true", roster.OrderOf(n).Name(v.Ordinal))
+				Hint("fix the cause, then run %s, or set spec.safety.unjail: true", remedy.Unjail(roster.OrderOf(n).Name(v.Ordinal)))
 		}
 		return "unjail", nil
 	case chain.Waiting:
@@ -370,7 +371,7 @@ func (p *Plan) up(joining []census.Validator, powers []int64, c *census.Census) 
 func (p *Plan) down(d Departure) error {
 	if len(d.leaving) > 0 && len(d.stay) == 0 {
 		return fault.New(fault.Refused, "%s to %d would remove the last validator from consensus: the chain would halt permanently", p.Operation, p.Wanted).
-			Hint("add another validator first: kubectl rollcall scale N")
+			Hint("add another validator first: %s", remedy.ScaleN())
 	}
 	for len(d.leaving) > 0 {
 		k := d.Batch()

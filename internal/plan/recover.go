@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -80,16 +81,16 @@ func keepsPod(e *v1alpha1.RosterEntry, t *v1alpha1.Transition, unit workload.Uni
 func RefuseRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster.Ordinals, image string) error {
 	if len(n.Status.Upgrades) > 0 && !n.Status.Upgrades[0].Applied {
 		return fault.New(fault.Refused, "upgrade %q has started and is not applied", n.Status.Upgrades[0].Name).
-			Hint("finish it, with another image if necessary: kubectl rollcall upgrade IMAGE")
+			Hint("finish it, with another image if necessary: %s", remedy.UpgradeTo("IMAGE"))
 	}
 	if len(ordinals) == 0 {
-		return fault.New(fault.Refused, "the roster has no validator that a recovery could restart").Hint("find the cause with: kubectl rollcall doctor")
+		return fault.New(fault.Refused, "the roster has no validator that a recovery could restart").Hint("find the cause with: %s", remedy.Doctor())
 	}
 	// A recovery with an image leaves a failed template out.
 	deployed := slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return RunningRevision(n, u, o, image) != "" })
 	if FailedBefore(n, u, deployed) && !control.Disabled("recover-failed-template") {
 		return fault.New(fault.Refused, "a validator did not sign with the current pod template, and a recovery would give it to all validators").
-			Hint("fix or revert the pod template, then run the command again")
+			Hint("fix or revert the pod template, then %s", remedy.CommandAgain)
 	}
 	for _, o := range ordinals {
 		unit := u.Each[o]
@@ -123,7 +124,7 @@ func RefuseScaledDown(n *v1alpha1.ValidatorNetwork, u *workload.Units, total int
 	}
 	return fault.New(fault.Refused, "the chain cannot resume while validators with %d of %d voting power have no pod", total-able.Live, total).
 		Because("without spec.workload.template, Rollcall neither creates nor scales their StatefulSets").
-		Hint("start them, and run the command again if the chain stays halted: kubectl -n %s scale statefulset %s --replicas=1", n.Namespace, strings.Join(sets, " "))
+		Hint("start them, and %s if the chain stays halted: %s", remedy.CommandAgain, remedy.Kubectl("scale statefulset %s --replicas=1", strings.Join(sets, " ")).In(n.Namespace))
 }
 
 // MakeRecovery plans the restart of a chain that is halted at a height; 0 if no node responds.

@@ -10,15 +10,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // RefuseStake explains with numbers why power may not join now.
 func RefuseStake(p quorum.Power, power int64, ordinal int, c *census.Census) error {
 	largest := max(0, (3*p.Live-1)/2-p.Total)
-	hint := "fix the validators that are not signing, wait until the chain has jailed them, or lower spec.stake.amount"
+	hint := remedy.Text("fix the validators that are not signing, wait until the chain has jailed them, or lower spec.stake.amount")
 	if p.Live == p.Total {
-		hint = "lower spec.stake.amount to that power, then run again"
+		hint = remedy.New("lower spec.stake.amount to that power, then %s", remedy.Again)
 	}
 	return fault.New(fault.Refused,
 		"staking %s (power %d) could halt the chain: the live power of %d must be more than two thirds of %d, but 3*%d = %d is not above 2*%d = %d; not signing: %s; the largest power that may join now is %d",
@@ -31,7 +32,7 @@ func RefuseStakedOperators(c *census.Census, wanted roster.Ordinals) error {
 	for _, v := range c.Validators {
 		if wanted.Has(v.Ordinal) && v.OperatorStakedElsewhere() {
 			return fault.New(fault.Refused, "the operator of %s, %s, already has a validator with another consensus key", c.Title(v.Ordinal), v.Identity.Operator).
-				Hint("put a new operator key into the Secret, or move that validator to this network: kubectl rollcall handover %s --in", c.Units.Order.Name(v.Ordinal))
+				Hint("put a new operator key into the Secret, or move that validator to this network: %s", remedy.Handover(c.Units.Order.Name(v.Ordinal)).With(operation.ParamSide, "in"))
 		}
 	}
 	return nil
@@ -46,7 +47,7 @@ func RefuseBesideJailed(n *v1alpha1.ValidatorNetwork, c *census.Census, op opera
 	for _, v := range Joining(c, wanted) {
 		if v.Record.Status == chain.Jailed && v.Pod != nil && workload.CrashLooping(v.Pod) {
 			return fault.New(fault.Refused, "%s is jailed, and its pod crashes", c.Title(v.Ordinal)).
-				Hint("fix the cause and run kubectl rollcall unjail %[1]s, or replace it too: kubectl rollcall replace %[2]s %[1]s", c.Units.Order.Name(v.Ordinal), strings.Join(named, " "))
+				Hint("fix the cause and run %s, or replace it too: %s", remedy.Unjail(c.Units.Order.Name(v.Ordinal)), remedy.Replace(append(named, c.Units.Order.Name(v.Ordinal))...))
 		}
 	}
 	return nil

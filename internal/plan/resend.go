@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -33,7 +34,7 @@ func RefuseResend(n *v1alpha1.ValidatorNetwork, c *census.Census, kind v1alpha1.
 	}
 	for _, v := range Joining(c, batch) {
 		if synced, why := c.Synced(&v); !synced {
-			return fault.New(fault.Refused, "the node of %s %s, so the validator would not sign", c.Title(v.Ordinal), why).Hint("find the cause with: kubectl rollcall status")
+			return fault.New(fault.Refused, "the node of %s %s, so the validator would not sign", c.Title(v.Ordinal), why).Hint("find the cause with: %s", remedy.Status())
 		}
 		power := JoinPower(v, stake)
 		if !after.MayStake(power) {

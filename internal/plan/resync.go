@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Resyncing is the replacement of one validator's chain data.
@@ -39,13 +40,13 @@ func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Vali
 	title := c.Title(v.Ordinal)
 	switch {
 	case v.Elsewhere():
-		return fault.New(fault.Refused, "another network has the key of %s", title).Hint("run kubectl rollcall resync in that network")
+		return fault.New(fault.Refused, "another network has the key of %s", title).Hint("run %s in that network", remedy.Resync("NAME").Elsewhere())
 	case v.Record.Status == chain.Tombstoned:
-		return fault.New(fault.Refused, "%s is tombstoned: its key can never sign again", title).Hint("run: kubectl rollcall replace %s", c.Units.Order.Name(v.Ordinal))
+		return fault.New(fault.Refused, "%s is tombstoned: its key can never sign again", title).Hint("run: %s", remedy.Replace(c.Units.Order.Name(v.Ordinal)))
 	case control.Disabled("resync-quorum"):
 		return nil
 	case c.Halted() && workload.Ready(v.Pod) && v.Divergence == "":
-		return fault.New(fault.Refused, "the chain is halted at height %d, and may need %s, whose node shows no fault", c.Height, title).Hint("find the cause with: kubectl rollcall doctor")
+		return fault.New(fault.Refused, "the chain is halted at height %d, and may need %s, whose node shows no fault", c.Height, title).Hint("find the cause with: %s", remedy.Doctor())
 	case c.Halted():
 		return nil
 	case !c.Signs(*v) || !workload.Ready(v.Pod) || c.Redundant(*v):
@@ -78,7 +79,7 @@ func ResyncPauses(c *census.Census, v census.Validator, refusal error, consent b
 	// The validator has signed the blocks after any snapshot, and cannot decide them again.
 	case len(c.Observers(v.Ordinal)) == 0 && !slices.ContainsFunc(c.Witnesses, c.Follows):
 		return false, fault.New(fault.Refused, "the chain cannot continue without %s, and no other node is known to have its latest blocks", c.Title(v.Ordinal)).
-			Hint("add a validator, or connect a node and list it in spec.chain.witnesses; then run the command again")
+			Hint("add a validator, or connect a node and list it in spec.chain.witnesses; then %s", remedy.CommandAgain)
 	case !consent:
 		return false, refusePause(c, v).Hint("to accept that blocks pause until it has its new data, run the command again with --allow-pause")
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -68,7 +70,7 @@ func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 	}
 	if !u.CanCreate(revision) {
 		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s: StatefulSet %s would create the pod from another pod template", title, revision, units.Order.StatefulSet(ordinal)).
-			Hint("revert the pod template, or deploy it first: kubectl rollcall roll %s", units.Order.Name(ordinal))
+			Hint("revert the pod template, or deploy it first: %s", remedy.Roll(units.Order.Name(ordinal)))
 	}
 	if control.Disabled("upgrade-revisions") {
 		return nil
@@ -80,34 +82,35 @@ func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 	if units.Unpins(ordinal, revision) {
 		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s", title, revision).
 			Because("StatefulSet %s would meanwhile give that revision to every lost pod, including pods whose data a later binary may have migrated", units.Order.StatefulSet(ordinal)).
-			Hint("deploy the pod template first: kubectl rollcall roll %s", units.Order.Name(ordinal))
+			Hint("deploy the pod template first: %s", remedy.Roll(units.Order.Name(ordinal)))
 	}
 	if revision == u.Revision {
 		return nil
 	}
 	if r := Predates(n, revision, u.Image); r != nil {
 		return fault.New(fault.Refused, "the pod template of %s, with image %s, predates upgrade %q and cannot run above height %d", title, u.Image, r.Name, r.Height).
-			Hint("put the upgraded image into the manifest of StatefulSet %s, apply it, and run the command again", units.Order.StatefulSet(ordinal))
+			Hint("put the upgraded image into the manifest of StatefulSet %s, apply it, and %s", units.Order.StatefulSet(ordinal), remedy.CommandAgain)
 	}
 	for _, entry := range FutureUpgrades(n) {
 		staged := entry.Image == "" && entry.Name == planned.Name && !u.MaySwitch()
 		if staged || entry.Image == u.Image && entry.Image != workload.NodeContainer(u.Pod).Image {
 			return fault.New(fault.Refused, "the pod template of %s, with image %s, belongs to upgrade %q and cannot run before its height", title, u.Image, entry.Name).
-				Hint("to restart before that height, restore the running image in the pod template; if the upgrade was cancelled, then also remove its entry from spec.upgrades: kubectl -n %s edit vnet %s", n.Namespace, n.Name)
+				Hint("to restart before that height, restore the running image in the pod template; if the upgrade was cancelled, then also remove its entry from spec.upgrades: %s",
+					edit.Network(n))
 		}
 	}
 	return nil
 }
 
 // UpgradeRemedy is the hint for a validator that an upgrade has left behind.
-func UpgradeRemedy(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinal int) string {
+func UpgradeRemedy(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinal int) remedy.Advice {
 	switch e := network.Entry(n, ordinal); {
 	case e == nil || chain.Status(e.State) != chain.Moved:
-		return "check its node's log; if the node cannot reach that height, run kubectl rollcall resync " + order.Name(ordinal) + ", and otherwise: kubectl rollcall upgrade"
+		return remedy.New("check its node's log; if the node cannot reach that height, run %s, and otherwise: %s", remedy.Resync(order.Name(ordinal)), remedy.Upgrade())
 	case e.RemoteSigner:
-		return "its key has moved, so its node may never reach that height; run: kubectl rollcall remove " + order.Name(ordinal)
+		return remedy.New("its key has moved, so its node may never reach that height; run: %s", remedy.Remove(order.Name(ordinal)))
 	}
-	return "its handover can continue only after the upgrade, so restore the temporary key in its Secret, and run: kubectl rollcall upgrade"
+	return remedy.New("its handover can continue only after the upgrade, so restore the temporary key in its Secret, and run: %s", remedy.Upgrade())
 }
 
 // RefuseFailedPod refuses to stake a validator whose pod has a template that has failed, unless a member signs with it.
@@ -125,7 +128,7 @@ func RefuseFailedPod(n *v1alpha1.ValidatorNetwork, c *census.Census, v census.Va
 		return nil
 	}
 	return fault.New(fault.Refused, "%s is not staked, because another validator did not sign with its pod template", c.Title(v.Ordinal)).
-		Hint("fix or revert the pod template, and deploy it before you repeat this command: kubectl rollcall roll")
+		Hint("fix or revert the pod template, and deploy it before you repeat this command: %s", remedy.Roll())
 }
 
 // RollbackRevision returns the revision to which a validator returns if its next template fails. That is

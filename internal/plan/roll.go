@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -215,7 +216,7 @@ func dependable(c *census.Census, v census.Validator) bool {
 func RefuseRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, ordinal int) error {
 	_, waitFor, err := NextRestart(n, c, roster.Ordinals{ordinal}, 1)
 	if waitFor != "" {
-		return fault.New(fault.Refused, "%s cannot be restarted safely: waited for %s", c.Title(ordinal), waitFor).Hint("kubectl rollcall status")
+		return fault.New(fault.Refused, "%s cannot be restarted safely: waited for %s", c.Title(ordinal), waitFor).Hint("%s", remedy.Status())
 	}
 	return err
 }
@@ -232,7 +233,7 @@ func RestartsWhileHalted(c *census.Census, left roster.Ordinals) (batch []census
 	}
 	if len(batch) == 0 {
 		return nil, fault.New(fault.Refused, "the chain is halted at height %d, so no restart of a ready validator can be proven", c.Height).
-			Hint("find the cause with kubectl rollcall doctor; to restart all validators together with the pod template, run: kubectl rollcall recover")
+			Hint("find the cause with %s; to restart all validators together with the pod template, run: %s", remedy.Doctor(), remedy.Recover())
 	}
 	return batch, nil
 }
@@ -265,10 +266,10 @@ func wouldHalt(c *census.Census, v census.Validator) string {
 func refuseStop(c *census.Census, v census.Validator) error {
 	if indispensable(c.Power, v) {
 		return refusePause(c, v).
-			Hint("this operation needs blocks while the validator is down, so add validators until the total power exceeds %d: kubectl rollcall scale N", 3*v.Power())
+			Hint("this operation needs blocks while the validator is down, so add validators until the total power exceeds %d: %s", 3*v.Power(), remedy.ScaleN())
 	}
 	return fault.New(fault.Refused, "%s; not signing: %s", wouldHalt(c, v), silent(c)).
-		Hint("fix the validators that are not signing and run again, or add validators: four of equal power tolerate one restart")
+		Hint("fix the validators that are not signing and %s, or add validators: four of equal power tolerate one restart", remedy.Again)
 }
 
 // MakeRoll plans a roll: the batches as they come if each one signs again. The first is the

@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Outage is the default of spec.safety.restartSeconds.
@@ -53,7 +54,7 @@ func RefuseInactiveKey(c *census.Census, ordinal int, key string) error {
 	}
 	refusal := fault.New(fault.Refused, "%s is not in consensus, so it has no active key to rotate", c.Title(ordinal))
 	if v != nil && v.Staked() {
-		return refusal.Hint("restore the staked key, and rotate it after the validator has returned; if it is jailed, run: kubectl rollcall unjail %s", name)
+		return refusal.Hint("restore the staked key, and rotate it after the validator has returned; if it is jailed, run: %s", remedy.Unjail(name))
 	}
-	return refusal.Hint("a validator without a stake joins with the key in its Secret: kubectl rollcall scale")
+	return refusal.Hint("a validator without a stake joins with the key in its Secret: %s", remedy.ScaleN())
 }

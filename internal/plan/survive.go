@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -141,7 +142,7 @@ func (m Membership) refuse(set domains.Set, otherwise string) error {
 	}
 	return fault.New(fault.Refused, "the change would %s spec.safety.survive: %s", verb, kind).
 		Because("afterwards, %s%s", after.Verdict(), now).
-		Hint("%s; kubectl rollcall status shows the voting power in each %s, which must stay below a third", otherwise, domains.Noun(kind))
+		Hint("%s; %s shows the voting power in each %s, which must stay below a third", otherwise, remedy.Status(), domains.Noun(kind))
 }
 
 // remaining is the share of the voting power that signs after the worst single loss.

@@ -6,22 +6,36 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Title names a recorded operation, such as "scale-up to 5" or "roll".
 func Title(op *v1alpha1.Operation) string { return operation.Of(op.Type).Headline(int(op.Validators)) }
 
-// RetryArgs returns the arguments of kubectl rollcall that continue a failed operation, such as
-// "rotate validator-2". It is empty when the recorded plan does not show what was requested: a
+// Retry returns the command that continues a failed operation.
+// It is empty when the recorded plan does not show what was requested: a
 // guess could restart or remove other validators.
-func RetryArgs(op *v1alpha1.Operation, order roster.Order) string {
+func Retry(op *v1alpha1.Operation, order roster.Order) remedy.Command {
 	definition := operation.Of(op.Type)
 	values := retryValues(definition.Retry, op, order)
 	if values == nil {
-		return ""
+		return remedy.Command{}
 	}
-	return definition.CommandLine(values)
+	return remedy.Run(op.Type, values)
+}
+
+// WithoutRollback reports whether an operation, which may be nil, is an unfinished roll with noRollback.
+func WithoutRollback(op *v1alpha1.Operation) bool {
+	if op == nil || op.Phase == v1alpha1.OperationSucceeded {
+		return false
+	}
+	p, err := Recorded(op)
+	return err == nil && p.noRollback()
+}
+
+func (p *Plan) noRollback() bool {
+	return p.Asked != nil && p.Asked.NoRollback || p.Rolling != nil && p.Rolling.NoRollback
 }
 
 // retryValues recovers a run's parameters from its record; nil if the record lacks them.
@@ -69,9 +83,8 @@ func (p *Plan) rollValues(order roster.Order) operation.Values {
 	case len(p.Rolling.Ordinals) < p.Wanted:
 		names = order.Names(p.Rolling.Ordinals)
 	}
-	noRollback := p.Asked != nil && p.Asked.NoRollback || p.Rolling != nil && p.Rolling.NoRollback
 	return operation.Values{
-		operation.ParamNames: strings.Join(names, ","), operation.ParamNoRollback: strconv.FormatBool(noRollback),
+		operation.ParamNames: strings.Join(names, ","), operation.ParamNoRollback: strconv.FormatBool(p.noRollback()),
 		operation.ParamAllowPause: strconv.FormatBool(p.Pause != nil),
 	}
 }

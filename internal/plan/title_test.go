@@ -2,6 +2,7 @@ package plan_test
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -46,7 +47,7 @@ func TestEachOperationHasItsTitleAndItsRetryCommand(t *testing.T) {
 			n := &v1alpha1.ValidatorNetwork{}
 			n.Spec.Workload.StatefulSet = "validator"
 			require.Equal(t, c.title, plan.Title(op))
-			require.Equal(t, c.retry, plan.RetryArgs(op, roster.OrderOf(n)))
+			require.Equal(t, c.retry, strings.TrimPrefix(plan.Retry(op, roster.OrderOf(n)).String(), "kubectl rollcall "))
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -27,6 +28,14 @@ func Finisher(kind v1alpha1.TransitionKind) string {
 		return operation.Recover
 	}
 	return operation.Roll
+}
+
+// FinishCommand returns the command of Finisher for a node. A roll needs no name, and then continues with the other nodes.
+func FinishCommand(kind v1alpha1.TransitionKind, name string) remedy.Command {
+	if op := Finisher(kind); op != operation.Roll {
+		return remedy.On(op, name)
+	}
+	return remedy.Roll()
 }
 
 // ChangesKey reports whether a transition is a rotation or a handover.

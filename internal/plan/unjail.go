@@ -2,7 +2,6 @@ package plan
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -12,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -22,7 +22,7 @@ func MakeUnjail(c *census.Census, wanted roster.Ordinals, ordinal int) (*Plan, e
 	v, title := c.Get(ordinal), c.Title(ordinal)
 	switch {
 	case v == nil || !wanted.Has(ordinal):
-		return nil, fault.New(fault.Refused, "%s is not a member of the network", title).Hint("list the members: kubectl rollcall status")
+		return nil, fault.New(fault.Refused, "%s is not a member of the network", title).Hint("list the members: %s", remedy.Status())
 	case v.Elsewhere():
 		return nil, fault.New(fault.Refused, "another network has the key of %s", title).Hint("unjail the validator in that network")
 	case v.Record.Status == chain.Tombstoned:
@@ -30,7 +30,7 @@ func MakeUnjail(c *census.Census, wanted roster.Ordinals, ordinal int) (*Plan, e
 	case !v.Staked() && v.Record.Stakeless:
 		return nil, chain.RefuseStakeless("unjail " + title)
 	case !v.Staked():
-		return nil, fault.New(fault.Refused, "%s is not jailed: it has no stake", title).Hint("stake it: kubectl rollcall scale %d", len(wanted))
+		return nil, fault.New(fault.Refused, "%s is not jailed: it has no stake", title).Hint("stake it: %s", remedy.Scale(len(wanted)))
 	}
 	p := &Plan{Operation: operation.Unjail, Wanted: len(wanted), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String()}
 	if v.Record.Status != chain.Jailed {
@@ -44,7 +44,7 @@ func MakeUnjail(c *census.Census, wanted roster.Ordinals, ordinal int) (*Plan, e
 
 func refuseTombstoned(order roster.Order, ordinal int) error {
 	return fault.New(fault.Refused, "%s is tombstoned: its key double-signed and can never be used again", order.Title(ordinal)).
-		Hint("run: kubectl rollcall replace %s", order.Name(ordinal))
+		Hint("run: %s", remedy.Replace(order.Name(ordinal)))
 }
 
 // RefuseUnsynced returns an error unless a jailed validator's node could sign now. The chain would
@@ -60,9 +60,10 @@ func RefuseUnsynced(c *census.Census, v *census.Validator) error {
 	}
 	refusal := fault.New(fault.Refused, "%s is not unjailed, because the chain would jail it again", c.Title(v.Ordinal)).Because("%s", problem)
 	if reason == census.ReasonPodCrashing { // no wait helps
-		return refusal.Hint("fix the pod and run kubectl rollcall roll %[1]s, or, if its log shows damaged chain data: kubectl rollcall resync %[1]s", c.Units.Order.Name(v.Ordinal))
+		return refusal.Hint("fix the pod and run %s, or, if its log shows damaged chain data: %s", remedy.Roll(c.Units.Order.Name(v.Ordinal)), remedy.Resync(c.Units.Order.Name(v.Ordinal)))
 	}
-	return refusal.Hint("wait until kubectl rollcall status shows the node as synced, and run the command again; if the node makes no progress, restart it: kubectl rollcall roll %s", c.Units.Order.Name(v.Ordinal))
+	return refusal.Hint("wait until %s shows the node as synced, and %s; if the node makes no progress, restart it: %s",
+		remedy.Status(), remedy.CommandAgain, remedy.Roll(c.Units.Order.Name(v.Ordinal)))
 }
 
 // Displacing returns the rule by which validators with the given total power may enter a full
@@ -95,7 +96,7 @@ func FailedJoins(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Valid
 		if op.Phase == v1alpha1.OperationSucceeded || v.Pod == nil || op.FinishedAt.Before(&v.Pod.CreationTimestamp) {
 			break
 		}
-		if op.Step == "verify-consensus" && strings.Contains(" "+op.Message, " "+c.Title(v.Ordinal)+" ") {
+		if op.Step == "verify-consensus" && network.FailedFor(op, c.Units.Order.Name(v.Ordinal), c.Title(v.Ordinal)) {
 			failed++
 		}
 	}
@@ -109,5 +110,5 @@ func RefuseUnfixed(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Val
 		return nil
 	}
 	return fault.New(fault.Refused, "the pod of %s did not sign after it had joined, and lacks the current pod template", c.Title(v.Ordinal)).
-		Hint("revert the template, or deploy it first: kubectl rollcall roll %s", c.Units.Order.Name(v.Ordinal))
+		Hint("revert the template, or deploy it first: %s", remedy.Roll(c.Units.Order.Name(v.Ordinal)))
 }

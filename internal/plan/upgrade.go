@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -61,7 +62,7 @@ func (a Asked) Next() (chain.Upgrade, error) {
 		return chain.Upgrade{Height: a.Height}, nil
 	}
 	return chain.Upgrade{}, fault.New(fault.Config, "the chain has no upgrade planned; it is at height %d", a.Head).
-		Hint("wait until the proposal has passed, or add --halt-height for an upgrade without a vote; to deploy a pod template that needs no upgrade height, run: kubectl rollcall roll")
+		Hint("wait until the proposal has passed, or add --halt-height for an upgrade without a vote; to deploy a pod template that needs no upgrade height, run: %s", remedy.Roll())
 }
 
 // MakeUpgrade plans an upgrade of the pods in scope that lack the image or, without an image, the
@@ -96,7 +97,7 @@ func MakeUpgrade(c *census.Census, scope roster.Ordinals, u chain.Upgrade, begun
 			p.change(c, v, "new binary", v.Power())
 		case !begun:
 			return nil, fault.New(fault.Config, "%s is at height %d, and has already passed the upgrade at height %d", c.Title(o), v.Node.Height, u.Height).
-				Hint("to deploy a new pod template after the upgrade, run: kubectl rollcall roll")
+				Hint("to deploy a new pod template after the upgrade, run: %s", remedy.Roll())
 		}
 	}
 	if p.Empty() && len(itself) > 0 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
 // placement assigns the nodes of a network to its member clusters.
@@ -144,10 +145,10 @@ func (o Order) CheckClusters() error {
 		cluster, set := o.Cluster(ordinal), o.StatefulSet(ordinal)
 		switch other, taken := owners[set]; {
 		case cluster == "":
-			return fault.New(fault.Config, "%s has no cluster", o.Title(ordinal)).Hint("set spec.clusters.default: kubectl -n %s edit vnet", o.namespace)
+			return fault.New(fault.Config, "%s has no cluster", o.Title(ordinal)).Hint("set spec.clusters.default: %s", edit.Network(o.object))
 		case !slices.Contains(o.placement.members, cluster) && !o.Dispensable(ordinal):
 			return fault.New(fault.Config, "cluster %s of %s is not in spec.clusters.names", cluster, o.Title(ordinal)).
-				Hint("list the cluster until its validators are moved or replaced: kubectl -n %s edit vnet", o.namespace)
+				Hint("list the cluster until its validators are moved or replaced: %s", edit.Network(o.object))
 		case taken && set != "" && o.Cluster(other) != cluster:
 			return fault.New(fault.Config, "%s and %s run in different clusters, but both in a StatefulSet named %s", o.Title(other), o.Title(ordinal), set).
 				Hint("give each StatefulSet a name that is unique across the clusters")

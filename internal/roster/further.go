@@ -5,6 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
 // A validator with a remote signer may have further nodes: the entries of spec.workload.nodes with
@@ -98,7 +99,7 @@ func (o Order) CheckFurther() error {
 			continue
 		}
 		return fault.New(fault.Config, "entry %s of spec.workload.nodes cannot sign for %s", n.Name, n.SignsFor).Because("%s", why).
-			Hint("correct or remove the entry: kubectl -n %s edit vnet", o.namespace)
+			Hint("correct or remove the entry: %s", edit.Network(o.object))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Node returns a validator's entry of spec.workload.nodes; the zero value if it has none.
@@ -55,7 +56,7 @@ func (o Order) RefuseRestart(ordinal int) error {
 	}
 	return fault.New(fault.Refused, "Rollcall cannot restart %s", o.Title(ordinal)).
 		Because("its pod is found by the selector %s and has no StatefulSet of its own, so Rollcall controls neither when its next pod starts nor with which image and key", o.Node(ordinal).Selector).
-		Hint("use the tool that manages the pod, for one validator at a time, and after each run: kubectl rollcall verify")
+		Hint("use the tool that manages the pod, for one validator at a time, and after each run: %s", remedy.Verify())
 }
 
 // RefuseKeyChange returns a fault.Refused error if a validator's consensus key is in no Secret, or
@@ -64,7 +65,7 @@ func (o Order) RefuseKeyChange(ordinal int) error {
 	if o.SharesSigner(ordinal) {
 		return fault.New(fault.Refused, "Rollcall cannot change the consensus key or the signer of %s", o.Title(ordinal)).
 			Because("it shares its remote signer with %s", fault.Several(o.Names(o.Siblings(ordinal)))).
-			Hint("stop the validator's further nodes, remove their entries from spec.workload.nodes, and run the command again")
+			Hint("stop the validator's further nodes, remove their entries from spec.workload.nodes, and %s", remedy.CommandAgain)
 	}
 	if o.PublicKey(ordinal) == nil {
 		return nil

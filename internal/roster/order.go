@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
@@ -22,8 +24,9 @@ const NamePlaceholder = "{name}"
 type Order struct {
 	set        string // spec.workload.statefulSet
 	namespace  string
-	names      []string // nil with a shared StatefulSet
-	listed     int      // of the names; those after them are in the roster only
+	object     *metav1.ObjectMeta // of the network, for advice
+	names      []string           // nil with a shared StatefulSet
+	listed     int                // of the names; those after them are in the roster only
 	retired    []string
 	members    []string // accepted by the last plan; see Members
 	preferred  []string // candidates that join before the others
@@ -38,7 +41,7 @@ type Order struct {
 
 // OrderOf returns the order that a network describes. It starts at ordinal 0: see StartingAt.
 func OrderOf(n *v1alpha1.ValidatorNetwork) Order {
-	o := Order{set: n.Spec.Workload.StatefulSet, namespace: n.Namespace, retired: Retired(n), keys: n.Spec.Keys, nodes: n.Spec.Workload.Nodes}.withMembers(n)
+	o := Order{set: n.Spec.Workload.StatefulSet, namespace: n.Namespace, object: &n.ObjectMeta, retired: Retired(n), keys: n.Spec.Keys, nodes: n.Spec.Workload.Nodes}.withMembers(n)
 	o.cosmovisor, o.further, o.placement = n.Spec.Workload.Cosmovisor, furtherEntries(o.nodes), placementOf(n)
 	if !o.Named() && len(n.Spec.Workload.Names) > 0 && len(o.nodes) > 0 {
 		o.set = NamePlaceholder

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // The labels by which Argo's controllers know their workflows, and which they give to
@@ -55,14 +56,14 @@ func (e *NoControllerError) Error() string {
 }
 
 // explain adds the usual causes, and what became of the Workflow.
-func (e *NoControllerError) explain(consequence string) error {
+func (e *NoControllerError) explain(consequence remedy.Advice) error {
 	instance := "requires an instance ID"
 	if e.Instance != "" {
 		instance = fmt.Sprintf("has another instance ID than %q", e.Instance)
 	}
 	return fault.New(fault.Config, "%w%s", e, consequence).
 		Because("the controller is not running, does not watch namespace %s, or %s", e.Run.Namespace, instance).
-		Hint("check it with kubectl get pods -A -l app=workflow-controller; pass its instance ID with --instanceid, or ROLLCALL_INSTANCE_ID for reconcile")
+		Hint("check it with %s; pass its instance ID with --instanceid, or ROLLCALL_INSTANCE_ID for reconcile", remedy.Kubectl("get pods -A -l app=workflow-controller"))
 }
 
 // NoController reports whether err wraps a NoControllerError.
@@ -102,7 +103,7 @@ func (c *Workflows) AwaitStart(ctx context.Context, run Run, watch Watch) error 
 		case watch.Withdraw:
 			return c.withdraw(ctx, w, pending)
 		}
-		return pending.explain("")
+		return pending.explain(remedy.None)
 	})
 }
 
@@ -115,7 +116,7 @@ func (c *Workflows) withdraw(ctx context.Context, w *wfv1.Workflow, pending *NoC
 	case apierrors.IsConflict(err): // a controller may just have picked it up
 		return retry.RetryableError(err)
 	case err != nil && !apierrors.IsNotFound(err):
-		return pending.explain(fmt.Sprintf("; it may still start unless you run kubectl -n %s delete workflow %s", c.namespace, w.Name))
+		return pending.explain(remedy.New("; it may still start unless you run %s", remedy.Kubectl("delete workflow %s", w.Name).In(c.namespace)))
 	}
-	return pending.explain("; it was deleted and nothing was changed")
+	return pending.explain(remedy.Text("; it was deleted and nothing was changed"))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Found is a run that was submitted earlier, by any client.
@@ -47,7 +48,7 @@ func Find(ctx context.Context, workflows *Workflows, jobs Jobs, ref string) (Fou
 		return f, err
 	}
 	return Found{}, fault.New(fault.Config, "run %s does not exist in namespace %s", ref, jobs.Namespace).
-		Hint("a run is deleted a day after it ends; find its result with kubectl rollcall history")
+		Hint("a run is deleted a day after it ends; find its result with %s", remedy.History())
 }
 
 func (j Jobs) find(ctx context.Context, name string) (Found, error) {

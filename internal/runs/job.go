@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Jobs is the Runner that needs no Argo. It creates each Job from a suspended CronJob.
@@ -137,10 +138,10 @@ func (j Jobs) Follow(ctx context.Context, run Run, watch Watch) (o Outcome, err 
 
 // rejected returns the error for a Job whose pod is not admitted.
 func (j Jobs) rejected(ctx context.Context, run Run, watch Watch, why string) error {
-	consequence := fmt.Sprintf("it may still start unless you run kubectl -n %s delete %s", j.Namespace, run.Ref())
+	consequence := remedy.New("it may still start unless you run %s", remedy.Kubectl("delete %s", run.Ref()).In(j.Namespace))
 	if watch.Withdraw {
 		j.Delete(ctx, run)
-		consequence = "it was deleted and nothing was changed"
+		consequence = remedy.Text("it was deleted and nothing was changed")
 	}
 	return fault.New(fault.Config, "%s cannot create its pod; %s", run, consequence).Because("%s", why).
 		Hint("if the namespace has a CPU or memory quota, add a LimitRange with defaults; see docs/guides/cluster-requirements.md#quotas-and-limit-ranges")

@@ -38,7 +38,9 @@ func (o Outcome) Err(run Run) error {
 	if o.Succeeded {
 		return nil
 	}
-	o.Report.Next = cmp.Or(o.Report.Next, run.Inspect())
+	if o.Report.Next == "" {
+		o.Report.Next, o.Report.Commands = run.Inspect().String(), append(run.Inspect().Commands(), o.Report.Commands...)
+	}
 	if o.Code == fault.SignatureRequired {
 		return o.Explain(run.String() + " needs a signature")
 	}
@@ -47,7 +49,7 @@ func (o Outcome) Err(run Run) error {
 
 // Explain returns the failure as an error that begins with a headline, and has the step's exit code.
 func (f Failure) Explain(headline string) error {
-	r := fault.Report{Summary: headline, Cause: cmp.Or(f.Report.Summary, "the cause is unknown"), Next: f.Report.Next}
+	r := fault.Report{Summary: headline, Cause: cmp.Or(f.Report.Summary, "the cause is unknown"), Next: f.Report.Next, Commands: f.Report.Commands}
 	if f.Report.Cause != "" {
 		r.Summary, r.Cause = headline+": "+f.Report.Summary, f.Report.Cause
 	}

@@ -23,7 +23,7 @@ func (o Outcome) Recorded(n *v1alpha1.ValidatorNetwork, operation string) Outcom
 		o.Succeeded, o.Failure = false, described(fmt.Sprintf(
 			"the pod is reported as succeeded, but the ValidatorNetwork's status shows that the run ended in step %s: %s", op.Step, cmp.Or(op.Message, "no message")))
 	case o.Report.Summary == "":
-		o.Report.Summary = op.Message
+		o.Report.Summary, o.Report.Commands = op.Message, network.Advice(n, op.Message).Commands()
 	}
 	return o
 }

@@ -6,12 +6,12 @@ package runs
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Runner runs operations in one namespace. Workflows and Jobs implement it.
@@ -67,15 +67,15 @@ func (r Run) Pods() string {
 }
 
 // Inspect returns the command that shows the run.
-func (r Run) Inspect() string {
+func (r Run) Inspect() remedy.Advice {
 	if r.Kind == jobKind {
-		return fmt.Sprintf("kubectl -n %s logs -f job/%s", r.Namespace, r.Name)
+		return remedy.Kubectl("logs -f job/%s", r.Name).In(r.Namespace).Advice()
 	}
-	return fmt.Sprintf("argo get -n %s %s", r.Namespace, r.Name)
+	return remedy.New("argo get -n %s %s", r.Namespace, r.Name)
 }
 
 func (r Run) deleted() error {
-	return fault.New(fault.Transient, "%s %s/%s was deleted before it ended", r.Kind, r.Namespace, r.Name).Hint("run the operation again")
+	return fault.New(fault.Transient, "%s %s/%s was deleted before it ended", r.Kind, r.Namespace, r.Name).Hint("%s", remedy.OperationAgain)
 }
 
 // abandoned is the error of a Follow whose context ended while the API server was failing.

@@ -2,7 +2,6 @@ package step
 
 import (
 	"context"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"io"
 	"log/slog"
 )
@@ -154,8 +153,7 @@ func (a as) In(ctx context.Context, run *Session) (Result, error) {
 
 func (d Definition[C]) do(ctx context.Context, s *Session, c C) (Result, error) {
 	res, err := s.within(ctx, d.needs, func(ctx context.Context) (Result, error) { return d.work(ctx, s, c) })
-	if err = AdaptHints(s.Common.RunKind, err); err != nil {
-		err = fault.RewriteHints(err, s.completeHint)
+	if err = s.CompleteHints(err); err != nil {
 		s.noteFailure(ctx, err)
 	}
 	return res, err

@@ -2,10 +2,12 @@ package step
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
 
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
@@ -111,4 +113,14 @@ func (v *Validators) UnmarshalText(b []byte) error {
 	}
 	*v = Validators(n)
 	return nil
+}
+
+var imageName = regexp.MustCompile(`^[a-zA-Z0-9[][-a-zA-Z0-9._/:@[\]]*$`)
+
+// CheckImage returns a fault.Config unless a text has only the characters of an image reference.
+func CheckImage(text string) error {
+	if imageName.MatchString(text) {
+		return nil
+	}
+	return fault.New(fault.Config, "%q is not a valid image name", text).Hint("use the form registry.example.com/chain:v1")
 }

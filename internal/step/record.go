@@ -3,13 +3,13 @@ package step
 import (
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -45,17 +45,18 @@ func (s *Session) censusAfterFailure(ctx context.Context) *census.Census {
 }
 
 // failureMessage returns what the status records about the error of a step.
-func (s *Session) failureMessage(ctx context.Context, err error) string {
-	line := Line(err)
-	if errors.Is(ctx.Err(), context.Canceled) && fault.Describe(err).Next == "" {
-		line = "stopped by a signal: " + line + "; run again to resume"
-	}
+func (s *Session) failureMessage(ctx context.Context, err error) remedy.Advice {
+	line := Advice(err)
 	// The Stalled condition must name a next step, even if the error has none.
-	if fault.Describe(err).Next == "" && ctx.Err() == nil && !strings.Contains(line, "kubectl ") {
-		if line += "; "; fault.Is(err, fault.Transient) {
-			line += "run again to resume, or "
-		}
-		line += "find the cause with: kubectl rollcall doctor"
+	switch {
+	case fault.Describe(err).Next != "":
+	case errors.Is(ctx.Err(), context.Canceled):
+		line = remedy.New("stopped by a signal: %s; %s", line, remedy.Resume)
+	case ctx.Err() != nil || line.HasCommandLine():
+	case fault.Is(err, fault.Transient):
+		line = remedy.New("%s; %s, or find the cause with: %s", line, remedy.Resume, remedy.Doctor())
+	default:
+		line = remedy.New("%s; find the cause with: %s", line, remedy.Doctor())
 	}
 	if s.Common.Resume && errors.Is(err, workload.ErrUnknown) {
 		line = network.Postponed(line)
@@ -79,6 +80,9 @@ func (s *Session) noteFailure(ctx context.Context, err error) {
 	defer cancel()
 	n, uerr := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := network.Fail(n, s.Common.RunUID, s.Step, code.String(), line, s.Now())
+		if changed {
+			network.Classify(n, fault.SubjectOf(err))
+		}
 		if changed && !over && !s.Common.Repair { // reconcile repeats a repair, and reports that it fails
 			network.ExpectRetry(n)
 		}
@@ -91,7 +95,7 @@ func (s *Session) noteFailure(ctx context.Context, err error) {
 		return changed
 	})
 	if uerr == nil {
-		uerr = s.Store.Event(ctx, n, network.Warning, code.String(), s.Step, line)
+		uerr = s.Store.Event(ctx, n, network.Warning, code.String(), s.Step, line.String())
 	}
 	if uerr != nil {
 		s.Log.Warn("cannot record the failure", "error", uerr)

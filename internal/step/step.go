@@ -28,6 +28,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/proxy"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step/termination"
 )
 
@@ -40,6 +41,21 @@ const Prefix = "ROLLCALL"
 type Result struct {
 	Message string
 	Outputs map[string]string
+	// Commands are the commands in Message.
+	Commands []remedy.Command
+}
+
+// Advising returns the result of a step that has succeeded, and whose message names a next step.
+func Advising(message remedy.Advice) Result {
+	return Result{Message: message.String(), Commands: message.Commands()}
+}
+
+// Remedies is the attribute of a log entry that has the entry's commands, to which the plugin adds its user's flags.
+func Remedies(commands []remedy.Command) slog.Attr {
+	if len(commands) == 0 {
+		return slog.Attr{}
+	}
+	return slog.Any("remedies", commands)
 }
 
 // Main runs s as a process and returns its exit code. args are the command
@@ -68,9 +84,9 @@ func Main(s Step, args []string) int {
 	res, err := inTurn(ctx, s, log)
 	log = log.With("step", s.Name())
 	if stopped(ctx, err) {
-		err = fault.New(fault.Transient, "stopped by a signal: %w", err).Hint("run again to resume")
+		err = fault.New(fault.Transient, "stopped by a signal").Wrap(err).Hint("%s", remedy.Resume)
 	}
-	message := termination.Message{Step: s.Name(), Text: res.Message}
+	message := termination.Message{Step: s.Name(), Text: res.Message, Commands: res.Commands}
 	if err != nil {
 		message = termination.Failure(s.Name(), err)
 	}
@@ -85,13 +101,13 @@ func Main(s Step, args []string) int {
 		if text := err.Error(); strings.Contains(text, "\n") && !complete {
 			fmt.Fprintln(tableOutput(), text)
 		}
-		log.Error(Line(err), "exitCode", int(code), "reason", code.String())
+		log.Error(Line(err), "exitCode", int(code), "reason", code.String(), Remedies(message.Commands))
 		return int(code)
 	}
 	for _, k := range slices.Sorted(maps.Keys(res.Outputs)) {
 		log = log.With(k, res.Outputs[k])
 	}
-	log.Info(res.Message)
+	log.Info(res.Message, Remedies(res.Commands))
 	return int(fault.OK)
 }
 
@@ -121,7 +137,7 @@ func runRecovering(ctx context.Context, s Step, log *slog.Logger) (res Result, e
 	defer func() {
 		if cause := recover(); cause != nil {
 			log.Error("the step has panicked", "stack", string(debug.Stack()))
-			err = fault.New(fault.Unexpected, "internal error: %v", cause).Hint("run again to resume, and report the log as a bug")
+			err = fault.New(fault.Unexpected, "internal error: %v", cause).Hint("%s, and report the log as a bug", remedy.Resume)
 		}
 	}()
 	return s.Run(ctx, log)
@@ -152,7 +168,7 @@ func Line(err error) string {
 	if err == nil {
 		return ""
 	}
-	return termination.OneLine(fault.Message(err))
+	return termination.OneLine(fault.Message(err).String())
 }
 
 // tableOutput is where text for users goes. In a pod that is the log's stream: the container runtime

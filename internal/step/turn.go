@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // The containers of a workflow's pod start all at once. ROLLCALL_ORDER names their
@@ -55,11 +56,11 @@ func takeTurn(name string) (*turn, error) {
 	}
 	dir := turnsFolder()
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("cannot coordinate with the pod's other steps: %w", err)
+		return nil, fault.Wrap(err, "cannot coordinate with the pod's other steps")
 	}
 	f, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
-		return nil, fmt.Errorf("cannot coordinate with the pod's other steps: %w", err)
+		return nil, fault.Wrap(err, "cannot coordinate with the pod's other steps")
 	}
 	// Only the next step may have it, for a moment: it finds that this one hasn't begun.
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX); err != nil {
@@ -93,7 +94,7 @@ func (t *turn) await(ctx context.Context) (left string, err error) {
 		go func() { ended <- ending(t.before) }()
 		select {
 		case <-ctx.Done():
-			return "", fault.New(fault.Transient, "stopped by a signal while step %s was in progress", t.name).Hint("run again to resume")
+			return "", fault.New(fault.Transient, "stopped by a signal while step %s was in progress", t.name).Hint("%s", remedy.Resume)
 		case state := <-ended:
 			if state != turnDone {
 				return t.name + " did not succeed", nil

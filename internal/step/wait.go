@@ -1,6 +1,7 @@
 package step
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // progressEvery is how often an unchanged wait says that it still waits.
@@ -132,7 +134,7 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 		if cause := context.Cause(ctx); fault.CodeOf(cause) != fault.Unexpected {
 			return cause
 		}
-		return fault.New(fault.Transient, "stopped while waiting for %s", w.what).Because("%s", last).Hint("run again to resume")
+		return fault.New(fault.Transient, "stopped while waiting for %s", w.what).Because("%s", last).Hint("%s", remedy.Resume)
 	}
 	return err
 }
@@ -142,15 +144,18 @@ func (w wait) timeout(waited time.Duration, last string, failed error) error {
 	if errors.Is(failed, workload.ErrUnknown) { // callers roll back or stall after a timeout, but this shows no failure
 		return failed
 	}
-	after, hint := w.limit.Floor, fault.DefaultHint
+	after, halted, note := w.limit.Floor, false, ""
 	if w.limit.Blocks > 0 {
-		after = waited.Round(time.Second)
-		switch {
-		case w.pulse.HaltSuspected():
-			last, hint = last+"; the chain is halted", "find the cause with: kubectl rollcall doctor"
+		switch after, halted = waited.Round(time.Second), w.pulse.HaltSuspected(); {
+		case halted:
+			note = "; the chain is halted"
 		case w.pulse.Idle():
-			last += "; the chain produces blocks only for transactions, and has none"
+			note = "; the chain produces blocks only for transactions, and has none"
 		}
 	}
-	return fault.New(fault.TimedOut, "timed out after %s waiting for %s", after, w.what).Because("%s", last).Hint("%s", hint)
+	err := fault.New(fault.TimedOut, "timed out after %s waiting for %s", after, w.what).Because("%s%s", cmp.Or(Advice(failed), remedy.Text(last)), note).DefaultHint()
+	if halted {
+		err = err.Hint("find the cause with: %s", remedy.Doctor())
+	}
+	return fault.About(err, fault.Subject{Awaited: w.what})
 }

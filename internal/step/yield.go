@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -41,7 +42,7 @@ func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop f
 				if n, err := store.Get(ctx); err == nil && len(plan.FutureUpgrades(n)) > 0 {
 					if u, due := dueUpgrade(ctx, adapter, n); due && takesPlace(ctx, clients, n, u) {
 						cancel(fault.New(fault.Refused, "the run stops and releases the lock, because upgrade %q is due at height %d", u.Name, u.Height).
-							Hint("reconcile continues the accepted work after the upgrade; otherwise run the command again then"))
+							Hint("reconcile continues the accepted work after the upgrade; otherwise %s then", remedy.CommandAgain))
 					}
 				}
 			}

@@ -22,6 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
@@ -63,7 +64,7 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 	}
 	if c.AfterToken > 0 && held.Token() != c.AfterToken+1 && !again(s.Network.Status.LastOperation, c.RunUID, held.Token()) {
 		err := fault.New(fault.LockBusy, "another run has held the lock since this run was planned: expected token %d, got %d", c.AfterToken+1, held.Token()).
-			Hint("check the current state with kubectl rollcall status before you retry")
+			Hint("check the current state with %s before you retry", remedy.Status())
 		return step.Result{}, errors.Join(err, held.Release(context.WithoutCancel(ctx)))
 	}
 	// A network that was deleted and made anew has forgotten its number; the lock tells.

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -27,7 +28,7 @@ func checkOwnership(ctx context.Context, s *step.Session) error {
 		for _, other := range others {
 			if belongsTo(other, s.Network, set, claims[set]) {
 				return fault.New(fault.Refused, "StatefulSet %s/%s belongs to ValidatorNetwork %s, so %s must not manage it", other.Namespace, set, other.Name, s.Network.Name).
-					Hint("correct spec.workload of %s, or delete the obsolete network: kubectl -n %s delete vnet NAME", s.Network.Name, other.Namespace)
+					Hint("correct spec.workload of %s, or delete the obsolete network: %s", s.Network.Name, remedy.Kubectl("delete vnet NAME").In(other.Namespace))
 			}
 		}
 	}

@@ -23,7 +23,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
@@ -131,7 +130,7 @@ func trialsOf(ctx context.Context, w workload.Workloads, pods map[int]corev1.Pod
 		for _, t := range p.Tolerations {
 			all.Pod.Tolerations = with(all.Pod.Tolerations, t)
 		}
-		if err := operation.CheckImage(m.Image); err != nil { // Argo would expand a tag in it
+		if err := step.CheckImage(m.Image); err != nil { // Argo would expand a tag in it
 			return all, err
 		}
 		for _, s := range p.ImagePullSecrets {

@@ -32,6 +32,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -166,7 +167,7 @@ func others(ctx context.Context, s *step.Session) (successors roster.Ordinals, e
 		case inTransition(e, id) && e.Transition.Side == string(step.In):
 		case e.RemoteSigner && !ks[o].Remote && id.Address == e.Address:
 			return nil, fault.New(fault.Refused, "%s holds consensus key %s again, which was handed over to another network: the next pod of %s would double-sign", ks[o].Source, id.Address, s.Order.Title(o)).
-				Hint("remove the private key from the Secret; to move the validator back: kubectl rollcall handover %s --in", s.Order.Name(o))
+				Hint("remove the private key from the Secret; to move the validator back: %s", remedy.Handover(s.Order.Name(o)).With(operation.ParamSide, "in"))
 		case id.Operator != e.Operator && s.Wanted.Has(o):
 			successors = append(successors, o)
 		}
@@ -324,7 +325,7 @@ func isRotated(ctx context.Context, s *step.Session, ordinal int, e *v1alpha1.Ro
 		staked = r.Address
 	}
 	refusal := fault.New(fault.Refused, "the consensus key in the Secret of %s differs from the staked key (%s): %s instead of %s", s.Order.Title(ordinal), e.State, id.Address, staked).
-		Hint("restore the staked key, or register the new key with: kubectl rollcall rotate %s; losing the staked key loses its stake", s.Order.Name(ordinal))
+		Hint("restore the staked key, or register the new key with: %s; losing the staked key loses its stake", remedy.Rotate(s.Order.Name(ordinal)))
 	if err != nil {
 		refusal.Err = fmt.Errorf("%w; failed to query the chain for a key rotation: %w", refusal.Err, err)
 	}

@@ -44,7 +44,7 @@ func (m maker) existing(ctx context.Context) (*genesis.Summary, error) {
 	}
 	var made genesis.Summary
 	if err := json.Unmarshal([]byte(found.Data["network.json"]), &made); err != nil {
-		return nil, fault.New(fault.Config, "ConfigMap %s/%s, entry network.json: %w", ns, configMap, err).
+		return nil, fault.New(fault.Config, "ConfigMap %s/%s, entry network.json", ns, configMap).Wrap(err).
 			Hint("Rollcall did not create this ConfigMap; use another namespace")
 	}
 	if made.ChainID != n.Spec.Chain.ChainID {
@@ -199,7 +199,7 @@ func (m maker) settings() (all map[string]any, err error) {
 		err = d.Decode(&all)
 	}
 	if err != nil {
-		return nil, fault.New(fault.Config, "ConfigMap chain-settings, entry genesis.yaml: %w", err).
+		return nil, fault.New(fault.Config, "ConfigMap chain-settings, entry genesis.yaml").Wrap(err).
 			Hint("the entry must map module names to their settings, like app_state in the genesis")
 	}
 	return all, nil

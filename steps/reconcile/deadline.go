@@ -13,6 +13,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -39,7 +40,7 @@ func extendDeadline(ctx context.Context, log *slog.Logger, jobs batchclient.JobI
 			if err == nil || ctx.Err() != nil {
 				return
 			}
-			log.Warn("cannot extend the deadline of the Job, which may interrupt a repair", "job", name, "error", step.Line(err), "do", "kubectl rollcall doctor")
+			log.Warn("cannot extend the deadline of the Job, which may interrupt a repair", "job", name, "error", step.Line(err), "do", remedy.Doctor().String())
 		}
 	})
 	return func() {

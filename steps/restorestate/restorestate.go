@@ -182,7 +182,7 @@ func openKeys(ctx context.Context, c Config, s *step.Session, doc *backup.Docume
 	}
 	b, err := os.ReadFile(c.IdentityFile)
 	if err != nil {
-		return nil, fault.New(fault.Config, "read the identity file: %w", err)
+		return nil, fault.New(fault.Config, "read the identity file").Wrap(err)
 	}
 	return doc.OpenKeys(ctx, s.Clients, string(b), now)
 }

@@ -115,10 +115,10 @@ func inOrder(ctx context.Context, run *step.Session, steps []step.Step) (total s
 			}
 			return total, err
 		}
-		run.LogOf(s.Name()).Info(res.Message, "done", i+1, "of", len(steps))
+		run.LogOf(s.Name()).Info(res.Message, "done", i+1, "of", len(steps), step.Remedies(res.Commands))
 		maps.Copy(total.Outputs, res.Outputs)
 		if s.Name() != releaselock.Step.Name() {
-			total.Message = res.Message
+			total.Message, total.Commands = res.Message, res.Commands
 		}
 	}
 	return total, nil

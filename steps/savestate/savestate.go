@@ -14,7 +14,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -23,6 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -72,7 +72,7 @@ func refuseSurplus(s *step.Session, c *census.Census) error {
 		return nil
 	}
 	return fault.New(fault.Refused, "the %d desired validators are in consensus, but a scale-up does not unstake the surplus: %s", len(s.Wanted), fault.Several(names)).
-		Hint("wait for reconcile to unstake the surplus, or run: kubectl rollcall remove %s", strings.Join(names, " "))
+		Hint("wait for reconcile to unstake the surplus, or run: %s", remedy.Remove(names...))
 }
 
 // refuseShortfall returns an error if a user's scale-down leaves fewer validators staked than it was asked for.
@@ -90,5 +90,5 @@ func refuseShortfall(s *step.Session, c *census.Census) error {
 		return nil
 	}
 	return fault.New(fault.Refused, "the surplus validators are removed, but a scale-down does not stake the desired ones: %s", fault.Several(names)).
-		Hint("wait for reconcile to stake them, or run: kubectl rollcall scale %d", len(s.Wanted))
+		Hint("wait for reconcile to stake them, or run: %s", remedy.Scale(len(s.Wanted)))
 }

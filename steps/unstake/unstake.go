@@ -24,6 +24,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
@@ -112,7 +113,7 @@ func pick(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals
 	}
 	if len(plan.Remaining(c, leaving)) == 0 {
 		return staking.Pick{}, fault.New(fault.Refused, "cannot unstake the last validator: the chain would halt permanently").
-			Hint("add another validator first: kubectl rollcall scale N")
+			Hint("add another validator first: %s", remedy.ScaleN())
 	}
 	departure := plan.Depart(n, c, leaving)
 	p := staking.Pick{Left: leaving, May: departure.Batch(), WaitFor: fault.Several(staking.Moving(c))}

@@ -24,6 +24,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -83,6 +84,7 @@ func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 				continue // it leaves afterwards, if it does
 			}
 			if hopeless = cantJoin(stakeless, found, v, wanted); hopeless != nil {
+				hopeless = fault.About(hopeless, fault.Subject{Validators: []string{s.Order.Name(v.Ordinal)}})
 				return true, "", nil //nolint:nilerr // the wait is over; told below
 			}
 			if w, blocks := missing(found, v, wanted, n); w != "" && !proven[v.Ordinal] {
@@ -102,7 +104,7 @@ func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 		return len(waiting) == 0, fmt.Sprintf("at height %d: %s%s", found.Height, fault.Several(waiting), found.Takes(left)), nil
 	})
 	if err := errors.Join(err, hopeless); err != nil {
-		return step.Result{}, s.AskForSigners(err, late)
+		return step.Result{}, fault.About(s.AskForSigners(err, late), fault.Subject{Validators: s.Order.Names(late)})
 	}
 	if err := Write(s.Out, found); err != nil {
 		return step.Result{}, err
@@ -168,7 +170,7 @@ func cantJoin(since map[int]int64, c *census.Census, v *census.Validator, wanted
 	}
 	err := fault.New(fault.TimedOut, "%s has been %s for %d blocks and cannot join the consensus set", c.Title(v.Ordinal), v.Record.Status, c.Height-since[v.Ordinal])
 	if v.Record.Status == chain.Tombstoned {
-		return err.Hint("its key double-signed and can never be used again: stop the other signer, then run kubectl rollcall replace %s", c.Units.Order.Name(v.Ordinal))
+		return err.Hint("its key double-signed and can never be used again: stop the other signer, then run %s", remedy.Replace(c.Units.Order.Name(v.Ordinal)))
 	}
 	return err.Hint("find the cause, then run scale-up again to stake the validator, or to unjail it if spec.safety.unjail is set")
 }

@@ -39,11 +39,11 @@ func (w *watcher) inform(ctx context.Context) error {
 	config.Timeout = 0
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
-		return fault.New(fault.Config, "create the Kubernetes client: %w", err)
+		return fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
 	objects, err := dynamic.NewForConfig(config)
 	if err != nil {
-		return fault.New(fault.Config, "create the Kubernetes client: %w", err)
+		return fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
 	ns := w.s.Clients.Namespace
 	only := func(name string) func(*metav1.ListOptions) {

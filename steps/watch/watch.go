@@ -158,7 +158,7 @@ func (w *watcher) lead(ctx context.Context) error {
 	config.Timeout = renewDeadline / 2
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
-		return fault.New(fault.Config, "create the Kubernetes client: %w", err)
+		return fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
 	name := cmp.Or(w.c.Lease, "rollcall-watch-"+w.s.Store.Name())
 	id := cmp.Or(w.c.Pod, fmt.Sprintf("%s-%s", w.c.Host, w.c.RunUID))
@@ -203,7 +203,7 @@ func (w *watcher) term(ctx context.Context, client coordinationv1.LeasesGetter, 
 		},
 	})
 	if err != nil {
-		return fault.New(fault.Config, "configure the leader election: %w", err)
+		return fault.New(fault.Config, "configure the leader election").Wrap(err)
 	}
 	e.Run(term)
 	if ctx.Err() != nil {

@@ -36,6 +36,7 @@ var varying = regexp.MustCompile(`(?i:workflow|job)[ /][a-z-]+-\w{5}\b|[0-9A-Fa-
 
 func (r recorder) compare(t *testing.T, name, command, output string) {
 	t.Helper()
+	output = r.withoutAddedNamespace(output)
 	text := strings.NewReplacer(r.namespace, "my-chain", r.dir+"/", "", chainRepository, "chain").Replace("$ kubectl rollcall " + command + "\n" + output)
 	path := "testdata/transcripts/" + name + ".txt"
 	if os.Getenv("RECORD") != "" {
@@ -46,6 +47,19 @@ func (r recorder) compare(t *testing.T, name, command, output string) {
 	for _, line := range shapes(examplesOf(t, "test/interactions/"+path)) {
 		assert.Contains(t, printed, line, "a guide quotes %s; to update it, run this suite with RECORD=1", path)
 	}
+}
+
+// withoutAddedNamespace removes the flag -n from the end of advised commands. The plugin repeats that flag,
+// and the command line of a transcript omits it.
+func (r recorder) withoutAddedNamespace(output string) string {
+	added := regexp.MustCompile(`(kubectl (?:rollcall )?)([a-z][^;,\n]*?) -n ` + regexp.QuoteMeta(r.namespace) + `\b`)
+	return added.ReplaceAllStringFunc(output, func(command string) string {
+		m := added.FindStringSubmatch(command)
+		if strings.HasSuffix(m[2], "rollcall") || strings.HasSuffix(m[2], "kubectl") || strings.HasPrefix(m[2], "follow ") { // these always name it
+			return command
+		}
+		return m[1] + m[2]
+	})
 }
 
 // examplesOf returns the console blocks of the documentation that quote a file.

@@ -189,7 +189,7 @@ func (w *world) diagnosed(message string) string {
 		}
 		d, err := s.Diagnose(ctx)
 		if err == nil {
-			message = byDoctor + d.Message + "; " + d.Next()
+			message = byDoctor + d.Message + "; " + d.Next().String()
 		}
 		return err
 	}}

@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // adoptFlags are the flags of adopt, as the user has typed them.
@@ -159,7 +160,7 @@ func (f *adoptFlags) conclude(cmd *cobra.Command, p *adopt.Proposal) error {
 		out = cmd.ErrOrStderr()
 	}
 	changes := p.Changes()
-	if err := writeAdoption(out, p, changes); err != nil {
+	if err := writeAdoption(out, callerOf(cmd), p, changes); err != nil {
 		return err
 	}
 	switch {
@@ -172,7 +173,7 @@ func (f *adoptFlags) conclude(cmd *cobra.Command, p *adopt.Proposal) error {
 		if err := f.apply(cmd, p); err != nil {
 			return err
 		}
-		fmt.Fprintf(out, "Applied. Next: kubectl rollcall -n %s --network %s verify\n", p.Network.Namespace, p.Network.Name)
+		fmt.Fprintln(out, "Applied. Next:", callerOf(cmd).Line(remedy.Verify().Of(p.Network.Namespace, p.Network.Name)))
 	}
 	if !f.output.structured() {
 		return nil

@@ -10,10 +10,11 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/adopt"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // writeAdoption prints what adopt has found, and the changes that it proposes.
-func writeAdoption(w io.Writer, p *adopt.Proposal, changes []string) error {
+func writeAdoption(w io.Writer, to remedy.Caller, p *adopt.Proposal, changes []string) error {
 	spec := p.Network.Spec
 	var options []string
 	for _, name := range slices.Sorted(maps.Keys(spec.Chain.Options)) {
@@ -50,7 +51,7 @@ func writeAdoption(w io.Writer, p *adopt.Proposal, changes []string) error {
 		fmt.Fprintf(w, "\n%s\n", paint(w, yellow, "Hazards:"))
 	}
 	for _, h := range p.Hazards {
-		fmt.Fprintf(w, "- %s\n  fix: %s\n", h.Message, h.Fix)
+		fmt.Fprintf(w, "- %s\n  fix: %s\n", h.Message, to.Render(h.Fix))
 	}
 	if len(changes) == 0 {
 		_, err := fmt.Fprintf(w, "\nNothing to add to ValidatorNetwork %s.\n", p.Network.Name)

@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"runtime"
 	"strconv"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -50,7 +49,7 @@ names of validators and users, and the reasons given for operations.`,
 			if open {
 				browse(address)
 			}
-			return o.boardOf(d, n).Serve(cmd.Context(), l)
+			return boardOf(cmd, d, n).Serve(cmd.Context(), l)
 		},
 	}
 	cmd.Flags().IntVar(&port, "port", port, "port on 127.0.0.1; without this flag, a free port is used if the default is in use")
@@ -59,10 +58,10 @@ names of validators and users, and the reasons given for operations.`,
 }
 
 // boardOf is the board of a network, as a person's process sees it.
-func (o *options) boardOf(d *step.Session, n *v1alpha1.ValidatorNetwork) *board.Board {
+func boardOf(cmd *cobra.Command, d *step.Session, n *v1alpha1.ValidatorNetwork) *board.Board {
 	quiet := *d
 	quiet.LogTo(slog.New(slog.DiscardHandler)) // the board says itself what matters
-	return board.New(board.Outside(&quiet), n, o.commands(n.Namespace))
+	return board.New(board.Outside(&quiet), n, board.Options{Caller: callerOf(cmd)})
 }
 
 // listenForBoard takes the port or, if nobody asked for just that one, any that is free.
@@ -76,35 +75,9 @@ func listenForBoard(ctx context.Context, port int, asked bool, log io.Writer) (n
 		l, err = on(0)
 	}
 	if err != nil {
-		return nil, fault.New(fault.Config, "cannot serve the board: %w", err).Hint("choose another --port, or omit the flag")
+		return nil, fault.New(fault.Config, "cannot serve the board").Wrap(err).Hint("choose another --port, or omit the flag")
 	}
 	return l, nil
-}
-
-// commands begin with the flags that lead to the same network from another terminal.
-func (o *options) commands(namespace string) board.Options {
-	flags := ""
-	for _, f := range []struct {
-		name  string
-		value *string
-	}{{"--kubeconfig", o.flags.KubeConfig}, {"--context", o.flags.Context}, {"-n", &namespace}} {
-		if f.value != nil && *f.value != "" {
-			flags += " " + f.name + " " + quoted(*f.value)
-		}
-	}
-	plugin := "kubectl rollcall" + flags
-	if o.network != "" {
-		plugin += " --network " + quoted(o.network)
-	}
-	return board.Options{Kubectl: "kubectl" + flags, Plugin: plugin}
-}
-
-// quoted is a word for a shell.
-func quoted(s string) string {
-	if strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:@%+=") == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
 // browse opens an address in the person's browser. Without one, the address was printed.

@@ -9,9 +9,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"k8s.io/cli-runtime/pkg/genericclioptions"
 
-	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -36,15 +34,4 @@ func TestThePortOfTheBoard(t *testing.T) {
 		_, err = listenForBoard(context.Background(), asked, true, io.Discard)
 		require.Equal(t, fault.Config, fault.CodeOf(err), "%d: %v", asked, err)
 	}
-}
-
-func TestCommandsLeadToTheSameNetwork(t *testing.T) {
-	t.Parallel()
-	o := &options{flags: genericclioptions.NewConfigFlags(true)}
-	require.Equal(t, board.Options{Kubectl: "kubectl -n ns", Plugin: "kubectl rollcall -n ns"}, o.commands("ns"))
-	*o.flags.Context, *o.flags.KubeConfig, o.network = "arn:aws:eks:x", "it's mine", "demo"
-	require.Equal(t, board.Options{
-		Kubectl: `kubectl --kubeconfig 'it'\''s mine' --context arn:aws:eks:x -n ns`,
-		Plugin:  `kubectl rollcall --kubeconfig 'it'\''s mine' --context arn:aws:eks:x -n ns --network demo`,
-	}, o.commands("ns"))
 }

@@ -56,6 +56,7 @@ func Command() *cobra.Command {
 	root.SetHelpCommandGroupID("other")
 	root.SetCompletionCommandGroupID("other")
 	explainArgErrors(root)
+	addressErrors(root)
 	return root
 }
 
@@ -98,11 +99,11 @@ func (o *options) connect(cmd *cobra.Command, reason string) (*step.Session, err
 	loader := o.flags.ToRawKubeConfigLoader()
 	config, err := loader.ClientConfig()
 	if err != nil {
-		return nil, fault.New(fault.Config, "cannot load the kubeconfig: %w", err).Hint("set KUBECONFIG, or add --kubeconfig FILE")
+		return nil, fault.New(fault.Config, "cannot load the kubeconfig").Wrap(err).Hint("set KUBECONFIG, or add --kubeconfig FILE")
 	}
 	ns, _, err := loader.Namespace()
 	if err != nil {
-		return nil, fault.New(fault.Config, "cannot determine the namespace: %w", err).Hint("add -n NAMESPACE")
+		return nil, fault.New(fault.Config, "cannot determine the namespace").Wrap(err).Hint("add -n NAMESPACE")
 	}
 	c := &step.Common{
 		Network: o.network, Namespace: ns, Reason: reason, RunUID: string(uuid.NewUUID()),

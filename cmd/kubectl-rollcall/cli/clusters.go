@@ -79,7 +79,7 @@ func (o *options) memberContexts(s *step.Session) (members.Contexts, error) {
 	if file := s.Common.ClustersKubeconfig; file != "" {
 		raw, err := (&clientcmd.ClientConfigLoadingRules{ExplicitPath: file}).Load()
 		if err != nil {
-			return c, fault.New(fault.Config, "read the member clusters' kubeconfig: %w", err).Hint("correct or unset ROLLCALL_CLUSTERS_KUBECONFIG")
+			return c, fault.New(fault.Config, "read the member clusters' kubeconfig").Wrap(err).Hint("correct or unset ROLLCALL_CLUSTERS_KUBECONFIG")
 		}
 		c.Kubeconfig = *raw
 	}

@@ -79,7 +79,7 @@ func confirm(cmd *cobra.Command, question string) (bool, error) {
 	}
 	switch {
 	case err != nil && !errors.Is(err, io.EOF):
-		return false, fmt.Errorf("cannot read the confirmation: %w", err)
+		return false, fault.Wrap(err, "cannot read the confirmation")
 	case err != nil && answer == "":
 		fmt.Fprintln(out)
 		return false, fault.New(fault.Config, "no confirmation on standard input; nothing was changed").Hint("add --yes, or --dry-run to show only the changes")

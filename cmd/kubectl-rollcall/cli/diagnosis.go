@@ -9,7 +9,7 @@ func (p picture) diagnosisRows(w io.Writer, row func(label, text string)) {
 		return
 	}
 	row("Likely cause", paint(w, red, d.Message))
-	row("Next", d.Next())
+	row("Next", p.caller.Render(d.Next()))
 	label := "Nodes"
 	for _, g := range d.Groups {
 		row(label, d.Describe(g))

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/report"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -117,5 +118,5 @@ func (r doctorResult) err() error {
 		return nil
 	}
 	return fault.New(fault.Config, "%d of %d checks failed: %s", len(failed), len(r.Checks), strings.Join(failed, ", ")).
-		Hint("fix the problems listed above, then run kubectl rollcall doctor again")
+		Hint("fix the problems listed above, then run %s again", remedy.Doctor())
 }

@@ -1,23 +1,62 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // PrintError writes a command's error as the lines "error:", "cause:" and "next:". Commands
 // return their errors and never print them.
 func PrintError(w io.Writer, err error) {
-	fmt.Fprint(w, fault.Describe(step.AdaptHints(step.Plugin, err)))
+	to := remedy.Caller{Via: remedy.ViaPlugin}
+	if e, ok := errors.AsType[*callersError](err); ok {
+		to = e.caller
+	}
+	fmt.Fprint(w, fault.Describe(err).Text(to))
+}
+
+// callersError is the error of a command, with the flags that its advice must repeat.
+type callersError struct {
+	error
+	caller remedy.Caller
+}
+
+func (e *callersError) Unwrap() error { return e.error }
+
+// addressErrors adds the caller to the errors of cmd and of the commands below it. An operation with
+// structured output also prints its failure as its result.
+func addressErrors(cmd *cobra.Command) {
+	if run := cmd.RunE; run != nil {
+		cmd.RunE = func(cmd *cobra.Command, args []string) error {
+			out := cmd.OutOrStdout() // an operation redirects it
+			err := run(cmd, args)
+			if err == nil {
+				return nil
+			}
+			if failed := printFailure(cmd, out, err); failed != nil {
+				err = errors.Join(err, failed)
+			}
+			return &callersError{err, callerOf(cmd)}
+		}
+	}
+	for _, sub := range cmd.Commands() {
+		addressErrors(sub)
+	}
 }
 
 // usageError points to the help of a command whose command line is invalid.
 func usageError(cmd *cobra.Command, code fault.Code, err error) error {
+	if cause := errors.Unwrap(err); cause != nil && errors.As(err, new(*pflag.InvalidValueError)) {
+		err = fault.Wrap(cause, "%s", strings.TrimSuffix(err.Error(), ": "+cause.Error()))
+	}
 	return fault.New(code, "%w", err).Hint("%s --help", cmd.CommandPath())
 }
 

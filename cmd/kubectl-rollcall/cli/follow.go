@@ -19,6 +19,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/runs"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -39,10 +40,10 @@ type follower struct {
 }
 
 // follow starts to print the logs of the selected pods. The caller must call stop.
-func follow(ctx context.Context, s *step.Session, selector string, out, errOut io.Writer) *follower {
+func follow(ctx context.Context, s *step.Session, to remedy.Caller, selector string, out, errOut io.Writer) *follower {
 	ctx, cancel := context.WithCancel(ctx)
 	f := &follower{
-		logPrinter: logPrinter{progress: newProgress(out, errOut), released: make(chan struct{}, 1)},
+		logPrinter: logPrinter{progress: newProgress(out, errOut), caller: to, released: make(chan struct{}, 1)},
 		cancel:     cancel, ended: make(chan struct{}), done: make(chan struct{}),
 	}
 	f.end = sync.OnceFunc(func() { close(f.ended) })

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/runs"
 )
 
@@ -51,13 +51,9 @@ func (o *options) findRun(cmd *cobra.Command, ref string) (runs.Found, error) {
 	return runs.Find(cmd.Context(), workflows, runs.Jobs{Kube: s.Clients.Kube, Namespace: s.Clients.Namespace}, ref)
 }
 
-// followLine returns the command that follows a run, in the cluster that cmd has selected.
+// followLine returns the command that follows a run. It always names the namespace, because it may be used much later.
 func followLine(cmd *cobra.Command, run runs.Run) string {
-	words := []string{"kubectl", "rollcall", "follow", run.Ref(), "-n", run.Namespace}
-	for _, name := range []string{"context", "kubeconfig"} {
-		if f := cmd.Flag(name); f != nil && f.Changed {
-			words = append(words, "--"+name+"="+f.Value.String())
-		}
-	}
-	return operation.ShellJoin(words...)
+	to := callerOf(cmd)
+	to.Namespace, to.Network = run.Namespace, "" // the run names its network
+	return to.Line(remedy.Follow(run.Ref()))
 }

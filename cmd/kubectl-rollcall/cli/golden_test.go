@@ -9,12 +9,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/test/golden"
 	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 // generatedName matches the random suffix of a run's name.
-var generatedName = regexp.MustCompile(`\b(scale-up|scale-down|verify)-[b-z2-9]{5}\b`)
+var generatedName = regexp.MustCompile(`\b(recover|roll|scale-up|scale-down|verify)-[b-z2-9]{5}\b`)
 
 // transcript runs a command line against a cluster, and returns what a user sees in a pipe.
 func transcript(t *testing.T, kubeconfig, line string) string {
@@ -29,7 +30,9 @@ func transcript(t *testing.T, kubeconfig, line string) string {
 		PrintError(&out, err)
 		fmt.Fprintf(&out, "(exit code %d)\n", fault.CodeOf(err))
 	}
-	return generatedName.ReplaceAllString(out.String(), "$1-xxxxx")
+	// Advice repeats the flag, which the first line omits.
+	text := strings.ReplaceAll(out.String(), " "+operation.ShellJoin(strings.SplitN(kubeconfig, "=", 2)...), "")
+	return generatedName.ReplaceAllString(text, "$1-xxxxx")
 }
 
 // requireTranscripts compares the transcripts of several command lines with one golden file.

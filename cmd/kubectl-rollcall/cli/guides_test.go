@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/test/golden"
 )
 
@@ -57,6 +58,6 @@ func TestStatusOfAZoneThatTheChainCannotLose(t *testing.T) {
 func TestTheCommandsThatSignATransaction(t *testing.T) {
 	t.Parallel()
 	var transaction, commands strings.Builder
-	require.NoError(t, showPrepared(&transaction, &commands, networkWithUnjail(t), nil))
+	require.NoError(t, showPrepared(&transaction, &commands, remedy.Caller{}, networkWithUnjail(t), nil))
 	golden.Require(t, "tx-show", commands.String())
 }

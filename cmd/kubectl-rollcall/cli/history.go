@@ -27,7 +27,13 @@ func (o *options) history() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return output.print(cmd.OutOrStdout(), historyOf(n))
+		result := historyOf(n)
+		if !output.structured() {
+			for i, op := range result.Operations {
+				result.Operations[i].Message = callerOf(cmd).Render(network.Advice(n, op.Message))
+			}
+		}
+		return output.print(cmd.OutOrStdout(), result)
 	}
 	return cmd
 }

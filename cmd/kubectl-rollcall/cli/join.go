@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 func (o *options) newNode() *cobra.Command {
@@ -37,7 +38,7 @@ belong to the chain, and that the nodes agree.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if m.ChainID == "" {
-				return fault.New(fault.Config, "--join is required").Hint("add --join CHAIN-ID, or create a new chain with kubectl rollcall new devnet")
+				return fault.New(fault.Config, "--join is required").Hint("add --join CHAIN-ID, or create a new chain with %s", remedy.NewDevnet())
 			}
 			if m.Join.SnapshotSHA256, err = nodeapi.ParseDigest(m.Join.SnapshotSHA256); err != nil {
 				return fmt.Errorf("--snapshot-sha256: %w", err)
@@ -63,7 +64,7 @@ belong to the chain, and that the nodes agree.`,
   kubectl rollcall -n %[3]s scale %[4]d   # stakes the validators when their nodes are synced
 `, plan.Count(m.Validators, "validator"), m.ChainID, m.Name, m.Validators)
 			if len(m.Operators.Addresses) > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "  kubectl rollcall -n %s tx show   # prints each transaction that scale prepares, and how to sign and submit it\n", m.Name)
+				fmt.Fprintf(cmd.ErrOrStderr(), "  %s   # prints each transaction that scale prepares, and how to sign and submit it\n", callerOf(cmd).Line(remedy.ShowOnlyTx().In(m.Name)))
 			}
 			return nil
 		},

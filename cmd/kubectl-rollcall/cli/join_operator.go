@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/ed25519"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // addOperatorFlags adds the flags of new node that describe the validators on the chain.
@@ -42,11 +42,11 @@ func checkOperators(ctx context.Context, a *cosmos.Adapter, d *devnet.Options) e
 		profile := chain.Profile{CommissionRate: v.CommissionRate, CommissionMaxRate: v.CommissionMaxRate, CommissionMaxChangeRate: v.CommissionMaxChangeRate}
 		err := a.CheckProfile(ctx, v.Moniker, profile)
 		if fault.Is(err, fault.Config) {
-			return fault.RewriteHints(err, func(hint string) string {
-				if !strings.Contains(hint, "spec.stake.validators") {
+			return fault.MapHints(err, func(hint remedy.Advice) remedy.Advice {
+				if hint != cosmos.CorrectProfile {
 					return hint
 				}
-				return "set --moniker, --commission-rate, --commission-max-rate and --commission-max-change-rate accordingly"
+				return remedy.Text("set --moniker, --commission-rate, --commission-max-rate and --commission-max-change-rate accordingly")
 			})
 		}
 		if err != nil {

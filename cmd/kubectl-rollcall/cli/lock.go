@@ -13,6 +13,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/forceunlock"
@@ -40,7 +41,7 @@ func (o *options) lock() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return output.print(cmd.OutOrStdout(), lockResult{info})
+			return output.print(cmd.OutOrStdout(), lockResult{info, callerOf(cmd)})
 		},
 	}
 	cmd.Flags().DurationVar(&wait, "wait", 0, "how long to wait for the lock to become free; the exit code is 3 if it is still held")
@@ -73,8 +74,8 @@ func lockHeld(summary string, s lock.Standing) error {
 	if reason := s.Info.Holder.Reason; reason != "" {
 		cause += fmt.Sprintf(", reason %q", reason)
 	}
-	return fault.New(fault.LockBusy, "%s", summary).Because("%s", cause).Hint(`to wait: kubectl rollcall -n %[1]s --network %[2]s lock --wait 10m
-only if that run is stuck: kubectl rollcall -n %[1]s --network %[2]s force-unlock %[3]s --reason TEXT`, s.Info.Namespace, s.Info.Name, s.Info.ID)
+	return fault.New(fault.LockBusy, "%s", summary).Because("%s", cause).Hint("to wait: %s\nonly if that run is stuck: %s",
+		remedy.AwaitLock().Of(s.Info.Namespace, s.Info.Name), remedy.ForceUnlock(s.Info.ID).Of(s.Info.Namespace, s.Info.Name))
 }
 
 // currentHolder returns lockHeld for the network's lock, or nil if the lock is free or unreadable.
@@ -90,10 +91,13 @@ func currentHolder(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNe
 }
 
 // lockResult is the output of lock. Its JSON is that of the field "lock" of status.
-type lockResult struct{ lock.Info }
+type lockResult struct {
+	lock.Info
+	caller remedy.Caller
+}
 
 func (r lockResult) writeText(w io.Writer) error {
-	fmt.Fprintln(w, r.Info)
+	fmt.Fprintln(w, r.caller.Render(remedy.Attach(r.String(), r.Commands())))
 	if len(r.Previous) == 0 {
 		return nil
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/version"
 )
 
@@ -91,7 +92,7 @@ func (m *manifest) complete() (err error) {
 
 // write the file, and what the person should know of it.
 func (m *manifest) write(cmd *cobra.Command, o *options) error {
-	notes, err := o.ask(cmd.Context(), &m.Options, !m.withoutArgo)
+	notes, err := o.ask(cmd.Context(), callerOf(cmd), &m.Options, !m.withoutArgo)
 	if err != nil {
 		return err
 	}
@@ -123,7 +124,10 @@ nothing. "kubectl rollcall profile list" lists the supported chains.`,
 			if err := m.write(cmd, o); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "The manifest creates chain %s with %s. Next:\n  kubectl apply -f FILE\n  kubectl rollcall -n %s status -w\n", m.ChainID, plan.Count(m.Validators, "validator"), m.Name)
+			to := callerOf(cmd)
+			to.Namespace, to.Network = "", "" // the manifest has its own
+			fmt.Fprintf(cmd.ErrOrStderr(), "The manifest creates chain %s with %s. Next:\n  %s\n  %s\n", m.ChainID, plan.Count(m.Validators, "validator"),
+				to.Line(remedy.Kubectl("apply -f FILE")), to.Line(remedy.WatchStatus().In(m.Name)))
 			return nil
 		},
 	}
@@ -142,11 +146,11 @@ func chosen(chain, file string) (profile.Profile, error) {
 	case file != "":
 		text, err := os.ReadFile(file)
 		if err != nil {
-			return profile.Profile{}, fault.New(fault.Config, "cannot read the profile: %w", err)
+			return profile.Profile{}, fault.New(fault.Config, "cannot read the profile").Wrap(err)
 		}
 		return profile.Parse(text, file)
 	case chain == "":
-		return profile.Profile{}, fault.New(fault.Config, "--chain is required").Hint("choose a chain from kubectl rollcall profile list, or add --profile FILE")
+		return profile.Profile{}, fault.New(fault.Config, "--chain is required").Hint("choose a chain from %s, or add --profile FILE", remedy.ListProfiles())
 	}
 	return profile.Find(chain)
 }
@@ -201,7 +205,7 @@ const askLimit = 2 * time.Second
 
 // ask looks whether the cluster, if one answers, is ready for the file. A namespace with
 // another network is refused; what else is missing is told.
-func (o *options) ask(ctx context.Context, d *devnet.Options, argo bool) (notes []string, err error) {
+func (o *options) ask(ctx context.Context, to remedy.Caller, d *devnet.Options, argo bool) (notes []string, err error) {
 	config, err := o.flags.ToRawKubeConfigLoader().ClientConfig()
 	if err != nil {
 		return nil, nil // no cluster: nothing to look at
@@ -215,7 +219,7 @@ func (o *options) ask(ctx context.Context, d *devnet.Options, argo bool) (notes 
 	there, err := clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(d.Name).List(ctx, metav1.ListOptions{Limit: 10})
 	switch {
 	case apierrors.IsNotFound(err):
-		notes = append(notes, "Rollcall's CRDs are not installed. Run: kubectl rollcall new definitions | kubectl apply --server-side -f -")
+		notes = append(notes, "Rollcall's CRDs are not installed. Run: "+to.Line(remedy.UpdateCRDs()))
 	case err != nil:
 		return nil, nil // it doesn't answer, or may not be asked
 	default:

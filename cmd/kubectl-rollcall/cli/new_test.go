@@ -3,6 +3,7 @@ package cli
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -60,17 +61,18 @@ func TestNewDevnetSaysWhatIsNext(t *testing.T) {
 	t.Parallel()
 	file, said, err := newDevnet(t, nowhere(t), "--chain=noble", "--validators=2")
 	require.NoError(t, err)
+	said = regexp.MustCompile(`--kubeconfig \S+`).ReplaceAllString(said, "--kubeconfig PATH")
 	require.Contains(t, file, "name: validator-15-keys")
 	require.Equal(t, `2 validators: the chain halts if one validator is down; tolerating a failure requires at least 4 validators.
 noble: the devnet may not start, because the chain's own scripts configure more than this profile does; its local network also sets owners and denominations in three more modules.
 The manifest creates chain noble-devnet-1 with 2 validators. Next:
-  kubectl apply -f FILE
-  kubectl rollcall -n noble status -w
+  kubectl apply -f FILE --kubeconfig PATH
+  kubectl rollcall -n noble status -w --kubeconfig PATH
 `, said)
 
 	_, said, err = newDevnet(t, cluster(t, map[string]string{"/api": `{"kind":"APIVersions","versions":["v1"]}`, "/apis": `{"kind":"APIGroupList","groups":[]}`}), "--chain=juno")
 	require.NoError(t, err)
-	require.Contains(t, said, "Rollcall's CRDs are not installed. Run: kubectl rollcall new definitions | kubectl apply --server-side -f -\n")
+	require.Contains(t, said, "Rollcall's CRDs are not installed. Run: kubectl rollcall new definitions | kubectl apply --server-side -f - --kubeconfig ")
 	require.Contains(t, said, "Argo Workflows is not installed. Install it first, or add --without-argo.\n")
 
 	network, _, err := newDevnet(t, nowhere(t), "--chain=juno", "--part=network")

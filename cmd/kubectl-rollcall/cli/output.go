@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
+
+	"github.com/rollcall-dev/rollcall/internal/runs"
 )
 
 // result is what a command prints. Its JSON form is part of Rollcall's interface.
@@ -28,6 +30,8 @@ const (
 type output struct {
 	format  string
 	allowed []string
+	// run is nil unless the command submits a run. It is empty until that has happened.
+	run *runs.Run
 }
 
 // addOutputFlag adds --output, which accepts json, yaml and the extra formats.
@@ -35,6 +39,13 @@ func addOutputFlag(cmd *cobra.Command, extra ...string) *output {
 	o := &output{allowed: append([]string{formatJSON, formatYAML}, extra...)}
 	cmd.Flags().VarP(o, "output", "o", "output format, one of: "+strings.Join(o.allowed, ", "))
 	completeFlag(cmd, "output", cobra.FixedCompletions(o.allowed, cobra.ShellCompDirectiveNoFileComp))
+	return o
+}
+
+// addRunOutputFlag is addOutputFlag for a command that plans or submits a run.
+func addRunOutputFlag(cmd *cobra.Command) *output {
+	o := addOutputFlag(cmd)
+	o.run = &runs.Run{}
 	return o
 }
 

@@ -36,7 +36,7 @@ for that, a dry run in the cluster computes the same plan, which takes a few sec
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	flags.flag(cmd)
-	output := addOutputFlag(cmd)
+	output := addRunOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		t, err := o.countTarget(cmd, args[0])
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 // profile is the command for chains that are known.
@@ -34,7 +35,7 @@ func (o *options) profile() *cobra.Command {
 				}
 				text, err := yaml.Marshal(p)
 				if err != nil {
-					return fmt.Errorf("cannot encode the profile: %w", err)
+					return fault.Wrap(err, "cannot encode the profile")
 				}
 				_, err = cmd.OutOrStdout().Write(text)
 				return err

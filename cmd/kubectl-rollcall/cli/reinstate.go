@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -36,7 +37,7 @@ that they sign. The command can be repeated.
 				return fault.New(fault.Config, "names: %w", err)
 			}
 			if len(names) == 0 {
-				return fault.New(fault.Config, "no validator is named").Hint("list the retired validators with kubectl rollcall status")
+				return fault.New(fault.Config, "no validator is named").Hint("list the retired validators with %s", remedy.Status())
 			}
 			s, n, err := o.read(cmd)
 			if err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/termination"
 	"github.com/rollcall-dev/rollcall/steps/verifyconsensus"
@@ -214,4 +215,13 @@ func TestPlanOutputOfADryRunInTheCluster(t *testing.T) {
 	require.Contains(t, progress, "permission to create pods/proxy")
 	require.Contains(t, out, "validator-2")
 	require.NotContains(t, out, "{")
+}
+
+func TestTheAdviceOfARunKeepsTheCallersTarget(t *testing.T) {
+	t.Parallel()
+	var j finishedJob
+	j.step("load-keys").Info("then run: "+remedy.Unjail("a").String(), step.Remedies([]remedy.Command{remedy.Unjail("a")}))
+	j.fail("plan", fault.New(fault.Refused, "the chain is not halted").Because("it has produced block 7").
+		Hint("read %s; to restart the validators of a running chain, run: %s", remedy.Kubectl("logs validator-0"), remedy.Roll()))
+	requireTranscripts(t, "failure-remedies", j.cluster(t), "-n chain recover --yes", "--context x -n chain --network demo roll --allow-pause -o json", "scale 99 -o yaml")
 }

@@ -45,7 +45,7 @@ type runFlags struct {
 
 // addRunFlags adds the flags of an operation's parameters.
 func addRunFlags(cmd *cobra.Command, op operation.Operation) *runFlags {
-	f := &runFlags{operation: op, set: cmd.Flags(), output: addOutputFlag(cmd)}
+	f := &runFlags{operation: op, set: cmd.Flags(), output: addRunOutputFlag(cmd)}
 	f.runner.flag(cmd)
 	f.set.BoolVar(&f.runner.wait, "wait", true, "follow the run until it ends; with --wait=false, exit code 0 means only that the run was submitted")
 	f.set.Lookup("output").Usage += "; prints the plan of a dry run, and otherwise the run's kind and name"

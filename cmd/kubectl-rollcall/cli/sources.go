@@ -8,12 +8,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // checkSources checks where a run takes its image or its chain data from, before any object stores them.
 // It returns a snapshot's URL if that may have credentials, and can be passed in a Secret.
 func (t *target) checkSources(cmd *cobra.Command, values operation.Values) (*secretURL, error) {
-	if err := operation.CheckImage(t.planned.Image); t.planned.Image != "" && err != nil {
+	if err := step.CheckImage(t.planned.Image); t.planned.Image != "" && err != nil {
 		return nil, err
 	}
 	request, err := t.planned.Request()

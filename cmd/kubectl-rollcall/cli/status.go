@@ -17,7 +17,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // picture is what status shows.
@@ -32,12 +34,15 @@ type picture struct {
 	Diagnosis *haltCause `json:"diagnosis,omitempty"`
 	// Failures explain the first few pods whose nodes do not work.
 	Failures []podFailure `json:"failures,omitempty"`
+	// Remedies are those of the network's status and of the diagnosis, for this caller.
+	Remedies []remedy.Remedy `json:"remedies,omitempty"`
 
 	// census has the live facts; nil when none could be taken, for the reason in unread.
 	census *census.Census
 	unread error
 	// diagnosis is nil unless the chain is halted, or its nodes are down.
 	diagnosis *census.Diagnosis
+	caller    remedy.Caller
 	wide      bool // adds columns to the text
 }
 
@@ -51,7 +56,8 @@ func (o *options) status() *cobra.Command {
 or zone the chain cannot lose. The lock, the last operation, drift, transitions and upgrades
 come from the ValidatorNetwork's status. The json and yaml formats have the stored
 ValidatorNetwork in network, the lock in lock, and the nodes' answers in live. If the nodes
-cannot be queried, live is absent and notLive has the reason. A halted chain adds diagnosis.`,
+cannot be queried, live is absent and notLive has the reason. A halted chain adds diagnosis.
+remedies has the commands that the conditions and the diagnosis advise.`,
 		Example: `  kubectl rollcall status
   kubectl rollcall status -w           # until Ctrl-C
   kubectl rollcall status -o json | jq -r '.live.validators[] | select(.signing | not) | .name'`,
@@ -70,7 +76,7 @@ cannot be queried, live is absent and notLive has the reason. A halted chain add
 						return err
 					}
 				}
-				p := picture{Network: n, wide: output.format == formatWide}
+				p := picture{Network: n, caller: callerOf(cmd), wide: output.format == formatWide}
 				var standing *lock.Standing
 				if l, err := d.LockView(n); err == nil {
 					if info, err := l.Inspect(ctx); err == nil {
@@ -89,7 +95,7 @@ cannot be queried, live is absent and notLive has the reason. A halted chain add
 				}
 				// The board needs fewer permissions than a census, and only one node.
 				if now == nil {
-					now = o.boardOf(d, n)
+					now = boardOf(cmd, d, n)
 				}
 				ctx, cancel := context.WithTimeout(ctx, headlineLimit)
 				defer cancel()
@@ -144,12 +150,17 @@ func repeat(ctx context.Context, w io.Writer, show func(context.Context) error) 
 }
 
 // mood shows a condition: its word in the colour of its status.
-func mood(w io.Writer, c *metav1.Condition, yes, no string) string {
+func (p picture) mood(w io.Writer, c *metav1.Condition, yes, no string) string {
 	colour := no
 	if c.Status == metav1.ConditionTrue {
 		colour = yes
 	}
-	return paint(w, colour, string(c.Status)) + ": " + c.Message
+	return paint(w, colour, string(c.Status)) + ": " + p.stored(c.Message)
+}
+
+// stored renders a message of the network's status.
+func (p picture) stored(message string) string {
+	return p.caller.Render(network.Advice(p.Network, message))
 }
 
 func (p picture) lock() string {

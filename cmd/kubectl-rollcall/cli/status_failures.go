@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -47,17 +47,17 @@ func (p picture) readFailures(ctx context.Context, x *workload.Explainer) (failu
 }
 
 // jailing returns the clause on the jailing or the jail deadline of a validator in transition, if any.
-func jailing(n *v1alpha1.ValidatorNetwork, ordinal int) string {
+func jailing(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
 	e, deadline := network.Entry(n, ordinal), network.Transition(n, ordinal).JailHeight
 	switch {
 	case e.State == v1alpha1.BondTombstoned:
-		return "; the validator is tombstoned"
+		return remedy.Text("; the validator is tombstoned")
 	case e.State == v1alpha1.BondJailed:
-		return "; the validator is jailed; when its node is synced, run: kubectl rollcall unjail " + roster.OrderOf(n).Name(int(e.Ordinal))
+		return remedy.New("; the validator is jailed; when its node is synced, run: %s", remedy.Unjail(roster.OrderOf(n).Name(int(e.Ordinal))))
 	case deadline > n.Status.Height:
-		return fmt.Sprintf("; jailed at height %d unless it signs", deadline)
+		return remedy.New("; jailed at height %d unless it signs", deadline)
 	case deadline > 0 && !e.Signing:
-		return fmt.Sprintf("; its jail deadline at height %d has passed", deadline)
+		return remedy.New("; its jail deadline at height %d has passed", deadline)
 	}
-	return ""
+	return remedy.None
 }

@@ -4,7 +4,9 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -60,8 +62,12 @@ func (p picture) withLiveValues() picture {
 			omitCredentials(&e.FurtherNodes[i].Transition)
 		}
 	}
+	for _, r := range network.Remedies(p.Network) {
+		p.Remedies = append(p.Remedies, p.caller.Remedies(r.Reason, remedy.Command(r.RemedyAction).Advice())...)
+	}
 	if d := p.diagnosis; d != nil {
-		p.Diagnosis = &haltCause{d.Cause, d.Message, d.Next()}
+		p.Diagnosis = &haltCause{d.Cause, d.Message, p.caller.Render(d.Next())}
+		p.Remedies = append(p.Remedies, p.caller.Remedies(string(d.Cause), d.Next())...)
 	}
 	c := p.census
 	if c == nil {
@@ -86,4 +92,4 @@ func omitCredentials(t *v1alpha1.Transition) {
 	}
 }
 
-func (p picture) whyNotLive() string { return step.Line(step.AdaptHints(step.Plugin, p.unread)) }
+func (p picture) whyNotLive() string { return p.caller.Render(step.Advice(p.unread)) }

@@ -64,12 +64,12 @@ func (p picture) writeText(w io.Writer) error {
 	p.diagnosisRows(w, row)
 	p.domainRows(w, row)
 	p.conditionRows(w, n, row)
-	pendingRows(w, n, row)
+	p.pendingRows(w, n, row)
 	row("Lock", p.lock())
 	if op := n.Status.LastOperation; op != nil {
 		row("Last operation", fmt.Sprintf("%s by %s (%s %s, token %d): %s in step %s%s", plan.Title(op), op.User, op.Run.Kind, op.Run.Name, op.Token, lastPhase(n), op.Step, ago(op)))
 		if op.Message != "" && op.Phase == v1alpha1.OperationFailed {
-			row("", paint(w, red, op.Message))
+			row("", paint(w, red, p.stored(op.Message)))
 		}
 	}
 	if err := t.Flush(); err != nil {
@@ -116,7 +116,7 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 		row("Retired", strings.Join(retired, ", "))
 	}
 	if desired.Overridden != nil {
-		row("Overridden", paint(w, yellow, desired.Advice(n)))
+		row("Overridden", paint(w, yellow, p.caller.Render(desired.Advice(n))))
 	}
 	if p.census == nil {
 		return
@@ -129,8 +129,8 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 		}
 		if h := p.census.Health(p.census.Serving(v)); live.NeedsAttention(h) && !slices.Contains(retired, name) {
 			row("Not signing", paint(w, yellow, name+": "+h.Message))
-			if advice := census.PodAdvice(v.Pod, p.census.Taken); advice != "" {
-				row("", advice)
+			if advice := census.PodAdvice(v.Pod, p.census.Taken); !advice.Empty() {
+				row("", p.caller.Render(advice))
 			}
 		}
 	}
@@ -163,7 +163,7 @@ func signerRows(w io.Writer, c *census.Census, v census.Validator, row func(labe
 
 func (p picture) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
 	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); c != nil {
-		row("Ready", mood(w, c, green, yellow))
+		row("Ready", p.mood(w, c, green, yellow))
 		stored := meta.FindStatusCondition(p.Network.Status.Conditions, v1alpha1.ConditionReady)
 		if stored != nil && stored.Status != c.Status {
 			row("", fmt.Sprintf("the ValidatorNetwork still has Ready=%s (%s), %s", stored.Status, stored.Reason, p.recordAge()))
@@ -174,7 +174,7 @@ func (p picture) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 	} {
 		c := meta.FindStatusCondition(n.Status.Conditions, kind.name)
 		if c != nil && c.Reason == v1alpha1.ReasonCosmovisor {
-			row("Upgrade", c.Message)
+			row("Upgrade", p.stored(c.Message))
 		}
 		if c == nil || c.Status != metav1.ConditionTrue {
 			continue
@@ -183,21 +183,21 @@ func (p picture) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 		if !c.LastTransitionTime.IsZero() {
 			age = " (recorded; true for " + duration.HumanDuration(time.Since(c.LastTransitionTime.Time)) + ")"
 		}
-		row(kind.name, mood(w, c, kind.colour, green)+age)
+		row(kind.name, p.mood(w, c, kind.colour, green)+age)
 	}
 }
 
 // pendingRows lists accepted work that is not finished: transitions, and the entries of spec.upgrades.
-func pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
+func (p picture) pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
 	for _, o := range network.InTransition(n) {
 		t := network.Transition(n, o)
 		text := fmt.Sprintf("%s of %s since height %d", strings.ToLower(string(t.Kind)), roster.OrderOf(n).Name(o), t.Height)
 		if t.ToCluster != "" {
 			text += fmt.Sprintf(", from cluster %s to %s", t.FromCluster, t.ToCluster)
 		}
-		row("Transition", text+jailing(n, o))
+		row("Transition", text+p.caller.Render(jailing(n, o)))
 		if t.Stalled != "" {
-			row("", paint(w, red, "stalled: "+t.Stalled))
+			row("", paint(w, red, "stalled: "+p.stored(t.Stalled)))
 		}
 	}
 	for _, u := range n.Spec.Upgrades {

@@ -11,19 +11,21 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/steps/releaselock"
 	"github.com/rollcall-dev/rollcall/steps/verifyconsensus"
 )
 
 // logEntry is a line of a step's JSON log.
 type logEntry struct {
-	Level    string `json:"level"`
-	Message  string `json:"msg"`
-	Step     string `json:"step"`
-	For      string `json:"for"` // the state of a wait
-	Elapsed  string `json:"elapsed"`
-	ExitCode int    `json:"exitCode"` // set in the last entry of a step that failed
-	Argo     bool   `json:"argo"`     // set by Argo's executor
+	Level    string           `json:"level"`
+	Message  string           `json:"msg"`
+	Step     string           `json:"step"`
+	For      string           `json:"for"` // the state of a wait
+	Elapsed  string           `json:"elapsed"`
+	ExitCode int              `json:"exitCode"` // set in the last entry of a step that failed
+	Argo     bool             `json:"argo"`     // set by Argo's executor
+	Commands []remedy.Command `json:"remedies"` // in Message
 	runResults
 }
 
@@ -42,6 +44,7 @@ var executorLine = regexp.MustCompile(`^time=|^Error: exit status \d+$`)
 // logPrinter turns the logs of a run's steps into progress lines.
 type logPrinter struct {
 	*progress
+	caller  remedy.Caller
 	results runResults // guarded by mu
 	// failure is the line of the step that failed in the current attempt. It is held back, because
 	// the command returns the same error unless the run is retried.
@@ -69,7 +72,7 @@ func (l *logPrinter) print(log io.Reader, container string) (failed bool) {
 		if err := json.Unmarshal(lines.Bytes(), &e); err != nil && !errors.As(err, new(*json.UnmarshalTypeError)) || e.Argo {
 			continue
 		}
-		e.Step = cmp.Or(e.Step, container)
+		e.Step, e.Message = cmp.Or(e.Step, container), l.caller.Render(remedy.Attach(e.Message, e.Commands))
 		if e.Level == "ERROR" && e.ExitCode != 0 {
 			l.hold(e)
 			failed = true

@@ -41,7 +41,7 @@ func (t *target) submit(cmd *cobra.Command, flags runner, values operation.Value
 // attend prints the progress of the target's run until it ends, and returns its error.
 func (t *target) attend(cmd *cobra.Command, by runs.Runner, watch runs.Watch, dryRun bool) error {
 	ctx, out, run := cmd.Context(), cmd.OutOrStdout(), t.run
-	logs := follow(ctx, t.session, run.Pods(), out, cmd.ErrOrStderr())
+	logs := follow(ctx, t.session, callerOf(cmd), run.Pods(), out, cmd.ErrOrStderr())
 	watch.Waiting = logs.waiting
 	end, early, err := t.await(ctx, by, watch, logs, dryRun)
 	if early {
@@ -57,7 +57,7 @@ func (t *target) attend(cmd *cobra.Command, by runs.Runner, watch runs.Watch, dr
 	if !early && !dryRun {
 		n, err := t.session.Store.Get(ctx)
 		if err != nil {
-			return fmt.Errorf("cannot read the result of %s: %w", run, err)
+			return fault.Wrap(err, "cannot read the result of %s", run)
 		}
 		end = end.Recorded(n, string(t.session.Common.Operation))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -46,7 +47,7 @@ optional if only one transaction waits for a signature. The command changes noth
 			if err != nil {
 				return err
 			}
-			return showPrepared(cmd.OutOrStdout(), cmd.ErrOrStderr(), n, args)
+			return showPrepared(cmd.OutOrStdout(), cmd.ErrOrStderr(), callerOf(cmd), n, args)
 		},
 	}
 }
@@ -70,7 +71,7 @@ func awaitingSignature(n *v1alpha1.ValidatorNetwork) (names []string) {
 }
 
 // showPrepared prints the transaction of the named validator, or the only one that is pending.
-func showPrepared(out, errOut io.Writer, n *v1alpha1.ValidatorNetwork, names []string) error {
+func showPrepared(out, errOut io.Writer, to remedy.Caller, n *v1alpha1.ValidatorNetwork, names []string) error {
 	if len(names) == 0 {
 		names = awaitingSignature(n)
 	}
@@ -84,7 +85,7 @@ func showPrepared(out, errOut io.Writer, n *v1alpha1.ValidatorNetwork, names []s
 	name := strings.ToLower(strings.TrimSpace(names[0]))
 	ordinal, known := roster.OrderOf(n).Ordinal(name)
 	if !known {
-		return fault.New(fault.Config, "the network has no validator %.63q", name).Hint("list the validators: kubectl rollcall status")
+		return fault.New(fault.Config, "the network has no validator %.63q", name).Hint("list the validators: %s", remedy.Status())
 	}
 	if err := network.RefuseSubmission(n, ordinal); err != nil {
 		return err
@@ -92,22 +93,22 @@ func showPrepared(out, errOut io.Writer, n *v1alpha1.ValidatorNetwork, names []s
 	p := network.Prepared(n, ordinal)
 	var text bytes.Buffer
 	if err := json.Indent(&text, []byte(p.JSON), "", "  "); err != nil {
-		return fmt.Errorf("read the prepared transaction: %w", err)
+		return fault.Wrap(err, "read the prepared transaction")
 	}
 	if _, err := fmt.Fprintln(out, &text); err != nil {
 		return err
 	}
-	printSigningCommands(errOut, n, name, p)
+	printSigningCommands(errOut, to, n, name, p)
 	return nil
 }
 
-func printSigningCommands(w io.Writer, n *v1alpha1.ValidatorNetwork, name string, p *v1alpha1.PreparedTx) {
-	rollcall := fmt.Sprintf("kubectl rollcall -n %s --network %s tx", n.Namespace, n.Name)
+func printSigningCommands(w io.Writer, to remedy.Caller, n *v1alpha1.ValidatorNetwork, name string, p *v1alpha1.PreparedTx) {
+	show, submit := to.Line(remedy.ShowTx(name).Of(n.Namespace, n.Name)), to.Line(remedy.SubmitTx("signed.json").Of(n.Namespace, n.Name))
 	commands := cosmos.SigningCommands(n.Spec.Chain.ChainID, network.Unsigned(p))
 	fmt.Fprintf(w, `
 This is the %[1]s transaction of %[2]s. Account %[3]s must sign it.
 Any other transaction of that account makes it stale. Save it, and check its contents:
-  %[4]s show %[2]s > unsigned.json
+  %[4]s > unsigned.json
 
 Sign with one key, on a computer that needs no network:
   %[5]s %[6]s
@@ -117,8 +118,8 @@ Or, for a multisig account, have each member sign, and combine the signatures:
   %[5]s %[8]s
 
 Do not broadcast it yourself. This command repeats the safety checks, and finishes the operation:
-  %[4]s submit signed.json
-`, p.Kind, name, p.Account, rollcall, binaryOf(n.Spec.Chain.ChainID), commands[0], commands[1], commands[2])
+  %[9]s
+`, p.Kind, name, p.Account, show, binaryOf(n.Spec.Chain.ChainID), commands[0], commands[1], commands[2], submit)
 	if p.Kind == v1alpha1.TxRotate {
 		fmt.Fprintf(w, "\nKeep the old consensus key in the Secret meanwhile. Put the key %s there just before you submit.\n", p.Key)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -65,14 +66,14 @@ func readSignedFile(stdin io.Reader, path string) (*cosmos.SignedFile, error) {
 	if path != "-" {
 		f, err := os.Open(path)
 		if err != nil {
-			return nil, fault.New(fault.Config, "cannot read the signed transaction: %w", err)
+			return nil, fault.New(fault.Config, "cannot read the signed transaction").Wrap(err)
 		}
 		defer f.Close() //nolint:errcheck // it is only read
 		stdin = f
 	}
 	content, err := io.ReadAll(io.LimitReader(stdin, cosmos.MaxSignedSize+1))
 	if err != nil {
-		return nil, fault.New(fault.Config, "cannot read the signed transaction: %w", err)
+		return nil, fault.New(fault.Config, "cannot read the signed transaction").Wrap(err)
 	}
 	return cosmos.ReadSigned(content)
 }
@@ -87,7 +88,7 @@ func matchPrepared(n *v1alpha1.ValidatorNetwork, file *cosmos.SignedFile) (*v1al
 	if i < 0 {
 		return nil, fault.New(fault.Refused, "the transaction was altered, or was not prepared by network %s/%s", n.Namespace, n.Name).
 			Because("none of its validators has the operator address %.100q", file.Operator()).
-			Hint("select the network with --context, -n or --network, and sign the transaction that kubectl rollcall tx show prints")
+			Hint("select the network with --context, -n or --network, and sign the transaction that %s prints", remedy.ShowOnlyTx())
 	}
 	e := &n.Status.Roster[i]
 	if e.Prepared != nil {

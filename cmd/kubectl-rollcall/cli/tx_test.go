@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const offlineFiles = "../../../internal/chain/cosmos/testdata/offline/"
@@ -35,15 +36,15 @@ func TestTxShowPrintsOnlyTheTransactionToStandardOutput(t *testing.T) {
 	n := networkWithUnjail(t)
 	for _, names := range [][]string{nil, {" Validator-0 "}} {
 		var out, commands strings.Builder
-		require.NoError(t, showPrepared(&out, &commands, n, names))
+		require.NoError(t, showPrepared(&out, &commands, remedy.Caller{}, n, names))
 		require.JSONEq(t, n.Status.Roster[0].Prepared.JSON, out.String())
 		require.Contains(t, commands.String(), "--chain-id test-1 --account-number 7 --sequence 3")
 		require.Contains(t, commands.String(), "kubectl rollcall -n live --network main tx submit signed.json")
 	}
-	require.ErrorContains(t, showPrepared(nil, nil, n, []string{"validator-1"}), "no transaction is prepared for validator-1")
-	require.ErrorContains(t, showPrepared(nil, nil, n, []string{"other"}), `no validator "other"`)
+	require.ErrorContains(t, showPrepared(nil, nil, remedy.Caller{}, n, []string{"validator-1"}), "no transaction is prepared for validator-1")
+	require.ErrorContains(t, showPrepared(nil, nil, remedy.Caller{}, n, []string{"other"}), `no validator "other"`)
 	n.Status.Roster[0].Prepared.Hash = "AB"
-	require.ErrorContains(t, showPrepared(nil, nil, n, nil), "no transaction waits")
+	require.ErrorContains(t, showPrepared(nil, nil, remedy.Caller{}, n, nil), "no transaction waits")
 }
 
 func TestTxSubmitRefusesBeforeItStartsARun(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/runs"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/verifyconsensus"
@@ -28,7 +29,7 @@ need no permission to reach the nodes. The exit code is that of the step.`,
 		if err != nil {
 			return err
 		}
-		report, err := verify(cmd.Context(), s, o.network, output.progress(cmd), cmd.ErrOrStderr())
+		report, err := verify(cmd.Context(), s, callerOf(cmd), o.network, output.progress(cmd), cmd.ErrOrStderr())
 		switch {
 		case err != nil || !output.structured(): // the step's log has the table
 			return err
@@ -49,7 +50,7 @@ func (r verifyResult) writeText(w io.Writer) error { return r.Write(w) }
 const verifyTimeout = 3 * time.Hour
 
 // verify runs the Job and prints its log. The report is nil if the log does not contain one.
-func verify(ctx context.Context, s *step.Session, network string, out, errOut io.Writer) (*verifyconsensus.Report, error) {
+func verify(ctx context.Context, s *step.Session, to remedy.Caller, network string, out, errOut io.Writer) (*verifyconsensus.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 	jobs := runs.Jobs{Kube: s.Clients.Kube, Namespace: s.Clients.Namespace}
@@ -58,7 +59,7 @@ func verify(ctx context.Context, s *step.Session, network string, out, errOut io
 		return nil, err
 	}
 	defer jobs.Delete(ctx, run)
-	logs := follow(ctx, s, run.Pods(), out, errOut)
+	logs := follow(ctx, s, to, run.Pods(), out, errOut)
 	end, err := jobs.Follow(ctx, run, runs.Watch{Withdraw: true, Waiting: logs.waiting})
 	results := logs.stop(err == nil)
 	switch {

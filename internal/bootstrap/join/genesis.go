@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const (
@@ -133,7 +134,7 @@ func Same(text []byte, digest string) error {
 	if is := Digest(text); is != digest {
 		return fault.New(fault.Config, "the genesis has SHA-256 %.12s..., expected %.12s...: "+
 			"the genesis has changed since this network's manifest was generated", is, digest).
-			Hint("verify which genesis is correct, then regenerate the manifest with kubectl rollcall new node")
+			Hint("verify which genesis is correct, then regenerate the manifest with %s", remedy.NewNode())
 	}
 	return nil
 }

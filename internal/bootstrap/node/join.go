@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Join is how a node comes to a chain that exists. Without a ChainID the network is a new one,
@@ -69,7 +70,7 @@ func (c Config) findChain(ctx context.Context, ownID string) (to chain, err erro
 	}
 	if c.Join.Genesis == "" || c.Join.SHA256 == "" || c.Join.RPC == nil {
 		return chain{}, fault.New(fault.Config, "--join also requires --genesis-url, --genesis-sha256 and --rpc").
-			Hint("generate a manifest with all of these flags: kubectl rollcall new node")
+			Hint("generate a manifest with all of these flags: %s", remedy.NewNode())
 	}
 	if err := to.readNodes(c.Genesis, ownID); err != nil {
 		return chain{}, err

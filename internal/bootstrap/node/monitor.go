@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const (
@@ -98,7 +99,7 @@ func (m *monitor) checkData(ctx context.Context, s sample, seen symptoms) error 
 	c := m.trial.c
 	if s.own != nil && s.own.ChainID != m.peers.chainID { // CometBFT prefers the genesis in its database
 		return fault.New(fault.Refused, "the chain data of %s belongs to chain %q, not to %q", c.Name, s.own.ChainID, m.peers.chainID).
-			Hint("replace the data: kubectl rollcall resync %s", c.Name)
+			Hint("replace the data: %s", remedy.Resync(c.Name))
 	}
 	if m.restoring != nil {
 		done, err := m.restoring.observe(s, seen, c.Name)

@@ -22,6 +22,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const (
@@ -167,7 +168,7 @@ func (c Config) awaitPeers(ctx context.Context, to chain, log *slog.Logger) erro
 		return nil
 	}
 	return fault.New(fault.Transient, "cannot resolve any of the peers %s: %w", strings.Join(hosts, ", "), last).
-		Hint("check that the peers' pods exist: kubectl get pods")
+		Hint("check that the peers' pods exist: %s", remedy.Kubectl("get pods"))
 }
 
 // resolve counts the hosts whose names resolve, and returns the last error of the others.

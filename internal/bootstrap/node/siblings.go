@@ -13,6 +13,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const (
@@ -126,7 +128,7 @@ func (h history) interval() (blocks int64, known bool) {
 // awaitSnapshot waits until a sibling offers a snapshot from after the last upgrade. The siblings
 // belong to the same owner, so the block of one of them is trusted.
 func (d supplier) awaitSnapshot(ctx context.Context, r nodeapi.Resync) (source, error) {
-	const archive = "or use an archive: kubectl rollcall resync %s --snapshot URL"
+	archive := remedy.New("or use an archive: %s", remedy.Resync(d.c.Name).With(operation.ParamSnapshot, "URL"))
 	var first int64
 	var reported time.Time
 	answered := time.Now()
@@ -141,11 +143,11 @@ func (d supplier) awaitSnapshot(ctx context.Context, r nodeapi.Resync) (source, 
 		switch first = cmp.Or(first, h.head); {
 		case !known && (len(d.peers.hosts) == 0 || time.Since(answered) > d.c.Wait):
 			return source{}, fault.New(fault.Transient, "no synced peer reports its state sync snapshots on port %d", ReadyPort).
-				Hint("check the other nodes with kubectl rollcall status, "+archive, d.c.Name)
+				Hint("check the other nodes with %s, %s", remedy.Status(), archive)
 		case !known:
 		case interval == 0 || h.head > first+2*interval+stallBlocks:
 			return source{}, fault.New(fault.Refused, "no peer offers a state sync snapshot").
-				Hint("set state-sync.snapshot-interval in app.toml of ConfigMap chain-settings and run kubectl rollcall roll, "+archive, d.c.Name)
+				Hint("set state-sync.snapshot-interval in app.toml of ConfigMap chain-settings and run %s, %s", remedy.Roll(), archive)
 		default:
 			next := (max(h.head-verifyBlocks, h.upgrade-1)/interval + 1) * interval
 			answered, detail = time.Now(), fmt.Sprintf("no peer offers a usable snapshot yet: the next one is due at height %d, and the chain is at %d", next, h.head)

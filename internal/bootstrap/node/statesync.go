@@ -8,6 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // stateSync follows a chain binary that restores a peer's snapshot.
@@ -27,9 +29,9 @@ func (y *stateSync) observe(s sample, seen symptoms, name string) (done bool, er
 		return true, y.volume.Synced()
 	}
 	if seen.kind == nodelog.StateSyncFailure {
-		hint := "the next start deletes the partial data and tries again"
+		hint := remedy.Text("the next start deletes the partial data and tries again")
 		if y.volume.Revertible() {
-			hint = "use an archive: kubectl rollcall resync " + name + " --snapshot URL"
+			hint = remedy.New("use an archive: %s", remedy.Resync(name).With(operation.ParamSnapshot, "URL"))
 		}
 		return false, fault.New(fault.Transient, "%s", seen.cause).Hint("%s", hint)
 	}
@@ -49,7 +51,7 @@ func (y *stateSync) observe(s sample, seen symptoms, name string) (done bool, er
 			what += " that this node can verify and restore"
 		}
 		return false, fault.New(fault.Transient, "no peer has offered %s within %s", what, y.patience).
-			Hint("connect the node to a peer or sentry whose state-sync.snapshot-interval is above 0, or use an archive: kubectl rollcall resync %s --snapshot URL", name)
+			Hint("connect the node to a peer or sentry whose state-sync.snapshot-interval is above 0, or use an archive: %s", remedy.Resync(name).With(operation.ParamSnapshot, "URL"))
 	}
 	if s.at.Sub(y.reported) >= resync.ReportEvery {
 		y.reported = s.at

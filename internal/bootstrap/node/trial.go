@@ -14,6 +14,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // BadSettings is the exit code for a node that has failed with changed settings. The next start
@@ -61,7 +62,7 @@ func (c Config) chooseSettings(log *slog.Logger) (t trial, err error) {
 	t.working, t.changed = working, known && !maps.Equal(working.Files, t.mounted)
 	t.fallback = t.changed && failed && maps.Equal(rejected.Files, t.mounted)
 	if t.fallback {
-		log.Warn("the settings in ConfigMap chain-settings have failed in this pod: using the last settings that worked; fix the ConfigMap and run kubectl rollcall roll", "validator", c.Name)
+		log.Warn("the settings in ConfigMap chain-settings have failed in this pod: using the last settings that worked; fix the ConfigMap and run "+remedy.Roll().String(), "validator", c.Name)
 	}
 	return t, nil
 }
@@ -100,7 +101,7 @@ func (t trial) fail(cause string) error {
 			return err
 		}
 		return fault.New(BadSettings, "%s failed with changed settings: %s", t.c.Name, cause).
-			Hint("the container restarts with the last settings that worked; fix ConfigMap chain-settings and run kubectl rollcall roll")
+			Hint("the container restarts with the last settings that worked; fix ConfigMap chain-settings and run %s", remedy.Roll())
 	}
 	return nil
 }

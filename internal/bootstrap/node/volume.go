@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // identity is what a volume belongs to. It is kept beside the signing state, which is only
@@ -55,7 +56,7 @@ func lastSigned(home string) (height int64, hasSignature bool, err error) {
 	}
 	if err != nil {
 		return 0, false, fault.New(fault.Refused, "read signing state %s: %w", stateFile(home), err).
-			Hint("the key must not sign without its signing state: restore the file, or run kubectl rollcall resync for this validator")
+			Hint("the key must not sign without its signing state: restore the file, or run %s", remedy.Resync("NAME"))
 	}
 	return state.Height, state.Signature != "", nil
 }
@@ -84,9 +85,9 @@ func checkVolume(home, name, genesisSHA256 string) (v volume, err error) {
 	switch _, missing := os.Stat(stateFile(home)); {
 	case err != nil:
 	case !claimed && v.lastSigned > 0:
-		err = fault.New(fault.Refused, "the volume of %s has signed with an unknown key before", name).Hint("run: kubectl rollcall resync %s", name)
+		err = fault.New(fault.Refused, "the volume of %s has signed with an unknown key before", name).Hint("run: %s", remedy.Resync(name))
 	case claimed && missing != nil:
-		err = fault.New(fault.Refused, "the signing state of %s is lost: %w", name, missing).Hint("restore the volume, or run: kubectl rollcall resync %s", name)
+		err = fault.New(fault.Refused, "the signing state of %s is lost: %w", name, missing).Hint("restore the volume, or run: %s", remedy.Resync(name))
 	}
 	v.stateLost = err != nil
 	return v, err

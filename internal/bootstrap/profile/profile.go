@@ -17,6 +17,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/spelling"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 //go:embed chains.yaml
@@ -116,14 +117,14 @@ func Find(name string) (Profile, error) {
 	}
 	for _, r := range f.Refused {
 		if r.Name == name {
-			return Profile{}, fault.New(fault.Config, "%s: %s", r.Name, r.Why).Hint("list the supported chains: kubectl rollcall profile list")
+			return Profile{}, fault.New(fault.Config, "%s: %s", r.Name, r.Why).Hint("list the supported chains: %s", remedy.ListProfiles())
 		}
 	}
-	const list = "list the built-in chains with kubectl rollcall profile list, or use --profile FILE for a custom chain"
+	list := remedy.New("list the built-in chains with %s, or use --profile FILE for a custom chain", remedy.ListProfiles())
 	if near := f.nearest(name); near != "" {
-		return Profile{}, fault.New(fault.Config, "unknown chain %q: did you mean %s?", name, near).Hint(list)
+		return Profile{}, fault.New(fault.Config, "unknown chain %q: did you mean %s?", name, near).Hint("%s", list)
 	}
-	return Profile{}, fault.New(fault.Config, "unknown chain %q", name).Hint(list)
+	return Profile{}, fault.New(fault.Config, "unknown chain %q", name).Hint("%s", list)
 }
 
 // nearest is the chain that a name was probably meant for: by its program, its live id, or
@@ -178,7 +179,7 @@ func Parse(text []byte, source string) (Profile, error) {
 	var p Profile
 	if err := yaml.UnmarshalStrict(text, &p); err != nil {
 		return Profile{}, fault.New(fault.Config, "%s is not a valid profile: %w", source, err).
-			Hint("print an example: kubectl rollcall profile show pocket")
+			Hint("print an example: %s", remedy.ShowProfile("pocket"))
 	}
 	p = p.over(f.Defaults)
 	for _, need := range []struct{ field, value string }{
@@ -186,7 +187,7 @@ func Parse(text []byte, source string) (Profile, error) {
 	} {
 		if need.value == "" {
 			return Profile{}, fault.New(fault.Config, "%s: %s is missing", source, need.field).
-				Hint("print an example: kubectl rollcall profile show pocket")
+				Hint("print an example: %s", remedy.ShowProfile("pocket"))
 		}
 	}
 	return p, nil

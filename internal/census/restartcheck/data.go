@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // ConsentAnnotation of a ValidatorNetwork lists the nodes whose chain data a restart may lose.
@@ -20,13 +21,14 @@ func Consents(n *v1alpha1.ValidatorNetwork, name string) bool {
 }
 
 // ConsentCommand returns the command that accepts the loss of a node's data.
-func ConsentCommand(n *v1alpha1.ValidatorNetwork, name string) string {
-	return fmt.Sprintf("kubectl -n %s annotate --overwrite vnet %s %s=%s", n.Namespace, n.Name, ConsentAnnotation, name)
+func ConsentCommand(n *v1alpha1.ValidatorNetwork, name string) remedy.Advice {
+	return remedy.Kubectl("annotate --overwrite vnet %s %s=%s", n.Name, ConsentAnnotation, name).In(n.Namespace).Advice()
 }
 
 // DataAdvice is the remedy for a node whose data does not outlive its pod.
-func DataAdvice(n *v1alpha1.ValidatorNetwork, name string) string {
-	return "mount the volume at the node's home directory; then copy the data to it or let the node sync again, and allow the restart of one node at a time: " + ConsentCommand(n, name)
+func DataAdvice(n *v1alpha1.ValidatorNetwork, name string) remedy.Advice {
+	return remedy.New("mount the volume at the node's home directory; then copy the data to it or let the node sync again, and allow the restart of one node at a time: %s",
+		ConsentCommand(n, name))
 }
 
 // move is where the data is before a restart, and where the new pod expects it.
@@ -99,18 +101,18 @@ func (s *subject) data(ctx context.Context) (Result, error) {
 		r.Message = m.from.problem + ", so a new pod loses the chain data and the signing state"
 	case m.to.persistence == ephemeral:
 		r.Message = "in the pending pod template, " + m.to.problem
-		r.Fix = "correct the mount or --home in the pod template, or accept the loss of the data: " + ConsentCommand(s.Network, name)
+		r.Fix = remedy.New("correct the mount or --home in the pod template, or accept the loss of the data: %s", ConsentCommand(s.Network, name))
 	case lostBy != "":
 		r.Message = lostBy + " has lost its chain data in a restart with the same mounts"
-		r.Fix = "if that node was reset on purpose, only set the annotation; otherwise " + r.Fix
+		r.Fix = remedy.New("if that node was reset on purpose, only set the annotation; otherwise %s", r.Fix)
 	case m.evident():
 		return Result{}, nil
 	default:
-		r = Result{Verdict: Unknown, Fix: "one node restarts alone until its data has survived",
+		r = Result{Verdict: Unknown, Fix: remedy.Text("one node restarts alone until its data has survived"),
 			Message: "the pod's spec does not show that the node keeps its data directory, and Rollcall has not seen its data survive a restart"}
 	}
 	if Consents(s.Network, name) {
-		r.Verdict, r.Message, r.Fix = Warning, r.Message+"; the annotation "+ConsentAnnotation+" accepts a loss", "remove the annotation after the restart"
+		r.Verdict, r.Message, r.Fix = Warning, r.Message+"; the annotation "+ConsentAnnotation+" accepts a loss", remedy.Text("remove the annotation after the restart")
 	}
 	return r, nil
 }

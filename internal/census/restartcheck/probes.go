@@ -12,6 +12,7 @@ import (
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // migrationTime is how long a node should be allowed to start. It runs the migrations of an upgrade
@@ -33,7 +34,7 @@ func (s *subject) liveness(ctx context.Context) (Result, error) {
 		return Result{}, nil
 	}
 	return Result{Verdict: Warning, Message: fmt.Sprintf("the %s probe kills a node that needs more than %s to start, as in the migration of an upgrade", kind, failsAfter(probe)),
-		Fix: "set a startupProbe with periodSeconds: 10 and failureThreshold: 360, then run: kubectl rollcall roll"}, nil
+		Fix: remedy.New("set a startupProbe with periodSeconds: 10 and failureThreshold: 360, then run: %s", remedy.Roll())}, nil
 }
 
 // failsAfter is the latest time after a container's start at which a probe that never passes has

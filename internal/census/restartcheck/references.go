@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // references checks that the objects exist without which the new pod would not start.
@@ -18,17 +19,17 @@ func (s *subject) references(ctx context.Context) (Result, error) {
 	case err != nil:
 		return Result{}, err
 	case missing != "" && s.Revision != "" && s.Revision != s.unit.Template:
-		fix := "restore it, or deploy the pending pod template first: kubectl rollcall roll"
+		fix := remedy.New("restore it, or deploy the pending pod template first: %s", remedy.Roll())
 		if s.Edits { // no roll starts shortly before an upgrade
-			fix += "; if the height is too near for that, put the new image into the pod template, and run the command again"
+			fix = remedy.New("%s; if the height is too near for that, put the new image into the pod template, and %s", fix, remedy.CommandAgain)
 		}
 		return Result{Verdict: Refused, Message: fmt.Sprintf("a new pod of revision %s cannot start, because %s", s.Revision, missing), Fix: fix}, nil
 	case missing != "":
 		return Result{Verdict: Refused, Message: "a new pod with the current template cannot start, because " + missing,
-			Fix: "restore it or correct the pod template, then run the command again"}, nil
+			Fix: remedy.New("restore it or correct the pod template, then %s", remedy.CommandAgain)}, nil
 	case len(unreadable) > 0:
 		return Result{Verdict: Unknown, Message: "no permission to check that these objects exist: " + strings.Join(unreadable, ", "),
-			Fix: "an administrator of the namespace can check them with: kubectl rollcall doctor"}, nil
+			Fix: remedy.New("an administrator of the namespace can check them with: %s", remedy.Doctor())}, nil
 	}
 	return Result{}, nil
 }
@@ -81,7 +82,7 @@ func (s *subject) rollback(ctx context.Context) (Result, error) {
 	trial := s.Fallback != "" && s.Fallback != s.Revision
 	if s.unit.PrunesRevisions {
 		r := Result{Verdict: Warning, Message: "with revisionHistoryLimit: 0, Kubernetes deletes the revision that a rollback needs",
-			Fix: "remove revisionHistoryLimit from the StatefulSet's manifest, or roll with --no-rollback"}
+			Fix: remedy.Text("remove revisionHistoryLimit from the StatefulSet's manifest, or roll with --no-rollback")}
 		if trial {
 			r.Verdict = Refused
 		}
@@ -95,5 +96,5 @@ func (s *subject) rollback(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	return Result{Verdict: Warning, Message: "the running revision cannot be restored, because " + missing,
-		Fix: "if the first node fails, revert the change with your deployment tool, and roll that node again"}, nil
+		Fix: remedy.Text("if the first node fails, revert the change with your deployment tool, and roll that node again")}, nil
 }

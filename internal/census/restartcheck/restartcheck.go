@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -63,9 +64,10 @@ const (
 
 // Result is the answer of one check, with its reason and its remedy.
 type Result struct {
-	Check        Name
-	Verdict      Verdict
-	Message, Fix string
+	Check   Name
+	Verdict Verdict
+	Message string
+	Fix     remedy.Advice
 	// Nodes are the names of the nodes with this result.
 	Nodes []string
 }
@@ -166,7 +168,7 @@ func (c Checker) Check(ctx context.Context, name Name, restart Restart) (result 
 func (c Checker) covers(r Restart) bool { return c.Units.Each[r.Ordinal].Template != "" }
 
 func unanswered(err error) Result {
-	return Result{Verdict: Unknown, Message: "not checked: " + fault.Message(err)}
+	return Result{Verdict: Unknown, Message: "not checked: " + fault.Message(err).String()}
 }
 
 // Report runs all checks, and merges the equal results of several nodes. A check that every node has
@@ -207,7 +209,7 @@ func (c Checker) Warnings(ctx context.Context, restarts []Restart, skip ...Name)
 	}
 	for _, r := range c.Report(ctx, restarts) {
 		if r.Verdict != OK {
-			lines = append(lines, strings.TrimSuffix(r.Text()+"; "+r.Fix, "; "))
+			lines = append(lines, remedy.Join("; ", remedy.Text(r.Text()), r.Fix).String())
 		}
 	}
 	return lines

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/schedule"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Unreachable returns an error for a pod whose deletion no kubelet would finish.
@@ -53,13 +54,13 @@ func (s *subject) scheduling(ctx context.Context) (Result, error) {
 	case apierrors.IsNotFound(err), fault.Is(err, fault.Config):
 		return unanswered(err), nil
 	case err != nil:
-		return Result{}, fault.New(fault.Transient, "whether pod %s could be scheduled again is unknown: %w", pod.Name, err)
+		return Result{}, fault.New(fault.Transient, "whether pod %s could be scheduled again is unknown", pod.Name).Wrap(err)
 	case why == "":
 		return Result{}, nil
 	}
-	fix := "make the node schedulable, for example with kubectl uncordon " + pod.Spec.NodeName + ", then run the command again"
+	fix := remedy.New("make the node schedulable, for example with %s, then %s", remedy.Kubectl("uncordon %s", pod.Spec.NodeName), remedy.CommandAgain)
 	if !autoscaler {
-		fix += "; if an autoscaler creates the node, annotate the ValidatorNetwork with " + schedule.AutoscalerAnnotation + "=true"
+		fix = remedy.New("%s; if an autoscaler creates the node, annotate the ValidatorNetwork with %s=true", fix, schedule.AutoscalerAnnotation)
 	}
 	return Result{Verdict: Refused, Message: "its pod could not be scheduled again: " + why, Fix: fix}, nil
 }

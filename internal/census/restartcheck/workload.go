@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // owner checks that no operator would revert what the operation writes.
@@ -29,7 +30,7 @@ func (s *subject) digests(context.Context) (Result, error) {
 	for other := range s.runningImages()[name] {
 		if workload.OtherDigest(own, other) {
 			return Result{Verdict: Warning, Message: fmt.Sprintf("the tag of image %s has moved: it is %s here, and another digest on other nodes", name, workload.Digest(own)),
-				Fix: "put the intended digest into the pod template, then run: kubectl rollcall roll"}, nil
+				Fix: remedy.New("put the intended digest into the pod template, then run: %s", remedy.Roll())}, nil
 		}
 	}
 	return Result{}, nil

@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/proxy"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const (
@@ -98,7 +99,7 @@ func New(options ...Option) *Client {
 func URL(e chain.Endpoint) (*url.URL, error) {
 	if strings.Contains(string(e), chain.Password) {
 		return nil, fault.New(fault.Config, "the RPC address requires a password, but none is set").
-			Hint("run in the network's namespace: kubectl create secret generic rollcall-settings --from-literal=ROLLCALL_RPC_PASSWORD=...")
+			Hint("run in the network's namespace: %s", remedy.Kubectl("create secret generic rollcall-settings --from-literal=ROLLCALL_RPC_PASSWORD=..."))
 	}
 	u, err := url.Parse(string(e))
 	if err != nil {
@@ -173,7 +174,7 @@ func (c *Client) callOnce(ctx context.Context, e chain.Endpoint, method string, 
 // tells why: mostly it is of a proxy in front of the node.
 func statusError(e fmt.Stringer, method string, status int, why error, body []byte) *fault.Error {
 	if status == http.StatusTooManyRequests {
-		return fault.New(fault.Transient, "query %s for %s: %w", e, method, ErrRateLimited)
+		return fault.New(fault.Transient, "query %s for %s", e, method).Wrap(ErrRateLimited)
 	}
 	if passing(status) {
 		return fault.New(fault.Transient, "query %s for %s: HTTP status %d", e, method, status)
@@ -230,7 +231,7 @@ func (c *Client) exchange(ctx context.Context, u *url.URL, method string, reques
 		if errors.As(err, &wrapped) {
 			err = wrapped.Err
 		}
-		return proxy.Explain(fault.New(fault.Transient, "query %s for %s: %w", address(u), method, err), u)
+		return proxy.Explain(fault.New(fault.Transient, "query %s for %s", address(u), method).Wrap(err), u)
 	}
 	req, err := http.NewRequestWithContext(limited, http.MethodPost, u.String(), bytes.NewReader(request))
 	if err != nil {

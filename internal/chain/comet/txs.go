@@ -25,7 +25,7 @@ func (c *Client) ABCIQuery(ctx context.Context, e chain.Endpoint, path string, d
 		q, err = c.abciQuery(ctx, e, path, data, height)
 		// A load balancer may have chosen a backend that is behind the one that reported the height.
 		if err == nil && q.Code != 0 && c.isWitness(e) && strings.Contains(q.Log, "height in the future") {
-			return fault.New(fault.Transient, "query %s for %s at height %d: %w", e, path, height, ErrFutureHeight)
+			return fault.New(fault.Transient, "query %s for %s at height %d", e, path, height).Wrap(ErrFutureHeight)
 		}
 		return err
 	})

@@ -120,7 +120,7 @@ func (a *Adapter) account(ctx context.Context, e chain.Endpoint, address string)
 	acc, err := a.info(ctx, e, address)
 	switch signs := isEthereumKey(acc.key); {
 	case isNotFound(err):
-		return account{}, fault.New(fault.Chain, "the operator account does not exist on chain %s, so it has no funds: %w", a.ChainID(), err)
+		return account{}, fault.New(fault.Chain, "the operator account does not exist on chain %s, so it has no funds", a.ChainID()).Wrap(err)
 	case err == nil && acc.key != "" && acc.key != urlMultisig && signs != a.ethereum:
 		return account{}, fault.New(fault.Config, "the operator account signs with a different key type: "+
 			"the chain option operatorKey must be %s, not %s", keyNames[signs], keyNames[a.ethereum])

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 var _ chain.OfflineSigner = (*Adapter)(nil)
@@ -21,7 +22,7 @@ var _ chain.OfflineSigner = (*Adapter)(nil)
 const signersGas = 40_000
 
 // prepareAgain is the hint for a prepared transaction that can no longer be sent.
-const prepareAgain = "run the operation again; it prepares a new transaction if one is still needed"
+var prepareAgain = remedy.New("%s; it prepares a new transaction if one is still needed", remedy.OperationAgain)
 
 // withoutSignature encodes a transaction for a simulation, which verifies no signature. The
 // signer's mode must fit the account's key; an account that has never signed gets any key.
@@ -129,7 +130,7 @@ func (a *Adapter) checkSigned(ctx context.Context, prepared chain.Unsigned, cont
 		case acc.sequence > file.tx.AuthInfo.Signers[0].Sequence:
 			return fault.New(fault.Refused, "the transaction is stale, or was already used").
 				Because("it is signed for sequence %s, but account %s is now at sequence %d", prepared.Sequence, prepared.Account, acc.sequence).
-				Hint(prepareAgain)
+				Hint("%s", prepareAgain)
 		}
 		return nil
 	})
@@ -149,7 +150,7 @@ func (a *Adapter) sendSigned(ctx context.Context, op operator, p plan, origin ch
 	}
 	if changes != "" {
 		return chain.Receipt{}, fault.New(fault.Refused, "the transaction is stale").
-			Because("the chain or the spec has changed since it was prepared: %s", changes).Hint(prepareAgain)
+			Because("the chain or the spec has changed since it was prepared: %s", changes).Hint("%s", prepareAgain)
 	}
 	var node chain.Node
 	if err := a.Use(ctx, func(ctx context.Context, e chain.Endpoint) (err error) {
@@ -177,9 +178,5 @@ func (a *Adapter) explainSigned(err error, prepared chain.Unsigned) error {
 			Hint("sign again with the key of %s and --chain-id %s --account-number %s --sequence %s", prepared.Account, a.ChainID(), prepared.AccountNumber, prepared.Sequence)
 	}
 	report := fault.Describe(err)
-	if report.Next != "" {
-		report.Next += "; then "
-	}
-	report.Next += prepareAgain
-	return report.Err(fault.CodeOf(err))
+	return report.Err(fault.CodeOf(err)).Hint("%s", remedy.Join("; then ", report.Advice(), prepareAgain))
 }

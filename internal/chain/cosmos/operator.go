@@ -79,7 +79,7 @@ func (s settings) operator(k keys.Validator) (operator, error) {
 			continue
 		}
 		if *a.into, err = bech32.EncodeFromBase256(a.prefix, a.raw); err != nil {
-			return operator{}, fault.New(fault.Config, "encode address with prefix %q: %w", a.prefix, err)
+			return operator{}, fault.New(fault.Config, "encode address with prefix %q", a.prefix).Wrap(err)
 		}
 	}
 	return op, nil

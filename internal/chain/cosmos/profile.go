@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // CheckProfile implements chain.Profiler.
@@ -66,7 +67,7 @@ func (s settings) withProfile(moniker string, profile chain.Profile, p params) (
 	}
 	if problems != nil {
 		return s, fault.New(fault.Config, "the chain would reject validator %q", fault.Clip(moniker, 70)).Because("%s", strings.Join(problems, "; ")).
-			Hint("correct the validator's entry in spec.stake.validators, or the defaults in spec.chain.options")
+			Hint("%s", CorrectProfile)
 	}
 	s.profile, s.commission = profile, c
 	return s, nil
@@ -89,3 +90,6 @@ func (a *Adapter) Delegated(ctx context.Context, id chain.Identity) (amount stri
 	})
 	return amount, err
 }
+
+// CorrectProfile is the hint for a moniker or a commission that the chain would reject.
+var CorrectProfile = remedy.Text("correct the validator's entry in spec.stake.validators, or the defaults in spec.chain.options")

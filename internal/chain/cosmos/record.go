@@ -97,7 +97,7 @@ func (s settings) valcons(address string) (string, error) {
 	}
 	text, err := bech32.EncodeFromBase256(s.consPrefix, raw)
 	if err != nil {
-		return "", fault.New(fault.Config, "encode address with prefix %q: %w", s.consPrefix, err)
+		return "", fault.New(fault.Config, "encode address with prefix %q", s.consPrefix).Wrap(err)
 	}
 	return text, nil
 }
@@ -110,7 +110,7 @@ func (s settings) accountOf(operator string) (string, error) {
 	}
 	text, err := bech32.EncodeFromBase256(s.prefix, raw)
 	if err != nil {
-		return "", fault.New(fault.Config, "encode address with prefix %q: %w", s.prefix, err)
+		return "", fault.New(fault.Config, "encode address with prefix %q", s.prefix).Wrap(err)
 	}
 	return text, nil
 }

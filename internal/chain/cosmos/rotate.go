@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // urlRotate is known to chains with a Cosmos SDK from 0.55 on.
@@ -41,7 +42,7 @@ func (a *Adapter) rotating(op operator) decision {
 			return plan{}, err
 		case f.record == nil:
 			return plan{}, fault.New(fault.Refused, "cannot rotate the key: operator %s has no validator on the chain", op.valoper).
-				Hint("stake a validator with this key: kubectl rollcall scale")
+				Hint("stake a validator with this key: %s", remedy.ScaleN())
 		case !f.foreign(op.identity()):
 			return already("validator %s already has consensus key %s", op.valoper, op.address), nil
 		case f.signing.tombstoned:
@@ -67,14 +68,14 @@ func (a *Adapter) explainRotation(err error) error {
 	var r *Refusal
 	switch {
 	case a.stakeless:
-		return fault.RewriteHints(err, func(string) string { return back })
+		return fault.ReplaceHints(err, "%s", back)
 	case !fault.Is(err, fault.Chain):
 		return err
 	case !errors.As(err, &r): // too little for the fees
 		return fault.New(fault.Chain, "%w", err).Hint("or " + back)
 	case strings.Contains(r.Log, "unable to resolve type URL "+urlRotate):
 		return fault.New(fault.Config, "chain %s does not support consensus key rotation, which requires Cosmos SDK 0.55 or later", a.ChainID()).
-			Hint("restore the old key; to replace the validator with one that has new keys, run kubectl rollcall replace")
+			Hint("restore the old key; to replace the validator with one that has new keys, run %s", remedy.Replace("NAME"))
 	case r.Codespace == spaceStaking:
 		return fault.New(fault.Chain, "%w", r).Hint(back)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // MaxSignedSize is the size limit of a signed transaction's file, in bytes. One with seven
@@ -34,7 +35,7 @@ func ReadSigned(content []byte) (*SignedFile, error) {
 	f, err := readSigned(content)
 	if err != nil {
 		return nil, fault.New(fault.Config, "the file is not a signed transaction").Because("%w", err).
-			Hint("follow the commands that kubectl rollcall tx show prints, and submit the output of tx sign or tx multisign")
+			Hint("follow the commands that %s prints, and submit the output of tx sign or tx multisign", remedy.ShowOnlyTx())
 	}
 	return f, nil
 }
@@ -111,7 +112,7 @@ func (f *SignedFile) RefuseOtherChain(chainID string) error {
 // Match returns a fault.Refused error unless the file is the prepared transaction, signed for its
 // sequence.
 func (f *SignedFile) Match(prepared chain.Unsigned) error {
-	const again = "sign the transaction that kubectl rollcall tx show prints"
+	again := remedy.New("sign the transaction that %s prints", remedy.ShowOnlyTx())
 	want, err := signedFields([]byte(prepared.JSON))
 	if err != nil {
 		return fmt.Errorf("read the prepared transaction: %w", err)
@@ -121,10 +122,10 @@ func (f *SignedFile) Match(prepared chain.Unsigned) error {
 		return fmt.Errorf("read the signed transaction: %w", err)
 	}
 	if f.tx.Body.Memo != want["body.memo"] && offlineMemoForm.MatchString(f.tx.Body.Memo) {
-		return fault.New(fault.Refused, "the transaction is stale").Because("another run has since prepared a new transaction for the validator").Hint(again)
+		return fault.New(fault.Refused, "the transaction is stale").Because("another run has since prepared a new transaction for the validator").Hint("%s", again)
 	}
 	if differences := differences(got, want); differences != "" {
-		return fault.New(fault.Refused, "the transaction was altered after it was prepared").Because("%s", differences).Hint(again)
+		return fault.New(fault.Refused, "the transaction was altered after it was prepared").Because("%s", differences).Hint("%s", again)
 	}
 	if sequence := strconv.FormatUint(f.tx.AuthInfo.Signers[0].Sequence, 10); sequence != prepared.Sequence {
 		return fault.New(fault.Refused, "the transaction is signed for sequence %s, but was prepared for sequence %s", sequence, prepared.Sequence).

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const (
@@ -47,7 +48,7 @@ func (a *Adapter) AppliedUpgrade(ctx context.Context, e chain.Endpoint, name str
 func (a *Adapter) explainUpgrade(err error) error {
 	if isUnknownPath(err) {
 		return fault.New(fault.Config, "chain %s has %w, so there is no upgrade to wait for", a.ChainID(), chain.ErrNoUpgrades).
-			Hint("if both versions can run side by side, update the pod template and run: kubectl rollcall roll")
+			Hint("if both versions can run side by side, update the pod template and run: %s", remedy.Roll())
 	}
 	return err
 }

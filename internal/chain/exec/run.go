@@ -60,7 +60,7 @@ func home() (dir string, done func(), err error) {
 			return dir, func() { _ = os.RemoveAll(dir) }, nil
 		}
 	}
-	return "", nil, fault.New(fault.Config, "no in-memory directory for keys: %w", last).
+	return "", nil, fault.New(fault.Config, "no in-memory directory for keys").Wrap(last).
 		Hint("mount an emptyDir with medium Memory and set ROLLCALL_MEMORY_DIR to its path")
 }
 

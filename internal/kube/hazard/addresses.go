@@ -14,6 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
 // peerAddress matches the host and the port of ID@HOST:PORT, also where a script fills in parts.
@@ -38,11 +40,12 @@ func (s *search) peers(ctx context.Context) {
 	if len(dialing) == 0 {
 		return
 	}
-	fix := "give each pod a ClusterIP Service with publishNotReadyAddresses: true, and list these Services as the peers"
+	fix := remedy.Text("give each pod a ClusterIP Service with publishNotReadyAddresses: true, and list these Services as the peers")
 	if len(pods) == len(s.nodes) {
-		fix = fmt.Sprintf(`list the peers as ID@POD-p2p:%[1]s and run kubectl rollcall roll, after you have given each pod a ClusterIP Service: `+
-			`for pod in %[2]s; do kubectl -n %[3]s expose pod $pod --name $pod-p2p --port %[1]s --selector %[4]s=$pod --labels app.kubernetes.io/component=p2p `+
-			`--overrides '{"spec":{"publishNotReadyAddresses":true}}'; done`, port, strings.Join(pods, " "), s.clients.Namespace, appsv1.StatefulSetPodNameLabel)
+		expose := remedy.Kubectl(`expose pod $pod --name $pod-p2p --port %s --selector %s=$pod --labels app.kubernetes.io/component=p2p `+
+			`--overrides '{"spec":{"publishNotReadyAddresses":true}}'`, port, appsv1.StatefulSetPodNameLabel).In(s.clients.Namespace)
+		fix = remedy.New("list the peers as ID@POD-p2p:%s and run %s, after you have given each pod a ClusterIP Service: for pod in %s; do %s; done",
+			port, remedy.Roll(), strings.Join(pods, " "), expose)
 	}
 	s.add(Finding{Kind: PeersByPodName, Fix: fix, Message: fmt.Sprintf(
 		"the peers of %s are pod DNS names, such as %s: CometBFT resolves them only at its start, so restarted nodes can lose each other", fault.Several(dialing), host)})
@@ -110,6 +113,6 @@ func Unready(service *corev1.Service) Finding {
 	return Finding{
 		Kind:    UnreadyAddress,
 		Message: fmt.Sprintf("Service %s omits pods that are not ready, so an upgrade or a recovery may reach no node of a halted chain", service.Name),
-		Fix:     fmt.Sprintf(`kubectl -n %s patch service %s -p '{"spec":{"publishNotReadyAddresses":true}}'`, service.Namespace, service.Name),
+		Fix:     edit.Patch("Service", service, `{"spec":{"publishNotReadyAddresses":true}}`).Advice(),
 	}
 }

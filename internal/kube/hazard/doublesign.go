@@ -7,6 +7,9 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
 // doubleSignSetting matches the setting as a TOML key, a flag or an environment variable.
@@ -26,7 +29,7 @@ func (s *search) doubleSignCheck(ctx context.Context) {
 		} else if n.Running != nil {
 			if _, value := s.doubleSignHeight(ctx, n.Running); value != "" {
 				s.add(Finding{
-					Kind: DoubleSignCheck, Staged: true, Fix: "deploy the pod template: kubectl rollcall roll",
+					Kind: DoubleSignCheck, Staged: true, Fix: remedy.New("deploy the pod template: %s", remedy.Roll()),
 					Message: fmt.Sprintf("pods of %s have an older revision that sets double_sign_check_height to %s: %s", n.workload(), value, doubleSignEffect),
 				})
 			}
@@ -36,10 +39,10 @@ func (s *search) doubleSignCheck(ctx context.Context) {
 
 func (s *search) doubleSignFinding(n Node, from source, value string) Finding {
 	where := fmt.Sprintf("container %s of %s", from.container, n.workload())
-	fix := "set it to 0 in the pod template, then run: kubectl rollcall roll"
+	fix := remedy.New("set it to 0 in the pod template, then run: %s", remedy.Roll())
 	if from.configMap != "" {
 		where = fmt.Sprintf("entry %s of ConfigMap %s", from.entry, from.configMap)
-		fix = fmt.Sprintf("set it to 0: kubectl -n %s edit configmap %s", s.clients.Namespace, from.configMap)
+		fix = remedy.New("set it to 0: %s", edit.Object("ConfigMap", s.configMaps[from.configMap]))
 	}
 	return Finding{Kind: DoubleSignCheck, Message: fmt.Sprintf("%s sets double_sign_check_height to %s: %s", where, value, doubleSignEffect), Fix: fix}
 }

@@ -84,7 +84,7 @@ func located(cluster string, findings []Finding) []Finding {
 
 // findIn is Find for the nodes of one cluster.
 func findIn(ctx context.Context, c *kube.Clients, nodes []Node) Report {
-	s := &search{clients: c, nodes: nodes, configMaps: map[string]map[string]string{}}
+	s := &search{clients: c, nodes: nodes, configMaps: map[string]*corev1.ConfigMap{}}
 	if l, err := c.Kube.CoreV1().Services(c.Namespace).List(ctx, metav1.ListOptions{}); err != nil {
 		s.unchecked(UnreadyAddress, "cannot list Services: %v", err)
 	} else {
@@ -110,7 +110,7 @@ type search struct {
 	clients    *kube.Clients
 	nodes      []Node
 	services   []corev1.Service
-	configMaps map[string]map[string]string // that were requested, by name
+	configMaps map[string]*corev1.ConfigMap // that were requested, by name
 }
 
 func (s *search) add(f Finding) {

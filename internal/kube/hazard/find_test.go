@@ -89,7 +89,7 @@ func TestARunNeedsNoNewPermissionForChainSettings(t *testing.T) {
 	nodes := nodesOf(parallelSet(t, rollcallNodePod))
 	f, blocks := Find(t.Context(), fakeCluster(settings, "get configmaps", "list services"), nodes).Blocking(false)
 	require.True(t, blocks)
-	require.Contains(t, f.Fix, "kubectl -n ns edit configmap chain-settings")
+	require.Contains(t, f.Fix.String(), "kubectl -n ns edit configmap chain-settings")
 
 	r := Find(t.Context(), fakeCluster(settings, "get configmaps", "patch configmaps"), nodes)
 	require.Empty(t, r.Findings)
@@ -129,7 +129,7 @@ func TestPeersByPodName(t *testing.T) {
 			for _, c := range []*kube.Clients{fakeCluster(services), fakeCluster(services, "list services")} {
 				r := Find(t.Context(), c, nodes)
 				if require.Equal(t, want && !handled, len(r.Findings) == 1, "%s with %s", host, command); len(r.Findings) == 1 {
-					require.Contains(t, r.Findings[0].Fix, "for pod in val-0 val-1; do kubectl -n ns expose pod")
+					require.Contains(t, r.Findings[0].Fix.String(), "for pod in val-0 val-1; do kubectl -n ns expose pod")
 				}
 			}
 		}
@@ -155,9 +155,9 @@ func TestOrderedReadyIsAHazardForSeveralPods(t *testing.T) {
 	found := Find(t.Context(), fakeCluster(nil), nodesOf(set)).Findings
 	require.Len(t, found, 1)
 	require.Equal(t, OrderedReady, found[0].Kind)
-	require.NotContains(t, found[0].Fix, "roll")
+	require.NotContains(t, found[0].Fix.String(), "roll")
 	set.Status.Replicas = 2
-	require.Contains(t, MakeParallel(set), "deploy the staged pod template")
+	require.Contains(t, MakeParallel(set).String(), "deploy the staged pod template")
 	set.Spec.Replicas = new(int32(1))
 	require.Empty(t, Find(t.Context(), fakeCluster(nil), nodesOf(set)).Findings)
 }
@@ -188,7 +188,7 @@ func TestToolsThatSelfHeal(t *testing.T) {
 		found := Find(t.Context(), clients, nodesOf(set)).Findings
 		if require.Equal(t, c.want != "", len(found) == 1, name); c.want != "" {
 			require.Contains(t, found[0].Message, c.want, name)
-			require.Contains(t, found[0].Fix, "/spec/updateStrategy", name)
+			require.Contains(t, found[0].Fix.String(), "/spec/updateStrategy", name)
 		}
 	}
 }

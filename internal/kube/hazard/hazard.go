@@ -16,11 +16,14 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
 // Finding is a hazard, with the command or the edit that removes it.
 type Finding struct {
-	Message, Fix string
+	Message string
+	Fix     remedy.Advice
 	// Kind is set in the findings of Find.
 	Kind Kind
 	// Staged is true if only a running pod has the hazard, and its pod template does not.
@@ -39,37 +42,37 @@ func Strategy(set *appsv1.StatefulSet) (Finding, bool) {
 	}
 	return Finding{
 		Message: fmt.Sprintf("a change of the pod template of StatefulSet %s restarts its pods without a quorum check", set.Name),
-		Fix: fmt.Sprintf(`kubectl -n %s patch statefulset %s -p '{"spec":{"updateStrategy":{"rollingUpdate":{"partition":1000}}}}'`,
-			set.Namespace, set.Name),
+		Fix:     edit.Patch("StatefulSet", set, `{"spec":{"updateStrategy":{"rollingUpdate":{"partition":1000}}}}`).Advice(),
 	}, true
 }
 
 // Claim reports a PersistentVolumeClaim that is deleted together with the validator's workload. set
 // is nil for a workload of another kind. The data survives if the volume's reclaim policy is Retain.
 func Claim(claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) (Finding, bool) {
-	deletes := func(what, fix string, args ...any) (Finding, bool) {
-		return Finding{Message: fmt.Sprintf("%s deletes PersistentVolumeClaim %s with the signing state", what, claim.Name), Fix: fmt.Sprintf(fix, args...)}, true
+	deletes := func(what string, fix remedy.Command) (Finding, bool) {
+		return Finding{Message: fmt.Sprintf("%s deletes PersistentVolumeClaim %s with the signing state", what, claim.Name), Fix: fix.Advice()}, true
 	}
-	const retain = `kubectl patch persistentvolume %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`
-	const annotate = "kubectl -n %s annotate --overwrite persistentvolumeclaim %s %s"
+	retain := remedy.Kubectl(`patch persistentvolume %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`, claim.Spec.VolumeName)
+	annotate := func(annotation string) remedy.Command {
+		return edit.With("PersistentVolumeClaim", claim, "annotate --overwrite persistentvolumeclaim %s %s", claim.Name, annotation)
+	}
 	if deletesWithPod(set, claim) {
 		return deletes("deleting or scaling down StatefulSet "+set.Name,
-			`kubectl -n %s patch statefulset %s -p '{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenDeleted":"Retain","whenScaled":"Retain"}}}'`, set.Namespace, set.Name)
+			edit.Patch("StatefulSet", set, `{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenDeleted":"Retain","whenScaled":"Retain"}}}`))
 	}
 	if owners := claim.OwnerReferences; len(owners) > 0 {
-		return deletes("deleting "+owners[0].Kind+" "+owners[0].Name, retain, claim.Spec.VolumeName)
+		return deletes("deleting "+owners[0].Kind+" "+owners[0].Name, retain)
 	}
 	if release := claim.Annotations["meta.helm.sh/release-name"]; release != "" && !keptByHelm(claim) {
-		return deletes("helm uninstall "+release, retain, claim.Spec.VolumeName)
+		return deletes("helm uninstall "+release, retain)
 	}
 	const argoOptions, fluxPrune = "argocd.argoproj.io/sync-options", "kustomize.toolkit.fluxcd.io/prune"
 	if options := claim.Annotations[argoOptions]; claim.Annotations["argocd.argoproj.io/tracking-id"] != "" &&
 		!strings.Contains(options, "Delete=false") && claim.Annotations[helmPolicy] != "keep" {
-		return deletes("deleting the Argo CD application", annotate, claim.Namespace, claim.Name,
-			argoOptions+"="+strings.TrimPrefix(options+",Delete=false,Prune=false", ","))
+		return deletes("deleting the Argo CD application", annotate(argoOptions+"="+strings.TrimPrefix(options+",Delete=false,Prune=false", ",")))
 	}
 	if name := claim.Labels["kustomize.toolkit.fluxcd.io/name"]; name != "" && claim.Annotations[fluxPrune] != "disabled" && claim.Labels[fluxPrune] != "disabled" {
-		return deletes("pruning the Flux Kustomization "+name, annotate, claim.Namespace, claim.Name, fluxPrune+"=disabled")
+		return deletes("pruning the Flux Kustomization "+name, annotate(fluxPrune+"=disabled"))
 	}
 	return Finding{}, false
 }

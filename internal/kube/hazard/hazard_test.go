@@ -49,6 +49,6 @@ func TestClaimsThatAnUninstallDeletes(t *testing.T) {
 			"persistentVolumeClaimRetentionPolicy: {whenDeleted: "+c.whenDeleted+"}}}")
 		f, found := Claim(parse[corev1.PersistentVolumeClaim](t, "{spec: {volumeName: pv-1}, metadata: {name: data-bob-0, "+c.metadata+"}}"), set)
 		require.Equal(t, c.fix != "", found, name)
-		require.Contains(t, f.Fix, c.fix, name)
+		require.Contains(t, f.Fix.String(), c.fix, name)
 	}
 }

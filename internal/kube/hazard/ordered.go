@@ -6,6 +6,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // podManagement reports a StatefulSet whose controller starts a pod only while all earlier pods are ready.
@@ -19,12 +20,12 @@ func (s *search) podManagement(set *appsv1.StatefulSet) {
 
 // MakeParallel returns the advice that changes a StatefulSet's podManagementPolicy and keeps its
 // pods. The field is immutable, so the StatefulSet is recreated.
-func MakeParallel(set *appsv1.StatefulSet) string {
-	first := ""
+func MakeParallel(set *appsv1.StatefulSet) remedy.Advice {
+	first := remedy.None
 	if set.Status.UpdatedReplicas < set.Status.Replicas { // a new StatefulSet takes its template for the current revision
-		first = "deploy the staged pod template with kubectl rollcall roll; then "
+		first = remedy.New("deploy the staged pod template with %s; then ", remedy.Roll())
 	}
-	return first + fmt.Sprintf(`set podManagementPolicy: Parallel in its manifest, and recreate it, which keeps the pods: `+
-		`kubectl -n %s get statefulset %s -o yaml | sed 's/^  podManagementPolicy: .*/  podManagementPolicy: Parallel/' | kubectl replace --force --cascade=orphan -f -`,
-		set.Namespace, set.Name)
+	return remedy.New("%sset podManagementPolicy: Parallel in its manifest, and recreate it, which keeps the pods: %s", first,
+		remedy.Kubectl("get statefulset %s -o yaml", set.Name).In(set.Namespace).
+			Into("sed 's/^  podManagementPolicy: .*/  podManagementPolicy: Parallel/' | kubectl replace --force --cascade=orphan -f -"))
 }

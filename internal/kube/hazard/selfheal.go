@@ -12,6 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const strategyPath = "/spec/updateStrategy"
@@ -70,7 +72,7 @@ func (s *search) selfHeal(ctx context.Context, set *appsv1.StatefulSet) {
 		return
 	}
 	const effect = "it reverts the update strategy and the image of StatefulSet %s during a roll or an upgrade"
-	f := Finding{Kind: SelfHeal, Fix: fmt.Sprintf("add %s to %s %s, %s", m.edit, m.kind, m.name, imageAdvice)}
+	f := Finding{Kind: SelfHeal, Fix: remedy.New("add %s to %s %s, %s", m.edit, m.kind, m.name, imageAdvice)}
 	switch spec, err := s.readManager(ctx, m); {
 	case err != nil: // it is often in another namespace or cluster
 		f.Message = fmt.Sprintf("%s %s %s is unreadable; if it self-heals, "+effect, m.tool, m.kind, m.name, set.Name)

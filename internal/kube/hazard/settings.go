@@ -84,8 +84,8 @@ func withoutComments(text string) string {
 
 // configMap returns the entries of a ConfigMap; none if it is absent or unreadable.
 func (s *search) configMap(ctx context.Context, name string) map[string]string {
-	if data, requested := s.configMaps[name]; requested {
-		return data
+	if m, requested := s.configMaps[name]; requested {
+		return m.Data
 	}
 	api := s.clients.Kube.CoreV1().ConfigMaps(s.clients.Namespace)
 	m, err := api.Get(ctx, name, metav1.GetOptions{})
@@ -93,11 +93,11 @@ func (s *search) configMap(ctx context.Context, name string) map[string]string {
 		// Every installation lets runs patch this ConfigMap, and an empty dry run returns it.
 		m, err = api.Patch(ctx, name, types.MergePatchType, []byte("{}"), metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll}})
 	}
-	s.configMaps[name] = nil
+	s.configMaps[name] = &corev1.ConfigMap{}
 	if err == nil {
-		s.configMaps[name] = m.Data
+		s.configMaps[name] = m
 	} else if !apierrors.IsNotFound(err) {
 		s.unchecked(DoubleSignCheck, "cannot read ConfigMap %s, which may set double_sign_check_height: %v", name, err)
 	}
-	return s.configMaps[name]
+	return s.configMaps[name].Data
 }

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Variable is the environment variable that has the Settings as JSON.
@@ -32,7 +33,7 @@ func Parse(value string) (s Settings, err error) {
 	d := json.NewDecoder(strings.NewReader(value))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&s); err != nil {
-		return s, fault.New(fault.Config, "%s is invalid: %w", Variable, err).Hint("correct it: kubectl edit configmap rollcall-settings")
+		return s, fault.New(fault.Config, "%s is invalid: %w", Variable, err).Hint("correct it: %s", remedy.Kubectl("edit configmap rollcall-settings"))
 	}
 	return s, nil
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Annotations of a PodDisruptionBudget.
@@ -132,7 +133,7 @@ func (g Guard) read(ctx context.Context, name string) (*budget, error) {
 	}
 	covers, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
 	if err != nil {
-		return nil, fault.New(fault.Config, "read the selector of PodDisruptionBudget %s: %w", name, err)
+		return nil, fault.New(fault.Config, "read the selector of PodDisruptionBudget %s", name).Wrap(err)
 	}
 	h, err := held(b)
 	if err != nil {
@@ -201,7 +202,7 @@ func held(b *policyv1.PodDisruptionBudget) (*hold, error) {
 	}
 	h := &hold{}
 	if err := json.Unmarshal([]byte(text), h); err != nil {
-		return nil, fault.New(fault.Config, "read annotation %s of PodDisruptionBudget %s: %w", HeldAnnotation, b.Name, err).
+		return nil, fault.New(fault.Config, "read annotation %s of PodDisruptionBudget %s", HeldAnnotation, b.Name).Wrap(err).
 			Hint("set minAvailable or maxUnavailable to the intended value, then remove the annotation")
 	}
 	return h, nil
@@ -282,11 +283,11 @@ func (g Guard) explain(err error, verb, name string) error {
 	switch {
 	case g.cluster != "" && g.cluster != g.home && (apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err)):
 		return fault.New(fault.Config, "%s PodDisruptionBudget %s/%s: %w", verb, g.Clients.Namespace, name, err).
-			Hint("renew the member's credentials and permissions: kubectl rollcall clusters add %s, then kubectl rollcall rbac --apply", g.cluster)
+			Hint("renew the member's credentials and permissions: %s, then %s", remedy.AddCluster(g.cluster), remedy.ApplyRBAC())
 	case apierrors.IsNotFound(err):
 		return fault.New(fault.Config, "PodDisruptionBudget %s/%s %w", g.Clients.Namespace, name, errMissing).
-			Hint("set ROLLCALL_GUARD to the validators' PodDisruptionBudgets (kubectl get pdb), or create one")
-	case apierrors.IsForbidden(err) && kube.Refusal(err.Error()) == "":
+			Hint("set ROLLCALL_GUARD to the validators' PodDisruptionBudgets (%s), or create one", remedy.Kubectl("get pdb"))
+	case apierrors.IsForbidden(err) && kube.Refusal(err.Error()).Empty():
 		return fault.New(fault.Config, "%s PodDisruptionBudget %s/%s: %w", verb, g.Clients.Namespace, name, err).
 			Hint("add the budget to the Role rollcall-guard (manifests/components/drain-guard)")
 	}

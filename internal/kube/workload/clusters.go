@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -138,10 +139,9 @@ func unknownError(order roster.Order, cluster string, nodes roster.Ordinals, cau
 	names := order.Names(nodes)
 	err := fault.New(fault.CodeOf(cause), "cannot read cluster %s, where %s %w", cluster, fault.Several(names), ErrUnknown).Because("%w", cause)
 	if !fault.Is(cause, fault.Transient) {
-		return err.Hint("to renew the member's credentials and permissions, run: kubectl rollcall clusters add %s", cluster)
+		return err.Hint("to renew the member's credentials and permissions, run: %s", remedy.AddCluster(cluster))
 	}
-	return err.Hint("run the command again when the cluster responds, and do not start its keys elsewhere; " +
-		"if the cluster is lost, see docs/guides/multi-cluster.md#a-lost-cluster")
+	return err.Hint("%s when the cluster responds, and do not start its keys elsewhere; if the cluster is lost, see docs/guides/multi-cluster.md#a-lost-cluster", remedy.CommandAgain)
 }
 
 // Unknown returns the nodes whose cluster could not be read, except those that are dispensable.

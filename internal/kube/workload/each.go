@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -156,7 +157,8 @@ func (w *each) toChange(ctx context.Context, wanted roster.Ordinals, do func(nam
 
 func (w *each) create(ctx context.Context, s *appsv1.StatefulSet, c Change) error {
 	if image := templateNode(s).Image; c.CopyImage != "" && image != c.CopyImage {
-		return fault.New(fault.Transient, "StatefulSet %s is not created, because the image of its template %s has just changed to %s", s.Name, w.template, image).Hint("run the command again")
+		return fault.New(fault.Transient, "StatefulSet %s is not created, because the image of its template %s has just changed to %s", s.Name, w.template, image).
+			Hint("%s", remedy.CommandAgain)
 	}
 	s.Annotations = map[string]string{TokenAnnotation: strconv.FormatInt(c.Token, 10), OrderAnnotation: "1", NetworkAnnotation: c.Network}
 	if err := c.Check(ctx); err != nil {

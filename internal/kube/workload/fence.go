@@ -11,6 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // KeyMovedGate is the scheduling gate that fences a StatefulSet whose consensus key has left. A deployment
@@ -63,7 +64,7 @@ func Unfence(ctx context.Context, clients *kube.Clients, name string, c Change) 
 			return err
 		}
 		return retry.RetryableError(fault.New(fault.TimedOut, "StatefulSet %s still has a pod after the removal of its scheduling gate", name).
-			Hint("keep it at zero replicas until the pod is gone, and run the command again"))
+			Hint("keep it at zero replicas until the pod is gone, and %s", remedy.CommandAgain))
 	})
 }
 

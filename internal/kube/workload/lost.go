@@ -1,9 +1,9 @@
 package workload
 
 import (
-	"fmt"
-
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // NodeLost reports whether Kubernetes has lost contact with the node of a pod that was ready. It needs no
@@ -32,7 +32,7 @@ func condition(p *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondition 
 }
 
 // LostNodeAdvice is the safe next step for a pod whose Kubernetes node does not respond.
-func LostNodeAdvice(p *corev1.Pod) string {
-	return fmt.Sprintf("do not force-delete the pod, which may still sign; bring node %[1]s back, or only if the node is powered off: kubectl taint node %[1]s %s=nodeshutdown:NoExecute",
-		p.Spec.NodeName, corev1.TaintNodeOutOfService)
+func LostNodeAdvice(p *corev1.Pod) remedy.Advice {
+	return remedy.New("do not force-delete the pod, which may still sign; bring node %s back, or only if the node is powered off: %s",
+		p.Spec.NodeName, remedy.Kubectl("taint node %s %s=nodeshutdown:NoExecute", p.Spec.NodeName, corev1.TaintNodeOutOfService))
 }

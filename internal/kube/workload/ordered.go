@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -109,7 +110,7 @@ func createPod(ctx context.Context, clients *kube.Clients, s *appsv1.StatefulSet
 		return nil
 	case apierrors.IsForbidden(err):
 		return fault.New(fault.Config, "StatefulSet %s starts its pods sequentially, and Rollcall may not create them to start them together", s.Name).Because("%w", err).
-			Hint("run: kubectl rollcall rbac --apply; if an admission policy rejects the pod, recreate the StatefulSet with podManagementPolicy: Parallel after kubectl delete --cascade=orphan")
+			Hint("run: %s; if an admission policy rejects the pod, recreate the StatefulSet with podManagementPolicy: Parallel after kubectl delete --cascade=orphan", remedy.ApplyRBAC())
 	}
 	return kube.Explain(err, "create", "pods", clients.Namespace, pod.Name)
 }

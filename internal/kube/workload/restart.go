@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -137,7 +138,7 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 		needed = OverrideRestart
 	default:
 		return fault.New(fault.Refused, "StatefulSet %s cannot create a pod with revision %s: its pod template has revision %s", w.name, revision, s.Status.UpdateRevision).
-			Hint("deploy the pod template first: kubectl rollcall roll")
+			Hint("deploy the pod template first: %s", remedy.Roll())
 	}
 	var after Override
 	if override(s) == OverridePinned && Replicas(s) > 1 { // an only pod keeps the revision that it has returned to
@@ -183,7 +184,7 @@ func (w *statefulSet) setStrategyUnlessEdited(ctx context.Context, checked *apps
 		return err
 	}
 	return fault.New(fault.Refused, "the pod template of StatefulSet %s was changed during the restart, so no pod was deleted", w.name).
-		Hint("to deploy the changed template, run: kubectl rollcall roll")
+		Hint("to deploy the changed template, run: %s", remedy.Roll())
 }
 
 // replace deletes pods and, with wait, returns only when their successors exist.
@@ -210,7 +211,7 @@ func (w *statefulSet) deleteInTime(ctx context.Context, p Replacement, c Change)
 		return err
 	}
 	if !p.Deadline.IsZero() && time.Now().After(p.Deadline) {
-		return fault.New(fault.Transient, "pod %s was not deleted: %w", p.Pod.Name, ErrLate)
+		return fault.New(fault.Transient, "pod %s was not deleted", p.Pod.Name).Wrap(ErrLate)
 	}
 	return w.deletePod(ctx, p, nil)
 }
@@ -257,7 +258,7 @@ func (w *statefulSet) awaitSuccessor(ctx context.Context, p *corev1.Pod, c Chang
 			if fault.Is(held, fault.LockLost) {
 				return held
 			}
-			err = errors.Join(fault.New(fault.TimedOut, "StatefulSet %s has not recreated pod %s", w.name, p.Name).Hint("kubectl describe statefulset %s", w.name), held)
+			err = errors.Join(fault.New(fault.TimedOut, "StatefulSet %s has not recreated pod %s", w.name, p.Name).Hint("%s", remedy.Kubectl("describe statefulset %s", w.name)), held)
 		case err != nil:
 			if err = kube.Explain(err, "get", "pods", w.clients.Namespace, p.Name); !fault.Is(err, fault.Transient) {
 				return err

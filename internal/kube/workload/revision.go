@@ -13,6 +13,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // RestoreTemplate implements Workloads.
@@ -39,7 +40,7 @@ func (w sets) RestoreTemplate(ctx context.Context, ordinal int, revision string,
 	// The restored template may get another name, but a later edit must not pass for it.
 	if s.Status.UpdateRevision != revision && s.Generation > generation {
 		return "", fault.New(fault.Transient, "another writer has replaced the restored pod template of StatefulSet %s", set.name).
-			Hint("suspend the tool that manages that StatefulSet, or revert the template in its manifest; then run the command again")
+			Hint("suspend the tool that manages that StatefulSet, or revert the template in its manifest; then %s", remedy.CommandAgain)
 	}
 	return s.Status.UpdateRevision, nil
 }
@@ -53,7 +54,7 @@ func (w sets) RestoreWithImage(ctx context.Context, ordinal int, revision, image
 	}
 	template, err := withImage(raw, image)
 	if err != nil {
-		return fault.New(fault.Config, "ControllerRevision %s contains an invalid pod template: %w", revision, err)
+		return fault.New(fault.Config, "ControllerRevision %s contains an invalid pod template", revision).Wrap(err)
 	}
 	if err := set.pause(ctx, c); err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -54,7 +55,7 @@ func (s *selection) pod(ordinal int) (*corev1.Pod, error) {
 	switch {
 	case len(staying) > 1:
 		return nil, fault.New(fault.Refused, "the selector of %s matches pods %s and %s: two processes with the same consensus key would double-sign", s.order.Title(ordinal), staying[0].Name, staying[1].Name).
-			Hint("stop one of them, or narrow the selector in spec.workload.nodes: kubectl -n %s get pods -l '%s'", s.order.Namespace(), s.selectors[ordinal])
+			Hint("stop one of them, or narrow the selector in spec.workload.nodes: %s", remedy.Kubectl("get pods -l '%s'", s.selectors[ordinal]).In(s.order.Namespace()))
 	case len(staying) == 1:
 		return staying[0], nil
 	case len(all) > 0:

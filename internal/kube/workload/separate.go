@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -77,7 +78,8 @@ func checkReplicas(order roster.Order, s *appsv1.StatefulSet, ordinal int, earli
 	}
 	if len(siblings) == 0 && Replicas(s) > 1 {
 		return fault.New(fault.Refused, "StatefulSet %s/%s has %d replicas: two processes with the same consensus key would double-sign", s.Namespace, s.Name, Replicas(s)).
-			Hint("run: kubectl -n %s scale statefulset %s --replicas=1; only if one remote signer serves all pods, describe each with signsFor in spec.workload.nodes instead", s.Namespace, s.Name)
+			Hint("run: %s; only if one remote signer serves all pods, describe each with signsFor in spec.workload.nodes instead",
+				edit.With("StatefulSet", s, "scale statefulset %s --replicas=1", s.Name))
 	}
 	for replica := range Replicas(s) {
 		pod := roster.PodName(s.Name, replica)

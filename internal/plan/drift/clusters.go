@@ -6,6 +6,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -24,9 +26,9 @@ func (f *finder) clusters() {
 	}
 	for _, o := range f.c.Units.Unknown() {
 		unit := f.c.Units.Each[o]
-		answer := "not repaired: do not start its key elsewhere; restore the cluster, or if it is lost, run kubectl rollcall replace " + f.order.Name(f.order.ValidatorOf(o))
+		answer := remedy.New("not repaired: do not start its key elsewhere; restore the cluster, or if it is lost, run %s", remedy.Replace(f.order.Name(f.order.ValidatorOf(o))))
 		if !fault.Is(unit.Unknown, fault.Transient) {
-			answer = "not repaired: renew the credentials and permissions with kubectl rollcall clusters add " + unit.Cluster
+			answer = remedy.New("not repaired: renew the credentials and permissions with %s", remedy.AddCluster(unit.Cluster))
 		}
 		f.add(ClusterUnknown, f.order.Name(o), "may still be signing in cluster "+unit.Cluster+", which cannot be read", answer)
 	}
@@ -34,7 +36,7 @@ func (f *finder) clusters() {
 		runs, specified, name := f.order.Cluster(o), f.order.SpecifiedCluster(o), f.order.Name(o)
 		if runs != specified && specified != "" && network.Transition(f.n, o) == nil {
 			f.add(ClusterChanged, name, fmt.Sprintf("runs in cluster %s, but the spec specifies %s", runs, specified),
-				fmt.Sprintf("not repaired: revert the edit, or run kubectl rollcall handover %s --to %s", name, specified))
+				remedy.New("not repaired: revert the edit, or run %s", remedy.Handover(name).With(operation.ParamTo, specified)))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -33,7 +34,7 @@ func TestOnlyStartedWorkContinuesWithoutACluster(t *testing.T) {
 	t.Parallel()
 	restart := &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart}
 	postpone := func(s *scene) {
-		s.ended("roll", 5, v1alpha1.OperationFailed).n.Status.LastOperation.Message = network.Postponed("no response")
+		s.ended("roll", 5, v1alpha1.OperationFailed).n.Status.LastOperation.Message = network.Postponed(remedy.Text("no response")).String()
 	}
 	for name, c := range map[string]struct {
 		edit          func(*scene)

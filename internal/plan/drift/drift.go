@@ -25,6 +25,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -96,7 +97,7 @@ type finder struct {
 	// needed is true when an operation is to run even if no validator changes.
 	needed bool
 	// stops are reasons why a scale-up can't succeed.
-	stops []string
+	stops []remedy.Advice
 	// stalled is true when a transition waits for a user.
 	stalled bool
 }
@@ -118,14 +119,14 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 		f.Others = len(c.Others)
 	}
 	for _, m := range c.Others[f.Others:] {
-		f.add(Foreign, m.Address, fmt.Sprintf("has voting power %d of %d and is not managed by this network", m.Power, c.Power.Total), "none: external validator")
+		f.add(Foreign, m.Address, fmt.Sprintf("has voting power %d of %d and is not managed by this network", m.Power, c.Power.Total), remedy.Text("none: external validator"))
 	}
 	f.record()
 	f.transactions()
 	accepted := f.accepted()
 	f.decide()
 	if accepted != nil && f.precedes(accepted) {
-		f.Repair, f.Blocked = accepted, ""
+		f.Repair, f.Blocked = accepted, remedy.None
 	}
 	// Last: a network with only these differences works as it should, and the first one is the reason.
 	f.restarts()
@@ -136,7 +137,7 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 
 func (f *finder) upgradeDue() {
 	if u := f.o.Upgrades; u.Due {
-		answer := "repair: deploy the upgrade when the nodes halt"
+		answer := remedy.Text("repair: deploy the upgrade when the nodes halt")
 		if f.defersUpgrade() {
 			answer = retryNote
 		}
@@ -157,16 +158,16 @@ func externalReported(n *v1alpha1.ValidatorNetwork) bool {
 	return c != nil && (strings.Contains(c.Message, string(Foreign)+": ") || strings.Contains(c.Message, legacyExternalNote))
 }
 
-func (f *finder) add(k Kind, subject, found, answer string) {
+func (f *finder) add(k Kind, subject, found string, answer remedy.Advice) {
 	f.Differences = append(f.Differences, Difference{k, subject, found, answer})
 }
 
 // answer is what is done, by the policy.
-func (f *finder) answer(does string) string {
+func (f *finder) answer(does string) remedy.Advice {
 	if f.n.Spec.Drift.Policy == v1alpha1.DriftReport {
-		return "reported only (drift policy is report)"
+		return remedy.Text("reported only (drift policy is report)")
 	}
-	return does
+	return remedy.Text(does)
 }
 
 // record compares what is written down with the facts.
@@ -231,7 +232,7 @@ func (f *finder) decide() {
 		return
 	}
 	if why := f.awaitedCluster(); why != "" {
-		f.Blocked = why
+		f.Blocked = remedy.Text(why)
 		return
 	}
 	if op := f.n.Status.LastOperation; resumes(op) && f.n.Spec.Drift.Policy != v1alpha1.DriftReport {
@@ -246,19 +247,19 @@ func (f *finder) decide() {
 	}
 	switch {
 	case f.n.Spec.Drift.Policy == v1alpha1.DriftReport:
-		f.Blocked = "the drift policy is report"
+		f.Blocked = remedy.Text("the drift policy is report")
 	case f.stopped(r):
-		f.Blocked = strings.Join(f.stops, "; ")
+		f.Blocked = remedy.Join("; ", f.stops...)
 	case is > f.Target && network.PodsRestored(f.n, f.Target):
-		f.Blocked = fmt.Sprintf("the chain halted when the surplus pods were last stopped: find the cause, then run kubectl rollcall scale %d", f.Target)
-	case f.needsUser(r) != "":
+		f.Blocked = remedy.New("the chain halted when the surplus pods were last stopped: find the cause, then run %s", remedy.Scale(f.Target))
+	case !f.needsUser(r).Empty():
 		f.Blocked = f.needsUser(r)
 	case f.onlyNeedsBlocks(r):
-		f.Blocked = "no transaction is sent to a halted chain: find the cause with kubectl rollcall doctor"
+		f.Blocked = remedy.New("no transaction is sent to a halted chain: find the cause with %s", remedy.Doctor())
 	case f.defersMembers(r):
 		f.Blocked = retryNote
 	case r.Changes > f.o.Budget:
-		f.Blocked = fmt.Sprintf("%d validators would change, which exceeds the budget of %d: run %s to %d manually", r.Changes, f.o.Budget, r.Operation, r.Wanted)
+		f.Blocked = remedy.New("%d validators would change, which exceeds the budget of %d: run %s to %d manually", r.Changes, f.o.Budget, r.Operation, r.Wanted)
 	default:
 		f.Repair = r
 	}
@@ -291,43 +292,48 @@ func (f *finder) template() {
 	switch {
 	case f.Repair != nil || f.needed: // the number of validators first
 	case rolls:
-		f.Repair, f.Blocked = &Repair{Operation: operation.Roll, Wanted: f.Target, Changes: pods}, ""
+		f.Repair, f.Blocked = &Repair{Operation: operation.Roll, Wanted: f.Target, Changes: pods}, remedy.None
 	case f.n.Spec.Drift.Roll:
 		f.Blocked = cmp.Or(f.Blocked, answer)
 	}
 }
 
 // mayRoll says what is done about a template that waits, and whether that is a roll.
-func (f *finder) mayRoll(waiting roster.Ordinals) (answer string, rolls bool) {
+func (f *finder) mayRoll(waiting roster.Ordinals) (answer remedy.Advice, rolls bool) {
 	var refusal error
 	for _, o := range waiting {
 		refusal = cmp.Or(refusal, plan.RefuseRevision(f.n, f.c.Units, o, f.c.Units.Each[o].Template, chain.Upgrade{}))
 	}
 	switch {
 	case refusal != nil && len(f.n.Status.Upgrades)+len(f.n.Spec.Upgrades) > 0:
-		return "not repaired: " + refusal.Error(), false
+		return remedy.New("not repaired: %s", fault.Message(refusal)), false
 	case len(f.o.Restarts.Roll) > 0:
-		return "not repaired: " + f.o.Restarts.Roll[0].Fix, false
+		return remedy.New("not repaired: %s", f.o.Restarts.Roll[0].Fix), false
 	case f.n.Spec.Drift.Policy == v1alpha1.DriftReport:
 		return f.answer(""), false
 	case !f.n.Spec.Drift.Roll:
-		return "not repaired: run kubectl rollcall roll, or set spec.drift.roll", false
+		return remedy.New("not repaired: run %s, or set spec.drift.roll", f.roll()), false
 	case f.o.Upgrades.Planned != "":
-		return "deferred until after " + f.o.Upgrades.Planned, false
+		return remedy.Text("deferred until after " + f.o.Upgrades.Planned), false
 	case slices.ContainsFunc(plan.Covered(f.n, f.c, f.wanted), func(o int) bool { return plan.PodPredates(f.n, f.c.Units.Each[o]) != nil }):
-		return "deferred until all nodes have the binary of the last upgrade", false // the roll would be refused
+		return remedy.Text("deferred until all nodes have the binary of the last upgrade"), false // the roll would be refused
 	case f.awaitedCluster() != "":
-		return "deferred while " + f.awaitedCluster(), false
+		return remedy.Text("deferred while " + f.awaitedCluster()), false
 	case f.halted() || f.stalled:
-		return "deferred until all validators are signing", false
+		return remedy.Text("deferred until all validators are signing"), false
 	case f.failed(waiting):
-		return "not repaired: a roll of this template failed; fix the template, or run kubectl rollcall roll", false
+		return remedy.New("not repaired: a roll of this template failed; fix the template, or run %s", f.roll()), false
 	case f.o.Upgrades.Hold != "":
-		return "deferred while " + f.o.Upgrades.Hold + "; if the template does not belong to an upgrade, run kubectl rollcall roll", false
+		return remedy.New("deferred while %s; if the template does not belong to an upgrade, run %s", f.o.Upgrades.Hold, f.roll()), false
 	case len(plan.Indispensable(f.c, waiting)) > 0:
-		return "not repaired: a restart would pause the chain; run kubectl rollcall roll --allow-pause", false
+		return remedy.New("not repaired: a restart would pause the chain; run %s", f.roll().With(operation.ParamAllowPause, true)), false
 	}
-	return "repair: roll out to one validator at a time", true
+	return remedy.Text("repair: roll out to one validator at a time"), true
+}
+
+// roll returns the command that deploys a pending template, as an unfinished roll was asked to.
+func (f *finder) roll() remedy.Command {
+	return remedy.Roll().With(operation.ParamNoRollback, plan.WithoutRollback(f.n.Status.LastOperation))
 }
 
 // failed reports whether a validator did not sign with one of the waiting templates. Tried again

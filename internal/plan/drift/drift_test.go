@@ -291,7 +291,7 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 			for _, d := range r.Differences {
 				found = append(found, string(d.Kind)+" "+d.Subject)
 				require.NotEmpty(t, d.Found)
-				require.NotEmpty(t, d.Answer)
+				require.NotEmpty(t, d.Answer.String())
 				require.Contains(t, drift.Kinds, d.Kind)
 			}
 			require.Equal(t, tc.found, strings.Join(found, "; "))
@@ -302,8 +302,8 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 					repair = fmt.Sprintf("%s to %d (%d)", r.Repair, r.Repair.Wanted, r.Repair.Changes)
 				}
 			}
-			require.Equal(t, tc.repair, repair, "held: %s", r.Blocked)
-			require.Equal(t, tc.held, r.Blocked)
+			require.Equal(t, tc.repair, repair, "held: %s", r.Blocked.String())
+			require.Equal(t, tc.held, r.Blocked.String())
 			var table strings.Builder
 			require.NoError(t, r.Write(&table))
 			require.Len(t, strings.Split(strings.TrimSpace(table.String()), "\n"), 1+len(r.Differences))
@@ -407,7 +407,7 @@ func TestARepairWaitsForAnOfflineSignatureOnceThePodsRun(t *testing.T) {
 		s.n.Spec.Keys.Offline, s.n.Spec.Drift.Policy = c.offline, v1alpha1.DriftRestore
 		*network.Ensure(s.n, 4) = v1alpha1.RosterEntry{Ordinal: 4, Address: address(4), Prepared: &v1alpha1.PreparedTx{}}
 		r := drift.Find(s.n, s.c, s.o)
-		require.Equal(t, c.waits, strings.Contains(r.Blocked, "kubectl rollcall tx show validator-4"), name)
+		require.Equal(t, c.waits, strings.Contains(r.Blocked.String(), "kubectl rollcall tx show validator-4"), name)
 		require.Equal(t, c.waits, r.Repair == nil, name)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -28,17 +29,18 @@ func (f *finder) unverified(asked network.Desired, count, running int) bool {
 		return false
 	}
 	holders := plan.Holders(f.c)
-	var found, next string
+	var found string
+	var next remedy.Advice
 	switch err := plan.Contradiction(f.c); {
 	case err != nil:
 		found, next = err.Err.Error(), err.Advice
 	case f.order.Named() && len(holders) > count && asked.New == nil:
 		found = fmt.Sprintf("the count of %d contradicts the chain: %d listed validators have a stake", count, len(holders))
-		next = fmt.Sprintf("keep them with kubectl rollcall scale %d, or unstake the surplus with kubectl rollcall scale %d", len(holders), count)
+		next = remedy.New("keep them with %s, or unstake the surplus with %s", remedy.Scale(len(holders)), remedy.Scale(count))
 	default:
 		return false
 	}
-	f.add(OrderContradicted, f.n.Kind+" "+f.n.Name, "has no accepted members, and "+found, "no stake is moved: "+next)
+	f.add(OrderContradicted, f.n.Kind+" "+f.n.Name, "has no accepted members, and "+found, remedy.New("no stake is moved: %s", next))
 	// With these values the only possible repair is a scale-up, which the stop blocks.
 	f.Target, f.wanted, f.needed = running, holders, true
 	for _, v := range f.c.Validators {
@@ -46,7 +48,7 @@ func (f *finder) unverified(asked network.Desired, count, running int) bool {
 			f.wanted = f.wanted.And(roster.Ordinals{v.Ordinal})
 		}
 	}
-	f.stops = append(f.stops, found)
+	f.stops = append(f.stops, remedy.Text(found))
 	return true
 }
 
@@ -56,13 +58,13 @@ func (f *finder) membership() {
 	for _, o := range f.order.Skipped().Without(f.wanted) {
 		name := f.order.Name(o)
 		f.add(OrderChanged, name, "is neither a member nor retired, but precedes a member",
-			"no stake is moved: add it with kubectl rollcall reinstate "+name+", or undo the edit of spec.retired or spec.workload.names")
+			remedy.New("no stake is moved: add it with %s, or undo the edit of spec.retired or spec.workload.names", remedy.Reinstate(name)))
 	}
 	for _, o := range f.wanted {
 		if name := f.order.Name(o); f.order.Unlisted(o) {
 			f.add(OrderChanged, name, "is a member, but is missing from spec.workload.names",
-				"no stake is moved: list it again, then run kubectl rollcall remove "+name)
-			f.stops = append(f.stops, name+" is missing from spec.workload.names")
+				remedy.New("no stake is moved: list it again, then run %s", remedy.Remove(name)))
+			f.stops = append(f.stops, remedy.Text(name+" is missing from spec.workload.names"))
 		}
 	}
 	leaving := func(v census.Validator) bool { return v.Member != nil && !f.wanted.Has(v.Ordinal) }

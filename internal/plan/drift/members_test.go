@@ -120,5 +120,5 @@ func TestRestoredPodsAreNeitherStakedNorStopped(t *testing.T) {
 	s.ended("roll", 4, v1alpha1.OperationSucceeded)
 	r := drift.Find(s.n, s.c, s.o)
 	require.Nil(t, r.Repair, "stopping the pods may halt the chain again")
-	require.Contains(t, r.Blocked, "kubectl rollcall scale 4")
+	require.Contains(t, r.Blocked.String(), "kubectl rollcall scale 4")
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -26,7 +27,7 @@ type Upgrades struct {
 	Started, Remaining string
 	Actionable         bool
 	// HaltRefusal is why the next halt height of spec.upgrades must not be set; empty if it may.
-	HaltRefusal string
+	HaltRefusal remedy.Advice
 	// Hold is why a pod template may belong to an upgrade that is not planned yet; empty if it cannot.
 	Hold string
 }
@@ -37,11 +38,11 @@ func (f *finder) accepted() (next *Repair) {
 	u, next := f.o.Upgrades, f.transitions()
 	mayRoll := next == nil && f.awaitedCluster() == ""
 	if u.Remaining != "" {
-		answer := "not repaired: check that node and its pod template"
+		answer := remedy.Text("not repaired: check that node and its pod template")
 		if f.defersCompletion() {
 			answer, u.Actionable = retryNote, false
 		} else if u.Actionable {
-			answer = "repair: complete the upgrade"
+			answer = remedy.Text("repair: complete the upgrade")
 		}
 		f.add(UpgradeIncomplete, u.Started, "is incomplete: "+u.Remaining, answer)
 	}
@@ -67,20 +68,20 @@ func (f *finder) transitions() (next *Repair) {
 		switch found := "has an unfinished " + plan.Noun(t.Kind); {
 		case t.Kind == v1alpha1.TransitionUpgrade: // reported with its upgrade
 		case f.unknown(o):
-			f.add(TransitionPending, order.Name(o), found, "deferred while "+f.c.Units.Each[o].Lacks)
+			f.add(TransitionPending, order.Name(o), found, remedy.Text("deferred while "+f.c.Units.Each[o].Lacks))
 		case t.Stalled != "" && (f.c == nil || !plan.Unblocked(f.c, o, t)):
-			f.add(TransitionPending, order.Name(o), found, t.Stalled)
+			f.add(TransitionPending, order.Name(o), found, network.Advice(f.n, t.Stalled))
 			if f.wanted.Has(order.ValidatorOf(o)) && !f.halted() {
-				f.stops = append(f.stops, order.Name(o)+" "+found)
+				f.stops = append(f.stops, remedy.Text(order.Name(o)+" "+found))
 			}
 			f.stalled = true
 		case f.defersTransition(o, t):
 			f.add(TransitionPending, order.Name(o), found, retryNote)
 			f.stalled = true
 		case t.Kind == v1alpha1.TransitionRestart && f.upgradeAwaitsUser():
-			f.add(TransitionPending, order.Name(o), found, "deferred until "+f.o.Upgrades.Started+" is applied")
+			f.add(TransitionPending, order.Name(o), found, remedy.Text("deferred until "+f.o.Upgrades.Started+" is applied"))
 		default:
-			f.add(TransitionPending, order.Name(o), found, "repair: complete or roll back")
+			f.add(TransitionPending, order.Name(o), found, remedy.Text("repair: complete or roll back"))
 			if next == nil && !control.Disabled("finish-transitions") {
 				next = f.resume(plan.Finisher(t.Kind))
 			}
@@ -110,15 +111,15 @@ func (f *finder) strategies() (correctable bool) {
 		case slices.Contains(reported, set):
 			continue
 		case unit.Override == workload.OverrideRestart || unit.Unpinnable:
-			f.add(StrategyOverridden, set, "still has the OnDelete strategy that a run set", "repair: restore the partition")
+			f.add(StrategyOverridden, set, "still has the OnDelete strategy that a run set", remedy.Text("repair: restore the partition"))
 			correctable = true
 		case !unit.Paused || unit.Pod == nil || unit.Revision == unit.Next || unit.Next == unit.Template:
 			continue
 		case unpinned.Has(o) && f.n.Spec.Drift.Policy != v1alpha1.DriftReport:
-			f.add(MixedRevisions, set, "would recreate a lost pod from an earlier revision, because a pod is not ready", "repair: set OnDelete until all pods are ready")
+			f.add(MixedRevisions, set, "would recreate a lost pod from an earlier revision, because a pod is not ready", remedy.Text("repair: set OnDelete until all pods are ready"))
 			correctable = true
 		default:
-			f.add(MixedRevisions, set, "would recreate pod "+unit.Pod.Name+" from an earlier revision if it were lost", "not repaired: run kubectl rollcall roll")
+			f.add(MixedRevisions, set, "would recreate pod "+unit.Pod.Name+" from an earlier revision if it were lost", remedy.New("not repaired: run %s", f.roll()))
 		}
 		reported = append(reported, set)
 	}

@@ -53,7 +53,7 @@ func TestAFailedRevisionOutlivesOtherOperations(t *testing.T) {
 	s.ended("scale-up", 5, v1alpha1.OperationSucceeded)
 	r := drift.Find(s.n, s.c, s.o)
 	require.Nil(t, r.Repair)
-	require.Contains(t, r.Blocked, "a roll of this template failed")
+	require.Contains(t, r.Blocked.String(), "a roll of this template failed")
 }
 
 func TestAPodThatAStalledTransitionHoldsBackIsCreated(t *testing.T) {
@@ -76,5 +76,5 @@ func TestAStalledTransitionOfAMemberStopsAScaleUp(t *testing.T) {
 	network.SetTransition(s.n, 2, &v1alpha1.Transition{Kind: v1alpha1.TransitionHandover, Stalled: "stop the other signer"})
 	r := drift.Find(s.n, s.c, s.o)
 	require.Nil(t, r.Repair)
-	require.Contains(t, r.Blocked, "validator-2 has an unfinished handover")
+	require.Contains(t, r.Blocked.String(), "validator-2 has an unfinished handover")
 }

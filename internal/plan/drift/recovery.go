@@ -4,7 +4,9 @@ import (
 	"fmt"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -21,8 +23,8 @@ func (f *finder) diverged(v *census.Validator, name string) bool {
 	if v.Divergence == "" {
 		return false
 	}
-	f.add(Diverged, name, "has diverged: "+v.Divergence, "not repaired: compare its binary and settings with the other nodes', then run kubectl rollcall resync "+name)
-	f.stops = append(f.stops, name+" has diverged")
+	f.add(Diverged, name, "has diverged: "+v.Divergence, remedy.New("not repaired: compare its binary and settings with the other nodes', then run %s", remedy.Resync(name)))
+	f.stops = append(f.stops, remedy.Text(name+" has diverged"))
 	return v.Member != nil
 }
 
@@ -37,12 +39,12 @@ func (f *finder) haltHeight() (urgent, repairable bool) {
 	if h.Empty() && late == nil {
 		return false, false
 	}
-	found, answer := fmt.Sprintf("lacks halt height %d in a pod or a pod template", max(h.Height, h.Abandoned)), "repair: set it, and restart one validator at a time"
+	found, answer := fmt.Sprintf("lacks halt height %d in a pod or a pod template", max(h.Height, h.Abandoned)), remedy.Text("repair: set it, and restart one validator at a time")
 	switch {
 	case late != nil:
-		answer = "repair: remove it from the other validators, because too little time is left"
+		answer = remedy.Text("repair: remove it from the other validators, because too little time is left")
 	case h.Height == 0:
-		found, answer = "has a halt height without an entry in spec.upgrades", "repair: remove it, and restart one validator at a time"
+		found, answer = "has a halt height without an entry in spec.upgrades", remedy.Text("repair: remove it, and restart one validator at a time")
 	}
 	failed := f.failed(h.Pods)
 	if h.Removes() { // the nodes would stop, so only a template that is known to fail ends the removal
@@ -50,11 +52,11 @@ func (f *finder) haltHeight() (urgent, repairable bool) {
 	}
 	switch refusal := f.o.Upgrades.HaltRefusal; {
 	case h.Empty():
-		answer = "not repaired: " + late.Error()
-	case refusal != "" && h.Height > 0:
-		answer = "not repaired: " + refusal
+		answer = remedy.New("not repaired: %s", fault.Message(late))
+	case !refusal.Empty() && h.Height > 0:
+		answer = remedy.New("not repaired: %s", refusal)
 	case f.stalled && !h.Removes() || len(h.Templates) == 0 && failed:
-		answer = "not repaired: a restart has failed; fix its cause, then run kubectl rollcall roll"
+		answer = remedy.New("not repaired: a restart has failed; fix its cause, then run %s", f.roll())
 	default:
 		repairable = true
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Difference is one thing that isn't as it should be.
@@ -20,7 +21,7 @@ type Difference struct {
 	// Found says what is there, and why as far as that is known.
 	Found string
 	// Answer says what is done about it.
-	Answer string
+	Answer remedy.Advice
 }
 
 // Repair is the operation that brings the network to where it should be.
@@ -60,7 +61,7 @@ type Report struct {
 	// it is no drift then.
 	Others int
 	// Blocked says why there is no repair although one is needed; empty otherwise.
-	Blocked string
+	Blocked remedy.Advice
 }
 
 // Summary tells the report in one line.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // RestartRefused is the kind for a node that would not return after the loss or the roll of its pod.
@@ -22,7 +23,7 @@ func (f *finder) restarts() {
 	for _, r := range slices.Concat(f.o.Restarts.Lost, f.o.Restarts.Roll) {
 		if !reported[r.Message] {
 			reported[r.Message] = true
-			f.add(RestartRefused, strings.Join(r.Nodes, ", "), "cannot be restarted: "+r.Message, "not repaired: "+r.Fix)
+			f.add(RestartRefused, strings.Join(r.Nodes, ", "), "cannot be restarted: "+r.Message, remedy.New("not repaired: %s", r.Fix))
 		}
 	}
 }

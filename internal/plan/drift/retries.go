@@ -13,16 +13,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // This file keeps work that fails again and again from blocking its own remedy.
 
-// retryPause is how long the lock stays free for a user, and retryNote the answer meanwhile.
-const (
-	retryPause = 10 * time.Minute
-	retryNote  = "deferred for up to 10 minutes, because two runs have failed: find the cause with kubectl rollcall doctor"
-)
+// retryPause is how long the lock stays free for a user.
+const retryPause = 10 * time.Minute
+
+// retryNote is the answer during that pause.
+var retryNote = remedy.New("deferred for up to 10 minutes, because two runs have failed: find the cause with %s", remedy.Doctor())
 
 // precedes reports whether accepted work comes before the repair of the members. A halted chain may need
 // its pods back before anything can be proven. Work that was refused takes turns with that repair, which
@@ -115,8 +116,8 @@ func (f *finder) defersCompletion() bool {
 	return f.failedAlike() && (entry == nil || entry.Image == record.Image) && !control.Disabled("upgrade-that-keeps-failing")
 }
 
-// failedAlike reports whether the two failures that keepsTimingOut has found have the same message.
+// failedAlike reports whether the two failures that keepsTimingOut has found have the same reason.
 func (f *finder) failedAlike() bool {
 	ops := network.Operations(f.n)
-	return ops[0].Message == ops[1].Message
+	return network.FailedAlike(ops[0], ops[1])
 }

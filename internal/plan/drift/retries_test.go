@@ -40,7 +40,7 @@ func TestWhatEndsThePauseOfARepair(t *testing.T) {
 		}
 		r := drift.Find(s.n, s.c, s.o)
 		require.Nil(t, r.Repair, name)
-		require.Contains(t, r.Blocked, "deferred for up to 10 minutes", name)
+		require.Contains(t, r.Blocked.String(), "deferred for up to 10 minutes", name)
 		change(s)
 		require.NotNil(t, drift.Find(s.n, s.c, s.o).Repair, name)
 	}
@@ -56,6 +56,19 @@ func TestARollbackPausesOnceItsPodHasThePreviousRevision(t *testing.T) {
 		s.o.Units.Each[2] = workload.Unit{Asked: true, Pod: s.c.Get(2).Pod, Revision: revision}
 		_, got := drift.Resume(s.n, s.o)
 		require.Equal(t, resumes, got, revision)
+	}
+}
+
+func TestTheMeasuredTimeOfATimeoutDoesNotDefeatThePause(t *testing.T) {
+	t.Parallel()
+	for awaited, pauses := range map[string]bool{"signatures": true, "a pod": false} {
+		s := settled(5)
+		network.SetTransition(s.n, 2, &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Pod: string(s.c.Get(2).Pod.UID)})
+		s.failedTwice(operation.Roll, fault.TimedOut)
+		last, earlier := s.n.Status.LastOperation, &s.n.Status.History[0]
+		last.Message, last.Failure = "timed out after 1m1s", &v1alpha1.Failure{Token: last.Token, Awaited: "signatures"}
+		earlier.Message, earlier.Failure = "timed out after 1m2s", &v1alpha1.Failure{Token: earlier.Token, Awaited: awaited}
+		require.Equal(t, pauses, drift.Find(s.n, s.c, s.o).Repair == nil, awaited)
 	}
 }
 

@@ -9,9 +9,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -51,8 +53,8 @@ func (f *finder) target() {
 // first returns so many validators, or all if there are fewer.
 func (f *finder) first(count int) roster.Ordinals {
 	w, err := f.order.First(count)
-	if err != nil && !slices.Contains(f.stops, err.Error()) {
-		f.stops = append(f.stops, err.Error())
+	if err != nil && !slices.Contains(f.stops, fault.Message(err)) {
+		f.stops = append(f.stops, fault.Message(err))
 	}
 	return w
 }
@@ -164,6 +166,7 @@ func (f *finder) scaledAway() *Repair {
 		return nil
 	}
 	by, _ := network.Scaler(u.Set)
-	f.add(OutOfBounds, "StatefulSet "+u.Set.Name, fmt.Sprintf("was scaled to %d by %s, and no remaining node follows the chain", len(u.Asked()), by), fmt.Sprintf("repair: scale to %d", f.Target))
+	f.add(OutOfBounds, "StatefulSet "+u.Set.Name, fmt.Sprintf("was scaled to %d by %s, and no remaining node follows the chain",
+		len(u.Asked()), by), remedy.New("repair: scale to %d", f.Target))
 	return &Repair{Operation: operation.ScaleUp, Wanted: f.Target, Changes: len(missing)}
 }

@@ -3,6 +3,7 @@ package drift
 import (
 	"fmt"
 
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -13,9 +14,9 @@ const TransactionPending = Kind(network.ReasonTransactionPending)
 func (f *finder) transactions() {
 	for _, o := range network.WithTxInFlight(f.n) {
 		tx := network.InFlight(f.n, o)
-		found, answer := fmt.Sprintf("has %s transaction %s in flight", tx.Kind, tx.Hash), fmt.Sprintf("none: runs wait for it up to block %d", tx.Until)
+		found, answer := fmt.Sprintf("has %s transaction %s in flight", tx.Kind, tx.Hash), remedy.New("none: runs wait for it up to block %d", tx.Until)
 		if !tx.Expires && f.c.Height >= tx.Until {
-			answer = "not repaired: " + network.TxAdvice(f.n, o)
+			answer = remedy.New("not repaired: %s", network.TxAdvice(f.n, o))
 		}
 		f.add(TransactionPending, f.order.Name(o), found, answer)
 	}

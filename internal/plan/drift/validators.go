@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -17,7 +18,8 @@ const Halted = Kind(census.ReasonHalted)
 // chain reports a halted chain. Its members are then reported only for their pods.
 func (f *finder) chain() {
 	if h := f.c.ChainHealth(); h.State == census.Down {
-		f.add(Halted, "chain "+f.n.Spec.Chain.ChainID, fmt.Sprintf("is halted at height %d", f.c.Height), "not repaired: find the cause with kubectl rollcall doctor, which names the command that restarts the chain")
+		f.add(Halted, "chain "+f.n.Spec.Chain.ChainID, fmt.Sprintf("is halted at height %d",
+			f.c.Height), remedy.New("not repaired: find the cause with %s, which names the command that restarts the chain", remedy.Doctor()))
 	}
 }
 
@@ -38,13 +40,13 @@ func (f *finder) validator(v *census.Validator) {
 	switch v.Record.Status {
 	case chain.Tombstoned:
 		const stop = "is tombstoned: its key double-signed and can never be used again"
-		f.add(Tombstoned, name, stop, "not repaired: run kubectl rollcall replace "+name)
-		f.stops = append(f.stops, name+" "+stop)
+		f.add(Tombstoned, name, stop, remedy.New("not repaired: run %s", remedy.Replace(name)))
+		f.stops = append(f.stops, remedy.Text(name+" "+stop))
 	case chain.Jailed:
 		f.jailed(v, name)
 	case chain.Waiting:
-		f.add(Waiting, name, "is staked, but the chain's active set is full", "not repaired: raise the chain's maximum validator count or the stake")
-		f.stops = append(f.stops, name+" is outside the active set")
+		f.add(Waiting, name, "is staked, but the chain's active set is full", remedy.Text("not repaired: raise the chain's maximum validator count or the stake"))
+		f.stops = append(f.stops, remedy.Text(name+" is outside the active set"))
 	case chain.Unstaked, chain.Unstaking:
 		f.unstaked(v, name)
 	default:
@@ -66,14 +68,18 @@ func (f *finder) silent(v *census.Validator, name string) {
 	pod := f.order.Pod(v.Ordinal)
 	switch h := f.c.Health(*v); {
 	case f.c.Redundant(*v):
-		f.add(Silent, name, "does not vote, while another node of its signer does: "+h.Message, "not repaired: check the log (kubectl logs "+pod+")")
+		f.add(Silent, name, "does not vote, while another node of its signer does: "+h.Message, remedy.New("not repaired: check the log (%s)",
+			remedy.Kubectl("logs %s", pod).InCluster(f.order.Cluster(v.Ordinal))))
 	case h.State != census.Down, h.Reason == census.ReasonHalted:
 	case h.Reason == census.ReasonSilent:
-		f.add(Silent, name, "is ready and in the consensus set, but is not signing", "not repaired: check the log (kubectl logs "+pod+")")
+		f.add(Silent, name, "is ready and in the consensus set, but is not signing", remedy.New("not repaired: check the log (%s)",
+			remedy.Kubectl("logs %s", pod).InCluster(f.order.Cluster(v.Ordinal))))
 	case workload.Ready(v.Pod):
-		f.add(Silent, name, "is in the consensus set, but is not signing: "+h.Message, "not repaired: check the log (kubectl logs "+pod+")")
+		f.add(Silent, name, "is in the consensus set, but is not signing: "+h.Message, remedy.New("not repaired: check the log (%s)",
+			remedy.Kubectl("logs %s", pod).InCluster(f.order.Cluster(v.Ordinal))))
 	default:
-		f.add(Silent, name, "is in the consensus set, but is not signing: "+h.Message, "not repaired: inspect the pod (kubectl describe pod "+pod+")")
+		f.add(Silent, name, "is in the consensus set, but is not signing: "+h.Message, remedy.New("not repaired: inspect the pod (%s)",
+			remedy.Kubectl("describe pod %s", pod).InCluster(f.order.Cluster(v.Ordinal))))
 	}
 }
 
@@ -84,18 +90,18 @@ func (f *finder) jailed(v *census.Validator, name string) {
 	}
 	switch {
 	case !f.n.Spec.Safety.Unjail:
-		f.add(Jailed, name, found, "not repaired: fix the cause, then run kubectl rollcall unjail "+name+", or set spec.safety.unjail")
-		f.stops = append(f.stops, name+" is jailed")
+		f.add(Jailed, name, found, remedy.New("not repaired: fix the cause, then run %s, or set spec.safety.unjail", remedy.Unjail(name)))
+		f.stops = append(f.stops, remedy.Text(name+" is jailed"))
 		// Each jailing slashes the stake again.
 	case slices.Contains(f.n.Status.FailedRevisions, f.c.Units.Each[v.Ordinal].Revision):
-		f.add(Jailed, name, found, "not repaired: its pod has a template that has failed; fix that template, or run kubectl rollcall unjail "+name)
-		f.stops = append(f.stops, name+" is jailed")
+		f.add(Jailed, name, found, remedy.New("not repaired: its pod has a template that has failed; fix that template, or run %s", remedy.Unjail(name)))
+		f.stops = append(f.stops, remedy.Text(name+" is jailed"))
 	case plan.FailedJoins(f.n, f.c, v) >= maxFailedJoins:
-		f.add(Jailed, name, found, "not repaired: it did not sign after it had joined; fix the cause, then run kubectl rollcall unjail "+name)
-		f.stops = append(f.stops, name+" is jailed")
+		f.add(Jailed, name, found, remedy.New("not repaired: it did not sign after it had joined; fix the cause, then run %s", remedy.Unjail(name)))
+		f.stops = append(f.stops, remedy.Text(name+" is jailed"))
 	case v.Record.JailedUntil.After(f.c.BlockTime):
-		f.add(Jailed, name, found, "repair: unjail when the jail period ends")
-		f.stops = append(f.stops, name+" cannot be unjailed yet")
+		f.add(Jailed, name, found, remedy.Text("repair: unjail when the jail period ends"))
+		f.stops = append(f.stops, remedy.Text(name+" cannot be unjailed yet"))
 	default:
 		f.up[v.Ordinal] = true
 		f.add(Jailed, name, found, f.answer("repair: unjail"))
@@ -115,20 +121,20 @@ func (f *finder) pod(v *census.Validator, name string) bool {
 	}
 	switch reason, problem := census.PodProblem(v.Pod, f.c.Taken); {
 	case reason == census.ReasonPodMissing && f.c.Units.Each[v.Ordinal].Lacks != "":
-		f.add(PodMissing, name, "has no pod: "+f.c.Units.Each[v.Ordinal].Lacks, "not repaired: another tool manages its workload")
+		f.add(PodMissing, name, "has no pod: "+f.c.Units.Each[v.Ordinal].Lacks, remedy.Text("not repaired: another tool manages its workload"))
 	case reason == census.ReasonPodMissing && f.heldBack.Has(v.Ordinal):
-		f.add(PodMissing, name, "has no pod, because its StatefulSet waits for a lower pod to be ready", "repair: create the pod")
+		f.add(PodMissing, name, "has no pod, because its StatefulSet waits for a lower pod to be ready", remedy.Text("repair: create the pod"))
 	case reason == census.ReasonPodMissing:
-		f.add(PodMissing, name, "has no pod", "none: Kubernetes recreates the pod")
+		f.add(PodMissing, name, "has no pod", remedy.Text("none: Kubernetes recreates the pod"))
 	case workload.NodeLost(v.Pod):
-		f.add(NodeLost, name, "is on Kubernetes node "+v.Pod.Spec.NodeName+", which does not respond", "not repaired: "+workload.LostNodeAdvice(v.Pod))
-		f.stops = append(f.stops, name+" is on a lost Kubernetes node")
+		f.add(NodeLost, name, "is on Kubernetes node "+v.Pod.Spec.NodeName+", which does not respond", remedy.New("not repaired: %s", workload.LostNodeAdvice(v.Pod)))
+		f.stops = append(f.stops, remedy.Text(name+" is on a lost Kubernetes node"))
 	case reason == census.ReasonPodOverdue:
-		f.add(PodStuck, name, problem, "not repaired: "+workload.LostNodeAdvice(v.Pod))
-		f.stops = append(f.stops, name+" is stuck terminating")
+		f.add(PodStuck, name, problem, remedy.New("not repaired: %s", workload.LostNodeAdvice(v.Pod)))
+		f.stops = append(f.stops, remedy.Text(name+" is stuck terminating"))
 	case reason == census.ReasonPodCrashing, reason == census.ReasonPodStuck:
-		f.add(PodStuck, name, problem, "not repaired: fix the pod (kubectl describe pod "+f.order.Pod(v.Ordinal)+")")
-		f.stops = append(f.stops, name+" failed to start")
+		f.add(PodStuck, name, problem, remedy.New("not repaired: fix the pod (%s)", remedy.Kubectl("describe pod %s", f.order.Pod(v.Ordinal)).InCluster(f.order.Cluster(v.Ordinal))))
+		f.stops = append(f.stops, remedy.Text(name+" failed to start"))
 	default:
 		return false
 	}

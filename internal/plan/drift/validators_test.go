@@ -66,5 +66,5 @@ func TestTheAdviceNamesThePodOfAValidatorWithItsOwnWorkload(t *testing.T) {
 	s.c.Get(1).Pod.Status = corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse}}}
 	r := drift.Find(s.n, s.c, s.o)
 	require.Len(t, r.Differences, 1, r.Summary())
-	require.Contains(t, r.Differences[0].Answer, "kubectl describe pod bob-pocketd-0")
+	require.Contains(t, r.Differences[0].Answer.String(), "kubectl describe pod bob-pocketd-0")
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -169,7 +170,7 @@ func Parse(b []byte, from string) (*Document, error) {
 	}
 	switch {
 	case head.Kind != Kind:
-		return nil, bad("the document's kind is %q, not %s", head.Kind, Kind).Hint("specify a document created by kubectl rollcall backup or the backup-state step")
+		return nil, bad("the document's kind is %q, not %s", head.Kind, Kind).Hint("specify a document created by %s or the backup-state step", remedy.Backup())
 	case head.APIVersion != v1alpha1.GroupVersion.String():
 		return nil, bad("the document's API version is %q, but this version of Rollcall reads %s", head.APIVersion, v1alpha1.GroupVersion).Hint("use the Rollcall version that wrote the backup: %s", head.Version)
 	}

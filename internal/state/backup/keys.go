@@ -98,11 +98,11 @@ func (k *Keys) decrypt(identity string) (secrets, error) {
 	}
 	r, err := age.Decrypt(armor.NewReader(strings.NewReader(k.Armored)), ids...)
 	if err != nil {
-		return nil, fault.New(fault.Config, "decrypt the backup's keys: %w", err).Hint("use the identity of one of these recipients: %s", strings.Join(k.Recipients, ", "))
+		return nil, fault.New(fault.Config, "decrypt the backup's keys").Wrap(err).Hint("use the identity of one of these recipients: %s", strings.Join(k.Recipients, ", "))
 	}
 	b, err := io.ReadAll(io.LimitReader(r, MaxSize))
 	if err != nil {
-		return nil, fault.New(fault.Config, "decrypt the backup's keys: %w", err)
+		return nil, fault.New(fault.Config, "decrypt the backup's keys").Wrap(err)
 	}
 	var s secrets
 	if err := json.Unmarshal(b, &s); err != nil {

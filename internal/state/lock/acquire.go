@@ -16,6 +16,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // How a holding may end; the values are the CRD's.
@@ -97,7 +98,7 @@ func (l *Lock) gaveUp(ctx context.Context, busy *Info, waited time.Duration, err
 		if info, ierr := l.Inspect(ctx); ierr == nil && info.Held {
 			return l.refusal(&info, waited)
 		}
-		return fault.New(fault.LockBusy, "acquire lock %s: %w, %d times in a row", l.name, err, patience).Hint("run the command again")
+		return fault.New(fault.LockBusy, "acquire lock %s: %w, %d times in a row", l.name, err, patience).Hint("%s", remedy.CommandAgain)
 	}
 	if busy != nil {
 		return fmt.Errorf("acquire lock %s: %w; last seen: %s", l.name, err, busy.line())
@@ -224,7 +225,7 @@ func (l *Lock) unanswered(what string, views []view, need string) error {
 			code = fault.CodeOf(v.err) // no use in trying again
 		}
 	}
-	return fault.New(code, "%d of %d %s did not respond, %s: %w", len(errs), len(views), what, need, errors.Join(errs...))
+	return fault.New(code, "%d of %d %s did not respond, %s", len(errs), len(views), what, need).Wrap(errors.Join(errs...))
 }
 
 // nextToken is above every token that any reached cluster or the network knows.

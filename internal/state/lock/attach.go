@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Attach finds the holding that an earlier step of the same run acquired. It
@@ -84,7 +85,7 @@ func (l *Lock) lastToken(views []view) int64 {
 
 // lostTo explains a loss from the lock as it is now; nil means it was deleted.
 func (h *Held) lostTo(now *v1alpha1.DeploymentLock) error {
-	const again = "run the command again; completed work is not repeated"
+	again := remedy.New("%s; completed work is not repeated", remedy.CommandAgain)
 	what := "lock " + h.ID()
 	if h.token == 0 {
 		what = "lock " + h.l.name
@@ -92,18 +93,18 @@ func (h *Held) lostTo(now *v1alpha1.DeploymentLock) error {
 	p := h.traceIn(now)
 	switch {
 	case now == nil:
-		return fault.New(fault.LockLost, "%s: the DeploymentLock was deleted while this run held it, possibly with its namespace", what).Hint(again)
+		return fault.New(fault.LockLost, "%s: the DeploymentLock was deleted while this run held it, possibly with its namespace", what).Hint("%s", again)
 	case now.Spec.Holder == nil && p == nil:
 		return fault.New(fault.LockLost, "%s: this run does not hold the lock; it is free, last ID %s", what, ID(h.l.name, now.Spec.Token)).
 			Hint("run acquire-lock first in the same run")
 	case now.Spec.Holder == nil:
-		return fault.New(fault.LockLost, "%s %s", what, ended(*p)).Hint(again)
+		return fault.New(fault.LockLost, "%s %s", what, ended(*p)).Hint("%s", again)
 	case p == nil:
 		return fault.New(fault.LockLost, "%s is held by %s for %s, ID %s", what, who(*now.Spec.Holder),
-			cmp.Or(now.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, now.Spec.Token)).Hint(again)
+			cmp.Or(now.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, now.Spec.Token)).Hint("%s", again)
 	default:
 		return fault.New(fault.LockLost, "%s %s; it is now held by %s for %s, ID %s", what, ended(*p), who(*now.Spec.Holder),
-			cmp.Or(now.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, now.Spec.Token)).Hint(again)
+			cmp.Or(now.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, now.Spec.Token)).Hint("%s", again)
 	}
 }
 

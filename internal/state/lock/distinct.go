@@ -7,6 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // identify decodes a member's response. It fails if another member has returned the same object, so that
@@ -20,7 +21,7 @@ func (m *member) identify(u *unstructured.Unstructured) (*v1alpha1.DeploymentLoc
 	defer l.mu.Unlock()
 	if other := l.owners[u.GetUID()]; other != "" && other != m.name {
 		l.duplicate = fault.New(fault.Config, "the members %s and %s are the same cluster", min(other, m.name), max(other, m.name)).
-			Hint("give each member the context of its own cluster: kubectl rollcall clusters add NAME --server URL")
+			Hint("give each member the context of its own cluster: %s", remedy.AddClusterAt("NAME", "URL"))
 		return nil, l.duplicate
 	}
 	l.owners[u.GetUID()] = m.name

@@ -84,7 +84,7 @@ func (l *Lock) force(ctx context.Context, token, next int64, by string) error {
 		}
 	}
 	if n < l.quorum() {
-		return fault.New(fault.Transient, "%d of %d clusters were updated, %d are required: %w", n, len(errs), l.quorum(), errors.Join(errs...))
+		return fault.New(fault.Transient, "%d of %d clusters were updated, %d are required", n, len(errs), l.quorum()).Wrap(errors.Join(errs...))
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Held is a lock that this run holds, or held. It is safe for concurrent use.
@@ -206,8 +207,8 @@ func (h *Held) Attribute(ctx context.Context, err error) error {
 
 // silenced is the loss of a lock that nobody is known to have taken.
 func (h *Held) silenced(err error) error {
-	return fault.New(fault.LockLost, "lock %s could not be verified or renewed for %s, so another run may hold it: %w", h.ID(), span(h.l.grace()), err).
-		Hint("run the command again; completed work is not repeated")
+	return fault.New(fault.LockLost, "lock %s could not be verified or renewed for %s, so another run may hold it", h.ID(), span(h.l.grace())).Wrap(err).
+		Hint("%s; completed work is not repeated", remedy.CommandAgain)
 }
 
 // retries is the pace of tries after API troubles; the caller bounds them.

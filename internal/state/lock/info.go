@@ -11,6 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Info is what is known about a lock at one moment, for people.
@@ -159,6 +160,9 @@ func (e *BusyError) Error() string {
 	return b.String()
 }
 
+// Commands returns the commands in the text of Error.
+func (e *BusyError) Commands() []remedy.Command { return e.Info.Commands() }
+
 // String says who holds the lock and what to do about it, or that nobody does.
 func (i Info) String() string {
 	b := new(strings.Builder)
@@ -196,10 +200,19 @@ func (i *Info) rows(b *strings.Builder) {
 			row(b, "Cluster", fmt.Sprintf("%s: %s, token %d, responded in %s", c.Name, cmp.Or(c.Holder, "free"), c.Token, span(c.Took)))
 		}
 	}
-	row(b, "To inspect", fmt.Sprintf("kubectl -n %s get deploymentlock %s -o yaml", i.Namespace, i.Name))
+	row(b, "To inspect", i.inspect().String())
 	row(b, "To wait", "run again with --lock-wait 10m (kubectl rollcall), -p lockWait=10m (argo submit) or ROLLCALL_LOCK_WAIT=10m")
-	row(b, "To unlock", fmt.Sprintf(`kubectl rollcall -n %s force-unlock %s --reason "..." (only if the run is stuck; this fences the run)`, i.Namespace, i.ID))
+	row(b, "To unlock", i.unlock().String()+" (only if the run is stuck; this fences the run)")
 }
+
+func (i *Info) inspect() remedy.Command {
+	return remedy.Kubectl("get deploymentlock %s -o yaml", i.Name).In(i.Namespace)
+}
+
+func (i *Info) unlock() remedy.Command { return remedy.ForceUnlock(i.ID).In(i.Namespace) }
+
+// Commands returns the commands in the text of String.
+func (i Info) Commands() []remedy.Command { return []remedy.Command{i.inspect(), i.unlock()} }
 
 // row adds a line, unless there is nothing to say.
 func row(b *strings.Builder, name, value string) {

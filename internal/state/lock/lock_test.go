@@ -286,7 +286,7 @@ func TestALockIsDescribedOneFactPerLine(t *testing.T) {
   Cluster:    b: no response: timeout
   To inspect: kubectl -n prod get deploymentlock demo -o yaml
   To wait:    run again with --lock-wait 10m (kubectl rollcall), -p lockWait=10m (argo submit) or ROLLCALL_LOCK_WAIT=10m
-  To unlock:  kubectl rollcall -n prod force-unlock demo-7 --reason "..." (only if the run is stuck; this fences the run)`, i.String())
+  To unlock:  kubectl rollcall -n prod force-unlock demo-7 --reason TEXT (only if the run is stuck; this fences the run)`, i.String())
 	require.Contains(t, (&BusyError{Info: i, Waited: 3 * time.Second}).Error(), "nothing was changed; waited 3s\n  ID:         demo-7")
 	i.Held = false
 	require.Equal(t, "lock demo in namespace prod is free (last token 7)", i.String())

@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/laggard"
 )
 
@@ -206,13 +207,13 @@ func (m *member) explain(err error, verb string) error {
 	l, ns := m.lock, m.clients.Namespace
 	switch {
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
-		return fault.New(fault.Config, "%s lock %s%s: namespace %s is being deleted: %w", verb, l.name, m.where(), ns, err).
+		return fault.New(fault.Config, "%s lock %s%s: namespace %s is being deleted", verb, l.name, m.where(), ns).Wrap(err).
 			Hint("stop the runs in that namespace")
 	case apierrors.IsNotFound(err) && !noSuchObject(err):
-		return fault.New(fault.Config, "%s lock %s%s: the DeploymentLock CRD is not installed: %w", verb, l.name, m.where(), err).
-			Hint("install the CRDs: kubectl apply --server-side -k manifests/crds")
+		return fault.New(fault.Config, "%s lock %s%s: the DeploymentLock CRD is not installed", verb, l.name, m.where()).Wrap(err).
+			Hint("install the CRDs: %s", remedy.Kubectl("apply --server-side -k manifests/crds"))
 	case apierrors.IsNotFound(err) && verb == "create":
-		return fault.New(fault.Config, "create lock %s%s: %w", l.name, m.where(), err).Hint("create namespace %s or set ROLLCALL_NAMESPACE", ns)
+		return fault.New(fault.Config, "create lock %s%s: %w", l.name, m.where(), err).Hint("create namespace %s or set %s", ns, remedy.NamespaceSetting)
 	}
 	err = kube.Explain(err, verb, "deploymentlocks."+v1alpha1.GroupVersion.Group, ns, l.name)
 	if m.name != "" {

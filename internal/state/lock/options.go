@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/laggard"
 )
 
@@ -184,7 +185,7 @@ func (l *Lock) parseID(id string) (int64, error) {
 	token, err := strconv.ParseInt(digits, 10, 64)
 	if !ok || err != nil || token < 1 {
 		return 0, fault.New(fault.Config, "parse lock ID %q: not an ID of lock %s", id, l.name).
-			Hint("use the ID that kubectl rollcall lock prints, such as %s", ID(l.name, 7))
+			Hint("use the ID that %s prints, such as %s", remedy.Lock(), ID(l.name, 7))
 	}
 	return token, nil
 }

@@ -122,6 +122,7 @@ const (
 // r.network. It is done when a majority has it. Another run's write in between
 // is an apierrors.IsConflict; the caller reads again.
 func (s *Store) write(ctx context.Context, r *record, changed *v1alpha1.ValidatorNetwork, e extent) (*v1alpha1.ValidatorNetwork, error) {
+	changed.Status.Remedies = Remedies(changed)
 	patch, err := difference(r.document, r.network, changed)
 	if err != nil {
 		return nil, err

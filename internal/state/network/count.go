@@ -3,6 +3,7 @@ package network
 import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // BegunCount returns the validator count of an unfinished operation that the run has already
@@ -21,7 +22,7 @@ func CheckCount(n *v1alpha1.ValidatorNetwork, count int) error {
 	switch s := n.Spec.Safety; {
 	case count == 0:
 		return fault.New(fault.Config, "ValidatorNetwork %s/%s has no desired validator count", n.Namespace, n.Name).
-			Hint("kubectl -n %s scale vnet/%s --replicas=N", n.Namespace, n.Name)
+			Hint("%s", remedy.Kubectl("scale vnet/%s --replicas=N", n.Name).In(n.Namespace))
 	case count > int(s.MaxValidators):
 		return fault.New(fault.Config, "%d validators are above the limit of %d", count, s.MaxValidators).
 			Hint("request fewer, or raise spec.safety.maxValidators of ValidatorNetwork %s/%s", n.Namespace, n.Name)

@@ -2,12 +2,12 @@ package network
 
 import (
 	"cmp"
-	"fmt"
 	"strconv"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -54,7 +54,7 @@ func SentTx(stored *v1alpha1.InFlightTx) (tx chain.InFlight, err error) {
 	tx = chain.InFlight{Hash: stored.Hash, Account: stored.Account, From: stored.Height, Until: stored.Until, Expires: stored.Expires}
 	if tx.Account != "" {
 		if tx.Sequence, err = strconv.ParseUint(stored.Sequence, 10, 64); err != nil {
-			err = fault.New(fault.Config, "read the sequence of transaction %s in status.roster: %w", tx.Hash, err)
+			err = fault.New(fault.Config, "read the sequence of transaction %s in status.roster", tx.Hash).Wrap(err)
 		}
 	}
 	return tx, err
@@ -75,24 +75,24 @@ func SettleTx(n *v1alpha1.ValidatorNetwork, ordinal int, hash string) bool {
 }
 
 // TxAdvice lists the ways to end the wait for a validator's transaction that has no timeout height.
-func TxAdvice(n *v1alpha1.ValidatorNetwork, ordinal int) string {
+func TxAdvice(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
 	tx, name := InFlight(n, ordinal), roster.OrderOf(n).Name(ordinal)
-	var advice string
+	var advice remedy.Advice
 	switch {
 	case Prepared(n, ordinal).Pending():
-		advice = "send it again with kubectl rollcall tx submit FILE"
+		advice = remedy.New("send it again with %s", remedy.SubmitTx("FILE"))
 	case tx.Kind == v1alpha1.TxUnjail || tx.Kind == v1alpha1.TxRotate:
-		advice = fmt.Sprintf("send it again with kubectl rollcall %s %s", tx.Kind, name)
+		advice = remedy.New("send it again with %s", remedy.On(string(tx.Kind), name))
 	default:
-		advice = fmt.Sprintf("send it again with kubectl rollcall scale %d", Target(n, Facts{}))
+		advice = remedy.New("send it again with %s", remedy.Scale(Target(n, Facts{})))
 	}
 	if tx.Account != "" {
-		advice += fmt.Sprintf(", or invalidate it with any other transaction of account %s", tx.Account)
+		advice = remedy.New("%s, or invalidate it with any other transaction of account %s", advice, tx.Account)
 	}
-	return advice + "; " + ForgetAdvice(n, tx)
+	return remedy.Join("; ", advice, ForgetAdvice(n, tx))
 }
 
 // ForgetAdvice is the command with which a user accepts that a transaction may take effect unnoticed.
-func ForgetAdvice(n *v1alpha1.ValidatorNetwork, tx *v1alpha1.InFlightTx) string {
-	return fmt.Sprintf("if no node has it any more, run: kubectl -n %s annotate --overwrite vnet %s %s=%s", n.Namespace, n.Name, ForgetTxAnnotation, tx.Hash)
+func ForgetAdvice(n *v1alpha1.ValidatorNetwork, tx *v1alpha1.InFlightTx) remedy.Advice {
+	return remedy.New("if no node has it any more, run: %s", remedy.Kubectl("annotate --overwrite vnet %s %s=%s", n.Name, ForgetTxAnnotation, tx.Hash).In(n.Namespace))
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/laggard"
 )
 
@@ -73,7 +74,7 @@ func (s *Store) ask(ctx context.Context, own replica, names []string, members ma
 			}
 		case members[name] == nil:
 			return fault.New(fault.Config, "read network %s: no credentials for member cluster %q", s.name, name).
-				Hint("add a context with that name to the member clusters' kubeconfig: kubectl rollcall clusters add %s", name)
+				Hint("add a context with that name to the member clusters' kubeconfig: %s", remedy.AddCluster(name))
 		default:
 			open = append(open, name)
 			replicas[name] = replica{cluster: name, err: fault.New(fault.Transient, "no response within %s after the majority responded", kube.Straggle)}
@@ -111,7 +112,7 @@ func (s *Store) checkOwnName(ctx context.Context, own, named replica) error {
 	case !named.answered() || !own.answered():
 	case own.uid() != named.uid():
 		return fault.New(fault.Config, "read network %s: this cluster is configured as member %s, but the context %[2]s leads to another cluster", s.name, s.cluster).
-			Hint("correct the name in ConfigMap rollcall-cluster or ROLLCALL_CLUSTER, or the context: kubectl rollcall clusters add %s", s.cluster)
+			Hint("correct the name in ConfigMap rollcall-cluster or ROLLCALL_CLUSTER, or the context: %s", remedy.AddCluster(s.cluster))
 	default:
 		s.named.Store(own.network != nil)
 	}
@@ -134,7 +135,7 @@ func (s *Store) checkMajority(replicas []replica) error {
 			empty++
 		case seen[c.uid()] != "":
 			return fault.New(fault.Config, "read network %s: the members %s and %s are the same cluster", s.name, seen[c.uid()], c.cluster).
-				Hint("give each member the context of its own cluster: kubectl rollcall clusters add NAME --server URL")
+				Hint("give each member the context of its own cluster: %s", remedy.AddClusterAt("NAME", "URL"))
 		case c.uid() != "":
 			seen[c.uid()] = c.cluster
 		}
@@ -144,9 +145,9 @@ func (s *Store) checkMajority(replicas []replica) error {
 	if len(errs) == 0 || all-len(errs)-uncounted >= need {
 		return nil
 	}
-	err := fault.New(code, "read network %s: %d of %d member clusters did not respond, %d are required: %w", s.name, len(errs), all, min(all, need+uncounted), errors.Join(errs...))
+	err := fault.New(code, "read network %s: %d of %d member clusters did not respond, %d are required", s.name, len(errs), all, min(all, need+uncounted)).Wrap(errors.Join(errs...))
 	if code == fault.Transient {
-		return err.Hint("run the command again when the clusters are reachable; their validators may still be signing")
+		return err.Hint("%s when the clusters are reachable; their validators may still be signing", remedy.CommandAgain)
 	}
 	return err
 }

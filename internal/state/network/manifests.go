@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // What a manifest says can't be read from a number alone: the same 4 is an order when
@@ -190,17 +191,17 @@ type Desired struct {
 }
 
 // Advice says what to do about a manifest's number that doesn't count; empty without one.
-func (w Desired) Advice(n *v1alpha1.ValidatorNetwork) string {
+func (w Desired) Advice(n *v1alpha1.ValidatorNetwork) remedy.Advice {
 	o := w.Overridden
 	if o == nil {
-		return ""
+		return remedy.None
 	}
 	since := ""
 	if op := n.Status.LastOperation; op != nil && op.Validators == w.Wanted && op.User != "" {
 		since = fmt.Sprintf(" since %s's %s", op.User, op.Type)
 	}
-	return fmt.Sprintf("%s specifies %d validators, but the desired count is %d%s; to keep %d, set that count in the manifest or remove the field; to change to %d: kubectl rollcall scale %d",
-		o.By, o.Validators, w.Wanted, since, w.Wanted, o.Validators, o.Validators)
+	return remedy.New("%s specifies %d validators, but the desired count is %d%s; to keep %d, set that count in the manifest or remove the field; to change to %d: %s",
+		o.By, o.Validators, w.Wanted, since, w.Wanted, o.Validators, remedy.Scale(o.Validators))
 }
 
 // DesiredFor decides how many validators the network should have. The first of these counts:

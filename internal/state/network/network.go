@@ -30,6 +30,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/laggard"
 )
 
@@ -102,10 +103,10 @@ func Find(ctx context.Context, c *kube.Clients, name string) (*Store, error) {
 		return Open(c, names[0]), nil
 	case 0:
 		return nil, fault.New(fault.Config, "find network: %w in namespace %s", ErrNone, c.Namespace).
-			Hint("create one with kubectl rollcall adopt, or set ROLLCALL_NAMESPACE")
+			Hint("create one with %s, or set %s", remedy.Adopt(), remedy.NamespaceSetting)
 	}
 	return nil, fault.New(fault.Config, "find network: namespace %s has several ValidatorNetworks: %s", c.Namespace, strings.Join(names, ", ")).
-		Hint("set ROLLCALL_NETWORK")
+		Hint("set %s", remedy.NetworkSetting)
 }
 
 // Others returns the other networks of the namespace in this cluster.
@@ -153,13 +154,13 @@ func explain(err error, verb, namespace, name string) error {
 	if apierrors.IsNotFound(err) {
 		if objectMissing(err, name) {
 			return fault.New(fault.Config, "%s network: ValidatorNetwork %s/%s %w", verb, namespace, name, ErrNotFound).
-				Hint("check ROLLCALL_NETWORK and ROLLCALL_NAMESPACE; list all networks with kubectl get vnet -A")
+				Hint("check %s and %s; list all networks with %s", remedy.NetworkSetting, remedy.NamespaceSetting, remedy.Kubectl("get vnet -A"))
 		}
-		return fault.New(fault.Config, "%s network: the CRD %s is not installed: %w", verb, resource, err).
-			Hint("install the CRDs: kubectl apply --server-side -k manifests/crds")
+		return fault.New(fault.Config, "%s network: the CRD %s is not installed", verb, resource).Wrap(err).
+			Hint("install the CRDs: %s", remedy.Kubectl("apply --server-side -k manifests/crds"))
 	}
 	if apierrors.IsInvalid(err) && strings.Contains(err.Error(), fencedCode) {
-		return fault.New(fault.LockLost, "%s network %s/%s: refused by the API server: %w", verb, namespace, name, err)
+		return fault.New(fault.LockLost, "%s network %s/%s: refused by the API server", verb, namespace, name).Wrap(err)
 	}
 	return kube.Explain(err, verb, resource, namespace, name)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -38,7 +39,7 @@ func Begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
 			if operation.Of(op.Type).Restarts && last.Type == op.Type && last.Phase != v1alpha1.OperationSucceeded && continues {
 				op.Plan = last.Plan
 			}
-			archive(n, now, diedMessage(last.Step))
+			archive(n, now, diedMessage(last.Step).String())
 		}
 	}
 	if op.StartedAt == nil {
@@ -60,8 +61,8 @@ const ReasonRunDied = v1alpha1.ReasonRunDied
 // legacyDiedPrefix is what releases without ReasonRunDied stored.
 const legacyDiedPrefix = "the run ended without a word in step "
 
-func diedMessage(step string) string {
-	return ReasonRunDied + ": the run ended unexpectedly in step " + step + "; run the command again"
+func diedMessage(step string) remedy.Advice {
+	return remedy.New("%s: the run ended unexpectedly in step %s; %s", ReasonRunDied, step, remedy.CommandAgain)
 }
 
 // Abandon records that a run has ended although no step reported a result. It returns false when
@@ -77,13 +78,15 @@ func Died(op *v1alpha1.Operation) bool {
 	if op == nil {
 		return false
 	}
-	abandoned := strings.HasPrefix(op.Message, ReasonRunDied+": ") || strings.HasPrefix(op.Message, legacyDiedPrefix) || strings.HasPrefix(op.Message, Postponed(""))
+	abandoned := strings.HasPrefix(op.Message, ReasonRunDied+": ") || strings.HasPrefix(op.Message, legacyDiedPrefix) || strings.HasPrefix(op.Message, v1alpha1.ReasonClusterUnknown+": ")
 	return op.Phase == v1alpha1.OperationRunning || op.Phase == v1alpha1.OperationFailed && abandoned
 }
 
 // Postponed marks the message of a run that could not finish an interrupted operation without a member
 // cluster. The operation still counts as Died, so reconcile continues it when the cluster responds.
-func Postponed(message string) string { return v1alpha1.ReasonClusterUnknown + ": " + message }
+func Postponed(message remedy.Advice) remedy.Advice {
+	return remedy.New("%s: %s", v1alpha1.ReasonClusterUnknown, message)
+}
 
 // archive moves the last operation to the history.
 func archive(n *v1alpha1.ValidatorNetwork, now time.Time, ending string) {
@@ -104,7 +107,7 @@ func Reach(n *v1alpha1.ValidatorNetwork, uid, step string) bool {
 	if op == nil || op.Run.UID != uid || (op.Step == step && op.Phase == v1alpha1.OperationRunning) {
 		return false
 	}
-	op.Step, op.Phase, op.FinishedAt = step, v1alpha1.OperationRunning, nil
+	op.Step, op.Phase, op.FinishedAt, op.Failure = step, v1alpha1.OperationRunning, nil, nil
 	return true
 }
 
@@ -143,15 +146,16 @@ func PodsRestored(n *v1alpha1.ValidatorNetwork, count int) bool {
 
 // Fail records that the run's operation failed in step. It returns false when
 // the operation isn't this run's or has ended.
-func Fail(n *v1alpha1.ValidatorNetwork, uid, step, reason, message string, now time.Time) bool {
+func Fail(n *v1alpha1.ValidatorNetwork, uid, step, reason string, message remedy.Advice, now time.Time) bool {
 	op := n.Status.LastOperation
 	if op == nil || op.Run.UID != uid || op.Phase == v1alpha1.OperationSucceeded {
 		return false
 	}
-	end(op, v1alpha1.OperationFailed, step, message, now)
+	end(op, v1alpha1.OperationFailed, step, message.String(), now)
+	op.Failure = &v1alpha1.Failure{Token: op.Token, Reason: reason}
 	acknowledge(n, Facts{})
 	condition(n, v1alpha1.ConditionReconciling, false, reason, op.Message)
-	condition(n, v1alpha1.ConditionStalled, true, reason, op.Message)
+	advise(n, v1alpha1.ConditionStalled, true, reason, message)
 	return true
 }
 
@@ -181,7 +185,7 @@ func clip(message string) string { return fault.Shorten(message, maxMessage) }
 
 func end(op *v1alpha1.Operation, p v1alpha1.OperationPhase, step, message string, now time.Time) {
 	t := metav1.NewTime(now)
-	op.Phase, op.FinishedAt, op.Message = p, &t, clip(message)
+	op.Phase, op.FinishedAt, op.Message, op.Failure = p, &t, clip(message), nil
 	if step != "" {
 		op.Step = step
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -60,7 +61,7 @@ func TestBeginRecordsWhoWorks(t *testing.T) {
 func TestBeginAgainByTheSameRunGoesOn(t *testing.T) {
 	t.Parallel()
 	n := begun("a")
-	require.True(t, network.Fail(n, "a", "stake", "Transient", "no answer", t0.Add(time.Minute)))
+	require.True(t, network.Fail(n, "a", "stake", "Transient", remedy.Text("no answer"), t0.Add(time.Minute)))
 	network.Begin(n, newOperation("a"), t0.Add(time.Hour))
 	require.Equal(t, v1alpha1.OperationRunning, n.Status.LastOperation.Phase)
 	require.True(t, n.Status.LastOperation.StartedAt.Time.Equal(t0), "the run began when it began")
@@ -74,9 +75,11 @@ func TestBeginArchivesTheOperationBefore(t *testing.T) {
 		phase   v1alpha1.OperationPhase
 		message string
 	}{
-		"one that was killed is failed":    {func(*v1alpha1.ValidatorNetwork) {}, v1alpha1.OperationFailed, "RunDied: the run ended unexpectedly in step acquire-lock; run the command again"},
-		"one that succeeded stays so":      {func(n *v1alpha1.ValidatorNetwork) { network.Succeed(n, "a", "save-state", "done", t0) }, v1alpha1.OperationSucceeded, "done"},
-		"one that failed keeps its reason": {func(n *v1alpha1.ValidatorNetwork) { network.Fail(n, "a", "stake", "Chain", "no funds", t0) }, v1alpha1.OperationFailed, "no funds"},
+		"one that was killed is failed": {func(*v1alpha1.ValidatorNetwork) {}, v1alpha1.OperationFailed, "RunDied: the run ended unexpectedly in step acquire-lock; run the command again"},
+		"one that succeeded stays so":   {func(n *v1alpha1.ValidatorNetwork) { network.Succeed(n, "a", "save-state", "done", t0) }, v1alpha1.OperationSucceeded, "done"},
+		"one that failed keeps its reason": {func(n *v1alpha1.ValidatorNetwork) {
+			network.Fail(n, "a", "stake", "Chain", remedy.Text("no funds"), t0)
+		}, v1alpha1.OperationFailed, "no funds"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -115,7 +118,7 @@ func TestReachOnlyMovesTheOwnOperation(t *testing.T) {
 	require.True(t, network.Reach(n, "a", "stake"))
 	require.Equal(t, "stake", n.Status.LastOperation.Step)
 	require.False(t, network.Reach(n, "a", "stake"), "nothing new, nothing to write")
-	require.True(t, network.Fail(n, "a", "", "Transient", "x", t0))
+	require.True(t, network.Fail(n, "a", "", "Transient", remedy.Text("x"), t0))
 	require.True(t, network.Reach(n, "a", "stake"), "a retried step runs again")
 	require.Equal(t, v1alpha1.OperationRunning, n.Status.LastOperation.Phase)
 	require.Nil(t, n.Status.LastOperation.FinishedAt)
@@ -124,9 +127,9 @@ func TestReachOnlyMovesTheOwnOperation(t *testing.T) {
 func TestFail(t *testing.T) {
 	t.Parallel()
 	n := begun("a")
-	require.False(t, network.Fail(n, "b", "stake", "Refused", "no", t0), "another run's operation")
+	require.False(t, network.Fail(n, "b", "stake", "Refused", remedy.Text("no"), t0), "another run's operation")
 	require.Equal(t, v1alpha1.OperationRunning, n.Status.LastOperation.Phase)
-	require.True(t, network.Fail(n, "a", "stake", "Refused", "unsafe", t0.Add(time.Minute)))
+	require.True(t, network.Fail(n, "a", "stake", "Refused", remedy.Text("unsafe"), t0.Add(time.Minute)))
 	op := n.Status.LastOperation
 	require.Equal(t, v1alpha1.OperationFailed, op.Phase)
 	require.Equal(t, "stake", op.Step)
@@ -136,7 +139,7 @@ func TestFail(t *testing.T) {
 	requireCondition(t, n, v1alpha1.ConditionStalled, metav1.ConditionTrue, "Refused")
 
 	network.Succeed(n, "a", "save-state", "done", t0)
-	require.False(t, network.Fail(n, "a", "release-lock", "Transient", "late", t0), "what succeeded stays a success")
+	require.False(t, network.Fail(n, "a", "release-lock", "Transient", remedy.Text("late"), t0), "what succeeded stays a success")
 	require.Equal(t, v1alpha1.OperationSucceeded, n.Status.LastOperation.Phase)
 }
 
@@ -154,7 +157,7 @@ func TestANetworkAsItShouldBeIsNeitherDriftedNorStalled(t *testing.T) {
 	t.Parallel()
 	n := begun("a")
 	require.False(t, network.SetDrifted(n, false, "AsWanted", "no drift"), "nothing was said, so there is nothing to take back")
-	network.Fail(n, "a", "stake", "Failed", "no funds", t0)
+	network.Fail(n, "a", "stake", "Failed", remedy.Text("no funds"), t0)
 	require.True(t, network.SetDrifted(n, true, "NotStaked", "validator-4 is running without a stake"))
 	require.False(t, network.SetDrifted(n, true, "NotStaked", "validator-4 is running without a stake"))
 	requireCondition(t, n, v1alpha1.ConditionDrifted, metav1.ConditionTrue, "NotStaked")
@@ -169,7 +172,7 @@ func TestANetworkAsItShouldBeIsNeitherDriftedNorStalled(t *testing.T) {
 func TestLongMessagesAreCutBetweenCharacters(t *testing.T) {
 	t.Parallel()
 	n := begun("a")
-	require.True(t, network.Fail(n, "a", "stake", "Chain", "x"+strings.Repeat("ü", 2000), t0))
+	require.True(t, network.Fail(n, "a", "stake", "Chain", remedy.Text("x"+strings.Repeat("ü", 2000)), t0))
 	m := n.Status.LastOperation.Message
 	require.True(t, utf8.ValidString(m))
 	require.LessOrEqual(t, len(m), 1024)

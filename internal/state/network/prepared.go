@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -44,14 +45,14 @@ func RefuseSubmission(n *v1alpha1.ValidatorNetwork, ordinal int) error {
 	}
 	count := Target(n, Facts{})
 	stale := fault.New(fault.Refused, "the %s transaction of %s is stale", p.Kind, name).
-		Hint("discard the file; to prepare the transactions that the desired state needs, run: kubectl rollcall scale %d", count)
+		Hint("discard the file; to prepare the transactions that the desired state needs, run: %s", remedy.Scale(count))
 	if p.Kind != v1alpha1.TxStake && p.Kind != v1alpha1.TxUnstake {
-		stale = stale.Hint("discard the file; if the change is still needed, run: kubectl rollcall %s", operation.Of(p.Operation).CommandLine(SenderValues(p)))
+		stale = stale.Hint("discard the file; if the change is still needed, run: %s", remedy.Run(p.Operation, SenderValues(p)))
 	}
 	switch {
 	case p.Hash != "":
 		return fault.New(fault.Refused, "the %s transaction of %s was already used", p.Kind, name).Because("it is in a block with hash %s", p.Hash).
-			Hint("if its run did not finish, run: kubectl rollcall %s", operation.Of(p.Operation).CommandLine(SenderValues(p)))
+			Hint("if its run did not finish, run: %s", remedy.Run(p.Operation, SenderValues(p)))
 	case p.Obsolete || !fitsMembers(n, name, p.Kind):
 		return stale.Because("the validator's state or the members have changed since it was prepared")
 	case operation.Of(p.Operation).Scales() && count != p.Validators:

@@ -222,7 +222,7 @@ func readiness(n *v1alpha1.ValidatorNetwork, f Facts) (ready bool, reason, messa
 func overridden(n *v1alpha1.ValidatorNetwork, f Facts) {
 	w := DesiredFor(n, f)
 	if w.Overridden != nil {
-		condition(n, v1alpha1.ConditionOverridden, true, v1alpha1.ReasonManifestSaysAnother, w.Advice(n))
+		advise(n, v1alpha1.ConditionOverridden, true, v1alpha1.ReasonManifestSaysAnother, w.Advice(n))
 		return
 	}
 	if meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionOverridden) {

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -23,7 +24,7 @@ func haltedCensus() *census.Census {
 func TestReadyRestsOnPresentFacts(t *testing.T) {
 	t.Parallel()
 	type net = *v1alpha1.ValidatorNetwork
-	fail := func(n net) { network.Fail(n, "a", "roll", "TimedOut", "not after 10m", t0) }
+	fail := func(n net) { network.Fail(n, "a", "roll", "TimedOut", remedy.Text("not after 10m"), t0) }
 	for name, c := range map[string]struct {
 		happens func(net)
 		reason  string

@@ -7,6 +7,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -19,7 +21,7 @@ func Reinstate(n *v1alpha1.ValidatorNetwork, order roster.Order, names []string)
 	}
 	if !order.HasMembers() {
 		return Request{}, fault.New(fault.Refused, "cannot reinstate %s: ValidatorNetwork %s has no accepted members yet", strings.Join(names, ", "), n.Name).
-			Hint("accept the current validators first with: kubectl rollcall scale N")
+			Hint("accept the current validators first with: %s", remedy.ScaleN())
 	}
 	wanted, err := order.First(int(Target(n, Facts{})))
 	if err != nil {
@@ -43,7 +45,7 @@ func Reinstate(n *v1alpha1.ValidatorNetwork, order roster.Order, names []string)
 	}
 	if others := order.Names(next.Without(wanted)); len(others) > 0 {
 		return Request{}, fault.New(fault.Refused, "cannot reinstate %s: a higher count would add %s first", strings.Join(names, ", "), strings.Join(others, ", ")).
-			Hint("add %s to spec.retired, or reinstate all with: kubectl rollcall reinstate %s", strings.Join(others, ", "), strings.Join(slices.Concat(others, names), " "))
+			Hint("add %s to spec.retired, or reinstate all with: %s", strings.Join(others, ", "), remedy.Reinstate(slices.Concat(others, names)...))
 	}
 	return Request{Wanted: int32(len(wanted)), Retired: order.RetiredNames()}, nil
 }
@@ -53,10 +55,10 @@ func mayReinstate(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinal int)
 	name := order.Name(ordinal)
 	switch e := Entry(n, ordinal); {
 	case order.Unlisted(ordinal):
-		return fault.New(fault.Config, "cannot reinstate %s: it is not in spec.workload.names", name).Hint("add the name to spec.workload.names, then run the command again")
+		return fault.New(fault.Config, "cannot reinstate %s: it is not in spec.workload.names", name).Hint("add the name to spec.workload.names, then %s", remedy.CommandAgain)
 	case e != nil && chain.Status(e.State) == chain.Moved:
 		return fault.New(fault.Refused, "cannot reinstate %s: its key was handed over to another network", name).
-			Hint("remove the name from spec.retired, then move the key back with: kubectl rollcall handover %s --in", name)
+			Hint("remove the name from spec.retired, then move the key back with: %s", remedy.Handover(name).With(operation.ParamSide, "in"))
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/laggard"
 )
 
@@ -157,9 +158,9 @@ func (s *Store) conclude(ctx context.Context, r *record, acks []replica) (*v1alp
 	if conflict != nil {
 		return nil, conflict
 	}
-	err := fault.New(code, "write network %s: %d of %d member clusters were updated, %d are required: %w", s.name, len(done.replicas), len(r.replicas), need, errors.Join(errs...))
+	err := fault.New(code, "write network %s: %d of %d member clusters were updated, %d are required", s.name, len(done.replicas), len(r.replicas), need).Wrap(errors.Join(errs...))
 	if code == fault.Transient {
-		return nil, err.Hint("run the command again when the clusters are reachable")
+		return nil, err.Hint("%s when the clusters are reachable", remedy.CommandAgain)
 	}
 	return nil, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // ReasonRetrying is the reason of Reconciling between two attempts of a run.
@@ -45,7 +46,7 @@ func ExpectRetry(n *v1alpha1.ValidatorNetwork) {
 		return
 	}
 	message := fmt.Sprintf("%s %s retries %s", op.Run.Kind, op.Run.Name, op.Type)
-	condition(n, v1alpha1.ConditionReconciling, true, ReasonRetrying, clip(message+" after a transient failure: "+op.Message))
+	advise(n, v1alpha1.ConditionReconciling, true, ReasonRetrying, remedy.New("%s after a transient failure: %s", message, Advice(n, op.Message)))
 	if !stallForTransitions(n) {
 		condition(n, v1alpha1.ConditionStalled, false, ReasonRetrying, message)
 	}
@@ -65,6 +66,6 @@ func GiveUpRetry(n *v1alpha1.ValidatorNetwork, now time.Time) bool {
 		return false
 	}
 	condition(n, v1alpha1.ConditionReconciling, false, fault.Transient.String(), op.Message)
-	condition(n, v1alpha1.ConditionStalled, true, fault.Transient.String(), op.Message)
+	advise(n, v1alpha1.ConditionStalled, true, fault.Transient.String(), Advice(n, op.Message))
 	return true
 }

@@ -9,12 +9,13 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // failTransiently records one attempt of a run, and reports whether the network is stalled afterwards.
 func failTransiently(n *v1alpha1.ValidatorNetwork, kind string, now time.Time) bool {
 	Begin(n, v1alpha1.Operation{Type: "scale-down", Run: v1alpha1.RunReference{Kind: kind, UID: "a"}}, now)
-	Fail(n, "a", "plan", fault.Transient.String(), "no node responded", now)
+	Fail(n, "a", "plan", fault.Transient.String(), remedy.Text("no node responded"), now)
 	ExpectRetry(n)
 	return meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled)
 }

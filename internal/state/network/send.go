@@ -13,6 +13,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // send sends a merge patch to one cluster.
@@ -26,7 +27,7 @@ func (s *Store) send(ctx context.Context, c *replica, patch []byte, sub ...strin
 	case err != nil && strings.Contains(err.Error(), "strict decoding error"):
 		_, fields, _ := strings.Cut(err.Error(), "strict decoding error")
 		return fault.New(fault.Config, "patch network %s: the CRD %s is outdated%s", s.name, resource, fields).
-			Hint("update the CRDs: kubectl rollcall new definitions | kubectl --context %s apply --server-side -f -", c.cluster)
+			Hint("update the CRDs: %s", remedy.UpdateCRDs().InCluster(c.cluster))
 	case apierrors.IsConflict(err):
 		return err
 	case err != nil:

@@ -13,15 +13,15 @@ import (
 	"testing"
 	"time"
 
-	jsonpatch "gopkg.in/evanphx/json-patch.v4"
-
 	"github.com/stretchr/testify/require"
+	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -276,7 +276,7 @@ func TestEveryEditIsAnswered(t *testing.T) {
 	answered("a run's own change")
 	g.patch(t, types.MergePatchType, []byte(`{"spec":{"safety":{"unjail":true}}}`), metav1.PatchOptions{})
 	_, err = g.store.UpdateStatus(t.Context(), g.token, func(n *v1alpha1.ValidatorNetwork) bool {
-		return network.Fail(n, "a", "stake", "Chain", "no funds", time.Now())
+		return network.Fail(n, "a", "stake", "Chain", remedy.Text("no funds"), time.Now())
 	})
 	require.NoError(t, err)
 	answered("a run that fails")

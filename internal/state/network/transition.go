@@ -80,11 +80,14 @@ func CompleteTransition(n *v1alpha1.ValidatorNetwork, ordinal int) {
 
 // stalledTransitions joins the reasons of the transitions that wait for a user.
 func stalledTransitions(n *v1alpha1.ValidatorNetwork) string {
-	var all []string
+	return clip(strings.Join(stalledMessages(n), "; "))
+}
+
+func stalledMessages(n *v1alpha1.ValidatorNetwork) (all []string) {
 	for _, o := range InTransition(n) {
 		if t := Transition(n, o); t.Stalled != "" {
 			all = append(all, t.Stalled)
 		}
 	}
-	return clip(strings.Join(slices.Compact(all), "; "))
+	return slices.Compact(all)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // The CRD's limits for spec.upgrades and status.upgrades.
@@ -39,11 +40,11 @@ func (s *Store) SetUpgradeEntry(ctx context.Context, entry v1alpha1.UpgradeSpec)
 	}
 	if err == nil && UpgradeEntry(n, entry.Name) == nil { // the API server prunes unknown fields
 		return nil, fault.New(fault.Config, "the ValidatorNetwork CRD has no field spec.upgrades").
-			Hint("update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -")
+			Hint("update the CRDs: %s", remedy.UpdateCRDs())
 	}
 	if err == nil && UpgradeEntry(n, entry.Name).HaltHeight != entry.HaltHeight {
 		return nil, fault.New(fault.Config, "the ValidatorNetwork CRD has no field spec.upgrades.haltHeight").
-			Hint("update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -")
+			Hint("update the CRDs: %s", remedy.UpdateCRDs())
 	}
 	return n, err
 }
@@ -74,16 +75,16 @@ func SetUpgradeRecord(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatu
 
 // SetUpgradeUnprepared sets the condition of that name; an empty reason clears it. With
 // ReasonCosmovisor it is false, and keeps the message. It reports whether the condition changed.
-func SetUpgradeUnprepared(n *v1alpha1.ValidatorNetwork, reason, message string) bool {
+func SetUpgradeUnprepared(n *v1alpha1.ValidatorNetwork, reason string, message remedy.Advice) bool {
 	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
 	was := c != nil && (c.Status == metav1.ConditionTrue || c.Reason == v1alpha1.ReasonCosmovisor)
 	switch {
-	case reason == "" && !was, was && c.Reason == reason && c.Message == clip(message):
+	case reason == "" && !was, was && c.Reason == reason && c.Message == clip(message.String()):
 		return false
 	case reason == "":
 		condition(n, v1alpha1.ConditionUpgradeUnprepared, false, v1alpha1.ReasonPrepared, "the chain plans no upgrade that Rollcall cannot carry out")
 	default:
-		condition(n, v1alpha1.ConditionUpgradeUnprepared, reason != v1alpha1.ReasonCosmovisor, reason, clip(message))
+		advise(n, v1alpha1.ConditionUpgradeUnprepared, reason != v1alpha1.ReasonCosmovisor, reason, message)
 	}
 	return true
 }

@@ -5,9 +5,11 @@ package termination
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // maxSize is the longest message, in bytes. The kubelet truncates longer ones, which breaks the
@@ -26,7 +28,9 @@ type Message struct {
 	NextLength int               `json:"nextLength,omitempty"`
 	Outputs    map[string]string `json:"outputs,omitempty"`
 	Reason     string            `json:"reason,omitempty"`
-	Step       string            `json:"step"`
+	// Commands are the commands in Text and Next, so that the plugin can add its user's flags.
+	Commands []remedy.Command `json:"remedies,omitempty"`
+	Step     string           `json:"step"`
 	// Summary repeats the beginning of Text, up to the cause.
 	Summary string `json:"summary,omitempty"`
 }
@@ -35,6 +39,11 @@ type Message struct {
 func Failure(step string, err error) Message {
 	code, report := fault.CodeOf(err), fault.Describe(err)
 	m := Message{ExitCode: code, Reason: code.String(), Step: step, Text: OneLine(err.Error()), Next: report.Next}
+	for _, c := range report.Commands {
+		if !slices.ContainsFunc(m.Commands, c.Equal) {
+			m.Commands = append(m.Commands, c)
+		}
+	}
 	if report.Cause != "" {
 		m.Summary = OneLine(report.Summary)
 	}
@@ -54,13 +63,14 @@ func OneLine(text string) string {
 
 // Encode returns the message as JSON, and whether all of its text is included. What does not fit
 // is dropped in this order: the outputs, the repetitions, and the end of the text. A text that is
-// cut ends with an ellipsis, and keeps its hints in Next.
+// cut ends with an ellipsis, and keeps its hints in Next. Commands take at most half of the message.
 func (m Message) Encode() (encoded []byte, complete bool, err error) {
 	fits := func() bool {
 		encoded, err = json.Marshal(m)
 		return err != nil || len(encoded) <= maxSize
 	}
 	text, next := m.Text, m.Next
+	m.Commands = within(m.Commands, maxSize/2)
 	for _, shorten := range []func(){
 		func() {},
 		func() { m.Outputs = nil },
@@ -83,6 +93,16 @@ func (m Message) Encode() (encoded []byte, complete bool, err error) {
 	return encoded, false, err
 }
 
+// within returns the commands that fit into a number of bytes.
+func within(commands []remedy.Command, size int) (kept []remedy.Command) {
+	for _, c := range commands {
+		if encoded, err := json.Marshal(c); err == nil && len(encoded) < size {
+			kept, size = append(kept, c), size-len(encoded)-1
+		}
+	}
+	return kept
+}
+
 func clip(text string, size int) string {
 	if len(text) <= size {
 		return text
@@ -102,7 +122,7 @@ func Decode(text string) (m Message, ok bool) {
 // Report splits the text into what failed, the cause and the next step. A message of an earlier
 // release has only the first part.
 func (m Message) Report() fault.Report {
-	r := fault.Report{Summary: m.withoutHints(), Next: m.Next}
+	r := fault.Report{Summary: m.withoutHints(), Next: m.Next, Commands: m.Commands}
 	if cause, ok := strings.CutPrefix(r.Summary, m.Summary+": "); ok && m.Summary != "" {
 		r.Summary, r.Cause = m.Summary, cause
 	}

@@ -66,5 +66,5 @@ func TestTheRepetitionsNeverDisplaceText(t *testing.T) {
 	m, complete := roundTrip(t, err)
 	require.True(t, complete)
 	require.Equal(t, err.Error(), m.Text)
-	require.Equal(t, err.Advice, m.Report().Next)
+	require.Equal(t, err.Advice.String(), m.Report().Next)
 }

@@ -763,6 +763,35 @@ spec:
                 items:
                   description: Operation is one run of Rollcall on the network.
                   properties:
+                    failure:
+                      description: Failure classifies the failure that Message describes.
+                      properties:
+                        awaited:
+                          description: Awaited is the goal of the wait that has timed
+                            out.
+                          type: string
+                        reason:
+                          description: Reason is the name of the exit code, such as
+                            TimedOut.
+                          type: string
+                        token:
+                          description: Token is the fencing token of the run that
+                            has failed. The record is void if the operation has another
+                            token.
+                          format: int64
+                          type: integer
+                        validators:
+                          description: Validators are the first 32 validators that
+                            did not sign, or whose transitions have stalled.
+                          items:
+                            type: string
+                          maxItems: 32
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      required:
+                      - reason
+                      - token
+                      type: object
                     finishedAt:
                       description: FinishedAt is the time at which the operation ended.
                       format: date-time
@@ -874,6 +903,35 @@ spec:
                 description: LastOperation is the operation in progress, or the most
                   recent operation.
                 properties:
+                  failure:
+                    description: Failure classifies the failure that Message describes.
+                    properties:
+                      awaited:
+                        description: Awaited is the goal of the wait that has timed
+                          out.
+                        type: string
+                      reason:
+                        description: Reason is the name of the exit code, such as
+                          TimedOut.
+                        type: string
+                      token:
+                        description: Token is the fencing token of the run that has
+                          failed. The record is void if the operation has another
+                          token.
+                        format: int64
+                        type: integer
+                      validators:
+                        description: Validators are the first 32 validators that did
+                          not sign, or whose transitions have stalled.
+                        items:
+                          type: string
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: atomic
+                    required:
+                    - reason
+                    - token
+                    type: object
                   finishedAt:
                     description: FinishedAt is the time at which the operation ended.
                     format: date-time
@@ -1024,6 +1082,79 @@ spec:
                   this status reflects.
                 format: int64
                 type: integer
+              remedies:
+                description: Remedies are the commands and edits in the messages of
+                  the conditions and of the stalled transitions.
+                items:
+                  description: Remedy is a command or an edit that the message of
+                    a condition advises. The message states when it applies.
+                  properties:
+                    args:
+                      description: Args are the arguments of any other command, quoted
+                        for a shell.
+                      type: string
+                    command:
+                      description: Command is the command for a shell, with the namespace
+                        and the network. A word in capitals is a placeholder.
+                      type: string
+                    condition:
+                      description: Condition is the type of the condition, such as
+                        Stalled.
+                      type: string
+                    context:
+                      description: Context is the member cluster, if the message names
+                        it.
+                      type: string
+                    external:
+                      description: External is true if the command is for another
+                        network, or for none.
+                      type: boolean
+                    managedBy:
+                      description: ManagedBy is Flux or Argo CD if the edit belongs
+                        in Git.
+                      type: string
+                    name:
+                      description: Name is the command of the plugin, such as roll.
+                        For Repeat, it is the phrase in the message.
+                      type: string
+                    namespace:
+                      description: Namespace is the namespace, if the message names
+                        it.
+                      type: string
+                    network:
+                      description: Network is the name of the network, if the message
+                        names it.
+                      type: string
+                    object:
+                      description: Object is the kind and the name of the object that
+                        an edit changes.
+                      type: string
+                    pipe:
+                      description: Pipe is the shell command that reads the output.
+                      type: string
+                    reason:
+                      description: Reason is the reason of the condition, or TransitionStalled
+                        for the message of a stalled transition.
+                      type: string
+                    type:
+                      description: Type is Operation or Plugin for a command of the
+                        plugin, Kubectl, Edit, or Repeat for the command that has
+                        failed.
+                      type: string
+                    values:
+                      additionalProperties:
+                        type: string
+                      description: Values are the parameters of an operation, named
+                        as in its WorkflowTemplate.
+                      type: object
+                  required:
+                  - condition
+                  - reason
+                  - type
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
               retired:
                 description: Retired lists the retired validators of the last accepted
                   plan.

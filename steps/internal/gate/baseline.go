@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -100,7 +101,7 @@ func (b *Baselines) CompareChain(ctx context.Context, c *census.Census, ordinal 
 		switch hash, _, err := historian.BlockHash(ctx, e, t.Before.BlockHeight); {
 		case errors.Is(err, chain.ErrPruned):
 		case err != nil:
-			unknown = fault.New(fault.Transient, "cannot compare block %d with the block from before the restart: %w", t.Before.BlockHeight, err)
+			unknown = fault.New(fault.Transient, "cannot compare block %d with the block from before the restart", t.Before.BlockHeight).Wrap(err)
 		case hash != t.Before.BlockHash:
 			return fault.New(fault.TimedOut, "%s %w: block %d had hash %.16s before the restart, and now has %.16s", c.Title(ordinal), errOtherHistory, t.Before.BlockHeight, t.Before.BlockHash, hash)
 		default:
@@ -123,16 +124,17 @@ func movedTag(t *v1alpha1.Transition, pod *corev1.Pod) string {
 }
 
 // OtherHistoryAdvice is the remedy for nodes that have started another history.
-const OtherHistoryAdvice = "stop the restarted nodes, because their keys sign a second history; restore their data and signing state from the volumes or a backup, and check their mounts: kubectl rollcall doctor"
+var OtherHistoryAdvice = remedy.New("stop the restarted nodes, because their keys sign a second history; restore their data and signing state from the volumes or a backup, and check their mounts: %s",
+	remedy.Doctor())
 
 // Remedy returns the hint for an error of a comparison with a baseline; empty for any other error.
-func (b *Baselines) Remedy(err error) string {
+func (b *Baselines) Remedy(err error) remedy.Advice {
 	var data *dataError
 	switch {
 	case errors.Is(err, errOtherHistory):
 		return OtherHistoryAdvice
 	case errors.As(err, &data):
-		return data.remedy
+		return data.advice
 	}
-	return ""
+	return remedy.None
 }

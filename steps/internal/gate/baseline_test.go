@@ -113,7 +113,7 @@ func TestTheRemedyOfAFailedRestart(t *testing.T) {
 		v := f.Validators[0]
 		restarted(f, 0).Before = &v1alpha1.Baseline{Image: v.Image, ImageID: "chain@sha256:aa"}
 		v.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "node", ImageID: "chain@sha256:bb"}}
-		require.Contains(t, gateOn(t, f).remedy(t.Context(), roster.Ordinals{0}, nil), "set image statefulset/validator node=chain@sha256:aa")
+		require.Contains(t, gateOn(t, f).remedy(t.Context(), roster.Ordinals{0}, nil).String(), "set image statefulset/validator node=chain@sha256:aa")
 	})
 	steptest.Run(t, "a jailing", func(t *testing.T, f *steptest.Fake) {
 		restarted(f, 0).JailHeight, f.Validators[0].Status = steptest.Height+30, chain.Jailed

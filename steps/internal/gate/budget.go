@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -26,7 +27,7 @@ func JailBudget(ctx context.Context, s *step.Session, c *census.Census, v *censu
 		return blocks, nil
 	case unanswered && atRisk && !control.Disabled("unknown-jail-budget"):
 		return -1, fault.New(fault.Transient, "the number of blocks that %s may miss is unknown", c.Title(v.Ordinal)).Because("%w", err).
-			Hint("check the nodes with kubectl rollcall doctor, and run again")
+			Hint("check the nodes with %s, and %s", remedy.Doctor(), remedy.Again)
 	}
 	s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(v.Ordinal), "error", step.Line(err))
 	return -1, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -59,7 +60,7 @@ func (g *Gate) Delete(ctx context.Context, u *workload.Units, pods []workload.Re
 			switch deadline := &pods[i].Deadline; {
 			case deadline.IsZero():
 			case resumed:
-				return fault.New(fault.Transient, "the chain has continued since the restart of %s: %w", u.Order.Name(first), workload.ErrLate)
+				return fault.New(fault.Transient, "the chain has continued since the restart of %s", u.Order.Name(first)).Wrap(workload.ErrLate)
 			default: // facts about a halted chain do not age
 				*deadline = deadline.Add(time.Since(began))
 			}
@@ -148,7 +149,7 @@ func (b *Baselines) awaitReturn(ctx context.Context, ordinal int) (resumed bool,
 		failure = cmp.Or(pods.Watch(ctx, u, one), pods.keepsCrashing(ctx, unit.Pod, b.g.Patience.TroubleAfter), restartcheck.Unreachable(unit.Pod, s.Now()))
 		return failure != nil, cmp.Or(pods.Trouble(ordinal), name+" to start with its chain data"), nil
 	})
-	if err = cmp.Or(failure, err); !fault.Is(err, fault.TimedOut) || b.Remedy(err) != "" {
+	if err = cmp.Or(failure, err); !fault.Is(err, fault.TimedOut) || !b.Remedy(err).Empty() {
 		return resumed, err
 	}
 	kind := v1alpha1.TransitionRestart
@@ -156,7 +157,7 @@ func (b *Baselines) awaitReturn(ctx context.Context, ordinal int) (resumed bool,
 		kind = t.Kind
 	}
 	return false, &dataError{
-		fault.New(fault.TimedOut, "no further pod was deleted, because %s has not started with its chain data: %w", name, err),
-		"fix the cause, and run kubectl rollcall " + plan.Finisher(kind) + "; to try another node instead, first run: " + restartcheck.ConsentCommand(s.Network, name),
+		fault.New(fault.TimedOut, "no further pod was deleted, because %s has not started with its chain data", name).Wrap(err),
+		remedy.New("fix the cause, and run %s; to try another node instead, first run: %s", plan.FinishCommand(kind, name), restartcheck.ConsentCommand(s.Network, name)),
 	}
 }

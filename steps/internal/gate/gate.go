@@ -23,6 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -63,7 +64,7 @@ func New(s *step.Session, p readiness.Patience) *Gate {
 	return g
 }
 
-const updateCRDs = "update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -"
+var updateCRDs = remedy.New("update the CRDs: %s", remedy.UpdateCRDs())
 
 // Census takes a census in which the subjects' own nodes are no witnesses.
 func (g *Gate) Census(ctx context.Context, subjects ...int) (*census.Census, error) {
@@ -106,10 +107,10 @@ func (g *Gate) Begin(ctx context.Context, all map[int]*v1alpha1.Transition) erro
 	for o, t := range all {
 		if stored := g.Pending(o); stored == nil || stored.Pause != t.Pause { // the API server prunes unknown fields
 			return fault.New(fault.Config, "the ValidatorNetwork CRD lacks fields of status.roster.transition, so an interrupted restart could not be finished").
-				Hint(updateCRDs)
+				Hint("%s", updateCRDs)
 		}
 		if t.Before != nil && network.Transition(g.s.Network, o).Before == nil {
-			g.s.Log.Warn("the ValidatorNetwork CRD lacks status.roster.transition.before, so only this run can compare " + g.s.Order.Name(o) + " with its previous pod; " + updateCRDs)
+			g.s.Log.Warn("the ValidatorNetwork CRD lacks status.roster.transition.before, so only this run can compare " + g.s.Order.Name(o) + " with its previous pod; " + updateCRDs.String())
 		}
 	}
 	return nil
@@ -144,10 +145,11 @@ func (g *Gate) Stall(ctx context.Context, ordinals roster.Ordinals, cause error)
 	if control.Disabled("stalled-advice") {
 		cause = fault.New(fault.CodeOf(cause), "the transition has stalled")
 	}
-	if err := g.Edit(ctx, ordinals, func(t *v1alpha1.Transition) { t.Stalled = step.Line(cause) }); err != nil {
+	why := step.Advice(g.s.CompleteHints(cause))
+	if err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.Stall(n, ordinals, why) }); err != nil {
 		return err
 	}
-	return cause
+	return fault.About(cause, fault.Subject{Validators: g.s.Order.Names(ordinals)})
 }
 
 // Drop removes a transition that had no effect.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const (
@@ -65,7 +66,7 @@ func (w *haltWatch) suspects() []types.UID {
 // explain adds the cause of the halt and its remedy to the error of a wait.
 func (w *haltWatch) explain(err *fault.Error) error {
 	if w.diagnosis == nil {
-		return err.Hint("find the cause with: kubectl rollcall doctor")
+		return err.Hint("find the cause with: %s", remedy.Doctor())
 	}
 	return err.Because("%s", w.diagnosis.Message).Hint("%s", w.diagnosis.Next())
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -66,10 +67,10 @@ func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v censu
 	case unit.Pod == nil && !unit.Asked && roster.IsFurther(v.Ordinal):
 		return nil, fault.New(fault.Refused, "%s has no pod to restart", c.Title(v.Ordinal)).Because("%s", unit.Lacks).Hint("start it with the tool that manages its workload")
 	case unit.Pod == nil && !unit.Asked && s.Order.IsRetired(v.Ordinal):
-		return nil, fault.New(fault.Refused, "%s is retired, and is not restarted", c.Title(v.Ordinal)).Hint("to bring it back, run: kubectl rollcall reinstate %s", s.Order.Name(v.Ordinal))
+		return nil, fault.New(fault.Refused, "%s is retired, and is not restarted", c.Title(v.Ordinal)).Hint("to bring it back, run: %s", remedy.Reinstate(s.Order.Name(v.Ordinal)))
 	case unit.Pod == nil && !unit.Asked:
 		return nil, fault.New(fault.Refused, "%s has no pod to restart, because it has not been started", c.Title(v.Ordinal)).
-			Hint("finish the scale-up first: kubectl rollcall scale %d", len(s.Wanted))
+			Hint("finish the scale-up first: %s", remedy.Scale(len(s.Wanted)))
 	case unit.Pod == nil:
 		t.FromRevision, t.ToRevision = unit.Next, unit.Next
 	case intent.Fresh || control.Disabled("keep-revision") && unit.Old:
@@ -104,23 +105,23 @@ func IntendKey(ctx context.Context, s *step.Session, c *census.Census, v census.
 		return err
 	case address != v.Identity.Address && v.Staked():
 		return fault.New(fault.Refused, "the Secret of %s holds consensus key %s, but the chain expects %s", c.Title(v.Ordinal), address, v.Identity.Address).
-			Hint("%s", restoreHint(c, "restore the key, or rotate it: kubectl rollcall rotate "+name))
+			Hint("%s", restoreHint(c, remedy.New("restore the key, or rotate it: %s", remedy.Rotate(name))))
 	case remote == e.RemoteSigner, !v.Staked(), remote && v.Member == nil:
 	case remote:
 		return fault.New(fault.Refused, "the Secret of %s holds only the public key, so its next pod would not sign", c.Title(v.Ordinal)).
-			Hint("%s", restoreHint(c, "restore the private key, or finish the move: kubectl rollcall handover "+name))
+			Hint("%s", restoreHint(c, remedy.New("restore the private key, or finish the move: %s", remedy.Handover(name))))
 	case !slices.Contains(s.Common.Names, name) || !Silent(ctx, s, c, address, plan.Silence):
 		return fault.New(fault.Refused, "the Secret of %s holds the private key of a remote signer, so its next pod could double-sign", c.Title(v.Ordinal)).
-			Hint("remove the private key; or stop the signer, wait for %d blocks without its signature, and run: kubectl rollcall roll %s", plan.Silence, name)
+			Hint("remove the private key; or stop the signer, wait for %d blocks without its signature, and run: %s", plan.Silence, remedy.Roll(name))
 	}
 	t.ToKey, t.RemoteSigner = address, remote
 	return nil
 }
 
 // restoreHint returns the hint for a prepared Secret. Neither a rotation nor a handover works without blocks.
-func restoreHint(c *census.Census, whileRunning string) string {
+func restoreHint(c *census.Census, whileRunning remedy.Advice) remedy.Advice {
 	if c.Height == 0 || c.Halted() {
-		return "restore the staked key in that Secret, and run the command again"
+		return remedy.New("restore the staked key in that Secret, and %s", remedy.CommandAgain)
 	}
 	return whileRunning
 }

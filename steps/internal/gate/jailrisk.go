@@ -2,7 +2,6 @@ package gate
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -13,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -72,7 +72,7 @@ func (g *Gate) refuseDependentsRisk(ctx context.Context, c *census.Census, v cen
 		if blocks >= 0 && c.Lasts(blocks) < outage {
 			return fault.New(fault.Refused, "a restart of %s could get %s jailed", c.Title(v.Ordinal), c.Title(o)).
 				Because("%s has no other connection to the quorum, and may miss only %s", c.Title(o), census.Blocks(int(blocks), c.Lasts(1))).
-				Hint("run the command again after that validator has signed more blocks, or list more validators in its p2p.persistent_peers")
+				Hint("%s after that validator has signed more blocks, or list more validators in its p2p.persistent_peers", remedy.CommandAgain)
 		}
 	}
 	return nil
@@ -84,16 +84,16 @@ func Returning(c *census.Census, p *corev1.Pod, restartTime time.Duration) bool 
 	return isStarting(p, restartTime) && min(c.Taken.Sub(p.CreationTimestamp.Time), c.Taken.Sub(workload.Started(p))) < restartTime
 }
 
-func (g *Gate) jailRiskHint(budget, grace, outage time.Duration) string {
-	hint := "run the command again after the validator has signed more blocks; if it has missed none, lower spec.safety.restartSeconds"
+func (g *Gate) jailRiskHint(budget, grace, outage time.Duration) remedy.Advice {
+	hint := remedy.New("%s after the validator has signed more blocks; if it has missed none, lower spec.safety.restartSeconds", remedy.CommandAgain)
 	if budget >= outage {
-		hint += ", or give up the rollback with --no-rollback"
+		hint = remedy.New("%s, or give up the rollback with --no-rollback", hint)
 	}
 	switch {
 	case grace > g.restartTime():
-		hint = fmt.Sprintf("if the node stops well within its grace period of %s, set spec.safety.restartSeconds to the time of a restart; otherwise %s", grace, hint)
+		hint = remedy.New("if the node stops well within its grace period of %s, set spec.safety.restartSeconds to the time of a restart; otherwise %s", grace, hint)
 	case outage == g.slowest:
-		hint = "an earlier restart of this run took that long; find out why, then run the command again"
+		hint = remedy.New("an earlier restart of this run took that long; find out why, then %s", remedy.CommandAgain)
 	}
 	return hint
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/keycopy"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -35,5 +36,5 @@ func RefuseKeyCopies(ctx context.Context, s *step.Session, addresses map[int]str
 	c := found.Copies[0]
 	return fault.New(fault.Refused, "%s runs in cluster %s, but its private consensus key is in cluster %s: a pod there would double-sign", s.Order.Title(c.Ordinal), s.Order.Cluster(c.Ordinal), c.Cluster).
 		Because("entry %s of Secret %s/%s holds key %s", c.Entry, s.Clients.Namespace, c.Secret, addresses[c.Ordinal]).
-		Hint("in cluster %s, remove that entry and delete any pod that has loaded it, then run the command again; the destination of a move starts with a temporary key", c.Cluster)
+		Hint("in cluster %s, remove that entry and delete any pod that has loaded it, then %s; the destination of a move starts with a temporary key", c.Cluster, remedy.CommandAgain)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -37,5 +38,6 @@ func refuseOlderRevision(ctx context.Context, s *step.Session, u *workload.Units
 		return nil
 	}
 	return fault.New(fault.Refused, "the pod template of %s, with image %s, is older than the one that upgrade %q has replaced", u.Order.Title(ordinal), unit.Image, upgrades[0].Name).
-		Hint("put the upgraded image into the manifest of StatefulSet %s, apply it, and run the command again; if this image can run above height %d, add an annotation to the pod template", set, upgrades[0].Height)
+		Hint("put the upgraded image into the manifest of StatefulSet %s, apply it, and %s; if this image can run above height %d, add an annotation to the pod template",
+			set, remedy.CommandAgain, upgrades[0].Height)
 }

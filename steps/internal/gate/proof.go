@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -125,7 +126,7 @@ func RejectedSettings(u *workload.Units, ordinal int) error {
 		return nil
 	}
 	return fault.New(fault.TimedOut, "the node of %s failed with its changed settings, and %w: %s", u.Order.Title(ordinal), ErrPreviousSettings, LastLine(exit.Message)).
-		Hint("fix the settings, then run: kubectl rollcall roll %s", u.Order.Name(ordinal))
+		Hint("fix the settings, then run: %s", remedy.Roll(u.Order.Name(ordinal)))
 }
 
 // ErrInconclusive is in the error of a proof that failed without evidence against the new pod.

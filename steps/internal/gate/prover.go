@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -216,7 +217,7 @@ func (p *prover) judge(ctx context.Context, c *census.Census, ordinal int, missi
 
 // failOn ends the wait if an error is a difference from a baseline, and returns the error.
 func (p *prover) failOn(err error) error {
-	if p.Baselines.Remedy(err) != "" {
+	if !p.Baselines.Remedy(err).Empty() {
 		p.failure = err
 	}
 	return err
@@ -293,7 +294,7 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 			return nil
 		}
 		if p.keyless(ctx, o, unit.Pod) {
-			p.failure = fault.New(fault.TimedOut, "the new pod of %s cannot sign: %w", u.Order.Title(o), errKeyless)
+			p.failure = fault.New(fault.TimedOut, "the new pod of %s cannot sign", u.Order.Title(o)).Wrap(errKeyless)
 			return nil
 		}
 	}
@@ -341,7 +342,7 @@ func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
 	case !p.blind || trouble == "":
 		p.stuck = time.Time{}
 		if trouble == "" && !p.paused && (p.Inherited && pulse.HaltSuspected() && !p.links.active && len(p.halt.suspects()) == 0 || p.UpgradeWaits(ctx, pulse)) {
-			return fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive).Hint("find the cause with: kubectl rollcall doctor")
+			return fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive).Hint("find the cause with: %s", remedy.Doctor())
 		}
 	case p.stuck.IsZero():
 		p.stuck = time.Now()

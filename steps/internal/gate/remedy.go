@@ -3,7 +3,6 @@ package gate
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -21,8 +21,8 @@ import (
 // This file explains a restart that has failed.
 
 // remedy is the hint for restarts that stall with an error.
-func (g *Gate) remedy(ctx context.Context, ordinals roster.Ordinals, err error) string {
-	first, names := ordinals[0], strings.Join(g.s.Order.Names(ordinals), " ")
+func (g *Gate) remedy(ctx context.Context, ordinals roster.Ordinals, err error) remedy.Advice {
+	first, names := ordinals[0], g.s.Order.Names(ordinals)
 	t := g.Pending(first)
 	var unit workload.Unit
 	u, unlisted := g.s.Workload.List(ctx)
@@ -30,20 +30,20 @@ func (g *Gate) remedy(ctx context.Context, ordinals roster.Ordinals, err error) 
 		unit = u.Each[first]
 	}
 	switch {
-	case g.Baselines.Remedy(err) != "":
+	case !g.Baselines.Remedy(err).Empty():
 		return g.Baselines.Remedy(err)
 	case errors.Is(err, errKeyless) && plan.ChangesKey(t):
-		return "restore the private key of the rotation in the Secret, and run: kubectl rollcall roll " + names
+		return remedy.New("restore the private key of the rotation in the Secret, and run: %s", remedy.Roll(names...))
 	case errors.Is(err, errKeyless):
-		return fmt.Sprintf("restore the private key and run kubectl rollcall roll %s, or move the key: kubectl rollcall handover %s", names, names)
+		return remedy.New("restore the private key and run %s, or move the key: %s", remedy.Roll(names...), remedy.Handover(names[0]))
 	case len(ordinals.Without(g.unscheduled)) == 0:
-		return "make a Kubernetes node available for the pod, for example with kubectl uncordon; reconcile then completes the restart"
+		return remedy.New("make a Kubernetes node available for the pod, for example with %s; reconcile then completes the restart", remedy.Kubectl("uncordon NODE"))
 	case census.ExitedDiverged(unit.Pod): // no restart undoes that
-		return "its app hash differs from the chain's; check its binary and settings, then replace its data: kubectl rollcall resync " + g.s.Order.Name(first)
+		return remedy.New("its app hash differs from the chain's; check its binary and settings, then replace its data: %s", remedy.Resync(g.s.Order.Name(first)))
 	case g.missedUpgrade(unit.Pod):
 		return g.upgradeHint(unit)
 	case movedTag(t, unit.Pod) != "":
-		return fmt.Sprintf("%s; %s, then run: kubectl rollcall roll %s", movedTag(t, unit.Pod), restoreImage(g.s, first, t, unit.Pod), names)
+		return remedy.New("%s; %s, then run: %s", movedTag(t, unit.Pod), restoreImage(g.s, first, t, unit.Pod), remedy.Roll(names...))
 	}
 	broken := "the cause"
 	if worked := t.Kind == v1alpha1.TransitionRollback || t.FromRevision == t.ToRevision; worked && unit.Revision == t.ToRevision && unit.Pod != nil {
@@ -51,15 +51,16 @@ func (g *Gate) remedy(ctx context.Context, ordinals roster.Ordinals, err error) 
 	} else if t.Kind == v1alpha1.TransitionRollback {
 		broken = "the pod template"
 	}
-	return fmt.Sprintf("if the chain data is damaged, run kubectl rollcall resync %s; otherwise fix %s, then run: kubectl rollcall roll %s%s", g.s.Order.Name(first), broken, names, g.unjailHint(ordinals))
+	return remedy.New("if the chain data is damaged, run %s; otherwise fix %s, then run: %s%s", remedy.Resync(g.s.Order.Name(first)), broken, remedy.Roll(names...), g.unjailHint(ordinals))
 }
 
 // restoreImage returns the advice that gives a node the image from before its restart.
-func restoreImage(s *step.Session, ordinal int, t *v1alpha1.Transition, pod *corev1.Pod) string {
+func restoreImage(s *step.Session, ordinal int, t *v1alpha1.Transition, pod *corev1.Pod) remedy.Advice {
 	if !strings.Contains(t.Before.ImageID, "@") { // an image that was imported has no digest in a registry
-		return "give the tag to the previous image again"
+		return remedy.Text("give the tag to the previous image again")
 	}
-	return fmt.Sprintf("return to the previous image with kubectl -n %s set image statefulset/%s %s=%s", s.Network.Namespace, s.Order.StatefulSet(ordinal), workload.NodeContainer(pod).Name, t.Before.ImageID)
+	return remedy.New("return to the previous image with %s",
+		remedy.Kubectl("set image statefulset/%s %s=%s", s.Order.StatefulSet(ordinal), workload.NodeContainer(pod).Name, t.Before.ImageID).In(s.Network.Namespace))
 }
 
 // settingsOf names what a pod reads besides its revision, for a node that fails although it ran that revision before.
@@ -103,16 +104,16 @@ func (g *Gate) standing(ordinal int) string {
 }
 
 // unjailHint is the last step of a remedy if the chain has jailed one of the validators.
-func (g *Gate) unjailHint(ordinals roster.Ordinals) string {
+func (g *Gate) unjailHint(ordinals roster.Ordinals) remedy.Advice {
 	if i := slices.IndexFunc(ordinals, g.jailed); i >= 0 {
-		return "; after the jail period, run: kubectl rollcall unjail " + g.s.Order.Name(g.s.Order.ValidatorOf(ordinals[i]))
+		return remedy.New("; after the jail period, run: %s", remedy.Unjail(g.s.Order.Name(g.s.Order.ValidatorOf(ordinals[i]))))
 	}
-	return ""
+	return remedy.None
 }
 
 // symptom summarizes the failure of a proof.
 func (g *Gate) symptom(cause error) string {
-	if errors.Is(cause, errTrialFailed) || g.Baselines.Remedy(cause) != "" {
+	if errors.Is(cause, errTrialFailed) || !g.Baselines.Remedy(cause).Empty() {
 		return "failed"
 	}
 	return "did not sign"

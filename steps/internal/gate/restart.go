@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -67,9 +68,9 @@ func (g *Gate) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transiti
 	} else {
 		err = g.recreateBefore(ctx, ordinals, deadline)
 	}
-	if remedy := g.Baselines.Remedy(err); remedy != "" { // the first node of a batch has failed
+	if advice := g.Baselines.Remedy(err); !advice.Empty() { // the first node of a batch has failed
 		skipped, dropErr := g.DropUntouched(ctx, ordinals)
-		return nil, nil, cmp.Or(dropErr, g.Stall(ctx, ordinals.Without(skipped), fault.New(fault.TimedOut, "%w", err).Hint("%s", remedy)))
+		return nil, nil, cmp.Or(dropErr, g.Stall(ctx, ordinals.Without(skipped), fault.New(fault.TimedOut, "%w", err).Hint("%s", advice)))
 	}
 	if g.wasLate(err) {
 		skipped, err = g.DropUntouched(ctx, ordinals)
@@ -123,8 +124,8 @@ func (g *Gate) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, more
 		}
 	}
 	if errors.Is(cause, errSyncing) {
-		return g.Stall(ctx, left, fault.New(fault.TimedOut, "%s is jailed and keeps its new pod: %w", g.Names(left), cause).
-			Hint("if the node makes no progress, check its log and its remote signer, if any; reconcile completes the restart once the node is synced; follow it with: kubectl rollcall status"))
+		return g.Stall(ctx, left, fault.New(fault.TimedOut, "%s is jailed and keeps its new pod", g.Names(left)).Wrap(cause).
+			Hint("if the node makes no progress, check its log and its remote signer, if any; reconcile completes the restart once the node is synced; follow it with: %s", remedy.Status()))
 	}
 	switch restored, err := g.restoreStrayed(ctx, left); {
 	case err != nil:
@@ -188,11 +189,11 @@ func (g *Gate) revertOrStall(ctx context.Context, left roster.Ordinals, cause er
 		cause = g.RollBack(ctx, reverting, cause)
 	}
 	if stuck := left.Without(reverting); len(stuck) > 0 && ctx.Err() == nil {
-		remedy := g.remedy(ctx, stuck, cause)
+		advice := g.remedy(ctx, stuck, cause)
 		if halted {
-			remedy += "; if the chain is still halted, find the cause with kubectl rollcall doctor, then run: kubectl rollcall recover"
+			advice = remedy.New("%s; if the chain is still halted, find the cause with %s, then run: %s", advice, remedy.Doctor(), remedy.Recover())
 		}
-		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s %s after the restart, which cannot be undone%s: %w", g.Names(stuck), g.symptom(cause), g.standing(stuck[0]), cause).Hint("%s", remedy))
+		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s %s after the restart, which cannot be undone%s", g.Names(stuck), g.symptom(cause), g.standing(stuck[0])).Wrap(cause).Hint("%s", advice))
 	}
 	return cause
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -75,7 +75,7 @@ func (g *Gate) RollBack(ctx context.Context, ordinals roster.Ordinals, cause err
 	all := g.Names(ordinals)
 	for _, o := range ordinals {
 		if u := g.outlawedBy(o, g.Pending(o).ToRevision); u != nil {
-			return g.Stall(ctx, ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q: %w", all, u.Name, cause).
+			return g.Stall(ctx, ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q", all, u.Name).Wrap(cause).
 				Hint("%s", g.overtakenRemedy(o, u.Height)))
 		}
 	}
@@ -93,7 +93,8 @@ func (g *Gate) RollBack(ctx context.Context, ordinals roster.Ordinals, cause err
 		return err // the next run continues
 	case errors.Is(err, errWrongRevision) && g.mayStillSave(ordinals):
 		return fault.New(fault.TimedOut, "another writer keeps reverting the rollback of %s%s", all, Remaining(g.Pending(ordinals[0]), g.Last.Height)).
-			Hint("suspend the tool that manages StatefulSet %s, or revert the pod template in its manifest; reconcile continues the rollback, which you can follow with: kubectl rollcall status", g.s.Order.StatefulSet(ordinals[0]))
+			Hint("suspend the tool that manages StatefulSet %s, or revert the pod template in its manifest; reconcile continues the rollback, which you can follow with: %s",
+				g.s.Order.StatefulSet(ordinals[0]), remedy.Status())
 	default:
 		return g.stallRollback(ctx, ordinals, proven, err, cause)
 	}
@@ -106,15 +107,15 @@ func (g *Gate) RollBack(ctx context.Context, ordinals roster.Ordinals, cause err
 	if errors.Is(cause, errUnscheduled) {
 		g.s.Event(ctx, network.Warning, "Unscheduled", all+" keeps its previous revision: "+step.Line(cause))
 		return fault.New(fault.TimedOut, "%s %w before the pod template was tried: %w", all, ErrRolledBack, cause).
-			Hint("check that the pods can be scheduled, then run: kubectl rollcall roll")
+			Hint("check that the pods can be scheduled, then run: %s", remedy.Roll())
 	}
 	g.s.Event(ctx, network.Warning, "PutBack", all+" was rolled back: "+step.Line(cause))
-	hint := "fix the pod template, then run: kubectl rollcall roll"
+	hint := remedy.New("fix the pod template, then run: %s", remedy.Roll())
 	if errors.As(cause, new(outOfTimeError)) {
-		hint = "if the restart only needs longer, raise spec.safety.restartSeconds; otherwise " + hint
+		hint = remedy.New("if the restart only needs longer, raise spec.safety.restartSeconds; otherwise %s", hint)
 	}
 	return fault.New(fault.TimedOut, "%s %s with the new pod template and %w%s: %w", all, g.symptom(cause), ErrRolledBack, g.standing(ordinals[0]), cause).
-		Hint("%s", cmp.Or(g.Baselines.Remedy(cause), hint)+g.unjailHint(ordinals))
+		Hint("%s%s", cmp.Or(g.Baselines.Remedy(cause), hint), g.unjailHint(ordinals))
 }
 
 // mayStillSave reports whether a validator has the failed revision again, and is not jailed yet.
@@ -138,11 +139,11 @@ func (g *Gate) stallRollback(ctx context.Context, batch, proven roster.Ordinals,
 }
 
 // overtakenRemedy is the hint for a rollback that the upgrade at a height has overtaken.
-func (g *Gate) overtakenRemedy(ordinal int, height int64) string {
+func (g *Gate) overtakenRemedy(ordinal int, height int64) remedy.Advice {
 	if slices.Contains(census.Elsewhere(g.s.Network), ordinal) {
 		return plan.UpgradeRemedy(g.s.Network, g.s.Order, ordinal)
 	}
-	return fmt.Sprintf("its node needs data from above height %d: kubectl rollcall resync %s", height, g.s.Order.Name(ordinal))
+	return remedy.New("its node needs data from above height %d: %s", height, remedy.Resync(g.s.Order.Name(ordinal)))
 }
 
 // revertRetries is how often a rollback repeats a failed request, once a second.

@@ -8,6 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -38,10 +40,11 @@ func RefuseSecondSigner(ctx context.Context, s *step.Session, ordinal int) error
 	switch recorded, title := keys.Address(ks[ordinal].Consensus) == e.Address, s.Order.Title(ordinal); {
 	case arriving && !recorded:
 		return fault.New(fault.Refused, "the Secret of %s holds a key that no handover has accepted, so its next pod could double-sign", title).
-			Hint("finish the move with kubectl rollcall handover %s --in --floor HEIGHT, or restore the temporary key in the Secret and run again", s.Order.Name(ordinal))
+			Hint("finish the move with %s, or restore the temporary key in the Secret and %s",
+				remedy.Handover(s.Order.Name(ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT"), remedy.Again)
 	case !arriving && recorded:
 		return fault.New(fault.Refused, "the Secret of %s holds the private key of another signer, so its next pod could double-sign", title).
-			Hint("replace the private key in the Secret with its public key, then run the command again")
+			Hint("replace the private key in the Secret with its public key, then %s", remedy.CommandAgain)
 	}
 	return nil
 }

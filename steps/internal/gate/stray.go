@@ -3,7 +3,6 @@ package gate
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -11,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -52,8 +52,8 @@ func (g *Gate) RestoreRevision(ctx context.Context, ordinal int) error {
 	if err != nil {
 		return err
 	}
-	g.s.Event(ctx, network.Warning, "RevisionRestored", fmt.Sprintf("%s was rolled back: its new pod got a pod template that was edited during the %s; deploy that template with: kubectl rollcall roll",
-		g.s.Order.Name(ordinal), plan.Noun(g.Pending(ordinal).Kind)))
+	g.s.Event(ctx, network.Warning, "RevisionRestored", remedy.New("%s was rolled back: its new pod got a pod template that was edited during the %s; deploy that template with: %s",
+		g.s.Order.Name(ordinal), plan.Noun(g.Pending(ordinal).Kind), remedy.Roll()).String())
 	return g.Edit(ctx, roster.Ordinals{ordinal}, func(t *v1alpha1.Transition) {
 		t.ToRevision, t.NoRollback = revision, true
 		if t.Kind != v1alpha1.TransitionResync { // only a resync has another way back

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -21,7 +22,7 @@ import (
 // dataError is a loss of chain data, or a failure to rule one out.
 type dataError struct {
 	error
-	remedy string
+	advice remedy.Advice
 }
 
 func (e *dataError) Unwrap() error { return e.error }
@@ -113,16 +114,19 @@ func (b *Baselines) compareData(ctx context.Context, u *workload.Units, ordinal 
 func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1.StorageStatus, start int64) error {
 	s, t, name := b.g.s, b.g.Pending(ordinal), b.g.s.Order.Name(ordinal)
 	loss := fault.New(fault.TimedOut, "%s has lost its chain data in the restart: its node started again at height %d", name, start)
-	remedy := "delete no other pod; check that the start script keeps the data, and " + restartcheck.DataAdvice(s.Network, name)
+	advice := remedy.New("delete no other pod; check that the start script keeps the data, and %s", restartcheck.DataAdvice(s.Network, name))
 	if record.Layout == "" {
-		remedy = "find out why its volume was empty; reconcile completes the restart once the node has synced, or run: kubectl rollcall resync " + name
+		advice = remedy.New("find out why its volume was empty; reconcile completes the restart once the node has synced, or run: %s", remedy.Resync(name))
 	}
 	accepted := restartcheck.Consents(s.Network, name)
-	if !accepted && !Revertible(t) { // in the same write, because no later run would find the loss again
-		t.Stalled = loss.Error() + "; " + remedy
-	}
 	record.LostBy, record.KeptSince, t.Before.DataHeight = name, nil, 0
-	if err := b.store(ctx, record, func(n *v1alpha1.ValidatorNetwork) { network.SetTransition(n, ordinal, t) }); err != nil {
+	err := b.store(ctx, record, func(n *v1alpha1.ValidatorNetwork) {
+		network.SetTransition(n, ordinal, t)
+		if !accepted && !Revertible(t) { // in the same write, because no later run would find the loss again
+			network.Stall(n, []int{ordinal}, remedy.New("%s; %s", loss, advice))
+		}
+	})
+	if err != nil {
 		return err
 	}
 	b.g.begun[ordinal] = t
@@ -130,7 +134,7 @@ func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1
 		s.Log.Warn(loss.Error())
 		return nil
 	}
-	return &dataError{loss, remedy}
+	return &dataError{loss, advice}
 }
 
 // store writes a record together with another change.
@@ -142,7 +146,7 @@ func (b *Baselines) store(ctx context.Context, record v1alpha1.StorageStatus, ch
 	})
 	if s := b.g.s; err == nil && record.Layout != "" && len(s.Network.Status.Storage) == 0 {
 		s.Checks(nil).Cache.Remember(record)
-		s.Log.Warn("the ValidatorNetwork CRD lacks status.storage, so only this run knows whether the data survives a restart; " + updateCRDs)
+		s.Log.Warn("the ValidatorNetwork CRD lacks status.storage, so only this run knows whether the data survives a restart; " + updateCRDs.String())
 	}
 	return err
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -108,7 +109,7 @@ func (g *Gate) RecheckTrials(ctx context.Context, c *census.Census) error {
 			}
 		}
 		return fault.New(fault.Refused, "no further validator is restarted").Because("%w", failure).
-			Hint("if the change is the cause, fix or revert it; then run: kubectl rollcall roll")
+			Hint("if the change is the cause, fix or revert it; then run: %s", remedy.Roll())
 	}
 	return nil
 }

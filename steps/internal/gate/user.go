@@ -5,6 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -28,5 +29,5 @@ func (g *Gate) AwaitUser(ctx context.Context, ordinal int, action string, acted 
 		return err
 	}
 	return g.Stall(ctx, roster.Ordinals{ordinal}, g.s.AskForSigners(fault.New(fault.TimedOut, "waiting for %s", action).
-		Hint("then follow it with: kubectl rollcall %s %s", plan.Finisher(g.Pending(ordinal).Kind), g.s.Order.Name(ordinal)), []int{ordinal}))
+		Hint("then follow it with: %s", remedy.On(plan.Finisher(g.Pending(ordinal).Kind), g.s.Order.Name(ordinal))), []int{ordinal}))
 }

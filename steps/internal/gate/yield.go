@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -126,19 +127,19 @@ func (g *Gate) Overtaken(ctx context.Context, c *census.Census, ordinal int) err
 		stopped := v.Node != nil && v.Node.Height == at || v.Node == nil && v.Pod != nil && workload.CrashLooping(v.Pod)
 		if err == nil && at > 0 && at >= g.Pending(ordinal).Height && stopped {
 			return fault.New(fault.TimedOut, "%w: the chain has applied upgrade %q at height %d, and %s lacks its binary", ErrInconclusive, u.Name, at, c.Title(ordinal)).
-				Hint("reconcile deploys the upgrade, or run: kubectl rollcall upgrade")
+				Hint("reconcile deploys the upgrade, or run: %s", remedy.Upgrade())
 		}
 	}
 	return nil
 }
 
 // upgradeHint is the next step for a node that has halted for an upgrade.
-func (g *Gate) upgradeHint(unit workload.Unit) string {
+func (g *Gate) upgradeHint(unit workload.Unit) remedy.Advice {
 	if c := g.unprepared(); c != nil {
-		return c.Message
+		return network.Advice(g.s.Network, c.Message)
 	}
 	if len(plan.FutureUpgrades(g.s.Network)) == 0 && !g.straggles(unit) {
-		return "run: kubectl rollcall upgrade IMAGE"
+		return remedy.New("run: %s", remedy.UpgradeTo("IMAGE"))
 	}
-	return "reconcile deploys the upgrade, or run: kubectl rollcall upgrade"
+	return remedy.New("reconcile deploys the upgrade, or run: %s", remedy.Upgrade())
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/pullpod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -35,8 +36,8 @@ func Pull(ctx context.Context, s *step.Session, u *workload.Units, ordinals rost
 	switch {
 	case ctx.Err() != nil || fault.Is(err, fault.LockLost):
 		return 0, "", false, err
-	case apierrors.IsForbidden(err) && kube.Refusal(err.Error()) == "":
-		s.Log.Warn("images are not pulled in advance: permission to create pods is missing", "do", "kubectl rollcall rbac --apply")
+	case apierrors.IsForbidden(err) && kube.Refusal(err.Error()).Empty():
+		s.Log.Warn("images are not pulled in advance: permission to create pods is missing", "do", remedy.ApplyRBAC().String())
 	case err != nil:
 		s.Log.Warn("images are not pulled in advance", "error", step.Line(err))
 	}
@@ -154,5 +155,5 @@ func BeforeHalt(ctx context.Context, s *step.Session, u *workload.Units, ordinal
 		return err
 	}
 	return fault.New(fault.Config, "Kubernetes node %s cannot pull the new image of %s", u.Each[failed].Pod.Spec.NodeName, u.Order.Title(failed)).
-		Because("%s", cause).Hint("fix the image or its pull secret, then run the command again")
+		Because("%s", cause).Hint("fix the image or its pull secret, then %s", remedy.CommandAgain)
 }

@@ -206,11 +206,11 @@ func obstacle(s *step.Session, ordinal int, t *v1alpha1.Transition, failure erro
 	what := plan.Noun(t.Kind) + " of " + s.Order.Title(ordinal)
 	switch {
 	case fault.Is(failure, fault.Transient):
-		return fault.New(fault.Transient, "the %s is unfinished: %w", what, failure)
+		return fault.New(fault.Transient, "the %s is unfinished", what).Wrap(failure)
 	case t.Stalled != "":
-		return fault.New(code, "the %s is unfinished: %s", what, t.Stalled)
+		return fault.New(code, "the %s is unfinished: %s", what, network.Advice(s.Network, t.Stalled))
 	case failure != nil:
-		return fault.New(code, "the %s is unfinished: %w", what, failure)
+		return fault.New(code, "the %s is unfinished", what).Wrap(failure)
 	}
-	return fault.New(code, "the %s is unfinished", what).Hint("run: kubectl rollcall %s", plan.Finisher(t.Kind))
+	return fault.New(code, "the %s is unfinished", what).Hint("run: %s", plan.FinishCommand(t.Kind, s.Order.Name(ordinal)))
 }

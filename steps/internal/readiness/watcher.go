@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -32,23 +33,23 @@ func (e *StuckError) Unwrap() error { return e.err }
 // stuck returns the error for a pod that failed to start, with the command that shows the details.
 func (t *troubles) stuck(ordinal int, cause string) *StuckError {
 	p := t.pods[ordinal]
-	details := fmt.Sprintf("kubectl -n %s describe pod %s", p.namespace, p.name)
+	details := remedy.Kubectl("describe pod %s", p.name).In(p.namespace)
 	if p.Crashing != "" {
-		details = fmt.Sprintf("kubectl -n %s logs %s -c %s --previous", p.namespace, p.name, p.Crashing)
+		details = remedy.Kubectl("logs %s -c %s --previous", p.name, p.Crashing).In(p.namespace)
 	}
-	remedy, needsPod := "fix the pod and run the command again", true
+	advice, needsPod := remedy.New("fix the pod and %s", remedy.CommandAgain), true
 	switch {
 	case nodelog.Last(cause, nodelog.BinaryTooNew).Kind != nodelog.None:
-		remedy = "if its data predates an upgrade, run kubectl rollcall resync " + t.order.Name(ordinal) + "; otherwise " + remedy
+		advice = remedy.New("if its data predates an upgrade, run %s; otherwise %s", remedy.Resync(t.order.Name(ordinal)), advice)
 	case nodelog.Last(cause, nodelog.UpgradeNeeded).Kind != nodelog.None:
-		remedy = "its node has reached an upgrade, so run kubectl rollcall upgrade IMAGE"
+		advice = remedy.New("its node has reached an upgrade, so run %s", remedy.UpgradeTo("IMAGE"))
 	case t.outdated.Has(ordinal): // a paused rollout recreates the pod with the revision that fails
-		remedy = "the pod lacks its current template; deploy it with kubectl rollcall roll " + t.order.Name(ordinal) + ", and run the command again"
+		advice = remedy.New("the pod lacks its current template; deploy it with %s, and %s", remedy.Roll(t.order.Name(ordinal)), remedy.CommandAgain)
 	default:
 		needsPod = false
 	}
 	return &StuckError{ordinal, needsPod, fault.New(fault.TimedOut, "%s failed to start", t.order.Title(ordinal)).Because("%s", cause).
-		Hint("%s; for details: %s", remedy, details)}
+		Hint("%s; for details: %s", advice, details)}
 }
 
 // preparationTime is how long a pod's volumes and sandbox may take before the delay is reported, and how

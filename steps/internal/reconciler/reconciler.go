@@ -189,8 +189,8 @@ func toRepair(s *step.Session, c Options, o Outcome, is lock.Standing) (Outcome,
 		return o, nil
 	case r.Repair == nil:
 		o.Ending, o.Message = Reported, fmt.Sprintf("%d differences, none repaired", len(r.Differences))
-		if r.Blocked != "" {
-			o.Message += ": " + r.Blocked
+		if !r.Blocked.Empty() {
+			o.Message += ": " + r.Blocked.String()
 		}
 		return o, nil
 	}

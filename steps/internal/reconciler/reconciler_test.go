@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -25,7 +26,7 @@ func TestWhatIsRepairedNow(t *testing.T) {
 		"drift with a repair":                {report: mendable},
 		"drift whose repair has just failed": {report: mendable, skip: mendable.Summary(), ending: Reported, says: "has just failed"},
 		"another drift than the failed one":  {report: mendable, skip: "Jailed: validator-1 is jailed"},
-		"drift that may not be repaired":     {report: drift.Report{Differences: found, Blocked: "too large"}, ending: Reported, says: "none repaired: too large"},
+		"drift that may not be repaired":     {report: drift.Report{Differences: found, Blocked: remedy.Text("too large")}, ending: Reported, says: "none repaired: too large"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/runs"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -38,8 +39,8 @@ func repair(ctx context.Context, s *step.Session, c Settings, operate Operate, o
 		c.ReadyTimeout = cmp.Or(c.ReadyTimeout, upgrade.MigrationLimit)
 		limit = max(limit, upgrade.Near+c.ReadyTimeout)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fault.New(fault.TimedOut, "the repair has reached its time limit of %s: %w", limit, context.DeadlineExceeded).
-		Hint("if it only needs longer, raise ROLLCALL_REPAIR_TIMEOUT; otherwise find the cause with: kubectl rollcall doctor"))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fault.New(fault.TimedOut, "the repair has reached its time limit of %s", limit).Wrap(context.DeadlineExceeded).
+		Hint("if it only needs longer, raise ROLLCALL_REPAIR_TIMEOUT; otherwise find the cause with: %s", remedy.Doctor()))
 	defer cancel()
 	user := cmp.Or(s.Common.User, "reconcile")
 	reason := "drift: " + o.Report.Reason()

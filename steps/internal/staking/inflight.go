@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -177,9 +178,8 @@ func await(ctx context.Context, s *step.Session, ordinal int, unlessHalted bool)
 	})
 	switch {
 	case err != nil && ctx.Err() == nil:
-		report := fault.Describe(err)
-		report.Next = "check the chain with kubectl rollcall doctor, and run again; " + network.ForgetAdvice(s.Network, tx)
-		return end, report.Err(fault.CodeOf(err))
+		return end, fault.Describe(err).Err(fault.CodeOf(err)).
+			Hint("check the chain with %s, and %s; %s", remedy.Doctor(), remedy.Again, network.ForgetAdvice(s.Network, tx))
 	case err != nil || end != settled:
 		return end, err
 	}

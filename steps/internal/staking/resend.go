@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -67,5 +68,5 @@ func (x *Sender) refuseChangedKey(ctx context.Context, kind v1alpha1.TxKind) err
 		return err
 	}
 	return fault.New(fault.Refused, "the Secret of %s changed during the rotation", s.Order.Title(ordinal)).
-		Hint("put key %s into the Secret again, then run: kubectl rollcall rotate %s", t.ToKey, s.Order.Name(ordinal))
+		Hint("put key %s into the Secret again, then run: %s", t.ToKey, remedy.Rotate(s.Order.Name(ordinal)))
 }

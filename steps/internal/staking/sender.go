@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -114,7 +115,7 @@ func (x *Sender) write(ctx context.Context, txs map[int]*v1alpha1.InFlightTx) er
 	for o := range txs {
 		if network.InFlight(n, o) == nil { // the API server prunes unknown fields
 			return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.roster.inFlight, so no later run could wait for the transaction").
-				Hint("update the CRDs: kubectl rollcall new definitions | kubectl apply --server-side -f -")
+				Hint("update the CRDs: %s", remedy.UpdateCRDs())
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -83,9 +84,9 @@ func requestSignature(ctx context.Context, s *step.Session, k keys.Validator, ki
 	if err := recordPrepared(ctx, s, k.Ordinal, p); err != nil {
 		return err
 	}
-	hint := "kubectl rollcall -n " + s.Clients.Namespace + " tx show " + name
+	hint := remedy.ShowTx(name).In(s.Clients.Namespace).Advice()
 	if kind == v1alpha1.TxRotate {
-		hint = "restore the old consensus key in the Secret until the transaction is signed, because a restarted pod needs it; then run: " + hint
+		hint = remedy.New("restore the old consensus key in the Secret until the transaction is signed, because a restarted pod needs it; then run: %s", hint)
 	}
 	return fault.New(fault.SignatureRequired, "the %s transaction is prepared, and account %s must sign it", kind, tx.Account).Hint("%s", hint)
 }
@@ -109,7 +110,7 @@ func AcceptSigned(ctx context.Context, s *step.Session, loaded map[int]keys.Vali
 	}
 	ordinal, known := s.Order.Ordinal(signed.Validator)
 	if !known || !s.Network.Spec.Keys.Offline {
-		return fault.New(fault.Config, "the network has no validator %.63q that signs offline", signed.Validator).Hint("submit the file with kubectl rollcall tx submit")
+		return fault.New(fault.Config, "the network has no validator %.63q that signs offline", signed.Validator).Hint("submit the file with %s", remedy.SubmitTx("FILE"))
 	}
 	p := network.Prepared(s.Network, ordinal)
 	if p != nil && p.SubmittedBy == s.Common.RunUID {
@@ -138,7 +139,7 @@ func refuseOtherRun(s *step.Session, p *v1alpha1.PreparedTx, k keys.Validator) e
 	op, name := operation.Of(p.Operation), s.Common.SignedTx.Validator
 	if op.Name != s.Common.Operation || !slices.Equal(p.Names, s.Common.Names) || op.Scales() && int(p.Validators) != len(s.Wanted) {
 		return fault.New(fault.Config, "the transaction of %s was prepared for another run: %s", name, op.CommandLine(network.SenderValues(p))).
-			Hint("submit the file with kubectl rollcall tx submit")
+			Hint("submit the file with %s", remedy.SubmitTx("FILE"))
 	}
 	if keys.Address(k.Consensus) != p.Key {
 		return fault.New(fault.Refused, "the transaction was prepared for consensus key %s, which is not in the Secret of %s", p.Key, name).

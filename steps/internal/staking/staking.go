@@ -22,6 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -68,7 +69,7 @@ func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, 
 			return false, p.WaitFor, nil
 		case !moves && pulse.Ended() && waited >= settle.Floor:
 			return false, "", fault.New(fault.Refused, "the chain is halted: it has been at height %d for %s; %s", c.Height, waited.Round(time.Second), c.Power).
-				Hint(haltedHint)
+				Hint("%s", haltedHint)
 		case !moves:
 			return false, fmt.Sprintf("a block after height %d%s", c.Height, c.Takes(1)), nil
 		case p.Refusal == nil && !pulse.Idle() && lag.pending(c):
@@ -157,7 +158,7 @@ func SendBatch(ctx context.Context, s *step.Session, batch []census.Validator, m
 func sendOne(ctx context.Context, x *Sender, m Move, v census.Validator, k keys.Validator) (chain.Receipt, error) {
 	s := x.s
 	if len(k.Consensus) == 0 {
-		return chain.Receipt{}, fault.New(fault.Transient, "its cluster cannot be read, and the roster lacks its public key").Hint("run the command again when the cluster responds")
+		return chain.Receipt{}, fault.New(fault.Transient, "its cluster cannot be read, and the roster lacks its public key").Hint("%s when the cluster responds", remedy.CommandAgain)
 	}
 	if k.OperatorAddress == "" && len(k.Operator) == 0 && v.Record.Operator != "" {
 		k.OperatorAddress = v.Record.Operator
@@ -178,7 +179,7 @@ func sendOne(ctx context.Context, x *Sender, m Move, v census.Validator, k keys.
 	return m.Send(ctx, x, v, k)
 }
 
-const haltedHint = "restore the pods that were stopped last; no transaction is sent to a halted chain; find the cause with: kubectl rollcall doctor"
+var haltedHint = remedy.New("restore the pods that were stopped last; no transaction is sent to a halted chain; find the cause with: %s", remedy.Doctor())
 
 // RefuseHalted gives a dry run the refusal that a run gets after it has waited for a block. A plan that
 // starts pods may resume the chain.
@@ -186,5 +187,5 @@ func RefuseHalted(s *step.Session, c *census.Census, p *plan.Plan) error {
 	if s.Held != nil || !c.Halted() || len(p.Changes) == 0 || len(p.Added) > 0 {
 		return nil
 	}
-	return fault.New(fault.Refused, "the chain is halted at height %d", c.Height).Hint(haltedHint)
+	return fault.New(fault.Refused, "the chain is halted at height %d", c.Height).Hint("%s", haltedHint)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // pods creates each pod of Rollcall as a dry run, so that quotas, limit ranges, Pod Security and
@@ -64,7 +65,7 @@ func (x *examination) admit(ctx context.Context, check string, rejection Result,
 	for i, s := range shapes {
 		switch err := errs[tried[i]]; {
 		case err == nil:
-		case apierrors.IsForbidden(err) && kube.Refusal(err.Error()) == "":
+		case apierrors.IsForbidden(err) && kube.Refusal(err.Error()).Empty():
 			x.add(check, Unknown, "", "not checked: you do not have permission to create pods")
 			return
 		case !slices.Contains(rejected[err.Error()], s.source):
@@ -75,7 +76,7 @@ func (x *examination) admit(ctx context.Context, check string, rejection Result,
 		x.add(check, OK, "", "the API server admits Rollcall's pods")
 	}
 	for _, cause := range slices.Sorted(maps.Keys(rejected)) {
-		fix := cmp.Or(kube.Refusal(cause), "correct the pod template") + "; to see the limits: " + x.kubectl("describe namespace %s", ns)
+		fix := cmp.Or(kube.Refusal(cause), remedy.Text("correct the pod template")).String() + "; to see the limits: " + x.kubectl("describe namespace %s", ns)
 		x.add(check, rejection, fix, "the API server rejects the pods of %s: %s", fault.Several(rejected[cause]), strings.TrimPrefix(cause, `pods "`+name+`" is forbidden: `))
 	}
 }

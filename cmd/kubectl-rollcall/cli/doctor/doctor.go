@@ -79,7 +79,7 @@ func (x *examination) addProblems(check, okMessage, fix string, problems []strin
 
 // addError adds a failed check for an error. The fix is the error's own hint, followed by a command.
 func (x *examination) addError(check string, err error, command string) {
-	r := fault.Describe(step.AdaptHints(step.Plugin, err))
+	r := fault.Describe(err)
 	if r.Cause != "" {
 		r.Summary += ": " + r.Cause
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // halt reports the likely cause of a halt, and the nodes by their state. failure is the error of the census.
@@ -13,11 +14,8 @@ func (x *examination) halt(ctx context.Context, c *census.Census, failure error)
 	if d == nil {
 		return
 	}
-	fix := d.Remedy
-	if d.Command != "" {
-		fix += ": " + x.plugin("%s", d.Command)
-	}
-	x.add("cause of the halt", Failed, fix, "%s: %s", d.Cause, d.Message)
+	fix := remedy.Join(": ", d.Remedy, d.Command.Of(x.n.Namespace, x.n.Name).Advice())
+	x.add("cause of the halt", Failed, fix.String(), "%s: %s", d.Cause, d.Message)
 	for _, g := range d.Groups {
 		x.add("node group", Differs, "", "%s", d.Describe(g))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -40,7 +41,7 @@ func (x *examination) hazards(ctx context.Context) {
 		if f, found := hazard.Strategy(sets[name]); found && x.n.Annotations[automaticRollouts] == "true" {
 			x.add(checkStrategy, Differs, "", "%s, which the annotation %s accepts", f.Message, automaticRollouts)
 		} else if found {
-			x.add(checkStrategy, Failed, commandIn(x.order.ClusterOfSet(name), f.Fix), "%s", f.Message)
+			x.add(checkStrategy, Failed, commandIn(x.order.ClusterOfSet(name), f.Fix.String()), "%s", f.Message)
 		}
 	}
 	if watched := slices.DeleteFunc(x.ordinals(), func(o int) bool { return !x.order.WatchOnly(o) }); len(watched) > 0 {
@@ -64,7 +65,7 @@ func (x *examination) restarts(ctx context.Context) (found bool) {
 		if r.Check == restartcheck.Scheduling { // a cordon is routine, and a lost node fails the check of the pods
 			r.Verdict = min(r.Verdict, restartcheck.Warning)
 		}
-		x.add(string(r.Check), results[r.Verdict], r.Fix, "%s", r.Text())
+		x.add(string(r.Check), results[r.Verdict], r.Fix.String(), "%s", r.Text())
 		found = found || r.Verdict >= restartcheck.Warning
 	}
 	return found
@@ -101,7 +102,7 @@ func (x *examination) emergencies(ctx context.Context, hindered bool) {
 		if f.Kind == hazard.DoubleSignCheck {
 			result = Failed
 		}
-		x.add(string(f.Kind), result, f.Fix, "%s", f.Message)
+		x.add(string(f.Kind), result, f.Fix.String(), "%s", f.Message)
 	}
 	for _, f := range r.Unchecked {
 		x.add(string(f.Kind), Unknown, "", "%s", f.Message)
@@ -146,11 +147,11 @@ func (x *examination) claim(ctx context.Context, ordinal int, claim *corev1.Pers
 	if !found || claim.Spec.VolumeName == "" { // an unbound claim has no data, and its pod is reported
 		return
 	}
-	f.Fix = commandIn(x.order.Cluster(ordinal), f.Fix)
+	f.Fix = remedy.Text(commandIn(x.order.Cluster(ordinal), f.Fix.String()))
 	volume, err := x.clientsOf(ordinal).Kube.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
 	switch {
 	case apierrors.IsForbidden(err):
-		x.add(checkClaims, Unknown, f.Fix, "%s, unless its volume is retained; you do not have permission to read the volume", f.Message)
+		x.add(checkClaims, Unknown, f.Fix.String(), "%s, unless its volume is retained; you do not have permission to read the volume", f.Message)
 	case err != nil || volume.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain:
 		x.addOnce(checkClaims, f)
 	}
@@ -158,7 +159,7 @@ func (x *examination) claim(ctx context.Context, ordinal int, claim *corev1.Pers
 
 // addOnce adds a hazard unless an earlier finding has the same fix, as the claims of one StatefulSet do.
 func (x *examination) addOnce(check string, f hazard.Finding) {
-	if !slices.ContainsFunc(x.checks, func(c Check) bool { return c.Fix == f.Fix }) {
-		x.add(check, Failed, f.Fix, "%s", f.Message)
+	if !slices.ContainsFunc(x.checks, func(c Check) bool { return c.Fix == f.Fix.String() }) {
+		x.add(check, Failed, f.Fix.String(), "%s", f.Message)
 	}
 }

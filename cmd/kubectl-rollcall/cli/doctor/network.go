@@ -78,7 +78,7 @@ func (x *examination) workload(ctx context.Context) {
 	var lostNode string // the advice on the first one
 	known, inspect := x.readable(check), ""
 	for _, o := range known {
-		lostNode = cmp.Or(lostNode, census.PodAdvice(units.Each[o].Pod, time.Now()))
+		lostNode = cmp.Or(lostNode, census.PodAdvice(units.Each[o].Pod, time.Now()).String())
 		switch reason, message := census.PodProblem(units.Each[o].Pod, time.Now()); reason {
 		case "":
 			continue

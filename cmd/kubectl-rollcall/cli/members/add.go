@@ -15,6 +15,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Addition is a request to add a member, or to renew its credentials.
@@ -91,7 +92,7 @@ func (c Contexts) gather(ctx context.Context, a Addition) (all []*Member, known 
 	own, err := c.selected(ctx, all)
 	if err == nil && own == nil { // the two clusters would not learn of each other
 		err = fault.New(fault.Config, "the selected context %s does not lead to a member", c.Selected).
-			Hint("select a member with --context, or add this cluster first: kubectl rollcall -n %s clusters add %s", c.Own.Namespace, c.Selected)
+			Hint("select a member with --context, or add this cluster first: %s", remedy.AddCluster(c.Selected).In(c.Own.Namespace))
 	}
 	return all, known, err
 }
@@ -109,7 +110,9 @@ func (a Addition) blockedBy(m *Member) error {
 	if m.Name == a.Name {
 		return m.Err
 	}
-	return fault.RewriteHints(m.Err, func(hint string) string { return hint + "\nif that member is lost, add --skip " + m.Name })
+	return fault.MapHints(m.Err, func(hint remedy.Advice) remedy.Advice {
+		return remedy.New("%s\nif that member is lost, add --skip %s", hint, m.Name)
+	})
 }
 
 // address returns where pods reach the member's API server.
@@ -148,7 +151,7 @@ func local(host string) bool {
 func authorities(config *rest.Config, server string, internal []byte) ([]byte, error) {
 	config = rest.CopyConfig(config)
 	if err := rest.LoadTLSFiles(config); err != nil {
-		return nil, fault.New(fault.Config, "cannot read the certificates of the context: %w", err)
+		return nil, fault.New(fault.Config, "cannot read the certificates of the context").Wrap(err)
 	}
 	if server == config.Host && !config.Insecure || bytes.Contains(config.CAData, internal) {
 		return config.CAData, nil

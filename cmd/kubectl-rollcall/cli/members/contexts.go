@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -35,11 +36,11 @@ type Contexts struct {
 func (c Contexts) config(name string) (*rest.Config, error) {
 	if c.Kubeconfig.Contexts[name] == nil {
 		return nil, fault.New(fault.Config, "your kubeconfig has no context named %+q", fault.Clip(name, 253)).
-			Hint("give the member's context that name: kubectl config rename-context CONTEXT %s", name)
+			Hint("give the member's context that name: %s", remedy.Kubectl("config rename-context CONTEXT %s", name))
 	}
 	config, err := clientcmd.NewNonInteractiveClientConfig(c.Kubeconfig, name, &clientcmd.ConfigOverrides{}, nil).ClientConfig()
 	if err != nil {
-		return nil, fault.New(fault.Config, "cannot load context %s", name).Because("%w", err).Hint("correct it, and test it with: kubectl --context %s version", name)
+		return nil, fault.New(fault.Config, "cannot load context %s", name).Because("%w", err).Hint("correct it, and test it with: %s", remedy.Kubectl("version").InCluster(name))
 	}
 	if c.As.UserName != "" {
 		config.Impersonate = c.As

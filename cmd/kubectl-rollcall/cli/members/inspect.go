@@ -21,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Member is a member cluster as the user's context shows it.
@@ -65,7 +66,7 @@ func (m *Member) inspect(ctx context.Context) (err error) {
 	ns := m.clients.Namespace
 	m.uid, err = identify(ctx, m.clients)
 	if apierrors.IsNotFound(err) {
-		return fault.New(fault.Config, "cluster %s has no namespace %s", m.Name, ns).Hint("kubectl --context %s create namespace %s", m.Name, ns)
+		return fault.New(fault.Config, "cluster %s has no namespace %s", m.Name, ns).Hint("%s", remedy.Kubectl("create namespace %s", ns).InCluster(m.Name))
 	}
 	if err != nil {
 		return m.explain(err, "read namespace "+ns)
@@ -89,12 +90,12 @@ func identify(ctx context.Context, c *kube.Clients) (types.UID, error) {
 }
 
 func (m *Member) checkCRDs(ctx context.Context) error {
-	const install = "kubectl rollcall new definitions | kubectl --context %s apply --server-side --force-conflicts -f -"
+	install := remedy.ForceCRDs().InCluster(m.Name)
 	// Discovery lags behind CRDs that were just applied, so the resources themselves are requested.
 	for _, resource := range []schema.GroupVersionResource{v1alpha1.NetworkResource, v1alpha1.LockResource} {
 		_, err := m.clients.Dynamic.Resource(resource).Namespace(m.clients.Namespace).List(ctx, metav1.ListOptions{Limit: 1})
 		if apierrors.IsNotFound(err) {
-			return fault.New(fault.Config, "cluster %s lacks the CRDs of Rollcall", m.Name).Hint(install, m.Name)
+			return fault.New(fault.Config, "cluster %s lacks the CRDs of Rollcall", m.Name).Hint("%s", install)
 		}
 		if err != nil {
 			return m.explain(err, "list "+resource.Resource)
@@ -102,7 +103,7 @@ func (m *Member) checkCRDs(ctx context.Context) error {
 	}
 	// A schema is published a moment after its CRD is served, so an unreadable schema is no fault.
 	if unknown, _ := crds.UnknownFields(ctx, m.clients); len(unknown) > 0 {
-		return fault.New(fault.Config, "the CRDs of cluster %s are older than this plugin, and lack %s", m.Name, fault.Clip(strings.Join(unknown, ", "), 300)).Hint(install, m.Name)
+		return fault.New(fault.Config, "the CRDs of cluster %s are older than this plugin, and lack %s", m.Name, fault.Clip(strings.Join(unknown, ", "), 300)).Hint("%s", install)
 	}
 	return nil
 }
@@ -119,7 +120,7 @@ func (m *Member) readName(ctx context.Context) error {
 
 func sameCluster(member, name string) error {
 	return fault.New(fault.Config, "context %s leads to the same cluster as member %s", name, member).
-		Because("one cluster would count twice in a majority").Hint("correct context %s: kubectl config get-contexts", name)
+		Because("one cluster would count twice in a majority").Hint("correct context %s: %s", name, remedy.Kubectl("config get-contexts"))
 }
 
 // explain describes the failure of a request with the user's credentials.
@@ -135,11 +136,11 @@ func (m *Member) explain(err error, action string) error {
 		return fmt.Errorf("cluster %s: %w", m.Name, err)
 	case apierrors.IsUnauthorized(err):
 		return fault.New(fault.Config, "cluster %s rejects the credentials of your context, which may have expired", m.Name).
-			Hint("log in again, and test it with: kubectl --context %s auth whoami", m.Name)
+			Hint("log in again, and test it with: %s", remedy.Kubectl("auth whoami").InCluster(m.Name))
 	case apierrors.IsForbidden(err), apierrors.IsInvalid(err):
-		return failure(fault.Config).Hint("%s", cmp.Or(kube.Refusal(err.Error()), "run the command as an administrator of namespace "+m.clients.Namespace))
+		return failure(fault.Config).Hint("%s", cmp.Or(kube.Refusal(err.Error()), remedy.Text("run the command as an administrator of namespace "+m.clients.Namespace)))
 	}
-	return failure(fault.Transient).Hint("run the command again when the cluster responds: kubectl --context %s version", m.Name)
+	return failure(fault.Transient).Hint("run the command again when the cluster responds: %s", remedy.Kubectl("version").InCluster(m.Name))
 }
 
 // selected returns the member to which the selected context leads; nil if there is none.
@@ -159,7 +160,7 @@ func (c Contexts) explain(err error, action string) error {
 // CheckCredentials checks that a member accepts the credentials that all members store for it.
 func (m *Member) CheckCredentials(ctx context.Context, all []*Member) error {
 	refusal := func(format string, args ...any) error {
-		return fault.New(fault.Config, format, args...).Hint("kubectl rollcall -n %s clusters add %s", m.clients.Namespace, m.Name)
+		return fault.New(fault.Config, format, args...).Hint("%s", remedy.AddCluster(m.Name).In(m.clients.Namespace))
 	}
 	holders := slices.DeleteFunc(slices.Clone(all), func(holder *Member) bool { return holder.Err != nil || len(holder.stored) == 0 })
 	switch {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // The objects from which Rollcall's pods get the members' credentials and their own cluster's name.
@@ -51,7 +52,7 @@ func storedCredentials(ctx context.Context, c *kube.Clients) (credentials, error
 	config, err := clientcmd.Load(s.Data[credentialsEntry])
 	if err != nil { // the parser's message may quote a token
 		return nil, fault.New(fault.Config, "Secret %s does not contain a kubeconfig", credentialsSecret).
-			Hint("delete that Secret, and run kubectl rollcall clusters add from another member")
+			Hint("delete that Secret, and run %s from another member", remedy.AddCluster("NAME").InCluster("MEMBER"))
 	}
 	for name, entry := range config.Contexts {
 		if a := (access{config.Clusters[entry.Cluster], config.AuthInfos[entry.AuthInfo]}); a.cluster != nil && a.user != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -79,7 +80,7 @@ func awaitRemoval(ctx context.Context, s *step.Session, c readiness.Patience, p 
 		return step.Result{}, err
 	case halted && haltedForUpgrade(ctx, s): // the removed pods are not the cause
 		return step.Result{}, fault.New(fault.TimedOut, "the pods were removed, but the chain has halted for an upgrade since").
-			Hint("deploy the upgrade: kubectl rollcall upgrade IMAGE")
+			Hint("deploy the upgrade: %s", remedy.UpgradeTo("IMAGE"))
 	case halted:
 		return step.Result{}, restorePods(ctx, s, p)
 	}
@@ -145,9 +146,7 @@ func adviseRemedy(ctx context.Context, s *step.Session, err error, unready []int
 	nodes, _ := s.Nodes(ctx, unready) // the error names the nodes that do not respond
 	for _, o := range unready {
 		if n, responds := nodes[o]; responds && n.Peers == 0 {
-			return fault.RewriteHints(err, func(string) string {
-				return fmt.Sprintf("%s has no peers; check its peer settings, then restart it: kubectl rollcall roll %s", s.Order.Title(o), s.Order.Name(o))
-			})
+			return fault.ReplaceHints(err, "%s has no peers; check its peer settings, then restart it: %s", s.Order.Title(o), remedy.Roll(s.Order.Name(o)))
 		}
 	}
 	c, failed := s.Take(ctx, census.Options{Wanted: s.Wanted})
@@ -157,9 +156,7 @@ func adviseRemedy(ctx context.Context, s *step.Session, err error, unready []int
 	s.CompareAppHashes(ctx, c)
 	for _, o := range unready {
 		if v := c.Get(o); v != nil && v.Divergence != "" {
-			return fault.RewriteHints(err, func(string) string {
-				return fmt.Sprintf("%s has another app hash than the chain; replace its data: kubectl rollcall resync %s", s.Order.Title(o), s.Order.Name(o))
-			})
+			return fault.ReplaceHints(err, "%s has another app hash than the chain; replace its data: %s", s.Order.Title(o), remedy.Resync(s.Order.Name(o)))
 		}
 	}
 	return err
@@ -223,7 +220,7 @@ func listUnits(ctx context.Context, s *step.Session) (*workload.Units, error) {
 	for _, o := range s.Wanted {
 		if lacks := u.Each[o].Lacks; lacks != "" {
 			return nil, fault.New(fault.Refused, "%s, although this run started it: another client has changed it", lacks).
-				Hint("find out which client changed it, then run the command again")
+				Hint("find out which client changed it, then %s", remedy.CommandAgain)
 		}
 	}
 	return u, nil
@@ -322,7 +319,7 @@ func restorePods(ctx context.Context, s *step.Session, p plan.Plan) error {
 	order := s.Order.Returning(slices.Concat(s.Common.Names, dropped))
 	before, err := order.First(max(p.Replicas, len(order.Members())))
 	if err != nil || p.Replicas <= len(s.Wanted) {
-		return errors.Join(halt.Hint("check which validators are not signing: kubectl rollcall status"), err)
+		return errors.Join(halt.Hint("check which validators are not signing: %s", remedy.Status()), err)
 	}
 	if _, err := s.Workload.Run(ctx, before, s.Change()); err != nil {
 		return errors.Join(halt, err)
@@ -333,7 +330,7 @@ func restorePods(ctx context.Context, s *step.Session, p plan.Plan) error {
 		return errors.Join(halt, err)
 	}
 	s.Event(ctx, network.Warning, "BroughtBack", fmt.Sprintf("the chain halted: scaled back to %d pods, without a stake for the restored validators", len(before)))
-	return halt.Hint("the pods were restored without a stake; check which validators are not signing (kubectl rollcall status), then stop the pods: kubectl rollcall scale %d", len(s.Wanted))
+	return halt.Hint("the pods were restored without a stake; check which validators are not signing (%s), then stop the pods: %s", remedy.Status(), remedy.Scale(len(s.Wanted)))
 }
 
 func address(s *step.Session, ordinal int) string {

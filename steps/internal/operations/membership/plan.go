@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -196,7 +197,7 @@ func censusOrRestore(ctx context.Context, s *step.Session, opts planning.Options
 		return nil, cause
 	case s.Held == nil:
 		return nil, fault.New(fault.Transient, "no plan is possible while %s have no pod", strings.Join(u.Order.Names(missing), ", ")).Because("%w", cause).
-			Hint("start them with: kubectl rollcall scale %d", len(s.Wanted))
+			Hint("start them with: %s", remedy.Scale(len(s.Wanted)))
 	}
 	if err := recovery.RestoreMembers(ctx, s, opts.Patience); err != nil {
 		return nil, err

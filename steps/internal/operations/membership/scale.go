@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -88,7 +89,7 @@ func direction(s *step.Session, c *census.Census) error {
 		return nil
 	}
 	return fault.New(fault.Config, "%s needs %d running validators, but only %d are running", s.Common.Operation, len(s.Wanted), c.Running()).
-		Hint("start the missing pods: kubectl rollcall scale %d", len(s.Wanted))
+		Hint("start the missing pods: %s", remedy.Scale(len(s.Wanted)))
 }
 
 // StartPods starts the missing pods of the desired validators by the same rules, and stops no pod.
@@ -140,7 +141,8 @@ func mayStop(c *census.Census, pods roster.Ordinals) error {
 		if v.Elsewhere() && v.Node != nil && v.Node.Address != v.Identity.Address {
 			if _, member := c.Set.Find(v.Node.Address); member {
 				return fault.New(fault.Refused, "%s is not stopped, because its node runs with key %s of the consensus set", c.Title(v.Ordinal), v.Node.Address).
-					Hint("if the source network still signs, restore the temporary key in the Secret and delete the pod now; otherwise finish the move: kubectl rollcall handover %s --in --floor HEIGHT", c.Units.Order.Name(v.Ordinal))
+					Hint("if the source network still signs, restore the temporary key in the Secret and delete the pod now; otherwise finish the move: %s",
+						remedy.Handover(c.Units.Order.Name(v.Ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT"))
 			}
 		}
 		switch s := v.Record.Status; {
@@ -158,7 +160,7 @@ func mayStop(c *census.Census, pods roster.Ordinals) error {
 		why = "they are still staked: " + strings.Join(staked, ", ")
 	}
 	return fault.New(fault.Refused, "cannot stop validator pods at height %d, because %s; %s", c.Height, why, c.Power).
-		Hint("unstake them first with a scale-down: kubectl rollcall scale N")
+		Hint("unstake them first with a scale-down: %s", remedy.ScaleN())
 }
 
 // refuseCutOff refuses to keep only some pods if the others connect a validator that stays.
@@ -227,7 +229,7 @@ func mayStart(ctx context.Context, s *step.Session, c *census.Census, pods roste
 		return "", nil
 	}
 	if len(c.Commits) == 0 {
-		return "", fault.New(fault.Transient, "the chain has no commit yet to check for signatures").Hint("run the command again after the chain has produced a few blocks")
+		return "", fault.New(fault.Transient, "the chain has no commit yet to check for signatures").Hint("%s after the chain has produced a few blocks", remedy.CommandAgain)
 	}
 	to := c.Commits[len(c.Commits)-1].Height
 	commits, err := s.Recent(ctx, c, to, plan.Silence)
@@ -260,7 +262,7 @@ func checkSilence(c *census.Census, fresh []census.Validator, commits []chain.Co
 			default:
 				return "", fault.New(fault.Refused, "the key %s of %s signed block %d, although %s is not running here: starting it would double-sign",
 					v.Identity.Address, title, k.Height, title).
-					Hint("stop the other process that uses the key, wait %d blocks, and run the command again", plan.Silence)
+					Hint("stop the other process that uses the key, wait %d blocks, and %s", plan.Silence, remedy.CommandAgain)
 			}
 		}
 	}

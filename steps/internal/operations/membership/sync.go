@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -44,14 +45,15 @@ func refuseWithoutSync(ctx context.Context, s *step.Session, c *census.Census) e
 	}
 	u := s.Network.Status.Upgrades[applied]
 	refusal := fault.New(fault.Refused, "a new node cannot sync past upgrade %q at height %d", u.Name, u.Height)
-	const otherwise = "if new pods get their chain data in another way, run: kubectl -n %s annotate vnet %s " + ownSyncAnnotation + "=true"
+	otherwise := remedy.New("if new pods get their chain data in another way, run: %s",
+		remedy.Kubectl("annotate vnet %s %s=true", s.Network.Name, ownSyncAnnotation).In(s.Network.Namespace))
 	if !slices.ContainsFunc(ready, func(p *corev1.Pod) bool { return nodepod.Runs(workload.NodeContainer(p)) }) {
 		return refusal.Because("the pods run neither rollcall-node, which state-syncs from the other nodes, nor cosmovisor").
-			Hint("if a start script runs Cosmovisor, set spec.workload.cosmovisor to true; "+otherwise, s.Network.Namespace, s.Network.Name)
+			Hint("if a start script runs Cosmovisor, set spec.workload.cosmovisor to true; %s", otherwise)
 	}
 	var none *fault.Error
 	if errors.As(nodepod.RequireSnapshots(ctx, s.Clients, ready), &none) {
-		return refusal.Because("%w", none.Err).Hint("%s; "+otherwise, none.Advice, s.Network.Namespace, s.Network.Name)
+		return refusal.Because("%w", none.Err).Hint("%s; %s", none.Advice, otherwise)
 	}
 	s.Log.Info("the chain was upgraded, so new nodes use state sync; they may wait for the next snapshot", "upgrade", u.Name)
 	return nil

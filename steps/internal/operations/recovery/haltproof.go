@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -52,7 +53,7 @@ func (r *recovery) proveHalt(ctx context.Context) (height int64, err error) {
 		return err == nil && missing == "", missing, err
 	})
 	if fault.Is(err, fault.TimedOut) && missing != "" {
-		return 0, fault.New(fault.Refused, "cannot prove that the chain is halted").Because("waited for %s", missing).Hint("find the cause with: kubectl rollcall doctor")
+		return 0, fault.New(fault.Refused, "cannot prove that the chain is halted").Because("waited for %s", missing).Hint("find the cause with: %s", remedy.Doctor())
 	}
 	return p.height, err
 }
@@ -72,7 +73,7 @@ func (p *haltProof) poll(ctx context.Context, pulse *step.Pulse) (missing string
 		return "", nil
 	case c.Progress == census.AwaitingTx, !c.Halted() && c.Height > p.first+1:
 		return "", fault.New(fault.Refused, "%w: it is at height %d", errNotHalted, c.Height).
-			Hint("to restart the validators of a running chain, run: kubectl rollcall roll")
+			Hint("to restart the validators of a running chain, run: %s", remedy.Roll())
 	case !c.Halted() || !pulse.Ended():
 		return fmt.Sprintf("the halt threshold to pass without a block after height %d", c.Height), nil
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -92,7 +93,12 @@ func admit(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 	}
 	if f, blocks := hazards.Blocking(len(unasked) == 0); blocks {
 		// No roll is possible on a halted chain.
-		fix := strings.ReplaceAll(f.Fix, "kubectl rollcall roll", "kubectl rollcall recover")
+		fix := f.Fix.Map(func(c remedy.Command) remedy.Advice {
+			if c.Is(remedy.Roll()) {
+				c = remedy.RecoverWith(image)
+			}
+			return c.Advice()
+		})
 		return nil, fault.New(fault.Refused, "%s", f.Message).Hint("%s", fix)
 	}
 	restarts := upgrade.Restarts(s, u, ordinals, image, unasked)
@@ -143,7 +149,7 @@ func explainHalt(ctx context.Context, s *step.Session, height int64) (*census.Di
 	}
 	declared := plan.NextHaltHeight(s.Network, height)
 	if d.Cause == census.CauseMissedUpgrade || d.Cause == census.CauseHaltHeight && declared > 0 && (declared == height || height == 0) {
-		return nil, fault.New(fault.Refused, "the chain has halted for an upgrade").Because("%s", d.Message).Hint("run: kubectl rollcall upgrade IMAGE")
+		return nil, fault.New(fault.Refused, "the chain has halted for an upgrade").Because("%s", d.Message).Hint("run: %s", remedy.UpgradeTo("IMAGE"))
 	}
 	return d, nil
 }

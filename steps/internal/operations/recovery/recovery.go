@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -63,10 +64,10 @@ func Verify(ctx context.Context, s *step.Session, image string) error {
 	for _, o := range recovered(ctx, s, u) {
 		switch unit := u.Each[o]; {
 		case !unit.Asked:
-			return fault.New(fault.Refused, "the chain has resumed before %s was started", u.Order.Title(o)).Hint("run: kubectl rollcall scale %d", len(s.Wanted))
+			return fault.New(fault.Refused, "the chain has resumed before %s was started", u.Order.Title(o)).Hint("run: %s", remedy.Scale(len(s.Wanted)))
 		case unit.Old || unit.Pod != nil && image != "" && workload.NodeContainer(unit.Pod).Image != image:
 			return fault.New(fault.Refused, "the chain has resumed, but %s lacks the pod template or the image", u.Order.Title(o)).
-				Hint("check the image in the pod template, then run: kubectl rollcall roll")
+				Hint("check the image in the pod template, then run: %s", remedy.Roll())
 		}
 	}
 	return nil

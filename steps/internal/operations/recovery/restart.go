@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -16,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -66,7 +66,7 @@ func (r *recovery) begin(ctx context.Context, u *workload.Units, batch map[int]*
 	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
 	if height := batch[ordinals[0]].Height; r.passed(ctx, ordinals, height) {
 		return fault.New(fault.Refused, "%w any more: it has passed height %d", errNotHalted, height).
-			Hint("to restart the validators of a running chain, run: kubectl rollcall roll")
+			Hint("to restart the validators of a running chain, run: %s", remedy.Roll())
 	}
 	if err := r.withdrawTrials(ctx, ordinals, batch[ordinals[0]].Image); err != nil {
 		return err
@@ -97,8 +97,8 @@ func (r *recovery) takeBaselines(ctx context.Context, u *workload.Units, batch m
 
 // stallOnLoss stalls a recovery whose nodes differ from their baselines, and returns any other error as it is.
 func (r *recovery) stallOnLoss(ctx context.Context, batch roster.Ordinals, cause error) error {
-	if remedy := r.Baselines.Remedy(cause); remedy != "" {
-		return r.Stall(ctx, batch, fault.New(fault.TimedOut, "the recovery has stopped: %w", cause).Hint("%s", remedy))
+	if advice := r.Baselines.Remedy(cause); !advice.Empty() {
+		return r.Stall(ctx, batch, fault.New(fault.TimedOut, "the recovery has stopped").Wrap(cause).Hint("%s", advice))
 	}
 	if fault.Is(cause, fault.Refused) {
 		return r.Stall(ctx, batch, cause)
@@ -222,22 +222,14 @@ func (r *recovery) recheck(ctx context.Context, u *workload.Units, batch roster.
 		switch err := gate.IntendRecordedKey(ctx, r.s, u, o, r.Pending(o)); {
 		case fault.Is(err, fault.Refused), fault.Is(err, fault.Config):
 			// The run that finds this may be of any operation, so "the command" would be the wrong one.
-			return r.Stall(ctx, batch, fault.RewriteHints(err, func(hint string) string {
-				return strings.Replace(hint, "run the command again", "run: "+command(r.Pending(o)), 1)
+			return r.Stall(ctx, batch, fault.MapHints(err, func(hint remedy.Advice) remedy.Advice {
+				return hint.Repeating(remedy.RecoverWith(r.Pending(o).Image))
 			}))
 		case err != nil:
 			return err
 		}
 	}
 	return nil
-}
-
-// command returns the command that repeats the recovery of a transition.
-func command(t *v1alpha1.Transition) string {
-	if t.Image == "" {
-		return "kubectl rollcall recover"
-	}
-	return "kubectl rollcall recover --image " + t.Image
 }
 
 // spareRunning ends a recovery for the validators that a chain which has resumed may depend on, and
@@ -260,7 +252,8 @@ func (r *recovery) spareRunning(ctx context.Context, batch roster.Ordinals) (res
 	if len(spared) == 0 {
 		return rest, nil
 	}
-	r.s.Event(ctx, network.Warning, "RecoveryIncomplete", "the chain resumed before the recovery restarted "+r.Names(spared)+"; deploy a pending pod template with: kubectl rollcall roll")
+	r.s.Event(ctx, network.Warning, "RecoveryIncomplete", remedy.New("the chain resumed before the recovery restarted %s; deploy a pending pod template with: %s",
+		r.Names(spared), remedy.Roll()).String())
 	return rest, r.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		for _, o := range spared {
 			network.SetTransition(n, o, nil)
@@ -291,7 +284,7 @@ func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) erro
 		}
 	}
 	switch {
-	case len(left) == 0, r.Baselines.Remedy(cause) != "":
+	case len(left) == 0, !r.Baselines.Remedy(cause).Empty():
 		return r.stallOnLoss(ctx, left, cause)
 	// Nodes may execute the block at which they failed, and still lack a quorum for the next.
 	case slices.ContainsFunc(proven, r.inSet) || height > 0 && !errors.Is(cause, gate.ErrInconclusive) && r.passed(ctx, batch.And(r.s.Wanted), height):
@@ -301,15 +294,15 @@ func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) erro
 		}); err != nil {
 			return err
 		}
-		return r.Stall(ctx, left, fault.New(fault.TimedOut, "the chain has resumed, but %s did not sign: %w", r.Names(left), cause).
-			Hint("fix the pod and run kubectl rollcall roll %[1]s, or replace its data: kubectl rollcall resync %[1]s", r.s.Order.Name(left[0])))
+		return r.Stall(ctx, left, fault.New(fault.TimedOut, "the chain has resumed, but %s did not sign", r.Names(left)).Wrap(cause).
+			Hint("fix the pod and run %s, or replace its data: %s", remedy.Roll(r.s.Order.Name(left[0])), remedy.Resync(r.s.Order.Name(left[0]))))
 	}
-	stalled := fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back: %w", cause).Hint("find the cause with: kubectl rollcall doctor")
+	stalled := fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back").Wrap(cause).Hint("find the cause with: %s", remedy.Doctor())
 	if d, err := r.s.Diagnose(ctx); err == nil && d.Cause != census.CauseUnknown {
 		stalled = fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back").Because("%s", d.Message).Hint("%s", d.Next())
 	}
 	if t := r.Pending(left[0]); t.Image == "" && t.FromRevision != "" && t.FromRevision != t.ToRevision {
-		stalled = stalled.Hint("the recovery has deployed a changed pod template; if that is the cause, fix or revert it and run the command again; otherwise %s", stalled.Advice)
+		stalled = stalled.Hint("the recovery has deployed a changed pod template; if that is the cause, fix or revert it and %s; otherwise %s", remedy.CommandAgain, stalled.Advice)
 	}
 	// The new pods start when their Kubernetes node returns, and reconcile may have to reconnect them then.
 	if errors.Is(cause, gate.ErrLostNode) {

@@ -10,6 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // A halted chain makes no state sync snapshot. Its nodes do not change their databases either, so one
@@ -22,13 +24,13 @@ func (rs *resyncer) addressOfData(ctx context.Context, c *census.Census, v censu
 	source := c.Get(o)
 	switch {
 	case !known || source == nil || o == v.Ordinal:
-		return "", fault.New(fault.Config, "%q is not another validator of this network", fault.Clip(from, 80)).Hint("list the validators with: kubectl rollcall status")
+		return "", fault.New(fault.Config, "%q is not another validator of this network", fault.Clip(from, 80)).Hint("list the validators with: %s", remedy.Status())
 	case !c.Halted():
-		return "", fault.New(fault.Refused, "the data of %s can be copied only while the chain is halted", from).Hint("use state sync: kubectl rollcall resync %s", name)
+		return "", fault.New(fault.Refused, "the data of %s can be copied only while the chain is halted", from).Hint("use state sync: %s", remedy.Resync(name))
 	case !workload.Ready(source.Pod) || source.Pod.Status.PodIP == "":
-		return "", fault.New(fault.Refused, "%s has no ready pod", from).Hint("choose a node that works: kubectl rollcall doctor")
+		return "", fault.New(fault.Refused, "%s has no ready pod", from).Hint("choose a node that works: %s", remedy.Doctor())
 	case source.Divergence != "" && source.Divergence == v.Divergence:
-		return "", fault.New(fault.Refused, "%s has the same app hash as %s", from, name).Hint("choose a node of the other side: kubectl rollcall doctor")
+		return "", fault.New(fault.Refused, "%s has the same app hash as %s", from, name).Hint("choose a node of the other side: %s", remedy.Doctor())
 	}
 	log, err := rs.reports(ctx, source.Pod)
 	if err != nil {
@@ -36,7 +38,8 @@ func (rs *resyncer) addressOfData(ctx context.Context, c *census.Census, v censu
 	}
 	if !nodepod.Runs(workload.NodeContainer(source.Pod)) || log.Prepared != nil && !log.Prepared.Reverts {
 		return "", fault.New(fault.Refused, "%s runs no rollcall-node that can serve its data", from).
-			Hint("serve the output of kubectl exec -n %s %s -- tar -c -C HOME data at a URL, then run: kubectl rollcall resync %s --snapshot URL", source.Pod.Namespace, source.Pod.Name, name)
+			Hint("serve the output of %s at a URL, then run: %s",
+				remedy.Kubectl("exec %s -- tar -c -C HOME data", source.Pod.Name).In(source.Pod.Namespace), remedy.Resync(name).With(operation.ParamSnapshot, "URL"))
 	}
 	return "http://" + net.JoinHostPort(source.Pod.Status.PodIP, strconv.Itoa(nodeapi.Port)) + nodeapi.DataPath, nil
 }
@@ -44,10 +47,10 @@ func (rs *resyncer) addressOfData(ctx context.Context, c *census.Census, v censu
 // noSnapshotComes is the refusal of a state sync that waits for a snapshot of a halted chain.
 func (rs *resyncer) noSnapshotComes(ctx context.Context, c *census.Census, ordinal int) error {
 	rs.s.CompareAppHashes(ctx, c)
-	hint := "use an archive: kubectl rollcall resync " + rs.s.Order.Name(ordinal) + " --snapshot URL"
+	hint := remedy.New("use an archive: %s", remedy.Resync(rs.s.Order.Name(ordinal)).With(operation.ParamSnapshot, "URL"))
 	for _, o := range c.Observers(ordinal) {
 		if c.Get(o).Divergence == "" {
-			hint = "copy the data of another node: kubectl rollcall resync " + rs.s.Order.Name(ordinal) + " --from " + rs.s.Order.Name(o)
+			hint = remedy.New("copy the data of another node: %s", remedy.Resync(rs.s.Order.Name(ordinal)).With(operation.ParamFrom, rs.s.Order.Name(o)))
 			break
 		}
 	}

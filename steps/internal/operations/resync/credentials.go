@@ -10,6 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // A snapshot's address may refer to a variable. Only the container that downloads the archive
@@ -21,7 +23,7 @@ func requireVariables(node corev1.Container, address, validator string) error {
 	for _, name := range chain.CredentialVariables(address) {
 		if !nodepod.MayHave(node, name) {
 			return fault.New(fault.Config, "container %s of %s has no variable %s", node.Name, validator, name).
-				Hint("add it to the pod template, with a secretKeyRef to Secret %s, then run: kubectl rollcall roll %s --no-rollback", nodepod.SecretOf(name), validator)
+				Hint("add it to the pod template, with a secretKeyRef to Secret %s, then run: %s", nodepod.SecretOf(name), remedy.Roll(validator).With(operation.ParamNoRollback, true))
 		}
 	}
 	return nil

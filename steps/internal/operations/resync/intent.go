@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -88,7 +89,7 @@ func (rs *resyncer) planRevision(ctx context.Context, c *census.Census, v census
 	}
 	if u := plan.Predates(rs.s.Network, unit.Template, unit.Image); u != nil {
 		return nil, fault.New(fault.Refused, "the pod template of %s predates upgrade %q, and cannot run on current chain data", c.Title(v.Ordinal), u.Name).
-			Hint("put the upgraded image into StatefulSet %s, then run the command again", c.Units.Order.StatefulSet(v.Ordinal))
+			Hint("put the upgraded image into StatefulSet %s, then %s", c.Units.Order.StatefulSet(v.Ordinal), remedy.CommandAgain)
 	}
 	t := gate.Start(v1alpha1.TransitionResync, c.Height, unit)
 	t.ToRevision, t.NoRollback = unit.Template, true
@@ -196,7 +197,7 @@ func (rs *resyncer) refuseStop(c *census.Census, v *census.Validator, mayMiss in
 	// A node that has just started may be silent among its peers, which would count against its data.
 	if silent && v.Member != nil && gate.Returning(c, v.Pod, plan.RestartTime(rs.s.Network)) {
 		return fault.New(fault.Refused, "the pod of %s is still starting, and may sign again with its data", c.Title(v.Ordinal)).
-			Hint("if it does not sign within %s of its start, run the command again", plan.RestartTime(rs.s.Network))
+			Hint("if it does not sign within %s of its start, %s", plan.RestartTime(rs.s.Network), remedy.CommandAgain)
 	}
 	votes := len(c.Commits) > 0 && c.Commits[len(c.Commits)-1].Voted(v.Identity.Address) && (workload.Ready(v.Pod) || c.Redundant(*v))
 	// A validator that has just come back, or has voted nil, gets a deadline only once it counts as signing.

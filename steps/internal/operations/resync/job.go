@@ -23,7 +23,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/restorejob"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -35,14 +37,15 @@ type jobReplacer struct {
 }
 
 // sharedSetRemedy is the alternative to a resync of a pod that cannot be stopped alone.
-func sharedSetRemedy(c *census.Census, v census.Validator) string {
+func sharedSetRemedy(c *census.Census, v census.Validator) remedy.Advice {
 	switch order := c.Units.Order; {
 	case v.SharesSigner:
-		return "the signer has the signing state, so let the node sync on an empty volume while another node signs: kubectl delete pvc/CLAIM pod/" + order.Pod(v.Ordinal)
+		return remedy.New("the signer has the signing state, so let the node sync on an empty volume while another node signs: %s",
+			remedy.Kubectl("delete pvc/CLAIM pod/%s", order.Pod(v.Ordinal)))
 	case c.Halted(): // a replacement needs blocks
-		return "restore the chain data from a backup of its volume, and keep the current priv_validator_state.json"
+		return remedy.Text("restore the chain data from a backup of its volume, and keep the current priv_validator_state.json")
 	default:
-		return "start the nodes through rollcall-node, or replace the validator: kubectl rollcall replace " + order.Name(v.Ordinal)
+		return remedy.New("start the nodes through rollcall-node, or replace the validator: %s", remedy.Replace(order.Name(v.Ordinal)))
 	}
 }
 
@@ -59,7 +62,7 @@ func (rs *resyncer) checkJobReplacer(ctx context.Context, c *census.Census, v ce
 		return "", fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync", title).Hint("specify an archive with --snapshot URL")
 	case t.ToRevision != unit.Template: // a StatefulSet without pods forgets their revision
 		return "", fault.New(fault.Refused, "StatefulSet %s has a pending pod template, which the resync would deploy", set.Name).
-			Hint("revert the template, or deploy it first: kubectl rollcall roll %s --no-rollback", rs.s.Order.Name(v.Ordinal))
+			Hint("revert the template, or deploy it first: %s", remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
 	}
 	if err := requireSettings(r.Snapshot); err != nil {
 		return "", err
@@ -87,7 +90,7 @@ func (r *jobReplacer) create(ctx context.Context, home string, request nodeapi.R
 		return err
 	}
 	if r.s.Common.Pod == "" {
-		return fault.New(fault.Config, "the Job that replaces the data runs Rollcall's own image, so the run must be a pod").Hint("run: kubectl rollcall resync")
+		return fault.New(fault.Config, "the Job that replaces the data runs Rollcall's own image, so the run must be a pod").Hint("run: %s", remedy.Resync("NAME"))
 	}
 	own, err := r.s.Clients.Kube.CoreV1().Pods(ns).Get(ctx, r.s.Common.Pod, metav1.GetOptions{})
 	if err != nil {
@@ -125,7 +128,7 @@ func (r *jobReplacer) submit(ctx context.Context, job *batchv1.Job, dryRun []str
 	case apierrors.IsAlreadyExists(err):
 		return nil
 	case apierrors.IsForbidden(err):
-		return fault.New(fault.Config, "cannot create the Job that replaces the data: %w", err).
+		return fault.New(fault.Config, "cannot create the Job that replaces the data").Wrap(err).
 			Hint("install the component resync-job (docs/guides/recovery.md#nodes-without-rollcall-node)")
 	}
 	return kube.Explain(err, "create", "jobs.batch", ns, job.Name)
@@ -161,7 +164,7 @@ func (r *jobReplacer) refuseOvertaken(ctx context.Context) error {
 		return kube.Explain(err, "get", "jobs.batch", ns, r.name())
 	}
 	return intactError{fault.New(fault.Refused, "upgrade %q has taken place since the node was stopped", u.Name).
-		Hint("use an archive from above height %d: kubectl rollcall resync %s --snapshot URL", u.Height, r.s.Order.Name(r.ordinal))}
+		Hint("use an archive from above height %d: %s", u.Height, remedy.Resync(r.s.Order.Name(r.ordinal)).With(operation.ParamSnapshot, "URL"))}
 }
 
 // stop removes the validator's pod once the chain can spare it.

@@ -19,7 +19,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -54,16 +56,16 @@ func (rs *resyncer) checkNodeReplacer(ctx context.Context, c *census.Census, v c
 		released := log.Prepared != nil && !log.Prepared.Reverts // it resolves no reference either
 		if released && len(chain.CredentialVariables(r.Snapshot)) > 0 {
 			return fault.New(fault.Refused, "the rollcall-node of %s cannot take a snapshot's URL from a variable", c.Title(v.Ordinal)).
-				Hint("update the rollcall-node image in the pod template, then run: kubectl rollcall roll %s --no-rollback", rs.s.Order.Name(v.Ordinal))
+				Hint("update the rollcall-node image in the pod template, then run: %s", remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
 		}
 		if released && plan.DataMayWork(c, v) && !c.Halted() && !r.DeleteFirst && !r.KeepOld {
 			return fault.New(fault.Refused, "the chain data of %s may work, and its rollcall-node deletes that data before the new data works", c.Title(v.Ordinal)).
-				Hint("accept that risk with --delete-first, or update the rollcall-node image in the pod template and run: kubectl rollcall roll %s", rs.s.Order.Name(v.Ordinal))
+				Hint("accept that risk with --delete-first, or update the rollcall-node image in the pod template and run: %s", remedy.Roll(rs.s.Order.Name(v.Ordinal)))
 		}
 	}
 	var none *fault.Error
 	if r.Snapshot == "" && errors.As(nodepod.RequireSnapshots(ctx, rs.s.Clients, siblings(c, v.Ordinal)), &none) {
-		return none.Hint("%s; or use an archive: kubectl rollcall resync %s --snapshot URL", none.Advice, rs.s.Order.Name(v.Ordinal))
+		return none.Hint("%s; or use an archive: %s", none.Advice, remedy.Resync(rs.s.Order.Name(v.Ordinal)).With(operation.ParamSnapshot, "URL"))
 	}
 	if !rs.s.HasRunAccount() {
 		return nil
@@ -73,7 +75,7 @@ func (rs *resyncer) checkNodeReplacer(ctx context.Context, c *census.Census, v c
 
 func tooOld(title, name string) error {
 	return fault.New(fault.Refused, "the rollcall-node of %s is too old to replace chain data", title).
-		Hint("update the rollcall-node image in the pod template, then run: kubectl rollcall roll %s --no-rollback", name)
+		Hint("update the rollcall-node image in the pod template, then run: %s", remedy.Roll(name).With(operation.ParamNoRollback, true))
 }
 
 // reports returns what rollcall-node has logged in a pod's current container. A container that has
@@ -81,7 +83,7 @@ func tooOld(title, name string) error {
 func (rs *resyncer) reports(ctx context.Context, p *corev1.Pod) (nodeapi.Log, error) {
 	head, err := workload.LogHead(ctx, rs.s.Clients, p)
 	if errors.Is(err, workload.ErrNoLogs) {
-		return nodeapi.Log{}, fault.New(fault.Config, "a resync is followed in the pod's log: %w", err).Hint("grant the permission: kubectl rollcall doctor")
+		return nodeapi.Log{}, fault.New(fault.Config, "a resync is followed in the pod's log").Wrap(err).Hint("grant the permission: %s", remedy.Doctor())
 	}
 	tail, _ := workload.LogTail(ctx, rs.s.Clients, p)
 	return nodeapi.ReadLog(head + "\n" + tail), nil
@@ -223,8 +225,8 @@ func (r *nodeReplacer) write(ctx context.Context, value *string, dryRun ...strin
 	}
 	name, err := nodepod.SettingsConfigMap(set.Spec.Template.Spec, workload.TemplateNode(set))
 	if err != nil {
-		return fault.New(fault.Config, "cannot pass a request to the rollcall-node of StatefulSet %s: %w", set.Name, err).
-			Hint("mount a ConfigMap at that path in the pod template, and run the command again")
+		return fault.New(fault.Config, "cannot pass a request to the rollcall-node of StatefulSet %s", set.Name).Wrap(err).
+			Hint("mount a ConfigMap at that path in the pod template, and %s", remedy.CommandAgain)
 	}
 	patch, err := json.Marshal(map[string]map[string]*string{"data": {nodeapi.ResyncEntry(r.s.Order.Name(r.ordinal)): value}})
 	if err != nil {

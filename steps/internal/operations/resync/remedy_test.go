@@ -12,7 +12,7 @@ import (
 func TestNoReplacementIsAdvisedOnAHaltedChain(t *testing.T) {
 	t.Parallel()
 	c := &census.Census{Units: &workload.Units{}}
-	require.Contains(t, sharedSetRemedy(c, census.Validator{}), "kubectl rollcall replace")
+	require.Contains(t, sharedSetRemedy(c, census.Validator{}).String(), "kubectl rollcall replace")
 	c.Progress = census.Stopped
-	require.NotContains(t, sharedSetRemedy(c, census.Validator{}), "kubectl rollcall replace")
+	require.NotContains(t, sharedSetRemedy(c, census.Validator{}).String(), "kubectl rollcall replace")
 }

@@ -12,7 +12,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -74,8 +76,8 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 		rs.s.Event(ctx, network.Normal, "Resynced", title+" has synced with new chain data")
 		return rs.proveAsRestart(ctx, ordinal, true)
 	case !errors.As(cause, new(intactError)):
-		return rs.Stall(ctx, roster.Ordinals{ordinal}, fault.New(fault.CodeOf(cause), "the resync of %s failed: %w", title, cause).
-			Hint("fix the cause, then run: kubectl rollcall resync %s", rs.s.Order.Name(ordinal)))
+		return rs.Stall(ctx, roster.Ordinals{ordinal}, fault.New(fault.CodeOf(cause), "the resync of %s failed", title).Wrap(cause).
+			Hint("fix the cause, then run: %s", remedy.Resync(rs.s.Order.Name(ordinal))))
 	}
 	rs.s.Event(ctx, network.Warning, "ResyncRefused", title+" keeps its chain data: "+step.Line(cause))
 	var err error
@@ -87,8 +89,8 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 		err = rs.Drop(ctx, ordinal)
 	}
 	rolledBack := fault.New(fault.CodeOf(cause), "the resync of %s %w, and the node has its previous chain data", title, gate.ErrRolledBack).Because("%w", cause)
-	if known := new(fault.Error); !errors.As(cause, &known) || known.Advice == "" {
-		rolledBack = rolledBack.Hint("fix the cause, or use another source: kubectl rollcall resync %s --snapshot URL", rs.s.Order.Name(ordinal))
+	if known := new(fault.Error); !errors.As(cause, &known) || known.Advice.Empty() {
+		rolledBack = rolledBack.Hint("fix the cause, or use another source: %s", remedy.Resync(rs.s.Order.Name(ordinal)).With(operation.ParamSnapshot, "URL"))
 	}
 	return errors.Join(err, rolledBack)
 }
@@ -97,7 +99,7 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 func (rs *resyncer) tryNewData(ctx context.Context, r replacer, ordinal int) error {
 	request := rs.Pending(ordinal).Resync
 	if request.Conclusion == string(nodeapi.Revert) {
-		return revertError{fault.New(fault.TimedOut, "an earlier run found that the new data failed or was too slow").Hint("see the cause with: kubectl rollcall history")}
+		return revertError{fault.New(fault.TimedOut, "an earlier run found that the new data failed or was too slow").Hint("see the cause with: %s", remedy.History())}
 	}
 	if !request.Replaced {
 		report, err := r.replace(ctx)
@@ -132,7 +134,7 @@ func (rs *resyncer) revertData(ctx context.Context, r replacer, ordinal int, cau
 	case end == nil || end.Phase == nodeapi.Refused && !end.DataLost:
 		return intactError{cause}
 	case end.Phase == nodeapi.Refused:
-		return fault.New(fault.CodeOf(cause), "the previous chain data is already deleted: %w", cause)
+		return fault.New(fault.CodeOf(cause), "the previous chain data is already deleted").Wrap(cause)
 	}
 	if err := rs.noteReplaced(ctx, ordinal, false); err != nil {
 		return err
@@ -193,7 +195,7 @@ func (rs *resyncer) proveAsRestart(ctx context.Context, ordinal int, synced bool
 	}
 	if c, err := rs.Census(ctx, ordinal); err == nil && synced && rs.staysHalted(ctx, c) { // a wait would block the next remedy
 		return fault.New(fault.TimedOut, "the chain data of %s is replaced, but %w: the chain needs more validators to resume", c.Title(ordinal), gate.ErrInconclusive).
-			Hint("find the next one with: kubectl rollcall doctor")
+			Hint("find the next one with: %s", remedy.Doctor())
 	}
 	return rs.Conclude(ctx, roster.Ordinals{ordinal}, nil)
 }

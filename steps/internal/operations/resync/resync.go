@@ -6,6 +6,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/unjail"
@@ -37,24 +38,25 @@ func Run(ctx context.Context, s *step.Session, source Source, patience readiness
 		return step.Result{}, err
 	}
 	state, err := rejoin(ctx, s, rs.Gate, limits, o)
-	return step.Result{Message: "the chain data is replaced; " + state}, err
+	return step.Advising(remedy.New("the chain data is replaced; %s", state)), err
 }
 
 // rejoin unjails a synced validator where that is allowed. It returns the validator's state for users.
-func rejoin(ctx context.Context, s *step.Session, g *gate.Gate, limits unjail.Limits, ordinal int) (string, error) {
+func rejoin(ctx context.Context, s *step.Session, g *gate.Gate, limits unjail.Limits, ordinal int) (remedy.Advice, error) {
 	c, err := g.Census(ctx, ordinal)
 	if err != nil {
-		return "", err
+		return remedy.None, err
 	}
 	switch v := c.Get(ordinal); {
 	case v.Record.Status == chain.Jailed && !(s.Network.Spec.Safety.Unjail && s.Wanted.Has(ordinal)):
-		return c.Title(ordinal) + " is synced, but still jailed: kubectl rollcall unjail " + s.Order.Name(ordinal), nil
+		return remedy.New("%s is synced, but still jailed: %s", c.Title(ordinal), remedy.Unjail(s.Order.Name(ordinal))), nil
 	case v.Record.Status == chain.Jailed, v.Record.Status == chain.Bonded && !c.Signs(*v):
-		return unjail.Validator(ctx, s, ordinal, limits)
+		state, err := unjail.Validator(ctx, s, ordinal, limits)
+		return remedy.Text(state), err
 	case v.Member == nil:
-		return c.Title(ordinal) + " is synced; it is not in the consensus set", nil
+		return remedy.Text(c.Title(ordinal) + " is synced; it is not in the consensus set"), nil
 	}
-	return c.Title(ordinal) + " signs again", nil // the gate has proven it
+	return remedy.Text(c.Title(ordinal) + " signs again"), nil // the gate has proven it
 }
 
 func replace(ctx context.Context, rs *resyncer, ordinal int, source Source) error {

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -134,10 +135,10 @@ func (rs *resyncer) interruption(ctx context.Context, c *census.Census, pulse *s
 	case lost != nil:
 		return fault.New(fault.TimedOut, "%w: %w", gate.ErrInconclusive, lost)
 	case rs.UpgradeWaits(ctx, pulse):
-		return fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", gate.ErrInconclusive).Hint("find the cause with: kubectl rollcall doctor")
+		return fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", gate.ErrInconclusive).Hint("find the cause with: %s", remedy.Doctor())
 	case p.abortable && c != nil && rs.returnIsDue(c, c.Get(ordinal), t) && !control.Disabled("resync-deadline"):
 		return p.giveUp(fault.New(fault.TimedOut, "the new data was not ready in time%s: %s", gate.Remaining(t, c.Height), p.waiting).
-			Hint("use a faster source or a newer snapshot, or replace the validator: kubectl rollcall replace %s", rs.s.Order.Name(ordinal)))
+			Hint("use a faster source or a newer snapshot, or replace the validator: %s", remedy.Replace(rs.s.Order.Name(ordinal))))
 	}
 	return stuck
 }
@@ -187,7 +188,7 @@ func (rs *resyncer) awaitSync(ctx context.Context, ordinal int, amend func(conte
 		}
 		if exit := crashesAgain(unit.Pod); exit != nil && p.failure == nil && string(unit.Pod.UID) != rs.Pending(ordinal).Pod && !rs.Strayed(ordinal, unit) {
 			p.failure = p.giveUp(fault.New(fault.Refused, "the node fails on the new data with exit code %d: %s", exit.ExitCode, gate.LastLine(exit.Message)).
-				Hint("see the whole log with kubectl logs -n %s %s --previous, and use another snapshot", unit.Pod.Namespace, unit.Pod.Name))
+				Hint("see the whole log with %s, and use another snapshot", remedy.Kubectl("logs %s --previous", unit.Pod.Name).In(unit.Pod.Namespace).InCluster(unit.Cluster)))
 		}
 		return p, nil
 	})

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -37,7 +38,7 @@ func (r *roller) refuseTooSlow(ctx context.Context, c *census.Census) error {
 		return err
 	}
 	return fault.New(fault.Refused, "halt height %d cannot reach %s in time: a restart takes %s", height, plan.Count(len(templates), "more validator"), census.Blocks(int(each), c.Interval)).
-		Hint("reconcile removes the setting; raise spec.safety.restartSeconds, and choose a later height in spec.upgrades: kubectl -n %s edit vnet %s", r.s.Network.Namespace, r.s.Network.Name)
+		Hint("reconcile removes the setting; raise spec.safety.restartSeconds, and choose a later height in spec.upgrades: %s", edit.Network(r.s.Network))
 }
 
 // haltHeightPods returns the validators that a run restarts for a change of the halt height. A removal

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -59,7 +60,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 	r.AllowPause = s.MayPause()
 	if (continued || reverted != nil) && repeatsFailure(s, c, r) {
 		return step.Result{}, cmp.Or[error](reverted, fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
-			Hint("fix the pod template, then run: kubectl rollcall roll"))
+			Hint("fix the pod template, then run: %s", remedy.Roll()))
 	}
 	if err := cmp.Or(refuseRetry(s, c, before.Rolling), refuseLaterTemplate(ctx, s, c, r, before.Rolling)); err != nil {
 		return step.Result{}, err
@@ -112,8 +113,8 @@ func refuseRetry(s *step.Session, c *census.Census, earlier *plan.Rolling) error
 			return err
 		}
 		if t := network.Transition(s.Network, o); t != nil && !s.Common.Resume {
-			return fault.New(fault.TimedOut, "%s has not signed since its restart: %s", c.Title(o), cmp.Or(t.Stalled, gate.ErrInconclusive.Error())).
-				Hint("find the cause with: kubectl rollcall doctor")
+			return fault.New(fault.TimedOut, "%s has not signed since its restart: %s", c.Title(o), network.Advice(s.Network, cmp.Or(t.Stalled, gate.ErrInconclusive.Error()))).
+				Hint("find the cause with: %s", remedy.Doctor())
 		}
 	}
 	return nil
@@ -148,7 +149,7 @@ func refuseLaterTemplate(ctx context.Context, s *step.Session, c *census.Census,
 
 func changedSincePlan() error {
 	return fault.New(fault.Refused, "the pod template was changed after this run was planned, so no further validator is restarted").
-		Hint("to deploy the changed template, run: kubectl rollcall roll")
+		Hint("to deploy the changed template, run: %s", remedy.Roll())
 }
 
 // rolling decides which validators this run restarts.

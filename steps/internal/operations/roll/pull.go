@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
@@ -40,5 +41,5 @@ func (r *roller) refusePull(ctx context.Context, u *workload.Units, ordinal int,
 		return err
 	}
 	return fault.New(fault.Refused, "Kubernetes node %s cannot pull a new image of %s, so no ready validator was restarted", unit.Pod.Spec.NodeName, u.Order.Title(ordinal)).
-		Because("%s", cause).Hint("fix the image or its pull secret in StatefulSet %s, then run: kubectl rollcall roll", u.Order.StatefulSet(ordinal))
+		Because("%s", cause).Hint("fix the image or its pull secret in StatefulSet %s, then run: %s", u.Order.StatefulSet(ordinal), remedy.Roll())
 }

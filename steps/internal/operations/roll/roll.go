@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -184,7 +185,7 @@ func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting 
 	case t.templateChanged(c):
 		return false, "", t.refuseTemplate(ctx)
 	case t.halted && t.s.Common.Resume && !(c.Halted() && plan.PendingHaltHeight(t.s.Network, c, t.s.Wanted).Removes()):
-		return false, "", fault.New(fault.Refused, "the chain is halted at height %d, so the roll is not continued", c.Height).Hint("find the cause with: kubectl rollcall doctor")
+		return false, "", fault.New(fault.Refused, "the chain is halted at height %d, so the roll is not continued", c.Height).Hint("find the cause with: %s", remedy.Doctor())
 	case t.halted:
 		chosen, t.refusal = t.chooseWhileHalted(c, left)
 	case !moves:
@@ -280,7 +281,8 @@ func (r *roller) choose(ctx context.Context, c *census.Census, left roster.Ordin
 	}
 	batch, waitFor, err := r.Next(r.s.Network, c, r.trialFirst(c, left), atOnce)
 	if waitFor != "" {
-		return nil, fault.New(fault.Refused, "no validator was restarted: timed out waiting for %s", waitFor).Hint("find the cause with kubectl rollcall status; to restart the unavailable validator, run: kubectl rollcall roll NAME")
+		return nil, fault.New(fault.Refused, "no validator was restarted: timed out waiting for %s", waitFor).
+			Hint("find the cause with %s; to restart the unavailable validator, run: %s", remedy.Status(), remedy.Roll("NAME"))
 	}
 	return batch, err
 }
@@ -294,7 +296,7 @@ func (r *roller) chooseWhileHalted(c *census.Census, left roster.Ordinals) ([]ce
 		return batch, err
 	}
 	return nil, fault.New(fault.Refused, "the chain is halted at height %d, and %s is still starting", c.Height, c.Title(batch[0].Ordinal)).
-		Hint("follow the start with kubectl rollcall status, then run the command again")
+		Hint("follow the start with %s, then %s", remedy.Status(), remedy.CommandAgain)
 }
 
 // transitions returns what the restart of each validator is to bring.
@@ -303,7 +305,8 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 	for _, v := range chosen {
 		if r.times[v.Ordinal] >= attempts {
 			return nil, fault.New(fault.Refused, "%s was recreated without the current pod template %d times: another writer resets the StatefulSet's update strategy", c.Title(v.Ordinal), attempts).
-				Hint("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s; then run: kubectl rollcall roll", hazard.SelfHealAdvice)
+				Hint("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s; then run: %s",
+					hazard.SelfHealAdvice, remedy.Roll())
 		}
 		t, err := gate.PlanRestart(ctx, r.s, c, v, gate.Intent{Fresh: r.Fresh && r.Ordinals.Has(v.Ordinal), NoRollback: r.NoRollback})
 		if err == nil && r.hasTime(c) {
@@ -325,10 +328,10 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 func (r *roller) refuseEnd(c *census.Census) error {
 	switch quiet := r.quiet(c); {
 	case quiet != "" && r.halted:
-		return fault.New(fault.TimedOut, "the chain is halted at height %d", c.Height).Hint("find the cause with: kubectl rollcall doctor")
+		return fault.New(fault.TimedOut, "the chain is halted at height %d", c.Height).Hint("find the cause with: %s", remedy.Doctor())
 	case quiet != "":
 		return fault.New(fault.TimedOut, "%s stopped signing after other validators were restarted", quiet).
-			Hint("check its node's log for peer connections; to restart it, run: kubectl rollcall roll NAME")
+			Hint("check its node's log for peer connections; to restart it, run: %s", remedy.Roll("NAME"))
 	}
 	return nil
 }

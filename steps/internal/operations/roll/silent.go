@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -41,7 +42,7 @@ func (r *roller) refuseJailed(c *census.Census) error {
 	for _, v := range c.Validators {
 		if r.signed.Has(v.Ordinal) && v.Record.Status == chain.Jailed {
 			return fault.New(fault.Refused, "the chain jailed %s during the roll, so no further validator is restarted", c.Title(v.Ordinal)).
-				Hint("check its node's log for peer connections, unjail the validator, then run: kubectl rollcall roll")
+				Hint("check its node's log for peer connections, unjail the validator, then run: %s", remedy.Roll())
 		}
 	}
 	return nil
@@ -83,5 +84,5 @@ func (r *roller) refuseScaledAway(c *census.Census) error {
 		return nil
 	}
 	return fault.New(fault.Refused, "%s is in the consensus set, but its StatefulSet was scaled down, so no further validator is restarted", c.Title(missing[0])).
-		Hint("start the missing pods with kubectl rollcall scale %d, then run the command again", network.Target(r.s.Network, network.Facts{}))
+		Hint("start the missing pods with %s, then %s", remedy.Scale(network.Target(r.s.Network, network.Facts{})), remedy.CommandAgain)
 }

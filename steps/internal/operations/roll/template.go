@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -34,7 +35,7 @@ func (r *roller) refuseTemplate(ctx context.Context) error {
 		}
 	}
 	return fault.New(fault.Refused, "the pod template was changed during the roll by %s, so no further validator is restarted",
-		cmp.Or(fieldmanager.LastWithin(fields, "spec", "template"), "an unknown field manager")).Hint("to deploy the changed template, run: kubectl rollcall roll")
+		cmp.Or(fieldmanager.LastWithin(fields, "spec", "template"), "an unknown field manager")).Hint("to deploy the changed template, run: %s", remedy.Roll())
 }
 
 // trialFirst leaves out the working nodes of arriving validators until a member has signed with the template.

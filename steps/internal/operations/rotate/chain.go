@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -181,7 +182,8 @@ func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
 	if err != nil || rotated {
 		return err
 	}
-	rot.s.Event(ctx, network.Warning, "RotationAbandoned", fmt.Sprintf("the chain still has the previous key of %s; restore that key in its Secret, or run: kubectl rollcall rotate %s", rot.s.Order.Title(ordinal), rot.s.Order.Name(ordinal)))
+	rot.s.Event(ctx, network.Warning, "RotationAbandoned", remedy.New("the chain still has the previous key of %s; restore that key in its Secret, or run: %s",
+		rot.s.Order.Title(ordinal), remedy.Rotate(rot.s.Order.Name(ordinal))).String())
 	return rot.Drop(ctx, ordinal)
 }
 

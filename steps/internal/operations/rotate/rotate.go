@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -46,7 +47,8 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience, last
 	}
 	msg, err := rot.changeOnChain(ctx, o, lastBlock)
 	if err == nil && network.Transition(s.Network, o) == nil {
-		err = fault.New(fault.Refused, "the Secret of %s changed during the run, so its key was not rotated", s.Order.Title(o)).Hint("check the Secret, then run: kubectl rollcall rotate %s", s.Order.Name(o))
+		err = fault.New(fault.Refused, "the Secret of %s changed during the run, so its key was not rotated", s.Order.Title(o)).
+			Hint("check the Secret, then run: %s", remedy.Rotate(s.Order.Name(o)))
 	}
 	return step.Result{Message: msg, Outputs: map[string]string{"key": p.Key}}, err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
@@ -120,5 +121,5 @@ func refuseOutside(c *census.Census, v *census.Validator) error {
 			Because("its voting power of %d is too low for the full active set", v.Record.Power).
 			Hint("keep the node running; the validator joins as soon as it has enough delegations")
 	}
-	return fault.New(fault.TimedOut, "%s is %s, and cannot join the consensus set", c.Title(v.Ordinal), v.Record.Status).Hint("find the cause: kubectl rollcall doctor")
+	return fault.New(fault.TimedOut, "%s is %s, and cannot join the consensus set", c.Title(v.Ordinal), v.Record.Status).Hint("find the cause: %s", remedy.Doctor())
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -78,11 +79,11 @@ func admitRestarts(ctx context.Context, s *step.Session, u *workload.Units, imag
 // Warnings returns the hazards of a network for the plan of an upgrade or a recovery.
 func Warnings(r hazard.Report) (all []string) {
 	for _, f := range r.Findings {
-		all = append(all, f.Message+"; "+f.Fix)
+		all = append(all, f.Message+"; "+f.Fix.String())
 	}
 	for _, f := range r.Unchecked {
 		if f.Kind == hazard.DoubleSignCheck { // runs lack the permissions for the other checks by design
-			all = append(all, f.Message+"; check it with: kubectl rollcall doctor")
+			all = append(all, remedy.New("%s; check it with: %s", f.Message, remedy.Doctor()).String())
 		}
 	}
 	return all
@@ -90,16 +91,16 @@ func Warnings(r hazard.Report) (all []string) {
 
 // Unprepared returns the reason and the message of the condition UpgradeUnprepared for a result of
 // Admit. It returns the error if that leaves the answer unknown.
-func Unprepared(name string, height int64, admitted error) (reason, message string, err error) {
+func Unprepared(name string, height int64, admitted error) (reason string, message remedy.Advice, err error) {
 	switch {
 	case errors.As(admitted, new(haltRefusal)):
 		reason = ReasonHaltHeight
 	case fault.Is(admitted, fault.Config), fault.Is(admitted, fault.Refused):
 		reason = ReasonPreflight
 	default:
-		return "", "", admitted
+		return "", remedy.None, admitted
 	}
-	return reason, Describe(name, height) + ": " + step.Line(admitted), nil
+	return reason, remedy.New("%s: %s", Describe(name, height), step.Advice(admitted)), nil
 }
 
 // Describe names an upgrade in a message.
@@ -108,7 +109,7 @@ func Describe(name string, height int64) string {
 }
 
 // RecordUnprepared sets the condition UpgradeUnprepared without the lock; an empty reason clears it.
-func RecordUnprepared(ctx context.Context, s *step.Session, reason, message string) error {
+func RecordUnprepared(ctx context.Context, s *step.Session, reason string, message remedy.Advice) error {
 	if !network.SetUpgradeUnprepared(s.Network.DeepCopy(), reason, message) {
 		return nil
 	}
@@ -122,7 +123,7 @@ func RecordUnprepared(ctx context.Context, s *step.Session, reason, message stri
 		return err
 	}
 	if s.Network = n; reason != "" && reason != v1alpha1.ReasonCosmovisor {
-		s.Event(ctx, network.Warning, v1alpha1.ConditionUpgradeUnprepared, message)
+		s.Event(ctx, network.Warning, v1alpha1.ConditionUpgradeUnprepared, message.String())
 	}
 	return nil
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -57,14 +59,14 @@ func AdmitHaltHeight(ctx context.Context, s *step.Session, c *census.Census) (pl
 }
 
 // withConsent returns the command that sets a halt height of spec.upgrades with pauses.
-func withConsent(n *v1alpha1.ValidatorNetwork, height int64) string {
+func withConsent(n *v1alpha1.ValidatorNetwork, height int64) remedy.Command {
 	values := operation.Values{operation.ParamHaltHeight: strconv.FormatInt(height, 10), operation.ParamAllowPause: "true"}
 	for _, entry := range n.Spec.Upgrades {
 		if entry.HaltHeight == height {
 			values[operation.ParamImage] = entry.Image
 		}
 	}
-	return operation.Of(operation.Upgrade).CommandLine(values)
+	return remedy.Run(operation.Upgrade, values)
 }
 
 func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal int, h plan.HaltHeightChange) error {
@@ -72,20 +74,21 @@ func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 	if unit.Pod == nil {
 		return nil
 	}
-	const manually = "without an entry in spec.upgrades, set halt-height in the nodes' settings and run kubectl rollcall roll; at the halt, remove the setting and run: kubectl rollcall recover --image IMAGE"
+	manually := remedy.New("without an entry in spec.upgrades, set halt-height in the nodes' settings and run %s; at the halt, remove the setting and run: %s",
+		remedy.Roll(), remedy.RecoverWith("IMAGE"))
 	log, _ := workload.LogHead(ctx, s.Clients, unit.Pod) // a log may be rotated; RefuseSplit checks the effect of the setting
 	isSet := workload.HaltHeight(workload.NodeContainer(unit.Pod)) == h.Height
 	switch prepared := nodeapi.ReadLog(log).Prepared; {
 	case !nodepod.Runs(workload.NodeContainer(unit.Pod)):
-		return fault.New(fault.Refused, "%s does not run rollcall-node, so Rollcall cannot set its halt height", title).Hint(manually)
+		return fault.New(fault.Refused, "%s does not run rollcall-node, so Rollcall cannot set its halt height", title).Hint("%s", manually)
 	case c.Halted() && !isSet:
 		return fault.New(fault.Refused, "%s does not have halt height %d, and no restart can set it while the chain is halted", title, h.Height).
-			Hint("remove the entry from spec.upgrades with kubectl -n %s edit vnet %s, then run: kubectl rollcall recover", s.Network.Namespace, s.Network.Name)
+			Hint("remove the entry from spec.upgrades with %s, then run: %s", edit.Network(s.Network), remedy.Recover())
 	case c.Height >= h.Height && !isSet:
 		return plan.HaltHeightChange{Abandoned: h.Height}.RefuseLate(s.Network, c)
 	case prepared != nil && (prepared.SnapshotInterval == nil || isSet && prepared.HaltHeight != h.Height):
 		return fault.New(fault.Refused, "the rollcall-node of %s is too old to set a halt height", title).
-			Hint("update the rollcall-node image in the pod template, then run: kubectl rollcall roll")
+			Hint("update the rollcall-node image in the pod template, then run: %s", remedy.Roll())
 	case v != nil && v.Node != nil && (strings.HasPrefix(v.Node.Version, "0.34.") || strings.HasPrefix(v.Node.Version, "0.37.")):
 		return fault.New(fault.Refused, "%s runs CometBFT %s: before Cosmos SDK 0.50, a restarted node continues above its halt height", title, v.Node.Version).
 			Hint("schedule the upgrade by a governance proposal")
@@ -98,9 +101,9 @@ func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 	if err != nil || !pending {
 		return err
 	}
-	hint := "revert the change, or deploy it first: kubectl rollcall roll"
+	hint := remedy.New("revert the change, or deploy it first: %s", remedy.Roll())
 	if unit.Image != workload.NodeContainer(unit.Pod).Image {
-		hint += "; the upgrade's image belongs only in spec.upgrades until the height"
+		hint = remedy.New("%s; the upgrade's image belongs only in spec.upgrades until the height", hint)
 	}
 	return fault.New(fault.Refused, "the pod template of %s has a pending change, which the restart that sets the halt height would deploy", title).Hint("%s", hint)
 }
@@ -156,7 +159,7 @@ func (f *Facts) RefuseSplit(ctx context.Context, u chain.Upgrade) error {
 	}
 	return haltRefusal{fault.New(fault.Refused, "%s (power %d of %d) did not halt at height %d, so the new binary would have no quorum; no pod was replaced",
 		fault.Several(f.Units.Order.Names(passing)), power, total, entry.HaltHeight).
-		Hint("remove the entry %s with kubectl -n %s edit vnet %s; if the chain is halted, then run: kubectl rollcall recover", entry.Name, n.Namespace, n.Name)}
+		Hint("remove the entry %s with %s; if the chain is halted, then run: %s", entry.Name, edit.Network(n), remedy.Recover())}
 }
 
 // failsBelow reports whether a validator's only node keeps failing before it has halted for an upgrade.

@@ -17,6 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -249,9 +251,9 @@ func Cancelled(ctx context.Context, s *step.Session, name string, planned chain.
 	}
 	cancelled := fault.New(fault.Config, "the chain has cancelled upgrade %q: %s; no pod was replaced", name, now)
 	if !s.Common.Resume && s.Store.RemoveUpgradeEntry(ctx, name) == nil {
-		return cancelled.Hint("its entry was removed from spec.upgrades; for another plan, run: kubectl rollcall upgrade IMAGE")
+		return cancelled.Hint("its entry was removed from spec.upgrades; for another plan, run: %s", remedy.UpgradeTo("IMAGE"))
 	}
-	return cancelled.Hint("remove the entry from spec.upgrades, or it applies to the next plan with that name: kubectl -n %s edit vnet %s", s.Network.Namespace, s.Network.Name)
+	return cancelled.Hint("remove the entry from spec.upgrades, or it applies to the next plan with that name: %s", edit.Network(s.Network))
 }
 
 // sortOut fills in the pods to replace, and returns the validators that need the new binary but
@@ -333,7 +335,7 @@ func (w *waiter) beforeStart(ctx context.Context, f *Facts, behind roster.Ordina
 	for _, o := range w.scope {
 		if unit := f.Units.Each[o]; unit.Pod != nil && !unit.MaySwitch() && f.halted(ctx, o, w.upgrade()) {
 			w.failure = fault.New(fault.Config, "the chain has halted for upgrade %q, but %w", w.record.Name, nothingStaged(f.Units, o)).
-				Hint("run: kubectl rollcall upgrade IMAGE")
+				Hint("run: %s", remedy.UpgradeTo("IMAGE"))
 		}
 	}
 	return fmt.Sprintf("the validators to pass height %d by themselves%s", w.record.Height, hiddenCosmovisor(w.s, f.Units))

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
@@ -77,7 +78,7 @@ func unlessNeverAnswered(err error, patient bool) error {
 		return err
 	}
 	return fault.New(fault.Refused, "no synced node responds, and none has halted for the upgrade; its entry stays in spec.upgrades").
-		Hint("find the cause with: kubectl rollcall doctor")
+		Hint("find the cause with: %s", remedy.Doctor())
 }
 
 // AdmittedDraft plans the upgrade as soon as a node responds, and checks what could fail at its height.
@@ -99,7 +100,7 @@ func admitPlan(ctx context.Context, s *step.Session, p *plan.Plan) error {
 	}
 	unset, err := Admit(ctx, s, p.Rolling.Upgrade)
 	if err == nil && unset && (s.Held != nil || s.Common.Resume) { // the roll needs the lock
-		err = fault.New(fault.Refused, "a node lacks the halt height").Hint("run the command again, or let reconcile set it")
+		err = fault.New(fault.Refused, "a node lacks the halt height").Hint("%s, or let reconcile set it", remedy.CommandAgain)
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
@@ -15,7 +16,7 @@ import (
 func TestTheWarningOfAVoteIsNoObstacleToAnUpgrade(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "admitted", func(t *testing.T, f *steptest.Fake) {
-		network.SetUpgradeUnprepared(f.Network, v1alpha1.ReasonProposalInVoting, "the chain is voting")
+		network.SetUpgradeUnprepared(f.Network, v1alpha1.ReasonProposalInVoting, remedy.Text("the chain is voting"))
 		network.SetUpgradeRecord(f.Network, v1alpha1.UpgradeStatus{Name: "v2"})
 		require.NoError(t, readmit(t.Context(), f.Session(t), plan.Upgrading{}, Next{Upgrade: chain.Upgrade{Name: "v2"}}))
 	})
@@ -24,7 +25,7 @@ func TestTheWarningOfAVoteIsNoObstacleToAnUpgrade(t *testing.T) {
 func TestAWaitingRunKeepsTheReminderAboutCosmovisor(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "admitted", func(t *testing.T, f *steptest.Fake) {
-		network.SetUpgradeUnprepared(f.Network, v1alpha1.ReasonCosmovisor, plan.CosmovisorAdvice)
+		network.SetUpgradeUnprepared(f.Network, v1alpha1.ReasonCosmovisor, remedy.Text(plan.CosmovisorAdvice))
 		network.SetUpgradeRecord(f.Network, v1alpha1.UpgradeStatus{Name: "v2"})
 		s := f.Session(t)
 		require.NoError(t, readmit(t.Context(), s, plan.Upgrading{}, Next{Upgrade: chain.Upgrade{Name: "v2"}}))

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -15,6 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -85,11 +86,11 @@ func (f *Facts) belowPlan() bool {
 
 // judge decides whether the planned upgrade is due and whether a halt height may be set. It returns
 // the reason and the message of UpgradeUnprepared.
-func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain.Upgrade, away time.Duration, u *drift.Upgrades) (reason, message string, err error) {
+func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain.Upgrade, away time.Duration, u *drift.Upgrades) (reason string, message remedy.Advice, err error) {
 	var prepared bool // the message is at most a reminder
 	if planned.Height > 0 && network.UpgradeRecord(s.Network, planned.Name) == nil {
 		if reason, message, err = checkPlanned(ctx, s, planned, away); err != nil {
-			return "", "", err
+			return "", remedy.None, err
 		}
 		prepared = reason == "" || reason == ReasonUnconfirmed || reason == v1alpha1.ReasonCosmovisor && network.UpgradeEntry(s.Network, planned.Name) != nil
 		u.Due = away <= upgradeLead && (prepared || reason == ReasonPreflight && away == 0)
@@ -109,9 +110,9 @@ func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain
 		if !errors.As(admitted, new(haltRefusal)) {
 			return reason, message, admitted
 		}
-		u.HaltRefusal = step.Line(admitted)
+		u.HaltRefusal = step.Advice(admitted)
 		if reason == v1alpha1.ReasonCosmovisor { // a note must not hide the refusal
-			reason, message = "", ""
+			reason, message = "", remedy.None
 		}
 		return cmp.Or(reason, ReasonHaltHeight), cmp.Or(message, u.HaltRefusal), nil
 	}
@@ -119,40 +120,40 @@ func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain
 }
 
 // checkMissed reports a halt height that has passed without its upgrade, unless another upgrade is planned.
-func checkMissed(n *v1alpha1.ValidatorNetwork, c *census.Census, planned chain.Upgrade) (reason, message string) {
+func checkMissed(n *v1alpha1.ValidatorNetwork, c *census.Census, planned chain.Upgrade) (reason string, message remedy.Advice) {
 	if c == nil || planned.Height > 0 {
-		return "", ""
+		return "", remedy.None
 	}
 	missed := plan.MissedHaltHeight(n, c)
 	if missed == nil {
-		return "", ""
+		return "", remedy.None
 	}
-	return ReasonHaltHeight, fmt.Sprintf("the chain has continued without %s; remove its entry from spec.upgrades, or set a later height: kubectl -n %s edit vnet %s",
-		Describe(missed.Name, missed.HaltHeight), n.Namespace, n.Name)
+	return ReasonHaltHeight, remedy.New("the chain has continued without %s; remove its entry from spec.upgrades, or set a later height: %s",
+		Describe(missed.Name, missed.HaltHeight), edit.Network(n))
 }
 
 // checkPlanned returns why a planned upgrade would not be carried out; no reason if it would.
-func checkPlanned(ctx context.Context, s *step.Session, planned chain.Upgrade, away time.Duration) (reason, message string, err error) {
+func checkPlanned(ctx context.Context, s *step.Session, planned chain.Upgrade, away time.Duration) (reason string, message remedy.Advice, err error) {
 	u, err := s.Workload.List(ctx)
 	if err != nil {
-		return "", "", err
+		return "", remedy.None, err
 	}
 	if reason, message = underCosmovisor(s, u, planned); reason != "" {
 		return reason, message, nil
 	}
 	what := Describe(planned.Name, planned.Height)
 	if i := slices.IndexFunc(s.WantedNodes(), s.Order.WatchOnly); i >= 0 {
-		return ReasonNoChange, "the chain plans " + what + ", but Rollcall cannot restart " + s.Order.Title(s.WantedNodes()[i]) + hiddenCosmovisor(s, u) + "; deploy the upgrade with the tool that manages the pods", nil
+		return ReasonNoChange, remedy.Text("the chain plans " + what + ", but Rollcall cannot restart " + s.Order.Title(s.WantedNodes()[i]) + hiddenCosmovisor(s, u) + "; deploy the upgrade with the tool that manages the pods"), nil
 	}
 	entry := network.UpgradeEntry(s.Network, planned.Name)
 	if entry == nil {
-		return ReasonNoEntry, "the chain plans " + what + ", but spec.upgrades has no entry for it" + hiddenCosmovisor(s, u) + "; run: kubectl rollcall upgrade IMAGE", nil
+		return ReasonNoEntry, remedy.New("the chain plans %s, but spec.upgrades has no entry for it%s; run: %s", what, hiddenCosmovisor(s, u), remedy.UpgradeTo("IMAGE")), nil
 	}
 	up := &plan.Upgrading{Upgrade: planned, Requested: entry.Image}
 	if p, err := plan.MakeUpgrade(&census.Census{Units: u}, Scope(ctx, s, u), planned, false, entry.Image); err == nil {
 		up = p.Rolling.Upgrade
 	} else if !u.Unobserved() {
-		return ReasonNoChange, what + ": " + step.Line(err), nil
+		return ReasonNoChange, remedy.New("%s: %s", what, step.Advice(err)), nil
 	}
 	var admitted error
 	if away > 0 {

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -57,23 +58,25 @@ func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
 }
 
 // stragglerHint is the remedy for the first desired validator that an applied upgrade has left behind.
-func (d *deployment) stragglerHint(ctx context.Context, last action) string {
+func (d *deployment) stragglerHint(ctx context.Context, last action) remedy.Advice {
 	first := last.unproven[max(0, slices.IndexFunc(last.unproven, d.owed))]
 	if stalled := d.stallable(last.unproven); slices.ContainsFunc(stalled, d.owed) { // its transition would block the remedy of another
 		first = stalled[slices.IndexFunc(stalled, d.owed)]
 	}
-	hint := "if that node cannot reach the height, run kubectl rollcall resync " + d.s.Order.Name(first) + "; otherwise fix it, and once it halts there, reconcile upgrades it, or run: kubectl rollcall upgrade"
+	hint := remedy.New("if that node cannot reach the height, run %s; otherwise fix it, and once it halts there, reconcile upgrades it, or run: %s",
+		remedy.Resync(d.s.Order.Name(first)), remedy.Upgrade())
 	switch t, pod := d.gate.Pending(first), last.units.Each[first].Pod; {
 	case d.unknown.Has(first):
-		hint = "when that cluster responds, reconcile upgrades its nodes, or run: kubectl rollcall upgrade"
+		hint = remedy.New("when that cluster responds, reconcile upgrades its nodes, or run: %s", remedy.Upgrade())
 	case t != nil && t.Kind == v1alpha1.TransitionHandover && t.Stalled != "" && t.MinSigningHeight == 0:
-		hint = "its node has no signer until its handover continues: " + t.Stalled
+		hint = remedy.New("its node has no signer until its handover continues: %s", network.Advice(d.s.Network, t.Stalled))
 	case last.stuck.Has(first):
-		hint = "its node has the new binary, but stays at the height; check its log, and if its app hash differs, replace its data: kubectl rollcall resync " + d.s.Order.Name(first)
+		hint = remedy.New("its node has the new binary, but stays at the height; check its log, and if its app hash differs, replace its data: %s", remedy.Resync(d.s.Order.Name(first)))
 	case !d.pending(first) && workload.LastExit(pod) != nil && !workload.Ready(pod): // another upgrade would only wait again
-		hint = "its node fails below the height; fix the cause, and reconcile upgrades it, or replace its data: kubectl rollcall resync " + d.s.Order.Name(first)
+		hint = remedy.New("its node fails below the height; fix the cause, and reconcile upgrades it, or replace its data: %s", remedy.Resync(d.s.Order.Name(first)))
 	case d.pending(first):
-		hint = cmp.Or(d.keyHint(ctx, last.unproven), "its pod was replaced, and reconcile proves it once it works; if its log shows damaged data, run kubectl rollcall resync "+d.s.Order.Name(first)+"; otherwise fix the cause, and run: kubectl rollcall upgrade")
+		hint = cmp.Or(d.keyHint(ctx, last.unproven), remedy.New("its pod was replaced, and reconcile proves it once it works; if its log shows damaged data, run %s; otherwise fix the cause, and run: %s",
+			remedy.Resync(d.s.Order.Name(first)), remedy.Upgrade()))
 	default:
 		hint = cmp.Or(d.keyHint(ctx, last.unproven), hint)
 	}
@@ -90,28 +93,29 @@ func (d *deployment) fail(ctx context.Context, cause error) error {
 	if !fault.Is(cause, fault.TimedOut) || ctx.Err() != nil {
 		return cause
 	}
-	if remedy := d.lossRemedy(cause); remedy != "" {
-		return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "%s has stopped: %w", Describe(d.record.Name, d.record.Height), cause).Hint("%s", remedy))
+	if advice := d.lossRemedy(cause); !advice.Empty() {
+		return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "%s has stopped: %w", Describe(d.record.Name, d.record.Height), cause).Hint("%s", advice))
 	}
 	if !d.started && len(d.overtaken) > 0 { // another run would only wait again
 		cause = fault.New(fault.TimedOut, "%w", cause).
-			Hint("check its node's log and peers; reconcile upgrades it once it halts; if it makes no progress, restart it: kubectl rollcall roll %s", d.s.Order.Name(d.overtaken[0]))
+			Hint("check its node's log and peers; reconcile upgrades it once it halts; if it makes no progress, restart it: %s", remedy.Roll(d.s.Order.Name(d.overtaken[0])))
 	}
 	if err := d.closePassed(ctx); err != nil || !d.started {
 		return cmp.Or(err, cause)
 	}
-	hint := "nothing is rolled back, because the previous binary cannot continue; fix the cause and run kubectl rollcall upgrade, or, if the image is wrong: kubectl rollcall upgrade IMAGE"
+	hint := remedy.New("nothing is rolled back, because the previous binary cannot continue; fix the cause and run %s, or, if the image is wrong: %s",
+		remedy.Upgrade(), remedy.UpgradeTo("IMAGE"))
 	switch {
 	case errors.Is(cause, errReverted):
-		hint = "suspend that tool, or " + hazard.SelfHealAdvice + "; then run: kubectl rollcall upgrade"
+		hint = remedy.New("suspend that tool, or %s; then run: %s", hazard.SelfHealAdvice, remedy.Upgrade())
 	case d.doubleSignCheck:
-		hint = "set double_sign_check_height to 0 in the nodes' settings, then run: kubectl rollcall upgrade"
+		hint = remedy.New("set double_sign_check_height to 0 in the nodes' settings, then run: %s", remedy.Upgrade())
 	case d.haltedLater():
-		hint = cmp.Or(d.keyHint(ctx, d.scope), "the chain has passed the upgrade and halted later; find the cause with: kubectl rollcall doctor")
+		hint = cmp.Or(d.keyHint(ctx, d.scope), remedy.New("the chain has passed the upgrade and halted later; find the cause with: %s", remedy.Doctor()))
 	default:
 		hint = cmp.Or(d.keyHint(ctx, d.scope), hint)
 	}
-	return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "after upgrade %q at height %d: %w", d.record.Name, d.record.Height, cause).Hint("%s", hint))
+	return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "after upgrade %q at height %d", d.record.Name, d.record.Height).Wrap(cause).Hint("%s", hint))
 }
 
 // haltedLater reports whether the chain has halted well above the height, where another upgrade is no remedy.

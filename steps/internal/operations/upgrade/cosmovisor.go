@@ -9,35 +9,36 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // underCosmovisor returns the reason and the message of UpgradeUnprepared for a plan that is left to
 // Cosmovisor; no reason for any other plan.
-func underCosmovisor(s *step.Session, u *workload.Units, planned chain.Upgrade) (reason, message string) {
-	message = "the chain plans " + Describe(planned.Name, planned.Height)
+func underCosmovisor(s *step.Session, u *workload.Units, planned chain.Upgrade) (reason string, message remedy.Advice) {
+	message = remedy.Text("the chain plans " + Describe(planned.Name, planned.Height))
 	switch {
 	case network.UpgradeEntry(s.Network, planned.Name) != nil || !u.RunCosmovisor(s.Wanted):
-		return "", ""
+		return "", remedy.None
 	case slices.ContainsFunc(s.WantedNodes(), func(o int) bool { return u.Each[o].Old }):
-		return ReasonNoEntry, message + ", and Cosmovisor may lack its binary, because a pod template is pending; run: kubectl rollcall roll"
+		return ReasonNoEntry, remedy.New("%s, and Cosmovisor may lack its binary, because a pod template is pending; run: %s", message, remedy.Roll())
 	case slices.ContainsFunc(s.WantedNodes(), s.Order.WatchOnly):
-		return v1alpha1.ReasonCosmovisor, message + "; " + plan.CosmovisorAdvice
+		return v1alpha1.ReasonCosmovisor, remedy.New("%s; %s", message, plan.CosmovisorAdvice)
 	}
-	return v1alpha1.ReasonCosmovisor, message + "; " + plan.CosmovisorAdvice + ", and follow the upgrade with: kubectl rollcall upgrade"
+	return v1alpha1.ReasonCosmovisor, remedy.New("%s; %s, and follow the upgrade with: %s", message, plan.CosmovisorAdvice, remedy.Upgrade())
 }
 
 // remindOfCosmovisor returns the reason and the message of UpgradeUnprepared for an admitted entry of
 // spec.upgrades. Neither the entry nor its image shows that Cosmovisor has the binary.
-func remindOfCosmovisor(s *step.Session, u *workload.Units, planned *plan.Upgrading) (reason, message string) {
+func remindOfCosmovisor(s *step.Session, u *workload.Units, planned *plan.Upgrading) (reason string, message remedy.Advice) {
 	if planned.Itself && u.MayHideCosmovisor(s.Wanted) {
-		return ReasonUnconfirmed, "the chain plans " + Describe(planned.Name, planned.Height) + "; " + plan.UnconfirmedCosmovisor
+		return ReasonUnconfirmed, remedy.Text("the chain plans " + Describe(planned.Name, planned.Height) + "; " + plan.UnconfirmedCosmovisor)
 	}
 	if !slices.ContainsFunc(s.WantedNodes(), func(o int) bool { return u.Each[o].Switches }) {
-		return "", ""
+		return "", remedy.None
 	}
-	return v1alpha1.ReasonCosmovisor, "the chain plans " + Describe(planned.Name, planned.Height) + "; " + plan.CosmovisorAdvice + ", because an image alone may not install it"
+	return v1alpha1.ReasonCosmovisor, remedy.Text("the chain plans " + Describe(planned.Name, planned.Height) + "; " + plan.CosmovisorAdvice + ", because an image alone may not install it")
 }
 
 // hiddenCosmovisor returns a clause for an alert that is needless if a start script runs Cosmovisor;

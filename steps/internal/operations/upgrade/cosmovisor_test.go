@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
@@ -45,11 +46,11 @@ func TestAPlannedUpgradeUnderCosmovisor(t *testing.T) {
 			s := f.Session(t)
 			reason, message, err := judge(t.Context(), s, nil, planned, time.Minute, &u)
 			require.NoError(t, err)
-			require.Equal(t, c.reason, reason, message)
-			require.Contains(t, message, c.message)
+			require.Equal(t, c.reason, reason, message.String())
+			require.Contains(t, message.String(), c.message)
 			require.Equal(t, c.entry, u.Due, "the reminder must not delay the deployment")
 
-			reason, _ = votes{proposals: []chain.Proposal{{Upgrade: planned}}, cosmovisor: c.cosmovisor}.announce(s, "", "")
+			reason, _ = votes{proposals: []chain.Proposal{{Upgrade: planned}}, cosmovisor: c.cosmovisor}.announce(s, "", remedy.None)
 			require.Equal(t, c.cosmovisor, reason == v1alpha1.ReasonCosmovisor, "during the vote")
 		})
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -83,7 +84,7 @@ func observeNodes(ctx context.Context, s *step.Session) (*Facts, error) {
 	upgrader, ok := Upgrader(s)
 	if !ok {
 		return nil, fault.New(fault.Config, "adapter %s does not report upgrade plans", s.Network.Spec.Chain.Adapter).
-			Hint("if both versions can run side by side, change the pod template, then run: kubectl rollcall roll")
+			Hint("if both versions can run side by side, change the pod template, then run: %s", remedy.Roll())
 	}
 	units, err := s.Workload.List(ctx)
 	if err != nil {

@@ -17,6 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -52,7 +54,7 @@ func (n *Next) see(ctx context.Context, s *step.Session, f *Facts) {
 	}
 }
 
-var errNoAnswer = fault.New(fault.Transient, "no synced node responds, and none has halted for an upgrade").Hint("check the pods: kubectl rollcall doctor")
+var errNoAnswer = fault.New(fault.Transient, "no synced node responds, and none has halted for an upgrade").Hint("check the pods: %s", remedy.Doctor())
 
 // follow updates the height from the chain's plan with the same name.
 func (n *Next) follow(ctx context.Context, s *step.Session) error {
@@ -140,7 +142,7 @@ func refuseLaterImage(n *v1alpha1.ValidatorNetwork, name, image string) error {
 		return nil
 	}
 	return fault.New(fault.Config, "spec.upgrades has image %s for an upgrade that the chain does not plan yet, and upgrade %q is incomplete", image, name).
-		Hint("wait until the proposal has passed; to complete %q with its own image, run: kubectl rollcall upgrade", name)
+		Hint("wait until the proposal has passed; to complete %q with its own image, run: %s", name, remedy.Upgrade())
 }
 
 // unfinished is the upgrade in the plan of a last run that did not succeed. Earlier releases
@@ -279,7 +281,7 @@ func imageFor(s *step.Session, next Next, image string) (string, error) {
 		return record.Image, nil
 	case entry == nil && record == nil && (image != "" || s.Held != nil) && registered(n, image) && next.Name != "":
 		return "", fault.New(fault.Config, "the chain plans upgrade %q, but spec.upgrades has this image for a plan with another name", next.Name).
-			Hint("if the image has a handler for %q, rename its entry: kubectl -n %s edit vnet %s", next.Name, n.Namespace, n.Name)
+			Hint("if the image has a handler for %q, rename its entry: %s", next.Name, edit.Network(n))
 	case !s.Common.Resume:
 		return image, nil
 	}
@@ -292,5 +294,5 @@ func imageFor(s *step.Session, next Next, image string) (string, error) {
 	case before.Rolling != nil && before.Rolling.Upgrade != nil && before.Rolling.Upgrade.Name == next.Name && !before.Rolling.Upgrade.Entered:
 		return before.Rolling.Upgrade.Image, nil
 	}
-	return "", fault.New(fault.Config, "spec.upgrades has no entry for upgrade %q", next.Name).Hint("run: kubectl rollcall upgrade IMAGE")
+	return "", fault.New(fault.Config, "spec.upgrades has no entry for upgrade %q", next.Name).Hint("run: %s", remedy.UpgradeTo("IMAGE"))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -60,11 +61,11 @@ func refuseDue(c *census.Census, u chain.Upgrade) error {
 	due := fault.New(fault.Refused, "upgrade %q is due at height %d, and the chain is at height %d", u.Name, u.Height, c.Height)
 	switch {
 	case !c.Halted() || c.Height >= u.Height:
-		return due.Hint("run again after the upgrade; follow it with: kubectl rollcall upgrade")
+		return due.Hint("%s after the upgrade; follow it with: %s", remedy.Again, remedy.Upgrade())
 	case hasBrokenNode(c):
 		return nil
 	}
-	return due.Hint("the chain has halted before the upgrade; find the cause with: kubectl rollcall doctor")
+	return due.Hint("the chain has halted before the upgrade; find the cause with: %s", remedy.Doctor())
 }
 
 // hasBrokenNode reports whether a node needs a restart to reach an upgrade's height at all.
@@ -84,7 +85,7 @@ func AdmitKeyRestart(ctx context.Context, s *step.Session, c *census.Census, ord
 		for _, o := range h.Pods.Without(roster.Ordinals{ordinal}) {
 			if height := workload.HaltHeight(workload.NodeContainer(c.Units.Each[o].Pod)); height > c.Height && Away(height, c.Height, c.Interval) <= Near {
 				return fault.New(fault.Refused, "%s would stop at halt height %d, at which no upgrade takes place", c.Title(o), height).
-					Hint("run the command again once reconcile has removed the setting, or remove it now: kubectl rollcall roll")
+					Hint("%s once reconcile has removed the setting, or remove it now: %s", remedy.CommandAgain, remedy.Roll())
 			}
 		}
 	}

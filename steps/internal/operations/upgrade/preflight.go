@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -64,7 +65,7 @@ func compareSecret(ctx context.Context, s *step.Session, ordinal int) error {
 	case apierrors.IsForbidden(err):
 		return nil // an upgrade needs no Secret, and the kubelet may be able to read it
 	case fault.Is(err, fault.Config):
-		return fault.New(fault.Refused, "%s would not sign after the upgrade's restart: %w", s.Order.Title(ordinal), err)
+		return fault.New(fault.Refused, "%s would not sign after the upgrade's restart", s.Order.Title(ordinal)).Wrap(err)
 	case err != nil:
 		return err
 	}
@@ -73,7 +74,7 @@ func compareSecret(ctx context.Context, s *step.Session, ordinal int) error {
 		return err
 	}
 	return fault.New(fault.Refused, "the Secret of %s differs from the key that it signs with, so it would not sign after the upgrade's restart", s.Order.Title(ordinal)).
-		Hint("restore the staked key in the Secret, or first run kubectl rollcall handover or rotate for %s", s.Order.Name(ordinal))
+		Hint("restore the staked key in the Secret, or first run %s or %s", remedy.Handover(s.Order.Name(ordinal)), remedy.Rotate(s.Order.Name(ordinal)))
 }
 
 // holdsSignersKey reports whether a validator's new pod would be a second signer. Unknown counts as yes.
@@ -116,15 +117,15 @@ func checkScheduling(ctx context.Context, s *step.Session, u *workload.Units, or
 		return err
 	}
 	return fault.New(fault.Refused, "%s", r.Text()).
-		Hint("make the node schedulable before the height, for example with kubectl uncordon %s", u.Each[ordinal].Pod.Spec.NodeName)
+		Hint("make the node schedulable before the height, for example with %s", remedy.Kubectl("uncordon %s", u.Each[ordinal].Pod.Spec.NodeName))
 }
 
 // keyHint returns the remedy for upgraded validators if one of them lacks its key; otherwise it is empty.
-func (d *deployment) keyHint(ctx context.Context, ordinals roster.Ordinals) string {
+func (d *deployment) keyHint(ctx context.Context, ordinals roster.Ordinals) remedy.Advice {
 	for _, o := range d.stallable(ordinals) {
 		if fault.Is(compareSecret(ctx, d.s, o), fault.Refused) {
-			return "restore the staked key in the Secret of " + d.s.Order.Name(o) + ", then run: kubectl rollcall upgrade"
+			return remedy.New("restore the staked key in the Secret of %s, then run: %s", d.s.Order.Name(o), remedy.Upgrade())
 		}
 	}
-	return ""
+	return remedy.None
 }

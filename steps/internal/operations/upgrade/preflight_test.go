@@ -19,7 +19,7 @@ func TestTheRemedyForAnUpgradedValidatorWithoutItsKey(t *testing.T) {
 		}
 		f.Validators[1].Key = steptest.SpareKey
 		d := &deployment{s: f.Session(t)}
-		require.Empty(t, d.keyHint(t.Context(), roster.Ordinals{0}))
-		require.Contains(t, d.keyHint(t.Context(), roster.Ordinals{0, 1}), "restore the staked key in the Secret of validator-1")
+		require.Empty(t, d.keyHint(t.Context(), roster.Ordinals{0}).String())
+		require.Contains(t, d.keyHint(t.Context(), roster.Ordinals{0, 1}).String(), "restore the staked key in the Secret of validator-1")
 	})
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -60,24 +62,24 @@ func (v votes) hold() string {
 
 // announce adds the votes to the reason and the message of UpgradeUnprepared that the chain's plan has
 // given. A problem of the plan comes first. An earlier warning stays while the votes are unknown.
-func (v votes) announce(s *step.Session, reason, message string) (string, string) {
+func (v votes) announce(s *step.Session, reason string, message remedy.Advice) (string, remedy.Advice) {
 	if reason != "" {
 		return reason, message
 	}
 	if c := meta.FindStatusCondition(s.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared); v.unknown && c != nil && c.Reason == v1alpha1.ReasonProposalInVoting {
-		return c.Reason, c.Message
+		return c.Reason, network.Advice(s.Network, c.Message)
 	}
 	for _, p := range v.proposals {
 		switch {
 		case v.cosmovisor:
-			return v1alpha1.ReasonCosmovisor, describeVote(p) + "; " + plan.CosmovisorAdvice
+			return v1alpha1.ReasonCosmovisor, remedy.Text(describeVote(p) + "; " + plan.CosmovisorAdvice)
 		case slices.ContainsFunc(s.WantedNodes(), s.Order.WatchOnly):
-			return v1alpha1.ReasonProposalInVoting, describeVote(p) + v.hidden + "; prepare the upgrade with the tool that manages the pods"
+			return v1alpha1.ReasonProposalInVoting, remedy.Text(describeVote(p) + v.hidden + "; prepare the upgrade with the tool that manages the pods")
 		case network.UpgradeEntry(s.Network, p.Name) == nil:
-			return v1alpha1.ReasonProposalInVoting, fmt.Sprintf("%s; add its name and image to spec.upgrades: kubectl -n %s edit vnet %s", describeVote(p)+v.hidden, s.Network.Namespace, s.Network.Name)
+			return v1alpha1.ReasonProposalInVoting, remedy.New("%s; add its name and image to spec.upgrades: %s", describeVote(p)+v.hidden, edit.Network(s.Network))
 		}
 	}
-	return "", ""
+	return "", remedy.None
 }
 
 func describeVote(p chain.Proposal) string {

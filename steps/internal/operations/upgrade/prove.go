@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -66,7 +67,7 @@ func (w *waiter) confirm(ctx context.Context, c *census.Census, proven roster.Or
 
 // failOn ends the wait for an error that no further poll can change, and returns any other error.
 func (w *waiter) failOn(err error) error {
-	if w.lossRemedy(err) == "" {
+	if w.lossRemedy(err).Empty() {
 		return err
 	}
 	w.failure = err
@@ -74,7 +75,7 @@ func (w *waiter) failOn(err error) error {
 }
 
 // lossRemedy returns the hint for a loss of data or of the chain's history; empty for any other error.
-func (d *deployment) lossRemedy(err error) string {
+func (d *deployment) lossRemedy(err error) remedy.Advice {
 	if errors.Is(err, errNotApplied) {
 		return gate.OtherHistoryAdvice
 	}

@@ -6,7 +6,10 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -31,10 +34,10 @@ func (t Target) declare(s *step.Session) (Target, error) {
 	switch other := plan.NextHaltHeight(s.Network, s.Network.Status.Height); {
 	case t.HaltHeight < 0 || t.Image == "" || t.Height != 0:
 		return t, fault.New(fault.Config, "an upgrade without a vote takes an image and a positive halt height, and no expected height").
-			Hint("run: kubectl rollcall upgrade IMAGE --halt-height HEIGHT")
+			Hint("run: %s", remedy.UpgradeTo("IMAGE").With(operation.ParamHaltHeight, "HEIGHT"))
 	case other != 0 && other != entry.HaltHeight:
 		return t, fault.New(fault.Refused, "spec.upgrades already has an upgrade at halt height %d", other).
-			Hint("wait for that upgrade, or remove its entry: kubectl -n %s edit vnet %s", s.Network.Namespace, s.Network.Name)
+			Hint("wait for that upgrade, or remove its entry: %s", edit.Network(s.Network))
 	case s.Held == nil && network.UpgradeEntry(s.Network, entry.Name) == nil:
 		s.Network.Spec.Upgrades = append(s.Network.Spec.Upgrades, entry)
 	}
@@ -57,12 +60,12 @@ func adviseSignalling(ctx context.Context, s *step.Session, f *Facts, cause erro
 		return cause
 	}
 	signal, err := signaller.SignalledUpgrade(ctx, f.Witness)
-	const advice = "put the new image into the pod template, and deploy it before that height: kubectl rollcall roll"
+	advice := remedy.New("put the new image into the pod template, and deploy it before that height: %s", remedy.Roll())
 	switch {
 	case err != nil:
 		return cause
 	case signal.Height > 0:
-		return fault.New(fault.Config, "the chain upgrades by signalling, without a halt: app version %d takes effect at height %d, and the chain is at height %d", signal.Version, signal.Height, f.Head).Hint(advice)
+		return fault.New(fault.Config, "the chain upgrades by signalling, without a halt: app version %d takes effect at height %d, and the chain is at height %d", signal.Version, signal.Height, f.Head).Hint("%s", advice)
 	}
-	return fault.New(fault.Config, "the chain upgrades by signalling, without a halt, and has not scheduled a height yet").Hint(advice)
+	return fault.New(fault.Config, "the chain upgrades by signalling, without a halt, and has not scheduled a height yet").Hint("%s", advice)
 }

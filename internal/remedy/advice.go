@@ -1,0 +1,179 @@
+// Package remedy describes what a user can do about a problem, and renders it for that user.
+//
+// A Command is data, and Advice is a sentence that contains commands. Code that finds a problem does not
+// know how the user reaches the network, so it passes both on as values. The code that prints them adds
+// the user's connection flags: see Caller.
+package remedy
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Advice is text with commands. It is a value like a string: == compares it, and cmp.Or selects the first
+// advice that is not empty.
+type Advice struct {
+	text string
+	// spans is a list of span as JSON, because a slice would make every finding with advice incomparable.
+	spans string
+}
+
+// span is a command and its place in the text, in bytes.
+type span struct {
+	From, To int
+	Command  Command
+}
+
+// None is the empty advice.
+var None Advice
+
+// part is a command, or else text.
+type part struct {
+	text    string
+	command *Command
+}
+
+func of(parts []part) Advice {
+	var text strings.Builder
+	var spans []span
+	for _, p := range parts {
+		if text.WriteString(p.text); p.command != nil {
+			from := text.Len()
+			text.WriteString(p.command.String())
+			spans = append(spans, span{from, text.Len(), *p.command})
+		}
+	}
+	if spans == nil {
+		return Text(text.String())
+	}
+	encoded, _ := json.Marshal(spans) // strings and numbers cannot fail
+	return Advice{text.String(), string(encoded)}
+}
+
+func (a Advice) parts() (parts []part) {
+	var spans []span
+	if a.spans != "" {
+		_ = json.Unmarshal([]byte(a.spans), &spans) // only the function of writes them
+	}
+	at := 0
+	for _, s := range spans {
+		parts, at = append(parts, part{text: a.text[at:s.From]}, part{command: &s.Command}), s.To
+	}
+	return append(parts, part{text: a.text[at:]})
+}
+
+// Text returns advice without a command.
+func Text(text string) Advice { return Advice{text: text} }
+
+// New formats like fmt.Sprintf, but keeps the arguments of type Command and Advice as data.
+func New(format string, args ...any) Advice {
+	mark := "\x00\x01"
+	for plain := fmt.Sprintf(format, args...); strings.Contains(plain, mark); { // a node's log may contain any bytes
+		mark += "\x01"
+	}
+	var used []Advice
+	slots := slices.Clone(args)
+	for i, arg := range args {
+		if a, ok := asAdvice(arg); ok {
+			slots[i] = slot(func() string { used = append(used, a); return mark })
+		}
+	}
+	var parts []part
+	for i, text := range strings.Split(fmt.Sprintf(format, slots...), mark) {
+		if parts = append(parts, part{text: text}); i < len(used) {
+			parts = append(parts, used[i].parts()...)
+		}
+	}
+	return of(parts)
+}
+
+// slot marks the place of an argument, so that fmt interprets the format.
+type slot func() string
+
+// String implements fmt.Stringer.
+func (s slot) String() string { return s() }
+
+func asAdvice(arg any) (Advice, bool) {
+	if c, ok := arg.(Command); ok {
+		return c.Advice(), true
+	}
+	a, ok := arg.(Advice)
+	return a, ok
+}
+
+// Among returns the commands in the arguments of a format.
+func Among(args []any) (commands []Command) {
+	for _, arg := range args {
+		a, _ := asAdvice(arg)
+		commands = append(commands, a.Commands()...)
+	}
+	return commands
+}
+
+// Join puts a separator between the pieces that are not empty.
+func Join(separator string, pieces ...Advice) Advice {
+	var parts []part
+	for _, a := range pieces {
+		if a.Empty() {
+			continue
+		}
+		if len(parts) > 0 {
+			parts = append(parts, part{text: separator})
+		}
+		parts = append(parts, a.parts()...)
+	}
+	return of(parts)
+}
+
+// Empty reports whether the advice has no text.
+func (a Advice) Empty() bool { return a == None }
+
+// Commands returns the commands in the order of the text.
+func (a Advice) Commands() (commands []Command) {
+	for _, p := range a.parts() {
+		if p.command != nil {
+			commands = append(commands, *p.command)
+		}
+	}
+	return commands
+}
+
+// HasCommandLine reports whether the advice contains a command that a user can paste.
+func (a Advice) HasCommandLine() bool { return slices.ContainsFunc(a.Commands(), Command.hasLine) }
+
+// Map returns the advice with each command replaced.
+func (a Advice) Map(replace func(Command) Advice) Advice {
+	var parts []part
+	for _, p := range a.parts() {
+		if p.command == nil {
+			parts = append(parts, p)
+		} else {
+			parts = append(parts, replace(*p.command).parts()...)
+		}
+	}
+	return of(parts)
+}
+
+// Repeating names the command to run again, for a user who has not typed it.
+func (a Advice) Repeating(command Command) Advice {
+	return a.Map(func(c Command) Advice {
+		if c.Type == TypeRepeat {
+			return New("run: %s", command)
+		}
+		return c.Advice()
+	})
+}
+
+// String renders the advice for an unknown caller, as logs and the status have it.
+func (a Advice) String() string { return a.text }
+
+// MarshalText implements encoding.TextMarshaler.
+func (a Advice) MarshalText() ([]byte, error) { return []byte(a.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler. Only Attach restores the commands.
+func (a *Advice) UnmarshalText(text []byte) error {
+	*a = Text(string(text))
+	return nil
+}

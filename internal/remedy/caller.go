@@ -1,0 +1,144 @@
+package remedy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/operation"
+)
+
+// The interfaces through which a user starts Rollcall, besides the environment of a step.
+const (
+	ViaPlugin   = "Plugin"
+	ViaWorkflow = "Workflow"
+)
+
+// Caller is the user who reads advice. A field is empty if that user's default applies.
+type Caller struct {
+	Via                                             string
+	Kubeconfig, Context, Server, Namespace, Network string
+	// Flags are further connection flags that belong to Context, such as --as. They contain no credentials.
+	Flags []string
+	// FlagsFirst puts the flags before the arguments, for a command that is shown outside a sentence.
+	FlagsFirst bool
+}
+
+// Remedy is a command as structured output has it.
+type Remedy struct {
+	// Reason is the code of the problem.
+	Reason string `json:"reason,omitempty"`
+	// Line is the command for a shell; empty if the user has to repeat a command.
+	Line string `json:"command,omitempty"`
+	Command
+}
+
+// Render returns the text of advice, with commands that reach the caller's network.
+func (to Caller) Render(a Advice) string {
+	var b strings.Builder
+	for _, p := range a.parts() {
+		if b.WriteString(p.text); p.command != nil {
+			b.WriteString(to.phrase(*p.command))
+		}
+	}
+	return b.String()
+}
+
+// Remedies returns the distinct commands of advice.
+func (to Caller) Remedies(reason string, a Advice) (all []Remedy) {
+	for _, c := range a.Commands() {
+		r := Remedy{reason, to.Line(c), c}
+		if c.Type != TypeSetting && !slices.ContainsFunc(all, func(earlier Remedy) bool { return earlier.Is(c) && earlier.Line == r.Line }) {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// phrase returns a command as a part of a sentence.
+func (to Caller) phrase(c Command) string {
+	switch {
+	case c.Type == TypeRepeat:
+		return c.Name
+	case c.Type == TypeSetting:
+		return to.setting(c)
+	case c.ManagedBy != "": // the command remains, because Rollcall and users also set fields that no manifest has
+		return fmt.Sprintf("change %s in Git, because %s manages it (for a field that is not in Git: %s)", c.Object, c.ManagedBy, to.Line(c))
+	}
+	return to.Line(c)
+}
+
+func (to Caller) setting(c Command) string {
+	switch {
+	case to.Via != ViaPlugin && to.Via != ViaWorkflow:
+		return operation.Variable(c.Name)
+	case c.Is(NamespaceSetting):
+		return "-n NAMESPACE"
+	case to.Via == ViaPlugin:
+		return "--" + c.Name + " NAME"
+	}
+	return "-p " + c.Name + "=NAME"
+}
+
+// Line returns a command for a shell. The caller's flags come last by default, so that a search for the command in a
+// log or in the documentation finds it.
+func (to Caller) Line(c Command) string {
+	if !c.hasLine() {
+		return ""
+	}
+	binary, args := "kubectl", words(c.Name, c.Args)
+	if c.ofPlugin() {
+		binary = "kubectl rollcall"
+	}
+	if c.Type == TypeOperation {
+		args = c.submits().CommandLine(c.Values)
+	}
+	own, added := Caller{Context: c.Context, Namespace: c.Namespace, Network: c.Network}.flags(), to.missingIn(c).flags()
+	switch {
+	case c.Pipe == "" && (to.FlagsFirst || strings.Contains(c.Args, " -- ")): // kubectl exec passes the rest on
+		return words(binary, added, own, args)
+	case c.Pipe == "":
+		return words(binary, own, args, added)
+	case c.ofPlugin(): // it prints a manifest without a cluster
+		return words(binary, args, "|", c.Pipe, own, added)
+	}
+	return words(binary, own, args, added, "|", c.Pipe, flag("--context", c.Context), added)
+}
+
+// missingIn returns the part of the caller that a command needs and does not specify.
+func (to Caller) missingIn(c Command) Caller {
+	if c.External {
+		return Caller{}
+	}
+	if c.Context != "" {
+		to.Context, to.Server, to.Flags = "", "", nil
+	}
+	if c.Is(AddCluster("")) { // its own --server is the address that it stores
+		to.Server = ""
+	}
+	if c.Namespace != "" || c.Is(UpdateCRDs()) || slices.ContainsFunc(strings.Fields(c.Args), selectsAllNamespaces) {
+		to.Namespace = ""
+	}
+	if c.Network != "" || !c.ofPlugin() || c.Pipe != "" {
+		to.Network = ""
+	}
+	return to
+}
+
+func (to Caller) flags() string {
+	return words(flag("--kubeconfig", to.Kubeconfig), flag("--context", to.Context), flag("--server", to.Server), operation.ShellJoin(to.Flags...),
+		flag("-n", to.Namespace), flag("--network", to.Network))
+}
+
+func selectsAllNamespaces(arg string) bool { return arg == "-A" || arg == "--all-namespaces" }
+
+func flag(name, value string) string {
+	if value == "" {
+		return ""
+	}
+	return operation.ShellJoin(name, value)
+}
+
+func words(all ...string) string {
+	return strings.Join(slices.DeleteFunc(all, func(word string) bool { return word == "" }), " ")
+}

@@ -1,0 +1,154 @@
+package remedy
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/operation"
+)
+
+// This file has every command of the plugin that advice can name. A test of the plugin parses each.
+// An argument in capitals, such as "IMAGE", is a placeholder for the user.
+
+// Run returns the command that submits an operation. A required argument is a placeholder until With sets it.
+func Run[T ~string](name T, values operation.Values) Command {
+	op := operation.Of(name)
+	c := Command{Type: TypeOperation, Name: cmp.Or(op.Command.Name, string(name))}
+	if p, _ := op.Parameter(op.Command.Argument); p.Required {
+		c = c.With(p.Name, strings.TrimSuffix(op.Command.Args, "..."))
+	}
+	for parameter, value := range values {
+		c = c.With(parameter, value)
+	}
+	return c
+}
+
+// On returns the command that submits an operation for validators, if the operation accepts names.
+func On(op string, names ...string) Command {
+	return Run(op, operation.Values{operation.ParamNames: strings.Join(names, ",")})
+}
+
+// Roll restarts the named validators, or all.
+func Roll(names ...string) Command { return On(operation.Roll, names...) }
+
+// Remove unstakes validators.
+func Remove(names ...string) Command { return On(operation.Remove, names...) }
+
+// Replace gives validators successors.
+func Replace(names ...string) Command { return On(operation.Replace, names...) }
+
+// Resync replaces the chain data of a node.
+func Resync(name string) Command { return On(operation.Resync, name) }
+
+// Unjail unjails a validator.
+func Unjail(name string) Command { return On(operation.Unjail, name) }
+
+// Rotate registers the new consensus key of a validator.
+func Rotate(name string) Command { return On(operation.Rotate, name) }
+
+// Handover moves the key of a validator.
+func Handover(name string) Command { return On(operation.Handover, name) }
+
+// Scale sets the number of validators.
+func Scale[N int | int32](count N) Command { return ScaleN().With(operation.ParamValidators, count) }
+
+// ScaleN leaves the number of validators to the user.
+func ScaleN() Command { return Run(operation.ScaleUp, nil) }
+
+// Upgrade deploys the upgrade whose image is known.
+func Upgrade() Command { return Run(operation.Upgrade, nil) }
+
+// UpgradeTo deploys an upgrade with an image.
+func UpgradeTo(image string) Command { return Upgrade().With(operation.ParamImage, image) }
+
+// Recover restarts a halted chain.
+func Recover() Command { return Run(operation.Recover, nil) }
+
+// RecoverWith restarts a halted chain with an image, which may be empty.
+func RecoverWith(image string) Command { return Recover().With(operation.ParamImage, image) }
+
+func plugin(name string, args ...string) Command {
+	return Command{Type: TypePlugin, Name: name, Args: operation.ShellJoin(args...)}
+}
+
+// Doctor checks the installation and the network.
+func Doctor() Command { return plugin("doctor") }
+
+// Status prints the state of the network.
+func Status() Command { return plugin("status") }
+
+// Reinstate brings back retired validators.
+func Reinstate(names ...string) Command { return plugin("reinstate", names...) }
+
+// ApplyRBAC updates the permissions of the runs.
+func ApplyRBAC() Command { return plugin("rbac", "--apply") }
+
+// AddCluster adds a member cluster, or renews its credentials.
+func AddCluster(member string) Command { return plugin("clusters add", member) }
+
+// ShowTx prints the prepared transaction of a validator.
+func ShowTx(name string) Command { return plugin("tx show", name) }
+
+// SubmitTx submits a signed transaction.
+func SubmitTx(file string) Command { return plugin("tx submit", file) }
+
+// UpdateCRDs applies the CRDs of the plugin's version.
+func UpdateCRDs() Command { return plugin("new definitions").Into("kubectl apply --server-side -f -") }
+
+// ForceCRDs is UpdateCRDs for CRDs that another tool has installed.
+func ForceCRDs() Command {
+	return UpdateCRDs().Into("kubectl apply --server-side --force-conflicts -f -")
+}
+
+// WatchStatus prints the state of the network until it is interrupted.
+func WatchStatus() Command { return plugin("status", "-w") }
+
+// Verify checks that the validators sign.
+func Verify() Command { return plugin("verify") }
+
+// History lists the operations.
+func History() Command { return plugin("history") }
+
+// Follow follows a run, such as job/NAME.
+func Follow(run string) Command { return plugin("follow", run) }
+
+// AwaitLock waits until the lock is free.
+func AwaitLock() Command { return plugin("lock", "--wait", "10m") }
+
+// ForceUnlock releases the lock with an ID.
+func ForceUnlock(id string) Command { return plugin("force-unlock", id, "--reason", "TEXT") }
+
+// Adopt adopts running validators.
+func Adopt() Command { return plugin("adopt") }
+
+// AdoptSpare adopts a node that may be staked later.
+func AdoptSpare(name string) Command { return plugin("adopt", "--spare", name) }
+
+// Restore restores a backup.
+func Restore() Command { return plugin("restore", "BACKUP", "--identity", "FILE") }
+
+// ShowOnlyTx prints the prepared transaction, if there is only one.
+func ShowOnlyTx() Command { return plugin("tx show") }
+
+// NewDevnet prints the manifest of a new chain.
+func NewDevnet() Command { return plugin("new devnet").Elsewhere() }
+
+// NewNode prints the manifest of nodes that join a chain.
+func NewNode() Command { return plugin("new node").Elsewhere() }
+
+// ListProfiles lists the built-in chains.
+func ListProfiles() Command { return plugin("profile list").Elsewhere() }
+
+// ShowProfile prints the profile of a built-in chain.
+func ShowProfile(name string) Command { return plugin("profile show", name).Elsewhere() }
+
+// AddClusterAt is AddCluster with the address at which pods reach the member.
+func AddClusterAt(member, server string) Command {
+	return plugin("clusters add", member, "--server", server)
+}
+
+// Lock prints the holder of the lock.
+func Lock() Command { return plugin("lock") }
+
+// Backup prints a backup.
+func Backup() Command { return plugin("backup") }

@@ -1,0 +1,46 @@
+package network
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// The limits of a failure record, which each entry of the history may have.
+const (
+	maxFailedValidators = 32
+	maxAwaited          = 256
+)
+
+// Classify follows Fail, and records what the failure was about.
+func Classify(n *v1alpha1.ValidatorNetwork, s fault.Subject) {
+	f := n.Status.LastOperation.Failure
+	f.Awaited, f.Validators = fault.Shorten(s.Awaited, maxAwaited), s.Validators[:min(len(s.Validators), maxFailedValidators)]
+}
+
+// failureOf returns nil if an older CRD has pruned the record, or if an older release has left that of
+// an earlier operation in place.
+func failureOf(op v1alpha1.Operation) *v1alpha1.Failure {
+	if op.Failure == nil || op.Failure.Token != op.Token {
+		return nil
+	}
+	return op.Failure
+}
+
+// FailedAlike reports whether two failed operations have failed for the same reason. Without their
+// records, only the step is known.
+func FailedAlike(a, b v1alpha1.Operation) bool {
+	x, y := failureOf(a), failureOf(b)
+	return a.Step == b.Step && (x == nil || y == nil || x.Reason == y.Reason && x.Awaited == y.Awaited && slices.Equal(x.Validators, y.Validators))
+}
+
+// FailedFor reports whether an operation has failed because of a validator. Without a record, only the
+// message has the validator, by its title.
+func FailedFor(op v1alpha1.Operation, name, title string) bool {
+	if f := failureOf(op); f != nil {
+		return slices.Contains(f.Validators, name)
+	}
+	return strings.Contains(" "+op.Message, " "+title+" ")
+}

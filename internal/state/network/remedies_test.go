@@ -1,0 +1,79 @@
+package network_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+func failedWith(message remedy.Advice, subject fault.Subject) *v1alpha1.ValidatorNetwork {
+	n := &v1alpha1.ValidatorNetwork{}
+	n.Namespace, n.Name = "ns", "demo"
+	network.Begin(n, v1alpha1.Operation{Type: "roll", Token: 1, Run: v1alpha1.RunReference{Kind: "Job", UID: "a"}}, time.Now())
+	network.Fail(n, "a", "roll", v1alpha1.ReasonTimedOut, message, time.Now())
+	network.Classify(n, subject)
+	return n
+}
+
+func advised(n *v1alpha1.ValidatorNetwork) (lines []string) {
+	for _, r := range network.Remedies(n) {
+		lines = append(lines, r.Condition+" "+r.Reason+": "+r.Command)
+	}
+	return lines
+}
+
+func TestARemedyLastsAsLongAsItsMessage(t *testing.T) {
+	t.Parallel()
+	const roll, resync = "kubectl rollcall roll -n ns --network demo", "kubectl rollcall resync a -n ns --network demo"
+	n := failedWith(remedy.New("run: %s", remedy.Roll()), fault.Subject{})
+	require.Equal(t, []string{"Stalled TimedOut: " + roll}, advised(n))
+	network.ExpectRetry(n)
+	require.Equal(t, []string{"Reconciling Retrying: " + roll}, advised(n))
+	require.True(t, network.GiveUpRetry(n, time.Now().Add(time.Hour)))
+	require.Equal(t, []string{"Stalled Transient: " + roll}, advised(n))
+
+	for ordinal := range 2 {
+		network.SetTransition(n, ordinal, &v1alpha1.Transition{})
+		network.Stall(n, []int{ordinal}, remedy.Resync("a").Advice())
+	}
+	network.Begin(n, v1alpha1.Operation{Type: "scale-up", Token: 2}, time.Now())
+	require.Equal(t, []string{"Stalled TransitionStalled: " + resync}, advised(n))
+	network.CompleteTransition(n, 0)
+	network.CompleteTransition(n, 1)
+	require.Empty(t, advised(n))
+}
+
+func TestACRDThatPrunesRemediesKeepsTheMessageAndCausesNoWrite(t *testing.T) {
+	t.Parallel()
+	n, message := &v1alpha1.ValidatorNetwork{}, remedy.New("run: %s", remedy.Upgrade())
+	require.True(t, network.SetUpgradeUnprepared(n, "NoEntry", message))
+	require.Len(t, n.Status.Remedies, 1)
+	n.Status.Remedies = nil
+	require.False(t, network.SetUpgradeUnprepared(n, "NoEntry", message))
+	require.Equal(t, "run: kubectl rollcall upgrade", network.Advice(n, n.Status.Conditions[0].Message).String())
+}
+
+func TestFailuresAreComparedByTheirReason(t *testing.T) {
+	t.Parallel()
+	timeout := func(seconds int, awaited, name string) v1alpha1.Operation {
+		return *failedWith(remedy.New("timed out after %ds", seconds), fault.Subject{Awaited: awaited, Validators: []string{name}}).Status.LastOperation
+	}
+	first, other := timeout(61, "signatures", "a"), timeout(61, "a pod", "a")
+	require.True(t, network.FailedAlike(first, timeout(62, "signatures", "a")))
+	require.False(t, network.FailedAlike(first, timeout(61, "signatures", "b")))
+	require.False(t, network.FailedAlike(first, other))
+	require.True(t, network.FailedFor(first, "a", "validator a"))
+
+	other.Token++ // an older release has replaced the operation, and has left the field that it does not know
+	require.False(t, network.FailedFor(other, "a", "validator a"))
+	other.Failure = nil
+	require.True(t, network.FailedAlike(first, other))
+	other.Step = "plan"
+	require.False(t, network.FailedAlike(first, other))
+}
